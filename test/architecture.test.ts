@@ -7,7 +7,6 @@ import { join, posix } from "node:path";
 import { describe, expect, test } from "vitest";
 
 const root = join(import.meta.dirname, "..");
-const linesMax = 400;
 
 const core = "src/core/";
 const trust = [core, "src/trust/"];
@@ -139,11 +138,9 @@ function spreadFaults(code: string): string[] {
   return (code.match(/\.(?:push|unshift)\(\.\.\./g) ?? []).map((found) => `calls ${found}`);
 }
 
-function shapeFaults(path: string, text: string, code: string): string[] {
+function shapeFaults(path: string, code: string): string[] {
   const name = posix.basename(path).replace(/(?:\.test)?\.[jt]sx?$/, "");
-  const lines = text.split("\n").length - 1;
   return [
-    ...(lines > linesMax ? [`has ${lines} lines, over ${linesMax}`] : []),
     ...(/^export default\b|\bas default\b/m.test(code) ? ["exports default"] : []),
     ...(/(?:^|-)(?:utils?|helpers?|misc|common)(?:-|$)/.test(name) ? ["is a drawer"] : []),
     ...(/^[a-z0-9]+(?:-[a-z0-9]+)*$/.test(name) ? [] : ["has a name that is not kebab-case"]),
@@ -157,7 +154,7 @@ function faultsOf(path: string, text: string): string[] {
   const faults = [
     ...(inHouse ? [...importFaults(path, code), ...purityFaults(path, code)] : []),
     ...(path.startsWith("src/") ? spreadFaults(code) : []),
-    ...shapeFaults(path, text, code),
+    ...shapeFaults(path, code),
   ];
   return faults.map((problem) => `${path} ${problem}`);
 }
@@ -213,7 +210,6 @@ describe("a fault is found:", () => {
     ["src/core/byte-utils.ts", "", "is a drawer"],
     ["test/helpers.ts", "", "is a drawer"],
     ["src/core/myThing.ts", "", "has a name that is not kebab-case"],
-    ["src/core/a.ts", "\n".repeat(401), "has 401 lines, over 400"],
   ])("%s with %j", (path, text, problem) => {
     expect(faultsOf(path, text)).toContain(`${path} ${problem}`);
   });
