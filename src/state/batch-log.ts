@@ -8,10 +8,9 @@
  * The change feed is built on the numbers: the revision of an entry is its batch number and its index in the batch.
  */
 import { decodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
-import { toCoterieError } from "../core/errors.ts";
 import { authorBytes, hashBytes, nonceBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import type { Store, StoreReader, StoreWriter } from "../core/ports.ts";
+import type { StoreReader, StoreWriter } from "../core/ports.ts";
 import { decodeBundle, encodeBundle, type VerifiedBundle } from "./bundle.ts";
 import { addHeader, dropHeader } from "./header-index.ts";
 import { type Header, headerBytesMax, signatureBytes } from "./header.ts";
@@ -134,20 +133,24 @@ export function lastBatchNumber(store: StoreReader): number {
   return row === undefined ? 0 : new BinaryReader(row).u48();
 }
 
-const readOnlyCodes: ReadonlySet<string> = new Set(["STORE_FULL", "STORE_READ_ONLY"]);
 /** More batches than a power failure can undo. */
 const skippedNumbers = 2 ** 20;
 
+/** Batch numbers over `from`, up to and including `to`, which are never used. */
+export type SkippedNumbers = { readonly from: number; readonly to: number };
+
 /**
- * To be called when a store is opened again: a power failure may have undone the last batches, and readers of the change feed that
- * saw them would miss others with the same numbers. Does nothing if the store is read-only.
+ * The numbers to skip when a store is opened again: a power failure may have undone the last batches, and readers of the change feed
+ * that saw them would miss others with the same numbers.
  */
-export function skipBatchNumbers(store: Store): void {
-  try {
-    store.transaction((tx) => putLastBatchNumber(tx, lastBatchNumber(tx) + skippedNumbers));
-  } catch (error) {
-    if (!readOnlyCodes.has(toCoterieError(error).code)) throw error;
-  }
+export function numbersToSkip(store: StoreReader): SkippedNumbers {
+  const from = lastBatchNumber(store);
+  return { from, to: from + skippedNumbers };
+}
+
+/** Does nothing if they are skipped already. */
+export function skipBatchNumbers(tx: StoreWriter, { to }: SkippedNumbers): void {
+  if (lastBatchNumber(tx) < to) putLastBatchNumber(tx, to);
 }
 
 function putLastBatchNumber(tx: StoreWriter, last: number): void {

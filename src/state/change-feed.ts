@@ -5,7 +5,7 @@
  */
 import { BoundedQueue } from "../core/bounded-queue.ts";
 import type { Clock, StoreReader } from "../core/ports.ts";
-import { BatchRecord, lastBatchNumber, readLiveIndexes } from "./batch-log.ts";
+import { BatchRecord, lastBatchNumber, readLiveIndexes, type SkippedNumbers } from "./batch-log.ts";
 import { decodeEntry } from "./entry.ts";
 import { type LiveEntry, revisionOf } from "./live-entries.ts";
 import type { State } from "./state.ts";
@@ -13,7 +13,14 @@ import { batchNumberOf, batchRecordKey, keyRefOf, tables } from "./tables.ts";
 
 /** A revision that is not below any existing one. */
 export function lastRevision(store: StoreReader): bigint {
-  return revisionOf(lastBatchNumber(store) + 1, 0) - 1n;
+  return lastRevisionOf(lastBatchNumber(store));
+}
+
+const lastRevisionOf = (batchNumber: number): bigint => revisionOf(batchNumber + 1, 0) - 1n;
+
+/** True if a reader can have this revision only from batches that a power failure undid. */
+export function isSkipped(revision: bigint, { from, to }: SkippedNumbers): boolean {
+  return revision > lastRevisionOf(from) && revision < lastRevisionOf(to);
 }
 
 /** A live entry in the feed. */

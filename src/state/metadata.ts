@@ -1,10 +1,10 @@
 /** Metadata of the store: its schema version and secrets, the writer of this node, and the highest timestamp. */
 import { encodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { equals } from "uint8arrays/equals";
-import { CoterieError } from "../core/errors.ts";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { nonceBytes } from "../core/ids.ts";
 import type { Random, Store, StoreReader, StoreWriter } from "../core/ports.ts";
-import { skipBatchNumbers } from "./batch-log.ts";
+import { numbersToSkip, type SkippedNumbers } from "./batch-log.ts";
 import { itemsWithin } from "./range-index.ts";
 import { shardsOf } from "./shards.ts";
 import { endBound, fromDescendingTimestamp, metaKey, schemaVersion, startBound } from "./tables.ts";
@@ -33,6 +33,7 @@ export const storeIdBytes = 8;
 
 type StoreMetadata = {
   readonly salt: Uint8Array;
+  readonly skipped: SkippedNumbers;
   readonly nonce: Uint8Array;
   readonly forks: number;
   readonly highestStamp: bigint;
@@ -42,14 +43,24 @@ type StoreMetadata = {
 export function openStoreMetadata(store: Store, random: Random, origin: string): StoreMetadata {
   checkSchema(store);
   const salt = randomBytesOnce(store, random, metaKeys.salt, 16);
-  if (store.get(metaKeys.store) !== undefined) skipBatchNumbers(store);
+  const isNew = store.get(metaKeys.store) === undefined;
   randomBytesOnce(store, random, metaKeys.store, storeIdBytes);
   return {
     salt,
+    skipped: isNew ? { from: 0, to: 0 } : numbersToSkip(store),
     nonce: openWriterNonce(store, random, origin),
     forks: Number(readNumber(store, metaKeys.forks)),
     highestStamp: highestTimestamp(store),
   };
+}
+
+/** Runs writes that can wait, so that a node on a full or read-only disk still starts and serves reads. */
+export function unlessReadOnly(write: () => void): void {
+  try {
+    write();
+  } catch (error) {
+    if (!["STORE_FULL", "STORE_READ_ONLY"].includes(toCoterieError(error).code)) throw error;
+  }
 }
 
 /** Writes the schema version to a new store. Throws `STORE_VERSION` if the store has another one. */

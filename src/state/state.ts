@@ -18,11 +18,13 @@ import type {
   StoreWriter,
 } from "../core/ports.ts";
 import { type BundleValidation, emptyIngestResult, validateBundle } from "./acceptance.ts";
+import { skipBatchNumbers, type SkippedNumbers } from "./batch-log.ts";
 import type { VerifiedBundle } from "./bundle.ts";
 import {
   batchRecordsAfter,
   type Change,
   changesAfter,
+  isSkipped,
   lastRevision,
   type RawBatchRecord,
 } from "./change-feed.ts";
@@ -37,7 +39,13 @@ import {
   type LiveEntry,
 } from "./live-entries.ts";
 import { type ApplyResult, LiveEntriesWriter } from "./live-entries-writer.ts";
-import { metaKeys, openStoreMetadata, readStoreId, renewStoreId } from "./metadata.ts";
+import {
+  metaKeys,
+  openStoreMetadata,
+  readStoreId,
+  renewStoreId,
+  unlessReadOnly,
+} from "./metadata.ts";
 import { countValues, listNamespaces } from "./namespaces.ts";
 import { type HeldEntry, Quarantine } from "./quarantine.ts";
 import { Quota } from "./quota.ts";
@@ -103,8 +111,7 @@ export class State {
   readonly #provenForks = new QuickLRU<string, true>({ maxSize: limits.forkMemoryMax });
   readonly unshared: UnsharedWrites;
   readonly quota: Quota;
-  /** Revisions in between were skipped at the start, see `skipBatchNumbers`. */
-  readonly #skipped: { readonly from: bigint; readonly to: bigint };
+  readonly #skipped: SkippedNumbers;
   #forks: number;
   #events: StateEvents | undefined;
 
@@ -113,9 +120,8 @@ export class State {
     this.#options = options;
     this.#store = options.store;
     this.quota = new Quota(options.store, options.quotaBytes ?? (() => Number.POSITIVE_INFINITY));
-    const from = lastRevision(this.#store);
     const meta = openStoreMetadata(options.store, options.random, options.origin);
-    this.#skipped = { from, to: lastRevision(this.#store) };
+    this.#skipped = meta.skipped;
     this.#boundaries = new BoundaryHasher(meta.salt);
     this.#own = new LocalWriter(options.identity.publicKey, meta.nonce);
     this.#forks = meta.forks;
@@ -127,7 +133,10 @@ export class State {
       openWriter: (tx) => this.#openWriter(tx),
       changed: (keys) => this.#events?.changed(keys),
     });
-    if (!this.unshared.exist) forgetFormerWriters(this.#store, this.#own);
+    unlessReadOnly(() => {
+      this.#store.transaction((tx) => skipBatchNumbers(tx, this.#skipped));
+      if (!this.unshared.exist) forgetFormerWriters(this.#store, this.#own);
+    });
     options.roster?.add([...storedStatements(this.#store, options.network)]);
   }
 
@@ -178,8 +187,7 @@ export class State {
 
   /** False for a revision that never was, or that a power failure undid before this start. */
   hasRevision(revision: bigint): boolean {
-    const { from, to } = this.#skipped;
-    return revision <= this.revision() && (revision <= from || revision >= to);
+    return revision <= this.revision() && !isSkipped(revision, this.#skipped);
   }
 
   changesAfter(after: bigint, limit: number): Change[] {
@@ -324,6 +332,7 @@ export class State {
   }
 
   #openWriter(tx: StoreWriter): LiveEntriesWriter {
+    skipBatchNumbers(tx, this.#skipped); // the disk may have been full at the start
     return new LiveEntriesWriter(tx, this.#boundaries, this.#own);
   }
 

@@ -295,6 +295,31 @@ const regressions: readonly Regression[] = [
       },
     },
   },
+  {
+    bug: "the simulator took a start that an I/O error had refused for a violation",
+    plan: {
+      seed: 5550089,
+      nodes: 3,
+      delayMs: 10,
+      connectionsWanted: 2,
+      newer: [],
+      healMs: 12000,
+      operations: [],
+      faults: [
+        { atMs: 4000, forMs: 1000, kind: "crash", node: 2, how: "power cut" },
+        {
+          atMs: 4500,
+          forMs: 4000,
+          kind: "disk",
+          node: 2,
+          full: false,
+          writeErrors: 1,
+          flushErrors: 0,
+          readErrors: 0,
+        },
+      ],
+    },
+  },
 ];
 
 test.each(regressions)("$bug", async ({ plan }) => {

@@ -146,7 +146,7 @@ export class SimDisk {
   #mayWrite(): void {
     if (this.faults.full) throw new CoterieError("STORE_FULL", "the store refused a write: full");
     if (this.#prng.chance(this.faults.writeErrors)) {
-      throw new CoterieError("STORE_FAILED", "the store refused a write: input/output error");
+      throw new CoterieError("STORE_FAILED", injectedWriteError);
     }
   }
 
@@ -202,6 +202,7 @@ export class SimDisk {
 }
 
 export const injectedReadError = "the simulated disk could not be read";
+export const injectedWriteError = "the store refused a write: input/output error";
 
 function nameOf(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");

@@ -15,7 +15,7 @@ import { cutLinks, shapeLinks } from "./link-faults.ts";
 import { Model, type Told } from "./model.ts";
 import type { Fault, Operation, Plan } from "./plan.ts";
 import { Prng } from "./prng.ts";
-import { injectedReadError } from "./sim-disk.ts";
+import { injectedReadError, injectedWriteError } from "./sim-disk.ts";
 import type { Internet } from "./sim-net.ts";
 import { type Process, SimNode } from "./sim-node.ts";
 import { Trace } from "./trace.ts";
@@ -180,7 +180,7 @@ class Simulation {
     return this.#agree();
   }
 
-  /** A disk that cannot be read at start is tried again, as a supervisor would. */
+  /** A start that fails with an I/O error is tried again, as a supervisor would. */
   #start(node: SimNode): void {
     if (this.#held.has(node)) return;
     if (node.isStopping) {
@@ -190,7 +190,8 @@ class Simulation {
     try {
       node.start();
     } catch (error) {
-      this.#threw(error, "starting failed");
+      const isWriteError = toCoterieError(error).message === injectedWriteError;
+      if (!isWriteError) this.#threw(error, "starting failed");
       this.#time.after(restartMs, () => this.#start(node));
     }
   }

@@ -4,6 +4,7 @@ import { CoterieError } from "../../src/core/errors.ts";
 import type { Store } from "../../src/core/ports.ts";
 import type { State } from "../../src/state/state.ts";
 import { getRegister, registerKeyRef, registerType } from "../../src/types/register.ts";
+import { failingStore } from "../support/failing-store.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import {
   makeBatch,
@@ -158,20 +159,25 @@ describe("the change feed", () => {
     expect(others).toEqual([]);
   });
 
-  test("misses nothing after a power failure undid changes that a reader had seen", () => {
+  test.each([
+    ["has space", undefined],
+    ["is full", 0],
+  ])("misses nothing that follows a power failure, if the disk %s at the start", (_, writes) => {
     const { store, state } = open();
     const write = (to: State, key: string): void => {
       to.write([{ namespace: "default", entries: [register(key, "v")] }], wallMs);
     };
     write(state, "a");
-    const flushed = memoryStore();
+    const flushed = failingStore(memoryStore());
     flushed.transaction((tx) => {
       const all = { from: Uint8Array.of(0), to: Uint8Array.of(0xff) };
       for (const { key, value } of store.range(all)) tx.put(key, value);
     });
     const lastFlushed = state.revision();
     for (const key of ["b", "c"]) write(state, key);
+    flushed.failAfter(writes);
     const restarted = openState(flushed);
+    flushed.failAfter(undefined);
     expect(restarted.hasRevision(state.revision())).toBe(false);
     for (const revision of [lastFlushed, restarted.revision()]) {
       expect(restarted.hasRevision(revision)).toBe(true);
@@ -179,6 +185,7 @@ describe("the change feed", () => {
     for (const key of ["d", "e", "f"]) write(restarted, key);
     const changes = restarted.changesAfter(state.revision(), 10);
     expect(changes.map(({ keyRef }) => keyRef.key)).toEqual(["d", "e", "f"]);
+    expect(restarted.hasRevision(state.revision())).toBe(false);
   });
 
   test("can be read after a start on a full disk", () => {
