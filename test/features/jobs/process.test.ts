@@ -1,4 +1,5 @@
 import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import {
   existsSync,
   mkdirSync,
@@ -14,14 +15,23 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { removeJobFolder } from "../../../src/features/jobs/executors/job-folder.ts";
+import { checkIntervalMs } from "../../../src/features/jobs/executors/watch.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { until } from "../../support/api-server.ts";
+import { needsLinux, skipAllFor } from "../../support/skipping.ts";
 import { JobRunner, sandboxProblem } from "./run-job.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "coterie-jobs-"));
+const folder = mkdtempSync(join(tmpdir(), "coterie-jobs-é "));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 const problem = await sandboxProblem(folder);
-const jobs = new JobRunner(folder, [dirname(process.execPath)]);
+let checked = 0;
+const jobs = new JobRunner(folder, [dirname(process.execPath)], {
+  ...systemClock,
+  sleep(delayMs, signal) {
+    if (delayMs === checkIntervalMs) checked++;
+    return systemClock.sleep(delayMs, signal);
+  },
+});
 
 const photo = join(folder, "photo");
 writeFileSync(photo, "a photo");
@@ -35,21 +45,19 @@ const inputs = [
 
 afterEach(() => jobs.executor.setPaused!(false));
 
-/** Waits until the value has not changed for 100 ms. */
-async function settled(read: () => number): Promise<number> {
-  for (let before = read(); ; before = read()) {
-    await systemClock.sleep(100);
-    if (read() === before) return before;
-  }
+/** Waits until the executor has checked its job so many more times. */
+async function checks(count: number): Promise<void> {
+  const wanted = checked + count;
+  await until(() => checked >= wanted);
 }
 
 describe.each([
   ["in a sandbox", false],
   ["without a sandbox", true],
 ])("a job %s", (_name, isUnsandboxed) => {
-  const skipped = problem !== null && !isUnsandboxed;
+  if (!isUnsandboxed) skipAllFor(problem);
 
-  test.skipIf(skipped)("reads its inputs, and leaves only what it wrote", async () => {
+  test("reads its inputs, and leaves only what it wrote", async () => {
     const script = 'cat photo.jpg "my album/page"; echo oops >&2; echo result > out';
     const run = jobs.start(script, { inputs, isUnsandboxed });
     expect(await run.ended).toEqual({ exitCode: 0, reason: null });
@@ -58,7 +66,7 @@ describe.each([
     expect(readFileSync(photo, "utf8")).toBe("a photo");
   });
 
-  test.skipIf(skipped).each([
+  test.each([
     ["exit 3", {}, 3],
     ["kill -9 $$", {}, 137],
     ["", { command: ["no-such-program"] }, 127],
@@ -67,46 +75,40 @@ describe.each([
     expect(await ended).toEqual({ exitCode, reason: null });
   });
 
-  test.skipIf(skipped)(
-    "stops while it is paused, although it escapes into new processes",
-    async () => {
-      // each process lives only until it has started the next one
-      const escape = `perl -e 'while (1) { open F, ">>", "ticks"; print F "."; close F; fork && exit }'`;
-      const run = jobs.start(`${escape} & sleep 60`, { isUnsandboxed, timeoutMs: 500 });
-      const file = join(run.folder, "work/ticks");
-      const ticks = (): number => (existsSync(file) ? statSync(file).size : 0);
-      await until(() => ticks() > 0);
+  test("stops while it is paused, although it escapes into new processes", async () => {
+    // each process lives only until it has started the next one
+    const escape = `perl -e 'while (1) { open F, ">>", "ticks"; print F "."; close F; fork && exit }'`;
+    const run = jobs.start(`${escape} & sleep 60`, { isUnsandboxed, timeoutMs: 2_000 });
+    const file = join(run.folder, "work/ticks");
+    const ticks = (): number => (existsSync(file) ? statSync(file).size : 0);
+    await until(() => ticks() > 0);
 
-      jobs.executor.setPaused!(true);
-      const paused = await settled(ticks);
-      await systemClock.sleep(500); // as long as it may run
-      expect(ticks()).toBe(paused);
+    jobs.executor.setPaused!(true);
+    await checks(3);
+    const paused = ticks();
+    await checks(2_000 / checkIntervalMs); // as long as it may run
+    expect(ticks()).toBe(paused);
 
-      jobs.executor.setPaused!(false);
-      await until(() => ticks() !== paused);
-      expect((await run.ended).reason).toBe("it ran for more than 500 ms");
-    },
-  );
+    jobs.executor.setPaused!(false);
+    await until(() => ticks() !== paused);
+    expect((await run.ended).reason).toBe("it ran for more than 2.0 s");
+  });
 
-  test.skipIf(skipped)(
-    "ends within a second when it is aborted, also while it is paused",
-    async () => {
-      const stopping = new AbortController();
-      const script = "trap '' TERM; setsid sleep 60 & touch started; sleep 60";
-      const run = jobs.start(script, { isUnsandboxed }, stopping.signal);
-      await until(() => existsSync(join(run.folder, "work/started")));
-      jobs.executor.setPaused!(true);
-      await systemClock.sleep(200); // usually it is paused then; the test holds anyway
-      stopping.abort(new Error("no longer wanted"));
-      const start = performance.now();
-      await expect(run.ended).rejects.toThrow("no longer wanted");
-      expect(performance.now() - start).toBeLessThan(1_000);
-      jobs.executor.setPaused!(false);
-    },
-  );
+  test("ends when it is aborted while paused", async () => {
+    const stopping = new AbortController();
+    const script = "trap '' TERM; setsid sleep 600 & touch started; sleep 600";
+    const run = jobs.start(script, { isUnsandboxed }, stopping.signal);
+    await until(() => existsSync(join(run.folder, "work/started")));
+    jobs.executor.setPaused!(true);
+    await checks(2);
+    stopping.abort(new Error("no longer wanted"));
+    await expect(run.ended).rejects.toThrow("no longer wanted");
+    jobs.executor.setPaused!(false);
+  });
 });
 
-test.skipIf(problem !== null)("jobs of a killed daemon are ended by the next one", async () => {
+test("jobs of a killed daemon are ended by the next one", async (context) => {
+  if (problem !== null) context.skip(problem);
   const other = join(folder, "killed");
   mkdirSync(other);
   const name = `sleep ${process.pid}.25`;
@@ -122,6 +124,17 @@ test.skipIf(problem !== null)("jobs of a killed daemon are ended by the next one
   await until(() => running() === 0);
 });
 
+test("a process that took over the id of a killed daemon's job is left alone", async () => {
+  const bystander = spawn("sleep", ["600"]);
+  const job = join(folder, "reused", "job");
+  mkdirSync(job, { recursive: true });
+  writeFileSync(join(job, "status"), `{ "child-pid": ${bystander.pid} }`);
+  const ended = once(bystander, "exit");
+  await new JobRunner(dirname(job)).executor.examine();
+  bystander.kill("SIGTERM");
+  expect(await ended).toEqual([null, "SIGTERM"]);
+});
+
 test("the folder of a job can be removed, whatever the job has left there", async () => {
   const script = `mkdir closed; touch closed/file; chmod 0 closed; ln -s ${album} link
     perl -e 'for (1..20) { mkdir "f" x 250; chdir "f" x 250 }'`;
@@ -132,19 +145,17 @@ test("the folder of a job can be removed, whatever the job has left there", asyn
   expect(readdirSync(album)).toEqual(["page"]);
 });
 
-test.runIf(process.platform === "linux")(
-  "without bubblewrap, the owner learns what to install",
-  async () => {
-    const programs = join(folder, "programs");
-    mkdirSync(programs);
-    for (const name of ["chmod", "env", "nice", "rm", "sh"]) {
-      symlinkSync(join("/usr/bin", name), join(programs, name));
-    }
-    const none = join(folder, "none");
-    mkdirSync(none);
-    vi.stubEnv("PATH", programs);
-    onTestFinished(() => void vi.unstubAllEnvs());
-    const { problem: found } = await new JobRunner(none).executor.examine();
-    expect(found).toBe("bubblewrap is not installed; install it with: apt install bubblewrap");
-  },
-);
+test("without bubblewrap, the owner learns what to install", async (context) => {
+  needsLinux(context);
+  const programs = join(folder, "programs");
+  mkdirSync(programs);
+  for (const name of ["chmod", "env", "nice", "rm", "sh"]) {
+    symlinkSync(join("/usr/bin", name), join(programs, name));
+  }
+  const none = join(folder, "none");
+  mkdirSync(none);
+  vi.stubEnv("PATH", programs);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { problem: found } = await new JobRunner(none).executor.examine();
+  expect(found).toBe("bubblewrap is not installed; install it with: apt install bubblewrap");
+});

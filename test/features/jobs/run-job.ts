@@ -37,9 +37,9 @@ export class JobRunner {
   readonly executor: Executor;
   readonly folder: string;
 
-  constructor(folder: string, programFolders: readonly string[] = []) {
+  constructor(folder: string, programFolders: readonly string[] = [], clock = systemClock) {
     this.folder = folder;
-    this.executor = createProcessExecutor({ clock: systemClock, folder, programFolders });
+    this.executor = createProcessExecutor({ clock, folder, programFolders });
   }
 
   start(script: string, changes: Partial<JobToRun> = {}, signal?: AbortSignal): JobRun {
@@ -64,6 +64,5 @@ export class JobRunner {
 /** Why jobs cannot run in a sandbox here; null if they can. */
 export async function sandboxProblem(folder: string): Promise<string | null> {
   const { problem } = await new JobRunner(folder).executor.examine();
-  if (problem !== null) process.stderr.write(`tests of sandboxed jobs are skipped: ${problem}\n`);
   return problem;
 }

@@ -3,6 +3,7 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { skipAllFor } from "../../support/skipping.ts";
 import { JobRunner, sandboxProblem } from "./run-job.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-jobs-"));
@@ -41,7 +42,9 @@ afterAll(() => {
 /** What `script` prints in a sandbox; errors are part of it. */
 const printed = (script: string): Promise<string> => jobs.outputOf(`exec 2>&1; ${script}; exit 0`);
 
-describe.skipIf(problem !== null)("a job in a sandbox cannot", () => {
+describe("a job in a sandbox cannot", () => {
+  skipAllFor(problem);
+
   test("read files of the daemon or its environment", async () => {
     const output = await printed(`cat ${folder}/key; cat /proc/*/environ; env; ls ${folder}`);
     expect(output).toContain(`${folder}/key: No such file`);
@@ -78,16 +81,14 @@ describe.skipIf(problem !== null)("a job in a sandbox cannot", () => {
     expect(await printed("touch /tmp/a b && echo yes")).toBe("yes\n");
   });
 
-  test.runIf(process.arch === "x64")(
-    "use keys of the user, or memory that belongs to no process",
-    async () => {
-      const [keyctl, memfdCreate, shmget] = [250, 319, 29];
-      for (const call of [keyctl, memfdCreate, shmget]) {
-        const output = await printed(`perl -e 'print syscall(${call}, 0, 0, 0), " $!"'`);
-        expect(output).toBe("-1 Function not implemented");
-      }
-    },
-  );
+  test("use keys of the user, or memory that belongs to no process", async (context) => {
+    context.skip(process.arch !== "x64", "this processor is not x64");
+    const [keyctl, memfdCreate, shmget] = [250, 319, 29];
+    for (const call of [keyctl, memfdCreate, shmget]) {
+      const output = await printed(`perl -e 'print syscall(${call}, 0, 0, 0), " $!"'`);
+      expect(output).toBe("-1 Function not implemented");
+    }
+  });
 
   test("end processes of others, or leave its own running", async () => {
     const name = `sleep ${process.pid}.5`;

@@ -1,15 +1,15 @@
 /** Starts the processes of a job, pauses them and ends them all, without the help of a service manager. */
-import { execFile, spawn } from "node:child_process";
+import { spawn, type StdioOptions } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
 import { errnoOf } from "../../../host/files.ts";
 import { signalGroup } from "../../../host/run-command.ts";
 import type { JobToRun } from "./executor.ts";
-import { readStatus } from "./sandbox.ts";
+import { openPidNamespace, type PidNamespace } from "./pid-namespace.ts";
+import { holdDescriptor, readStatus } from "./sandbox.ts";
 import { areStopped, ifPresent, type ProcessList, processesIn } from "./usage.ts";
 
 export interface JobProcesses {
@@ -25,52 +25,80 @@ export interface JobProcesses {
 }
 
 const pollMs = 5;
+const resumeTriesMax = 15;
 
-/** Processes in a sandbox have a process id namespace of their own, which ends with its first process. */
+/** Processes in a sandbox have a PID namespace of their own, which ends with its first process. `command` must have `isHeld`. */
 export function startSandboxed(
   folder: string,
   command: readonly string[],
   clock: Clock,
 ): JobProcesses {
-  const group = startGroup(folder, command);
+  const stdio = [...Array<"ignore">(holdDescriptor).fill("ignore"), "pipe" as const];
+  const group = startGroup(folder, command, stdio);
+  const openNamespace = async (): Promise<PidNamespace | undefined> => {
+    while (!group.isOver()) {
+      const { pid, pidNamespace } = await readStatus(folder);
+      if (pid !== undefined && pidNamespace !== undefined)
+        return openPidNamespace(pid, pidNamespace, clock);
+      await clock.sleep(pollMs);
+    }
+    return undefined;
+  };
+  const namespace = openNamespace().finally(() => group.stdio.at(holdDescriptor)?.destroy());
+  const isAlive = async (): Promise<boolean> => isRunning((await readStatus(folder)).pid);
   const waitForAll = async (): Promise<undefined> => {
-    await group.exited;
-    const { pid } = await readStatus(folder);
-    while (isRunning(pid)) await clock.sleep(pollMs);
+    const [opened] = await Promise.all([namespace, group.exited]);
+    opened?.close();
+    while (await isAlive()) await clock.sleep(pollMs);
+  };
+  const signalAll = async (signal: "STOP" | "CONT"): Promise<boolean> => {
+    try {
+      return (await (await namespace)?.signalAll(signal)) ?? false;
+    } catch (error) {
+      if ((await list()).pids.length > 0) throw toCoterieError(error);
+      return false; // a namespace that is ending admits no process
+    }
   };
   const list = sandboxLister(folder);
+  let isSignalled = false;
   return {
     isMemoryLimited: false,
     ended: waitForAll(),
     kill: async () => group.signal("SIGKILL"),
     async pause() {
-      if (areStopped(await list())) return true;
-      await signalFromInside(folder, "STOP");
-      return areStopped(await list());
+      // a list misses short-lived processes, so it counts only after a signal
+      if (isSignalled && areStopped(await list())) return true;
+      isSignalled = await signalAll("STOP");
+      return isSignalled && areStopped(await list());
     },
-    resume: () => signalFromInside(folder, "CONT"),
+    async resume() {
+      isSignalled = false;
+      for (let tries = 0; tries < resumeTriesMax; tries++) {
+        if ((await signalAll("CONT")) || !areStopped(await list())) return;
+      }
+    },
     list,
   };
 }
 
 /** Starts a command in a process group of its own. When it exits, the rest of the group is ended. */
-function startGroup(folder: string, [program = "", ...words]: readonly string[]) {
-  const child = spawn(program, words, {
-    env: jobEnvironment(folder),
-    detached: true,
-    stdio: "ignore",
-  });
+function startGroup(
+  folder: string,
+  [program = "", ...words]: readonly string[],
+  stdio: StdioOptions = "ignore",
+) {
+  const child = spawn(program, words, { env: jobEnvironment(folder), detached: true, stdio });
   const exited = new Promise<void>((resolve, reject) => {
     child.once("error", reject).once("exit", () => {
       signalGroup(child, "SIGKILL");
       resolve();
     });
   });
+  const isOver = (): boolean => child.exitCode !== null || child.signalCode !== null;
   const signal = (name: NodeJS.Signals): void => {
-    const isOver = child.exitCode !== null || child.signalCode !== null;
-    if (!isOver) signalGroup(child, name); // later, another group could have its id
+    if (!isOver()) signalGroup(child, name); // later, another group could have its id
   };
-  return { exited, signal };
+  return { exited, isOver, signal, stdio: child.stdio };
 }
 
 /** Returns a function that lists the processes in the sandbox of a job. */
@@ -80,23 +108,15 @@ export function sandboxLister(folder: string): () => Promise<ProcessList> {
     pid ??= (await readStatus(folder)).pid;
     const root = `/proc/${pid}/root`;
     // while the sandbox is set up, it still sees the processes of the machine
-    const isReady = inodeOf(join(root, "work")) === inodeOf(join(folder, "work"));
+    const work = fileIdOf(join(folder, "work"));
+    const isReady = work !== undefined && work === fileIdOf(join(root, "work"));
     return isReady ? { root, pids: processesIn(root) } : { root: "/", pids: [] };
   };
 }
 
-const inodeOf = (path: string): number => ifPresent(() => statSync(path).ino, 0);
-
-/** Only inside of a process id namespace does one call reach all of its processes, so that none can escape by starting another. */
-async function signalFromInside(folder: string, signal: "STOP" | "CONT"): Promise<void> {
-  const { pid } = await readStatus(folder);
-  // others than root have the right to enter only in the user namespace
-  const rights = process.getuid?.() === 0 ? [] : ["--user", "--preserve-credentials"];
-  const words = [`--target=${pid}`, ...rights, "--pid"];
-  const kill = `kill -${signal} -1 || :`; // it fails if there are none yet
-  await promisify(execFile)("nsenter", [...words, "sh", "-c", kill]).catch((error: unknown) => {
-    if (isRunning(pid)) throw toCoterieError(error);
-  });
+function fileIdOf(path: string): string | undefined {
+  const stat = ifPresent(() => statSync(path), undefined);
+  return stat && `${stat.dev}:${stat.ino}`;
 }
 
 /** False for a process that has ended but was not waited for. */
@@ -196,7 +216,7 @@ function signalProcess(pid: number, signal: NodeJS.Signals): void {
 export function processesBelow(folder: string): ProcessList {
   const variable = `\0${folderVariable}=${folder}`;
   const pids = processesIn("/").filter((pid) => {
-    const environment = ifPresent(() => readFileSync(join("/proc", pid, "environ"), "latin1"), "");
+    const environment = ifPresent(() => readFileSync(join("/proc", pid, "environ"), "utf8"), "");
     return ["\0", "/"].some((end) => `\0${environment}`.includes(variable + end));
   });
   return { root: "/", pids };

@@ -62,7 +62,7 @@ async function startInSandbox(job: JobToRun, options: RunOptions): Promise<JobPr
   const { clock, programFolders, hasSystemd } = options;
   await prepareSandbox(job.folder);
   const commandOf = process.getuid?.() === 0 ? sandboxCommandOfRoot : sandboxCommand;
-  const words = commandOf({ ...job, programFolders });
+  const words = commandOf({ ...job, programFolders, isHeld: !hasSystemd });
   if (!hasSystemd) return startSandboxed(job.folder, words, clock);
   return startUnit(job, { words, list: sandboxLister(job.folder) }, clock);
 }

@@ -14,7 +14,11 @@ export type SandboxedJob = Pick<
 > & {
   /** Further folders with programs, which jobs can read at the same paths. */
   readonly programFolders: readonly string[];
+  /** If true, the set-up waits until the other end of `holdDescriptor` is closed. */
+  readonly isHeld?: boolean;
 };
+
+export const holdDescriptor = 5;
 
 /** Threads count as processes. */
 export const processesMax = 512;
@@ -124,6 +128,8 @@ function bubblewrap({ folder, inputs, programFolders, ...job }: SandboxedJob): s
     ["--proc", "/proc"],
     ["--dev", "/dev"],
     ["--size", String(Math.ceil(job.memoryBytes / 2)), "--tmpfs", "/dev/shm"],
+    // copying it takes until its end, and the next mount hides the copy
+    job.isHeld === true ? ["--file", String(holdDescriptor), "/tmp/held"] : [],
     ["--bind", `${folder}/tmp`, "/tmp"],
     ["--bind", `${folder}/work`, "/work"],
     ...inputs.map(({ name, path }) => ["--ro-bind", path, `/work/${name}`]),
@@ -152,6 +158,8 @@ function environmentOptions(programFolders: readonly string[], cpus: number): st
 export type JobStatus = {
   /** The first process of the sandbox. All others end with it. */
   readonly pid: number | undefined;
+  /** The inode of its PID namespace. */
+  readonly pidNamespace: number | undefined;
   /** Undefined until the program has ended, and for good if it was never started; then `stderr` says why. */
   readonly exitCode: number | undefined;
 };
@@ -165,5 +173,9 @@ export async function readStatus(folder: string): Promise<JobStatus> {
     const found = new RegExp(`"${name}": (\\d+)`).exec(text)?.[1];
     return found === undefined ? undefined : Number(found);
   };
-  return { pid: numberOf("child-pid"), exitCode: numberOf("exit-code") };
+  return {
+    pid: numberOf("child-pid"),
+    pidNamespace: numberOf("pid-namespace"),
+    exitCode: numberOf("exit-code"),
+  };
 }

@@ -9,7 +9,7 @@ import { diskReason, memoryOf, memoryReason, timeReason } from "./usage.ts";
 
 /** Jobs are ended when less than this part of the memory is left for the owner of the machine. */
 const reservedShare = 0.05;
-const checkIntervalMs = 200;
+export const checkIntervalMs = 200;
 /** How many times in a row a job may be found running while it should be paused. */
 const pauseTriesMax = 15;
 
