@@ -1,4 +1,5 @@
 import { defineConfig } from "vitest/config";
+import { skippedReporter } from "./test/support/skipped-reporter.ts";
 
 /** Packages, attacks, guides, browsers, and disks and machines that fail: `npm run test:slow`. */
 const slowTests = [
@@ -17,8 +18,8 @@ const slowTests = [
   "test/features/admin/passphrase.test.ts",
   "test/features/council/daemons.test.ts",
   "test/features/council/fencing.test.ts",
+  "test/features/files/large-vectors.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",
-  "test/features/jobs/slurm.test.ts",
   "test/host/net/process.test.ts",
   "test/host/net/rejoin.test.ts",
   "test/hostile/false-copies.test.ts",
@@ -35,17 +36,28 @@ const slowTests = [
   "test/testnet/ui.test.ts",
 ];
 
+const onlyAsRoot = ["test/features/jobs/slurm.test.ts"];
+/** The product takes other paths as root, so these run as both users. */
+const alsoAsRoot = [
+  "test/features/jobs/{hostile-jobs,pid-namespace,process,sandbox}.test.ts",
+  "test/testnet/netns/program.test.ts",
+];
+
+const suites = [
+  { name: "fast", include: ["test/**/*.test.ts"], exclude: [...slowTests, ...onlyAsRoot] },
+  { name: "slow", include: slowTests },
+  { name: "root", include: [...onlyAsRoot, ...alsoAsRoot] },
+];
+
 export default defineConfig({
   test: {
-    ...(process.env["COTERIE_TEST_SLOW"] === "1"
-      ? { include: slowTests }
-      : { include: ["test/**/*.test.ts"], exclude: slowTests }),
+    projects: suites.map((test) => ({ extends: true, test })),
     pool: "forks",
     isolate: false, // loading and compiling the code again for each file takes a third of the CPU time
     maxWorkers: 4, // many tests wait for real processes
     testTimeout: 60_000,
     hookTimeout: 60_000,
     teardownTimeout: 10_000,
-    reporters: ["default"],
+    reporters: ["default", skippedReporter(process.env["COTERIE_TEST_STRICT"] === "1")],
   },
 });

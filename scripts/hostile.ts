@@ -1,7 +1,7 @@
 /**
  * `npm run hostile [-- --seconds 10] [--faults 1000]`: hostile members attack honest nodes in every way that `test/hostile`
  * knows, for so many seconds each, and so many stores are damaged at random. Prints what each attack achieved. Exit code 1 if an
- * honest node was harmed. `npm test` runs the same for a shorter time.
+ * honest node was harmed. The test suites run the same for a shorter time.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";

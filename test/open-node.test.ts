@@ -63,14 +63,28 @@ test("a node that has stopped leaves its process alone, also what it had planned
   const folder = temporaryFolder();
   const input = join(folder, "input");
   writeFileSync(input, "1");
+  const pending = new Set<() => void>();
+  const { after } = systemClock;
+  const timers = vi.spyOn(systemClock, "after").mockImplementation((delayMs, run) => {
+    const cancel = after(delayMs, () => {
+      pending.delete(run);
+      run();
+    });
+    pending.add(run);
+    return () => {
+      pending.delete(run);
+      cancel();
+    };
+  });
+  onTestFinished(() => timers.mockRestore());
   const { client, stop } = await open(join(folder, "node"));
   const json = { jobs: [{ command: ["true"], inputs: [{ path: input }] }] };
   for await (const { id } of client.stream("POST /v1/jobs", { json })) {
     await client.request("DELETE /v1/jobs/{id}", { id });
   }
+  expect(pending.size).toBeGreaterThan(0); // among them, the release of the input
   await stop();
-  // the input would be released now; an exception in a timer fails this file
-  await systemClock.sleep(1_200);
+  for (const run of Array.from(pending)) expect(run).not.toThrow();
 });
 
 test("a node that is stopped while it starts leaves nothing open", async () => {

@@ -115,7 +115,6 @@ test("npm does not ask those who install the package to allow its scripts", () =
 test("installed into an empty folder, it runs without what only developers need", async (context) => {
   const home = join(folder, "empty");
   if (!(await install(join(folder, packed.filename), home))) {
-    console.log("skipped: the npm registry cannot be reached");
     context.skip("the npm registry cannot be reached");
   }
   for (const tool of ["typescript", "vitest", "oxlint", "fast-check", "node"]) {

@@ -43,7 +43,6 @@ test("the archive runs on a machine without Node", async (context) => {
     await run(process.execPath, ["scripts/package.ts", "--out", release], { cwd: root });
   } catch (error) {
     if (!noRegistry.test(String(error))) throw error;
-    console.log("skipped: the npm registry cannot be reached");
     context.skip("the npm registry cannot be reached");
   }
   await run("sha256sum", ["--check", "SHA256SUMS"], { cwd: release });

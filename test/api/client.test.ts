@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Client, createClient } from "../../src/client.ts";
 import { collect, startFixture, until } from "../support/api-server.ts";
+import { needsOrdinaryUser } from "../support/skipping.ts";
 
 let folder: string;
 let socketPath: string;
@@ -51,7 +52,8 @@ describe("no answer", () => {
     });
   });
 
-  test.skipIf(process.getuid?.() === 0)("a socket of another user is refused", async () => {
+  test("a socket of another user is refused", async (context) => {
+    needsOrdinaryUser(context);
     await serveWith((_request, response) => response.end("{}"));
     chmodSync(socketPath, 0);
     await expect(client.request("GET /v1/status")).rejects.toMatchObject({ code: "REFUSED" });

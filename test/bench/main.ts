@@ -12,6 +12,7 @@ import { files } from "./files.ts";
 import { group } from "./group.ts";
 import { history } from "./history.ts";
 import { keys } from "./keys.ts";
+import { largeInputs } from "./large-inputs.ts";
 import { mesh } from "./mesh.ts";
 import { million } from "./million.ts";
 import { put } from "./put.ts";
@@ -42,6 +43,7 @@ const all: readonly Benchmark[] = [
   mesh,
   million,
   keys,
+  largeInputs,
   transfer,
   transferMany,
   history(values.history),

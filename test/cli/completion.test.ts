@@ -1,4 +1,4 @@
-import { execFile, spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -8,6 +8,7 @@ import { createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { commands } from "../../src/features/index.ts";
 import { entry, run, temporaryFolder } from "../support/cli-process.ts";
+import { needsProgram } from "../support/skipping.ts";
 
 const offered = (...words: string[]) => complete(createProgram(commands, processIo()), words);
 
@@ -62,8 +63,8 @@ const askers: Readonly<Record<string, readonly string[]>> = {
 };
 
 describe.each(Object.entries(askers))("%s", (shell, asker) => {
-  const isPresent = spawnSync(shell, ["-c", "exit 0"]).status === 0;
-  test.skipIf(!isPresent)("asks coterie for the next word", async () => {
+  test("asks coterie for the next word", async (context) => {
+    needsProgram(context, shell);
     const env = { ...process.env, PATH: `${folder.path}:${process.env["PATH"]}` };
     const words = ["coterie", "kv", "p"];
     const { stdout } = await promisify(execFile)(shell, [...asker, ...words], { env });

@@ -1,6 +1,7 @@
 /** What people see in a real browser, with two real daemons. */
 import { afterAll, beforeAll, describe, vi } from "vitest";
-import { findChromium } from "../support/chromium.ts";
+import { chromiumProblem, executablePath } from "../support/chromium.ts";
+import { skipAllFor } from "../support/skipping.ts";
 import { type Setup, startSetup } from "./in-browser/setup.ts";
 import { testPage } from "./in-browser/ui.ts";
 import { testWebApps } from "./in-browser/web-apps.ts";
@@ -8,12 +9,12 @@ import { testWebService } from "./in-browser/web-service.ts";
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
-const executablePath = findChromium("browser.test.ts");
+describe("in a browser", () => {
+  skipAllFor(chromiumProblem);
 
-describe.skipIf(executablePath === undefined)("in a browser", () => {
   let setup: Setup | undefined;
   beforeAll(async () => {
-    setup = await startSetup(executablePath!);
+    if (executablePath !== undefined) setup = await startSetup(executablePath);
   });
   afterAll(() => setup?.stop());
 

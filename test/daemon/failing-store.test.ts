@@ -6,6 +6,7 @@ import { coterie } from "../support/coterie-command.ts";
 import { launchPair } from "../support/daemon-pair.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { type DaemonProcess, root, until } from "../support/daemon-process.ts";
+import { needsLinux } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
@@ -90,24 +91,22 @@ test("a byte that changes while the daemon runs is found when it is read, and th
   expect(other.log().map(({ message }) => message)).toContain("repairing the store");
 });
 
-test.skipIf(process.platform !== "linux")(
-  "after a failed flush the daemon ends with code 1, and can be started again",
-  async () => {
-    const dataDir = temporaryFolder();
-    const first = await daemonOfTest({ dataDir });
-    expect(await coterie(["kv", "put", "a", "1"], { dataDir })).toMatchObject({ code: 0 });
-    await first.kill();
-    await setPlugins(dataDir, "break-store.ts");
-    const failing = await daemonOfTest({ dataDir });
-    const put = await coterie(["kv", "put", "a", "2"], { dataDir });
-    expect(put.code).not.toBe(0);
-    expect(await failing.ended).toEqual({ code: 1, signal: null });
-    expect(failing.log().find(({ message }) => message === "the store has failed")).toMatchObject({
-      fields: { code: "STORE_FAILED", hint: expect.stringContaining("start the daemon again") },
-    });
-    expect(await coterie(["config", "set", "plugins", ""], { dataDir })).toMatchObject({ code: 0 });
-    await daemonOfTest({ dataDir });
-    // the second put was written, but never acknowledged
-    expect((await coterie(["kv", "get", "a"], { dataDir })).out.trim()).toMatch(/^[12]$/);
-  },
-);
+test("after a failed flush the daemon ends with code 1, and can be started again", async (context) => {
+  needsLinux(context);
+  const dataDir = temporaryFolder();
+  const first = await daemonOfTest({ dataDir });
+  expect(await coterie(["kv", "put", "a", "1"], { dataDir })).toMatchObject({ code: 0 });
+  await first.kill();
+  await setPlugins(dataDir, "break-store.ts");
+  const failing = await daemonOfTest({ dataDir });
+  const put = await coterie(["kv", "put", "a", "2"], { dataDir });
+  expect(put.code).not.toBe(0);
+  expect(await failing.ended).toEqual({ code: 1, signal: null });
+  expect(failing.log().find(({ message }) => message === "the store has failed")).toMatchObject({
+    fields: { code: "STORE_FAILED", hint: expect.stringContaining("start the daemon again") },
+  });
+  expect(await coterie(["config", "set", "plugins", ""], { dataDir })).toMatchObject({ code: 0 });
+  await daemonOfTest({ dataDir });
+  // the second put was written, but never acknowledged
+  expect((await coterie(["kv", "get", "a"], { dataDir })).out.trim()).toMatch(/^[12]$/);
+});

@@ -10,14 +10,12 @@ import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { connected, joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
+import { skipAllFor } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { configure, findingsOf, hashesOf, hashOf, resultOf, spoilBlock } from "./shared-files.ts";
 import { noSmallDisk, smallDisk } from "./small-disk.ts";
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
-
-const reason = noSmallDisk();
-if (reason !== undefined) console.log(`skipped: ${reason}`);
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 const names = ["one", "two", "three", "four"] as const;
@@ -255,7 +253,9 @@ test("a holder that is killed is replaced by another", async () => {
   expect(shares[0]?.lastRepairAt).toBeGreaterThan(Date.now() - 30_000);
 });
 
-describe.skipIf(reason !== undefined)("on a small disk", () => {
+describe("on a small disk", () => {
+  skipAllFor(noSmallDisk());
+
   test("a copy that does not fit ends with a code, the state goes on, and space is all it needs", async () => {
     const disk = await smallDisk(144 * MiB);
     const daemon = await daemonOfTest({ ...disk, words: await joining(at("one")) });

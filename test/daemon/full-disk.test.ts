@@ -5,13 +5,11 @@ import { type CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { coterie, type Outcome } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { type DaemonProcess, until } from "../support/daemon-process.ts";
+import { skipAllFor } from "../support/skipping.ts";
 import { noSmallDisk, smallDisk, type SmallDisk } from "./small-disk.ts";
 import { readAll } from "./write-load.ts";
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
-
-const reason = noSmallDisk();
-if (reason !== undefined) console.log(`skipped: ${reason}`);
 
 const valueBytes = 100_000;
 const upWords = ["up", "--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"];
@@ -52,7 +50,9 @@ async function diagnosis(disk: SmallDisk): Promise<{ code: number | null; failed
   };
 }
 
-describe.skipIf(reason !== undefined)("on a disk of 32 MiB", () => {
+describe("on a disk of 32 MiB", () => {
+  skipAllFor(noSmallDisk());
+
   test("full: writes are refused with a code, reads go on, and space is all it needs to recover", async () => {
     const disk = await smallDisk();
     const daemon = await daemonOfTest(disk);

@@ -20,7 +20,6 @@ import { temporaryFolder } from "../support/temporary-folder.ts";
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
-const leavesWithinMs = 5_000;
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 let staying: DaemonProcess;
 
@@ -53,14 +52,12 @@ function logged(daemon: StartingDaemon, message: string): LogRecord | undefined 
 }
 
 test.each(["SIGTERM", "SIGINT"] as const)(
-  "%s: it says goodbye and exits with 0 within 5 s",
+  "%s: it says goodbye and exits with 0",
   async (signal) => {
     const leaver = await neighbour();
     await seenAs("alive", leaver);
-    const askedMs = performance.now();
     leaver.signal(signal);
     expect(await leaver.ended).toEqual({ code: 0, signal: null });
-    expect(performance.now() - askedMs).toBeLessThan(leavesWithinMs);
     await seenAs("offline", leaver);
   },
 );

@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { coterie } from "../support/coterie-command.ts";
 import { launchDaemon } from "../support/daemon-process.ts";
-import { needsProgram } from "../support/installed-program.ts";
+import { needsProgram } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const receiver = `import socket, sys

@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import {
   chmodSync,
-  chownSync,
   existsSync,
   mkdirSync,
   readFileSync,
@@ -14,7 +13,7 @@ import {
 import { createServer } from "node:net";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   controlSocketPath,
   prepareControlSocket,
@@ -24,8 +23,6 @@ import {
 } from "../../src/host/data-dir.ts";
 import { codedError } from "../support/coded-error.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-
-const isRoot = process.getuid?.() === 0;
 
 describe("the data directory", () => {
   const usual = join(homedir(), ".local/share/coterie");
@@ -69,9 +66,10 @@ describe("the data directory", () => {
     await codedError(() => prepareDataDir(root), "BAD_DATA_DIR");
   });
 
-  test.runIf(isRoot)("is refused when it is another user's", async () => {
+  test("is refused when it is another user's", async () => {
     const root = temporaryFolder();
-    chownSync(root, 12_345, 12_345);
+    const getuid = vi.spyOn(process, "getuid").mockReturnValue(statSync(root).uid + 1);
+    onTestFinished(() => getuid.mockRestore());
     const error = await codedError(() => prepareDataDir(root), "BAD_DATA_DIR");
     expect(error.message).toContain("another user");
   });

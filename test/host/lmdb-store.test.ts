@@ -10,6 +10,7 @@ import { breakStore } from "../support/break-store.ts";
 import { repairState } from "../../src/repair-state.ts";
 import { testWriter } from "../state/fixture.ts";
 import { codedError } from "../support/coded-error.ts";
+import { needsLinux, needsOrdinaryUser } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { describeStore } from "./store-contract.ts";
 
@@ -37,7 +38,8 @@ test("a store that cannot be opened is a coded error", async () => {
   await codedError(() => openLmdbStore(folder), "STORE_DAMAGED");
 });
 
-test.skipIf(process.getuid?.() === 0)("one that may not be written says so", async () => {
+test("one that may not be written says so", async (context) => {
+  needsOrdinaryUser(context);
   const folder = temporaryFolder();
   chmodSync(folder, 0o500);
   const error = await codedError(() => openLmdbStore(folder), "STORE_READ_ONLY");
@@ -154,27 +156,25 @@ test("a file without the free pages at its end is whole, and damaged without a p
   await codedError(() => openLmdbStore(folder), "STORE_DAMAGED");
 });
 
-test.skipIf(process.platform !== "linux")(
-  "a store that cannot be flushed says so once, and never reads as empty",
-  async () => {
-    const failures: string[] = [];
-    const folder = temporaryFolder();
-    const store = openLmdbStore(folder, ({ code }) => void failures.push(code));
-    const put = (): void => store.transaction((tx) => tx.put(keyOf(1), Buffer.from("value")));
-    put();
-    await store.flushed();
-    breakStore();
-    put();
-    await codedError(() => store.flushed(), "STORE_FAILED");
-    for (let round = 0; round < 2; round++) {
-      await codedError(put, "STORE_FAILED");
-      await codedError(() => store.get(keyOf(1)), "STORE_FAILED");
-      await codedError(() => [...store.range({ from: keyOf(0), to: keyOf(9) })], "STORE_FAILED");
-    }
-    expect(failures).toEqual(["STORE_FAILED"]);
-    await store.close();
-    const again = openLmdbStore(folder);
-    expect(again.get(keyOf(1))).toEqual(Buffer.from("value"));
-    await again.close();
-  },
-);
+test("a store that cannot be flushed says so once, and never reads as empty", async (context) => {
+  needsLinux(context);
+  const failures: string[] = [];
+  const folder = temporaryFolder();
+  const store = openLmdbStore(folder, ({ code }) => void failures.push(code));
+  const put = (): void => store.transaction((tx) => tx.put(keyOf(1), Buffer.from("value")));
+  put();
+  await store.flushed();
+  breakStore();
+  put();
+  await codedError(() => store.flushed(), "STORE_FAILED");
+  for (let round = 0; round < 2; round++) {
+    await codedError(put, "STORE_FAILED");
+    await codedError(() => store.get(keyOf(1)), "STORE_FAILED");
+    await codedError(() => [...store.range({ from: keyOf(0), to: keyOf(9) })], "STORE_FAILED");
+  }
+  expect(failures).toEqual(["STORE_FAILED"]);
+  await store.close();
+  const again = openLmdbStore(folder);
+  expect(again.get(keyOf(1))).toEqual(Buffer.from("value"));
+  await again.close();
+});

@@ -74,11 +74,18 @@ describe("levels", () => {
     expect(lines).toHaveLength(1);
   });
 
-  test("a disabled level costs next to nothing", () => {
+  test("a disabled level does not read its fields", () => {
     const { log } = create();
-    const startedMs = performance.now();
-    for (let index = 0; index < 1_000_000; index++) log.debug("no");
-    expect(performance.now() - startedMs).toBeLessThan(3_000);
+    let reads = 0;
+    const fields = {
+      get count() {
+        return ++reads;
+      },
+    };
+    log.debug("no", fields);
+    expect(reads).toBe(0);
+    log.error("yes", fields);
+    expect(reads).toBeGreaterThan(0);
   });
 });
 

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { checkProgram, type CommandToRun, runCommand } from "../../src/host/run-command.ts";
 import { until } from "../support/api-server.ts";
+import { needsLinux } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 function shell(script: string, given: Partial<CommandToRun> = {}) {
@@ -48,28 +49,24 @@ test.each([
 /** Starts a program that ignores SIGTERM, in the background, and waits with it. */
 const stubborn = `sh -c 'trap "" TERM; echo $$; while :; do sleep 0.1; done' & wait`;
 
-test.runIf(process.platform === "linux")(
-  "a command that hangs is ended with all its children, and so is one when the signal aborts",
-  async () => {
-    const late = shell(stubborn, { timeoutMs: 300 });
-    const aborted = shell(stubborn);
-    const failures = Promise.all([
-      expect(late.ended).rejects.toMatchObject({ code: "TIMEOUT" }),
-      expect(aborted.ended).rejects.toThrow("the daemon stops"),
-    ]);
-    await until(() => aborted.lines.length > 0);
-    aborted.stopping.abort(new Error("the daemon stops"));
-    await failures;
-    await until(() => ![...late.lines, ...aborted.lines].some(isRunning));
-  },
-);
+test("a command that hangs is ended with all its children, and so is one when the signal aborts", async (context) => {
+  needsLinux(context);
+  const late = shell(stubborn, { timeoutMs: 300 });
+  const aborted = shell(stubborn);
+  const failures = Promise.all([
+    expect(late.ended).rejects.toMatchObject({ code: "TIMEOUT" }),
+    expect(aborted.ended).rejects.toThrow("the daemon stops"),
+  ]);
+  await until(() => aborted.lines.length > 0);
+  aborted.stopping.abort(new Error("the daemon stops"));
+  await failures;
+  await until(() => ![...late.lines, ...aborted.lines].some(isRunning));
+});
 
 test("what a command leaves in the background does not keep it from ending", async () => {
-  const run = shell("sleep 2 & echo done");
-  const beganMs = performance.now();
+  const run = shell("sleep 600 & echo $!");
   await run.ended;
-  expect(performance.now() - beganMs).toBeLessThan(1_900);
-  expect(run.lines).toEqual(["done"]);
+  expect(process.kill(Number(run.lines[0]), "SIGKILL"), "it still ran").toBe(true);
 });
 
 test("a program is found in PATH or by its path, or refused", async () => {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { SleepWatcher } from "../../src/host/sleep-watcher.ts";
-import { needsProgram } from "../support/installed-program.ts";
+import { needsProgram } from "../support/skipping.ts";
 import { silentLog } from "../support/silent-log.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

@@ -297,14 +297,17 @@ export function describeStore(backend: string, fixture: StoreFixture): void {
       await store.close();
     });
 
-    test.runIf(fixture.reopen !== undefined)("keeps everything over a close", async () => {
+    const { reopen } = fixture;
+    if (reopen === undefined) return; // it is not persistent
+
+    test("keeps everything over a close", async () => {
       let store = fixture.open();
       const model = new Map<string, string>();
       await fc.assert(
         fc.asyncProperty(changes, async (list) => {
           write(store, list);
           applyTo(model, list);
-          store = await fixture.reopen!(store);
+          store = await reopen(store);
           expect(all(store)).toEqual(sorted(model));
         }),
         { numRuns: 8 },

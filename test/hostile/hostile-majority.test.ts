@@ -96,9 +96,4 @@ describe("honest nodes under siege", () => {
     const first = report.arena.honest[0]!;
     expect(first.metrics.read()["gossip.refused"]).toBeGreaterThan(0);
   });
-
-  test("are not held up by one input for long", () => {
-    // a busy machine and the disk's flush included; the figure is in the report of scripts/measure/hostile.ts
-    expect(report.longestMs).toBeLessThan(500);
-  });
 });

@@ -11,7 +11,6 @@ const read = (path: string): string => readFileSync(join(root, path), "utf8");
 
 const isMissing = spawnSync("promtool", ["--version"]).error !== undefined;
 const reason = "promtool is not installed";
-if (isMissing) console.warn(`test/packaging/prometheus.test.ts skips three tests: ${reason}`);
 
 /** Returns what `promtool` printed if it found a fault, else nothing. */
 function faultsFound(words: readonly string[], input = ""): string {

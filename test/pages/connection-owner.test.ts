@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, test } from "vitest";
 import { connectionOwner, findOwner } from "../../src/pages/connection-owner.ts";
+import { needsLinux } from "../support/skipping.ts";
 
 const table = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000  1000        0 21 1 0 100 0 0 10 0
@@ -17,7 +18,8 @@ test("the owner is that of the other end, over IPv6 sockets too", () => {
   expect(findOwner("", { localPort: 8080, remotePort: 50_000 })).toBeUndefined();
 });
 
-test.skipIf(process.platform !== "linux")("a connection of this process is ours", async () => {
+test("a connection of this process is ours", async (context) => {
+  needsLinux(context);
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const client = connect((server.address() as AddressInfo).port, "127.0.0.1");

@@ -3,13 +3,15 @@ import { canBind, listenAddresses } from "../../testnet/launch.ts";
 
 const hasWholeLoopback = await canBind("127.0.9.1");
 
-test.runIf(hasWholeLoopback)("every node gets an address of its own", async () => {
+test("every node gets an address of its own", async (context) => {
+  context.skip(!hasWholeLoopback, "the loopback interface has only one address");
   const addresses = await listenAddresses(20);
   expect(new Set(addresses).size).toBe(20);
   for (const address of addresses) expect(address).toMatch(/^\/ip4\/127\.0\.\d+\.\d+\/tcp\/0$/);
 });
 
-test.runIf(hasWholeLoopback)("a base says which", async () => {
+test("a base says which", async (context) => {
+  context.skip(!hasWholeLoopback, "the loopback interface has only one address");
   expect(await listenAddresses(2, "127.0.9")).toEqual([
     "/ip4/127.0.9.1/tcp/0",
     "/ip4/127.0.9.2/tcp/0",

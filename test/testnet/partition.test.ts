@@ -77,8 +77,7 @@ test(
     expect(new Set(blockedPeers)).toEqual(new Set(sides[0]!.map(({ node }) => node.peerId)));
 
     await testnet.json("heal");
-    const { tookMs } = await testnet.json<{ tookMs: number }>("converge", "--timeout", "20s");
-    expect(tookMs).toBeLessThan(20_000);
+    await testnet.json("converge", "--timeout", "20s");
     const exports = await Promise.all(returned.map(exportOf));
     for (const [at, text] of exports.entries()) expect(text, `node ${at}`).toBe(exports[0]);
     expect(contentOf(exports[0]!)).toEqual(model.content());

@@ -5,10 +5,8 @@ import { chromium, type Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { nodeState } from "../../testnet/testnet.ts";
 import { cutOff } from "../../testnet/ui/routes.ts";
-import { findChromium } from "../support/chromium.ts";
+import { chromiumProblem, executablePath } from "../support/chromium.ts";
 import { patient, startTestnet, type Testnet } from "../support/testnet.ts";
-
-const executablePath = findChromium("testnet/ui.test.ts");
 
 async function openPage(testnet: Testnet): Promise<Page> {
   const browser = await chromium.launch({
@@ -23,10 +21,11 @@ async function openPage(testnet: Testnet): Promise<Page> {
   return page;
 }
 
-test.skipIf(executablePath === undefined)(
+test(
   "its buttons cut off, pause and kill the selected nodes, and undo it",
   patient,
-  async () => {
+  async (context) => {
+    context.skip(chromiumProblem !== undefined, chromiumProblem);
     const testnet = await startTestnet(3);
     const page = await openPage(testnet);
     const press = async (button: string, ...nodes: number[]): Promise<void> => {

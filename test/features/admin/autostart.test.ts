@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import { launchdAgent } from "../../../src/features/admin/autostart/launchd.ts";
 import { systemdUnit } from "../../../src/features/admin/autostart/systemd.ts";
 import { coterie } from "../../support/coterie-command.ts";
-import { needsProgram } from "../../support/installed-program.ts";
+import { needsProgram } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 const run = promisify(execFile);

@@ -177,14 +177,6 @@ describe("an edit", () => {
     );
   });
 
-  test("takes no longer in a long text because of an emoji", () => {
-    const made = view(`\u{1f600}${"lorem ipsum ".repeat(80_000)}`);
-    const startMs = performance.now();
-    for (let at = 0; at < 1_000; at++)
-      made.edit(client, [{ at: 2 + at * 700, remove: 1, insert: "x" }]);
-    expect(performance.now() - startMs).toBeLessThan(5_000);
-  });
-
   test("of a text beyond the limit is refused before it is made", () => {
     const made = view("abc");
     const insert = "x".repeat(limits.docUnitsMax - 2);

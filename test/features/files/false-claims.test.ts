@@ -5,7 +5,16 @@ import type { Clock } from "../../../src/core/ports.ts";
 import { uniformHash } from "../../../src/features/files/allocation.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { blocksOfTest } from "./blocks/block-store-of-test.ts";
-import { done, member, options, patience, plant, quickClock, signal } from "./member-of-test.ts";
+import {
+  done,
+  member,
+  options,
+  patience,
+  plant,
+  quickClock,
+  severalScans,
+  signal,
+} from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
 
 const two = { copies: { copiesMin: 2, copiesMax: 2 } };
@@ -14,13 +23,6 @@ const two = { copies: { copiesMin: 2, copiesMax: 2 } };
 async function joinWithoutFiles(network: Network, peer: string, freeBytes?: number): Promise<void> {
   const { blocks } = await blocksOfTest({ quotaBytes: () => 2 ** 40 });
   network.join(peer, blocks, freeBytes);
-}
-
-async function severalScans(network: Network): Promise<void> {
-  for (let scan = 0; scan < 10; scan++) {
-    network.changed();
-    await systemClock.sleep(30);
-  }
 }
 
 test("a file survives its owner although another member only claims to have a copy", async () => {
@@ -41,11 +43,11 @@ test("a claim is checked as soon as it appears", async () => {
   const network = new Network();
   const owner = await member(network, "a");
   await joinWithoutFiles(network, "b");
-  await member(network, "c");
+  const other = await member(network, "c");
   const path = plant(owner.folder, 1);
   const { root } = await done(owner.files.add(path, options, signal));
   await network.stateOf("b").setHeld(root, true);
-  await severalScans(network);
+  await severalScans(network, [owner, other]);
   await done(owner.files.add(path, { ...options, ...two }, signal));
   await vi.waitFor(() => expect(network.holders(root)).toEqual(["a", "b", "c"]), patience);
 });
@@ -71,7 +73,7 @@ test("nothing is checked if the copy of the owner is enough", async () => {
   const network = new Network();
   const [a, b] = await Promise.all(["a", "b"].map((peer) => member(network, peer)));
   await done(a!.files.add(plant(a!.folder, 1), options, signal));
-  await severalScans(network);
+  await severalScans(network, [a!, b!]);
   expect(b!.metrics.read()["files.copies_checked"]).toBeUndefined();
 });
 
@@ -93,6 +95,6 @@ test("a copy is not dropped because another member only claims to have one", asy
     const { "files.copies_missing": missing, "files.dropped": dropped } = other.metrics.read();
     expect(missing ?? dropped).toBe(1);
   }, patience);
-  await severalScans(network);
+  await severalScans(network, [owner, other]);
   expect(network.holders(root)).toContain("c");
 });

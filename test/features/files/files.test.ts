@@ -8,7 +8,16 @@ import { systemClock } from "../../../src/host/system.ts";
 import { chunked } from "../../support/api-server.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { bytesOf, KiB, leaf, MiB } from "./fixture.ts";
-import { all, done, member, options, patience, plant, signal } from "./member-of-test.ts";
+import {
+  all,
+  done,
+  member,
+  options,
+  patience,
+  plant,
+  severalScans,
+  signal,
+} from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
 import { dagNode, unixfs } from "./unixfs-fixture.ts";
 
@@ -258,10 +267,7 @@ describe("copies", () => {
     const copies = { copiesMin: 1, copiesMax: 1 };
     await done(a!.files.add(path, { ...options, copies, name: "few" }, signal));
     await vi.waitFor(() => expect(network.holders(root)).toHaveLength(3), patience);
-    for (let look = 0; look < 10; look++) {
-      network.changed();
-      await systemClock.sleep(30);
-    }
+    await severalScans(network, members);
     const dropped = members.map(({ metrics }) => metrics.read()["files.dropped"] ?? 0);
     expect([network.holders(root).length, ...dropped]).toEqual([3, 0, 0, 0, 0]);
   });
@@ -290,7 +296,7 @@ describe("copies", () => {
     const network = new Network();
     let concurrent = 0;
     const a = await member(network, "a");
-    await member(network, "b", { concurrent: () => concurrent });
+    const b = await member(network, "b", { concurrent: () => concurrent });
     const copies = { copiesMin: 2, copiesMax: 2 };
     const { root } = await done(a.files.add(plant(a.folder, 7), { ...options, copies }, signal));
     let transferred = 0;
@@ -300,10 +306,7 @@ describe("copies", () => {
     };
     concurrent = 1;
     await vi.waitFor(() => expect(transferred).toBeGreaterThan(0), patience);
-    for (let look = 0; look < 10; look++) {
-      network.changed();
-      await systemClock.sleep(30);
-    }
+    await severalScans(network, [a, b]);
     expect([transferred, network.holders(root)]).toEqual([1, ["a"]]);
     network.onTransferred = async () => undefined;
     concurrent = 1;

@@ -1,7 +1,7 @@
 /** Members with shared files for tests, in a network in memory. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { onTestFinished } from "vitest";
+import { onTestFinished, vi } from "vitest";
 import type { Clock } from "../../../src/core/ports.ts";
 import { createContentStore } from "../../../src/features/files/content.ts";
 import { Files } from "../../../src/features/files/files.ts";
@@ -71,6 +71,19 @@ export async function member(
   const files = new Files(deps);
   const content = createContentStore(deps, files);
   return { files, replicator, content, blocks, folder, peer, metrics: parts.metrics };
+}
+
+/** Waits until each of the members has scanned all shares ten more times. */
+export async function severalScans(
+  network: Network,
+  members: readonly { readonly replicator: Replicator }[],
+): Promise<void> {
+  const results = () => members.map(({ replicator }) => replicator.shortShares); // a new array after each scan
+  for (let scan = 0; scan < 10; scan++) {
+    const before = results();
+    network.changed();
+    await vi.waitUntil(() => results().every((result) => !before.includes(result)), patience);
+  }
 }
 
 export async function done<Result>(

@@ -6,13 +6,14 @@ import { leaf, node } from "./fixture.ts";
 import { done, member, options, patience, plant, signal } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
 
-test("what nothing needed is whole once it is pinned, though the collector runs meanwhile", async () => {
+test("pinning protects unreferenced blocks from concurrent GC", async () => {
   const { blocks, files } = await member(new Network(), "a");
   const leaves = [leaf(1), leaf(2)];
   const root = node(leaves);
   const session = blocks.session();
   await blocks.putMany([...leaves, root]);
   const retain = blocks.retain.bind(blocks);
+  const collect = vi.spyOn(blocks, "collect");
   vi.spyOn(blocks, "retain").mockImplementation(async (cid, reason, facts) => {
     if (facts?.whole === true) {
       session.end();
@@ -21,6 +22,7 @@ test("what nothing needed is whole once it is pinned, though the collector runs 
     return retain(cid, reason, facts);
   });
   await done(files.pin(root.cid.toString(), signal));
+  expect(collect).toHaveBeenCalled();
   expect([root, ...leaves].map(({ cid }) => blocks.has(cid))).toEqual([true, true, true]);
 });
 
@@ -30,12 +32,13 @@ test("what is evicted from the cache just when it is pinned comes again", async 
   const { root } = await done(a.files.add(plant(a.folder, 1), options, signal));
   await done(b.files.get(root, join(b.folder, "cached"), signal));
   const retain = b.blocks.retain.bind(b.blocks);
-  vi.spyOn(b.blocks, "retain").mockImplementationOnce(async (cid, reason) => {
+  const evicting = vi.spyOn(b.blocks, "retain").mockImplementationOnce(async (cid, reason) => {
     b.blocks.release(cid, "cached");
     await b.blocks.collect(signal);
     return retain(cid, reason);
   });
   await done(b.files.pin(root, signal));
+  expect(evicting).toHaveBeenCalled();
   expect(b.blocks.root(parseRootCid(root))?.complete).toBe(true);
   expect((await done(b.files.verify(signal))).incomplete).toEqual([]);
 });

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { createCipheriv, createHash } from "node:crypto";
+import { createHash } from "node:crypto";
 import {
   appendFileSync,
   chmodSync,
@@ -19,42 +19,19 @@ import {
   buildFile,
   buildFolder,
   buildSmallFile,
-  type BuiltNode,
   readFile,
   readNode,
 } from "../../../src/features/files/unixfs.ts";
 import { noSmallDisk, smallDisk } from "../../daemon/small-disk.ts";
 import { codedError } from "../../support/coded-error.ts";
+import { needsOrdinaryUser } from "../../support/skipping.ts";
 import { blocksOfTest } from "./blocks/block-store-of-test.ts";
+import { built, keyStream, stream } from "./cid-vectors.ts";
 import { bytesOf, KiB, MiB } from "./fixture.ts";
 import { hasher } from "./hasher-of-test.ts";
 import { add, get, readerOf, signal, treeOf } from "./unixfs-fixture.ts";
 
-/**
- * The vectors of IPIP-499 for `unixfs-v1-2025`, made by kubo: test/cli/cid_profiles_test.go of ipfs/kubo and
- * packages/ipfs-unixfs-importer/test/ipip-499-profiles.spec.ts of ipfs/js-ipfs-unixfs. Their bytes are the ChaCha20 key
- * stream under SHA-256 of a seed and a nonce of zeros; names are letters drawn by such bytes.
- */
 describe("the published CIDs of the profile:", () => {
-  function keyStream(seed: string): (bytes: number) => Buffer {
-    const key = createHash("sha256").update(seed).digest();
-    const cipher = createCipheriv("chacha20", key, Buffer.alloc(16));
-    return (bytes) => cipher.update(Buffer.alloc(bytes));
-  }
-
-  async function* stream(seed: string, size: number): AsyncGenerator<Uint8Array> {
-    const next = keyStream(seed);
-    for (let left = size; left > 0; left -= MiB) yield next(Math.min(MiB, left));
-  }
-
-  async function built(build: (sink: BlockWriter) => Promise<BuiltNode>): Promise<string> {
-    const { blocks } = await blocksOfTest();
-    const sink = new BlockWriter(blocks, hasher);
-    const { cid } = await build(sink);
-    await sink.end();
-    return cid.toString();
-  }
-
   test("a small file", async () => {
     const bytes = Buffer.from("hello world");
     const expected = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
@@ -97,15 +74,6 @@ describe("the published CIDs of the profile:", () => {
       );
     });
     expect(cid).toBe(expected);
-  });
-
-  // 1 GiB each: `FILES_LONG=1` runs them
-  test.skipIf(process.env["FILES_LONG"] !== "1").each([
-    [1_024 * MiB, "bafybeihmf37wcuvtx4hpu7he5zl5qaf2ineo2lqlfrapokkm5zzw7zyhvm"],
-    [1_024 * MiB + 1, "bafybeibdsi225ugbkmpbdohnxioyab6jsqrmkts3twhpvfnzp77xtzpyhe"],
-  ])("a file of %i bytes", { timeout: 120_000 }, async (size, expected) => {
-    const content = () => stream("v1-2025-seed", size);
-    expect(await built((sink) => buildFile(sink, content()))).toBe(expected);
   });
 });
 
@@ -176,18 +144,17 @@ describe("a folder", () => {
     expect(seen).toEqual(Object.fromEntries(links));
   });
 
-  test.skipIf(noSmallDisk() !== undefined)(
-    "is written to a disk with little free space",
-    async () => {
-      const { blocks, folder } = await blocksOfTest();
-      writeFileSync(join(folder, "file"), "6bytes");
-      const { cid } = await add(blocks, join(folder, "file"));
-      const disk = await smallDisk();
-      const path = join(disk.seenAt ?? "", disk.dataDir, "file");
-      await get(blocks, cid, path);
-      expect(readFileSync(path, "utf8")).toBe("6bytes");
-    },
-  );
+  test("is written to a disk with little free space", async (context) => {
+    const reason = noSmallDisk();
+    context.skip(reason !== undefined, reason);
+    const { blocks, folder } = await blocksOfTest();
+    writeFileSync(join(folder, "file"), "6bytes");
+    const { cid } = await add(blocks, join(folder, "file"));
+    const disk = await smallDisk();
+    const path = join(disk.seenAt ?? "", disk.dataDir, "file");
+    await get(blocks, cid, path);
+    expect(readFileSync(path, "utf8")).toBe("6bytes");
+  });
 
   test("of 1,200 long names is sharded and comes out whole", async () => {
     const { blocks, folder } = await blocksOfTest();
@@ -224,7 +191,8 @@ describe("adding is refused, with the path, for", () => {
     await codedError(() => add(blocks, join(source, "pipe")), "BAD_FILE");
   });
 
-  test.skipIf(process.getuid?.() === 0)("a file that cannot be read", async () => {
+  test("a file that cannot be read", async (context) => {
+    needsOrdinaryUser(context);
     const { blocks, folder } = await blocksOfTest();
     const path = join(folder, "secret");
     writeFileSync(path, "secret");

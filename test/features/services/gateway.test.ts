@@ -310,10 +310,9 @@ test("revoking cuts a response that is under way, and the client sees that it is
   const client = await dial(gateway);
   client.write(`GET / HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
   await until("it began", () => client.received.includes("begin"));
-  const beganMs = performance.now();
   await provider.expose("notes", { tcp: program.address, http: true, allow: ["node-2"] });
   await until("it is cut", () => client.over);
-  expect(performance.now() - beganMs).toBeLessThan(1_000);
+  expect(client.received).toMatch(/begin$/);
 });
 
 async function socketServer() {

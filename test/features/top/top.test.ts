@@ -7,7 +7,7 @@ import type { Member, Peer } from "../../../src/features/members/routes.ts";
 import { fakeHealth, fakeStatus, peerA, peerB } from "../../support/canned-answers.ts";
 import { entry, environment, startFake, temporaryFolder } from "../../support/cli-process.ts";
 import { until } from "../../support/daemon-process.ts";
-import { needsProgram } from "../../support/installed-program.ts";
+import { needsProgram } from "../../support/skipping.ts";
 
 const member = (name: string, given: Partial<Member> = {}): Member => ({
   peerId: peerA,

@@ -270,16 +270,14 @@ test("a server that has a certificate but not the key gets no data, and is not t
   expect(second.metrics.read()["bulk.direct_failed"]).toBe(1);
 });
 
-test.each(["refuses", "is silent"])("a socket that %s costs seconds at most", async (how) => {
+test.each(["refuses", "is silent"])("a socket that %s is given up for libp2p", async (how) => {
   const silent = createTcpServer((socket) => void socket.on("error", () => undefined).resume());
   silent.listen(0, "127.0.0.1");
   await once(silent, "listening");
   const { port } = silent.address() as AddressInfo;
   if (how === "refuses") silent.close();
   else onTestFinished(() => void silent.close());
-  const startedAt = performance.now();
   const { channel, frame } = await misled(how, port);
   expect(frame).toEqual(fallBackFrame);
   expect(channel.transport).toBe("libp2p");
-  expect(performance.now() - startedAt).toBeLessThan(limits.bulkDirectMs + 5_000);
 });

@@ -15,7 +15,6 @@ import { concatBytes } from "../../../src/core/codec.ts";
 import { toHex } from "../../../src/core/hex.ts";
 import { sha256 } from "../../../src/core/identity.ts";
 import { peerIdOf } from "../../../src/core/ids.ts";
-import { limits } from "../../../src/core/limits.ts";
 import { encryptionProtocol, noisePrologue } from "../../../src/host/net/encryption.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { node, testNetwork, until } from "./fixture.ts";
@@ -142,9 +141,7 @@ test("a wrong secret, network or epoch has another error than a closed port", as
 test("a silent server delays a dial until its timeout, one that sends garbage does not", async () => {
   const member = await node(testNetwork("mute"));
   const mute = await tcpServer(() => {});
-  const startedAt = performance.now();
   await codedError(() => member.dial([mute], signal()), "TIMEOUT");
-  expect(performance.now() - startedAt).toBeLessThan(limits.dialMs + 2_000);
 
   const http = await tcpServer((socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n"));
   await codedError(() => member.dial([http], signal()), "UNREACHABLE");

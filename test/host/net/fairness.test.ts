@@ -129,15 +129,16 @@ test("four peers with idle tunnels leave room for a fifth", async () => {
 });
 
 /** Connects from these loopback addresses in turn, and sends nothing. */
-async function stayIdle(port: number, count: number, ips: readonly string[]): Promise<void> {
+async function stayIdle(port: number, count: number, ips: readonly string[]) {
   const opened = Array.from({ length: count }, async (_, index) => {
     const localAddress = ips[index % ips.length]!;
     const socket = connect({ port, host: "127.0.0.1", localAddress }).on("error", () => undefined);
     onTestFinished(() => void socket.destroy());
     socket.resume();
     await once(socket, "connect");
+    return socket;
   });
-  await Promise.all(opened);
+  return await Promise.all(opened);
 }
 
 test.each([
@@ -145,11 +146,13 @@ test.each([
   ["150 idle sockets from three addresses", 150, ["127.0.0.2", "127.0.0.3", "127.0.0.4"]],
 ])("%s let a member in", async (_what, count, ips) => {
   const victim = await node(testNetwork("silent"));
-  await stayIdle(Number(victim.addresses()[0]!.split("/")[4]), count, ips);
-  const startedMs = performance.now();
+  const idle = await stayIdle(Number(victim.addresses()[0]!.split("/")[4]), count, ips);
   const honest = await node(victim.options.network, { bootstrap: victim.addresses() });
   await until("the member is connected", () => connectedAll([victim, honest]));
-  expect(performance.now() - startedMs).toBeLessThan(2_000);
+  expect(
+    idle.some((socket) => !socket.closed),
+    "it got in before they timed out",
+  ).toBe(true);
 });
 
 test("150 idle sockets from four addresses leave room for a transfer", async () => {

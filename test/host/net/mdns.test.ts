@@ -77,7 +77,8 @@ const inNamespace = [
 ];
 const hasNamespaces = spawnSync("unshare", [...inNamespace, "true"]).status === 0;
 
-test.skipIf(!hasNamespaces)("members connect, and strangers cannot tell them apart", async () => {
+test("members connect, and strangers cannot tell them apart", async (context) => {
+  context.skip(!hasNamespaces, "there are no network namespaces");
   const script = join(import.meta.dirname, "mdns-child.ts");
   const words = [...inNamespace, process.execPath, script, temporaryFolder()];
   const { stdout } = await promisify(execFile)("unshare", words, { timeout: 25_000 });

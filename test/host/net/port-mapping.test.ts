@@ -50,6 +50,7 @@ function startMapping(given: Partial<Home>) {
     remoteAddr: multiaddr(address),
   });
   let searches = 0;
+  let rounds = 0;
   const mapping = new PortMapping({
     node: {
       services: {
@@ -69,7 +70,13 @@ function startMapping(given: Partial<Home>) {
       connections: () => [connectionTo(home.connectedTo!)],
     } as never,
     rendezvousPort,
-    clock: { ...systemClock, sleep: (_delayMs, signal) => systemClock.sleep(1, signal) },
+    clock: {
+      ...systemClock,
+      sleep: (_delayMs, signal) => {
+        rounds++;
+        return systemClock.sleep(1, signal);
+      },
+    },
     log: silentLog,
     findGateways: async function* () {
       searches++;
@@ -79,7 +86,7 @@ function startMapping(given: Partial<Home>) {
   });
   mapping.start();
   onTestFinished(() => mapping.stop());
-  return { home, mapping, announced, opened, searches: () => searches };
+  return { home, mapping, announced, opened, searches: () => searches, rounds: () => rounds };
 }
 
 test("the router opens the port and the rendezvous port, until the node stops", async () => {
@@ -128,7 +135,7 @@ test.each<[string, Partial<Home>]>([
   ["listens only on loopback", { listen: "/ip4/127.0.0.1/tcp/4001" }],
   ["is connected to a member outside", { connectedTo: "/ip4/8.8.4.4/tcp/4001" }],
 ])("no router is asked while the node %s", async (_case, given) => {
-  const { searches, opened } = startMapping(given);
-  await systemClock.sleep(20); // twenty tries
+  const { searches, opened, rounds } = startMapping(given);
+  await vi.waitFor(() => expect(rounds()).toBeGreaterThan(20), patience);
   expect([searches(), [...opened]]).toEqual([0, []]);
 });

@@ -232,26 +232,25 @@ describe("the quota", () => {
     },
   );
 
-  test.skipIf(noSmallDisk() !== undefined)(
-    "frees space on a disk that is nearly full",
-    async () => {
-      const disk = await smallDisk(100 * MiB);
-      const opened = await openBlocks(join(disk.seenAt ?? "", disk.dataDir), {
-        packBytes: 4 * MiB,
-      });
-      onTestFinished(() => closeBlocks(opened));
-      const { blocks } = opened;
-      const all = leaves(20, 0, 1 * MiB);
-      const [kept, removed] = [0, 1].map((rest) => node(all.filter((_, at) => at % 2 === rest)));
-      await blocks.putMany([...all, kept!, removed!]);
-      for (const { cid } of [kept!, removed!]) await blocks.retain(cid, "pinned");
-      disk.fill(40 * MiB);
-      await codedError(() => blocks.putMany([leaf(99, 1 * MiB)]), "STORE_FULL");
-      blocks.release(removed!.cid, "pinned");
-      await blocks.collect(forever);
-      expect(blocks.usage().diskBytes).toBeLessThan(16 * MiB);
-    },
-  );
+  test("frees space on a disk that is nearly full", async (context) => {
+    const reason = noSmallDisk();
+    context.skip(reason !== undefined, reason);
+    const disk = await smallDisk(100 * MiB);
+    const opened = await openBlocks(join(disk.seenAt ?? "", disk.dataDir), {
+      packBytes: 4 * MiB,
+    });
+    onTestFinished(() => closeBlocks(opened));
+    const { blocks } = opened;
+    const all = leaves(20, 0, 1 * MiB);
+    const [kept, removed] = [0, 1].map((rest) => node(all.filter((_, at) => at % 2 === rest)));
+    await blocks.putMany([...all, kept!, removed!]);
+    for (const { cid } of [kept!, removed!]) await blocks.retain(cid, "pinned");
+    disk.fill(40 * MiB);
+    await codedError(() => blocks.putMany([leaf(99, 1 * MiB)]), "STORE_FULL");
+    blocks.release(removed!.cid, "pinned");
+    await blocks.collect(forever);
+    expect(blocks.usage().diskBytes).toBeLessThan(16 * MiB);
+  });
 
   test("counts each pack that goes once, however many collect at a time", async () => {
     const { blocks, folder } = await blocksOfTest({ packBytes: 256 * KiB });

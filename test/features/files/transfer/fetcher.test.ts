@@ -5,6 +5,7 @@ import { fromHex, toHex } from "../../../../src/core/hex.ts";
 import { CoterieError } from "../../../../src/core/errors.ts";
 import { limits } from "../../../../src/core/limits.ts";
 import type { BulkChannel, Hasher, PeerId } from "../../../../src/core/ports.ts";
+import { type Clock } from "../../../../src/core/ports.ts";
 import { type Blocks, orderedLinks } from "../../../../src/features/files/blocks/cid.ts";
 import { FetchError } from "../../../../src/features/files/transfer/fetcher.ts";
 import {
@@ -191,16 +192,20 @@ test("alone with a liar, the failure names it", async () => {
 });
 
 test("what an idle holder could bring does not wait for one that is silent", async () => {
-  const { others, here, get } = await group("silent", 2);
+  const neverGivesUp: Clock = {
+    ...impatient,
+    monotonicMs: () => Math.min(systemClock.monotonicMs(), lastMs),
+  };
+  let lastMs = Number.POSITIVE_INFINITY;
+  const { others, here, get } = await group("silent", 2, neverGivesUp);
+  lastMs = systemClock.monotonicMs() + limits.blockAnswerMs - 1;
   const there = new MemoryBlocks();
   const root = there.file(40, 3_000);
   const never = new Promise<Uint8Array>(() => undefined);
   serveByHand(others[0]!, (cid, _channel, count) => (count < 3 ? honest(there, cid) : never));
   serveByHand(others[1]!, (cid) => honest(there, cid));
-  const startedAt = performance.now();
   await get(root, others);
   stored(here, there);
-  expect(performance.now() - startedAt).toBeLessThan(limits.blockAnswerMs);
 });
 
 test("a holder that accepts and never answers is given up, and so is one that answers half a block", async () => {
