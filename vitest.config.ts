@@ -1,10 +1,8 @@
 import { defineConfig } from "vitest/config";
 import { skippedReporter } from "./test/support/skipped-reporter.ts";
 
-/** Packages, attacks, guides, browsers, and disks and machines that fail: `npm run test:slow`. */
+/** Attacks, guides, browsers, and disks and machines that fail: `npm run test:slow`. */
 const slowTests = [
-  "test/package.test.ts",
-  "test/release-files.test.ts",
   "test/daemon/backup.test.ts",
   "test/daemon/browser.test.ts",
   "test/daemon/failing-store.test.ts",
@@ -36,6 +34,8 @@ const slowTests = [
   "test/testnet/ui.test.ts",
 ];
 
+/** These need the npm registry. */
+const installTests = ["test/{install,package,release-files}.test.ts"];
 const onlyAsRoot = ["test/features/jobs/slurm.test.ts"];
 /** The product takes other paths as root, so these run as both users. */
 const alsoAsRoot = [
@@ -44,8 +44,13 @@ const alsoAsRoot = [
 ];
 
 const suites = [
-  { name: "fast", include: ["test/**/*.test.ts"], exclude: [...slowTests, ...onlyAsRoot] },
+  {
+    name: "fast",
+    include: ["test/**/*.test.ts"],
+    exclude: [...slowTests, ...installTests, ...onlyAsRoot],
+  },
   { name: "slow", include: slowTests },
+  { name: "install", include: installTests },
   { name: "root", include: [...onlyAsRoot, ...alsoAsRoot] },
 ];
 

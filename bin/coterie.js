@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Runs on old versions of Node too, to say which one is needed.
+// Runs on old versions of Node too, where it hands over to the pinned one.
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
@@ -21,8 +21,13 @@ async function start() {
 }
 
 async function startUnderPinnedNode() {
-  const node = here("../node_modules/node/bin/node");
-  if (!existsSync(node)) fail(`Node 22.19 or newer is needed; this is ${process.versions.node}`);
+  const node = await import("./pinned-node.js")
+    .then(({ pinnedNode }) => pinnedNode())
+    .catch((error) =>
+      fail(
+        `Node 22.19 or newer is needed; this is ${process.versions.node}. Upgrade Node, or let Coterie download its own, which failed:\n${error.message.trim()}`,
+      ),
+    );
   const { spawn } = await import("node:child_process");
   const child = spawn(node, process.argv.slice(1), { stdio: "inherit" });
   // The terminal sends Ctrl-C and hang-up to the child as well: sent twice, they would force it.
@@ -40,6 +45,7 @@ async function startUnderPinnedNode() {
   });
 }
 
+/** @returns {never} */
 function fail(message) {
   process.stderr.write(`coterie: ${message}\n`);
   process.exit(1);

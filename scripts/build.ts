@@ -2,12 +2,16 @@
  * Bundles the program with its packages into `dist/`. A daemon then loads 97 files instead of 1,383, which halves
  * the CPU time of its start and saves a third of its memory.
  */
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { build, type Plugin } from "rolldown";
-import { licenceOf } from "./licences.ts";
+import { licencesOf } from "./licences.ts";
+import { componentOf, sbomFile, sbomOf } from "./sbom.ts";
 
-/** Writes the licences of all packages in the bundle to one file. */
+/** Folders of the packages in all bundles. */
+const bundled = new Set<string>();
+
+/** Writes the licences of the packages in a bundle beside it, since pages are also served and copied alone. */
 const licences: Plugin = {
   name: "licences",
   generateBundle(_options, bundle) {
@@ -17,8 +21,9 @@ const licences: Plugin = {
     const folders = modules.flatMap(
       (path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],
     );
-    const texts = [...new Set(folders)].toSorted().map(licenceOf);
-    this.emitFile({ type: "asset", fileName: "licences.txt", source: texts.join("\n\n") });
+    for (const folder of folders) bundled.add(folder);
+    const source = licencesOf([...new Set(folders)].toSorted());
+    this.emitFile({ type: "asset", fileName: "licences.txt", source });
   },
 };
 
@@ -102,3 +107,7 @@ for (const [name, source] of [
     logLevel: "warn",
   });
 }
+
+const packages = [...bundled].toSorted();
+writeFileSync(join(root, "dist/licences.txt"), licencesOf(packages));
+writeFileSync(join(root, "dist", sbomFile), sbomOf(root, packages.map(componentOf)));

@@ -35,6 +35,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     // for a testnet's programs on loopback
     "src/host/net/shaped-connection.ts",
     "src/host/signals.ts",
+    "src/host/sqlite.ts",
     "src/host/system.ts",
     "src/pages/",
     "testnet/",

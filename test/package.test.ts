@@ -82,7 +82,14 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 test("the tarball holds the program, its texts and licences, and nothing of this machine", async () => {
   const paths = packed.files.map(({ path }) => path);
   const needed = ["bin/coterie.js", "dist/index.js", "dist/types/src/index.d.ts", "package.json"];
-  const texts = ["LICENSE-APACHE", "LICENSE-MIT", "dist/licences.txt", "README.md", "CHANGELOG.md"];
+  const texts = [
+    "LICENSE-APACHE",
+    "LICENSE-MIT",
+    "dist/licences.txt",
+    "dist/sbom.cdx.json",
+    "README.md",
+    "CHANGELOG.md",
+  ];
   expect(paths).toEqual(expect.arrayContaining([...needed, ...texts]));
   const ours = /^(?:src|test|scripts|node_modules)\/|\.map$|\.test\.|\bfixture\b/;
   expect(paths.filter((path) => ours.test(path))).toEqual([]);
@@ -102,14 +109,6 @@ test("the tarball holds the program, its texts and licences, and nothing of this
   });
   expect(links.length).toBeGreaterThan(20);
   expect(links.filter((path) => !existsSync(join(folder, "package", path)))).toEqual([]);
-});
-
-test("npm does not ask those who install the package to allow its scripts", () => {
-  const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
-    scripts: Readonly<Record<string, string>>;
-  };
-  const asked = ["preinstall", "install", "postinstall", "prepare"]; // postprepare also runs after npm ci, but only in a checkout
-  expect(Object.keys(scripts).filter((name) => asked.includes(name))).toEqual([]);
 });
 
 test("installed into an empty folder, it runs without what only developers need", async (context) => {

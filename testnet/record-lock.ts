@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
+import { openDatabase } from "../src/host/sqlite.ts";
 
 /** A change takes milliseconds. */
 const waitMs = 10_000;
@@ -9,7 +9,7 @@ const waitMs = 10_000;
  * with the process. The file stays when the lock is released.
  */
 export function withRecordLock<T>(dir: string, work: () => T): T {
-  const database = new DatabaseSync(join(dir, "testnet.lock"), { timeout: waitMs });
+  const database = openDatabase(join(dir, "testnet.lock"), { timeout: waitMs });
   try {
     database.exec("BEGIN IMMEDIATE");
     return work();

@@ -7,12 +7,15 @@
  *     dist/             its bundle
  *     node_modules/     lmdb, the only package outside the bundle, and what it depends on
  *     licences.txt      of everything that is included
+ *     sbom.cdx.json     the same packages, for scanners
  */
 import { chmodSync, copyFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
-import { licenceOf } from "../licences.ts";
+import { join } from "node:path";
+import { downloadPackage, type PinnedPackage } from "../../bin/npm.js";
+import { nodePackages } from "../../bin/pinned-node.js";
+import { licencesOf } from "../licences.ts";
+import { type Component, componentOf, sbomFile, sbomOf } from "../sbom.ts";
 import type { Platform } from "./platforms.ts";
-import { downloadPackage, type PinnedPackage } from "./registry.ts";
 
 type Manifest = {
   readonly name: string;
@@ -25,11 +28,11 @@ const readJson = (file: string): unknown => JSON.parse(readFileSync(file, "utf8"
 /** Creates `folder`. `temporary` is a folder for downloads. */
 export function assembleStandalone(
   root: string,
-  { name: platform, node }: Platform,
+  { name: platform }: Platform,
   folder: string,
   temporary: string,
 ): void {
-  const runtime = downloadPackage(node, temporary);
+  const runtime = downloadPackage(nodePackages[platform]!, temporary);
   const library = downloadPackage(lockedPackage(root, `@lmdb/lmdb-${platform}`), temporary);
   const dependencies = dependenciesOf(root, "lmdb");
 
@@ -40,18 +43,24 @@ export function assembleStandalone(
   for (const name of ["package.json", "README.md", "CHANGELOG.md", "LICENSE-APACHE", "LICENSE-MIT"])
     copyFileSync(join(root, name), join(folder, name));
 
-  const onlyForLibraryUsers = new Set(["compiled", "types", "licences.txt"]);
+  const leftOut = ["compiled", "types", "licences.txt", sbomFile].map((name) =>
+    join(root, "dist", name),
+  );
   cpSync(join(root, "dist"), join(folder, "dist"), {
     recursive: true,
-    filter: (path) => !onlyForLibraryUsers.has(basename(path)),
+    filter: (path) => !leftOut.includes(path),
   });
   for (const name of dependencies) copyPackage(packagePath(root, name), packagePath(folder, name));
   copyPackage(library, packagePath(folder, `@lmdb/lmdb-${platform}`));
 
   const outsideBundle = [...dependencies.map((name) => packagePath(root, name)), library, runtime];
   const bundled = readFileSync(join(root, "dist/licences.txt"), "utf8");
-  const licences = [bundled, ...outsideBundle.map(licenceOf)].join("\n\n");
-  writeFileSync(join(folder, "licences.txt"), `${licences}\n`);
+  writeFileSync(join(folder, "licences.txt"), `${bundled}\n${licencesOf(outsideBundle)}`);
+  const { components } = readJson(join(root, "dist", sbomFile)) as { components: Component[] };
+  writeFileSync(
+    join(folder, sbomFile),
+    sbomOf(root, [...components, ...outsideBundle.map(componentOf)]),
+  );
 }
 
 function installProgram(from: string, to: string): void {

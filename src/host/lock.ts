@@ -9,10 +9,11 @@
  * (fcntl(2)). The process id is stored beside it for error messages only.
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { DatabaseSync } from "node:sqlite";
+import type { DatabaseSync } from "node:sqlite";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { dataDirPaths, type DataDirPaths } from "./data-dir.ts";
 import { errnoOf, fileError } from "./files.ts";
+import { openDatabase } from "./sqlite.ts";
 import { systemClock } from "./system.ts";
 
 export type DataDirLock = { release(): void };
@@ -99,7 +100,7 @@ function heldLock(paths: DataDirPaths, database: DatabaseSync): DataDirLock {
 function tryLock(path: string): DatabaseSync | undefined {
   let database: DatabaseSync | undefined;
   try {
-    database = new DatabaseSync(path);
+    database = openDatabase(path);
     database.exec("BEGIN IMMEDIATE");
     return database;
   } catch (error) {

@@ -1,8 +1,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { nodePackages } from "../../bin/pinned-node.js";
 import { outcomeOf, root, temporaryFolder } from "../support/cli-process.ts";
 
 /** Makes Node 20 of whatever runs it. */
@@ -10,8 +11,7 @@ const old =
   "data:text/javascript,Object.defineProperty(process,'versions',{value:{...process.versions,node:'20.19.2'}})";
 
 function checkout(folder: string, main: string | undefined): void {
-  mkdirSync(join(folder, "bin"));
-  cpSync(join(root, "bin/coterie.js"), join(folder, "bin/coterie.js"));
+  cpSync(join(root, "bin"), join(folder, "bin"), { recursive: true });
   writeFileSync(
     join(folder, "package.json"),
     '{"name":"coterie","version":"9.8.7","type":"module"}',
@@ -29,7 +29,7 @@ function pin(folder: string): void {
 
 function launch(folder: string, flags: readonly string[], words: readonly string[] = []) {
   return spawn(process.execPath, [...flags, join(folder, "bin/coterie.js"), ...words], {
-    env: { PATH: process.env["PATH"] },
+    env: { PATH: `${folder}:${process.env["PATH"]}` },
   });
 }
 
@@ -55,14 +55,22 @@ test("an unbuilt checkout says how to build it", async () => {
   });
 });
 
-test("an old Node without a pinned one says which is needed", async () => {
+test.each([
+  ["npm is offline", "echo ENOTFOUND >&2; exit 1", "ENOTFOUND"],
+  ["the download was altered", `echo '[{"integrity": "other"}]'`, "has an unexpected hash"],
+])("an old Node says which is needed if %s", async (_case, npm, reason) => {
   using folder = temporaryFolder();
   checkout(folder.path, echo);
-  expect(await outcomeOf(launch(folder.path, ["--import", old]))).toMatchObject({
-    code: 1,
-    out: "",
-    err: "coterie: Node 22.19 or newer is needed; this is 20.19.2\n",
-  });
+  writeFileSync(join(folder.path, "npm"), `#!/bin/sh\n${npm}`, { mode: 0o755 });
+  const { code, out, err } = await outcomeOf(launch(folder.path, ["--import", old]));
+  expect([code, out]).toEqual([1, ""]);
+  expect(err).toContain("coterie: Node 22.19 or newer is needed; this is 20.19.2");
+  expect(err).toContain(reason);
+});
+
+test("a checkout pins the Node that exists for all platforms", () => {
+  const { devDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  for (const { version } of Object.values(nodePackages)) expect(version).toBe(devDependencies.node);
 });
 
 test("an old Node hands over to the pinned one", async () => {

@@ -1,0 +1,35 @@
+/** Calls the user's npm, which knows their registry, proxy and cache. */
+import { execFileSync, execSync } from "node:child_process";
+import { mkdtempSync } from "node:fs";
+import { join } from "node:path";
+
+/** @typedef {{ readonly name: string, readonly version: string, readonly integrity: string }} PinnedPackage */
+
+/**
+ * Returns what npm printed; its errors are in the message of the exception.
+ * @param {string} words Never a user's text: they pass through a shell, which Windows needs to start npm.
+ * @param {string} cwd
+ * @returns {string}
+ */
+export function npm(words, cwd) {
+  const maxBuffer = 64 * 1024 * 1024; // `pack` lists every file
+  return execSync(`npm ${words}`, { cwd, encoding: "utf8", stdio: "pipe", maxBuffer });
+}
+
+/**
+ * Unpacks the package into a new folder in `parent` and returns its path. Throws if its hash differs.
+ * @param {PinnedPackage} wanted
+ * @param {string} parent
+ * @returns {string}
+ */
+export function downloadPackage(wanted, parent) {
+  const folder = mkdtempSync(join(parent, "download-"));
+  const id = `${wanted.name}@${wanted.version}`;
+  /** @type {{ filename: string, integrity: string }[]} */
+  const [packed] = JSON.parse(
+    npm(`pack --json --prefer-offline --pack-destination . ${id}`, folder),
+  );
+  if (packed?.integrity !== wanted.integrity) throw new Error(`${id} has an unexpected hash`);
+  execFileSync("tar", ["-xzf", packed.filename], { cwd: folder });
+  return join(folder, "package");
+}
