@@ -139,7 +139,11 @@ export class Node implements Replication {
       syncIntervalMs: deps.syncIntervalMs ?? (() => limits.syncIntervalMs),
       recentlyHeard: () => this.members.recentlyHeard(clock.wallMs()),
       isReady: () => this.clocks.isReady,
-      onClockOffset: (peer, offsetMs) => this.clocks.record(peer, offsetMs),
+      onClockOffset: (peer, offsetMs, mayBeLate) => {
+        const isTaken = this.clocks.record(peer, offsetMs, mayBeLate);
+        // another session compares again
+        if (!isTaken) clock.after(0, () => this.#sync.feed({ kind: "missedBatch", peer }));
+      },
       onMemberHeard: (peer, ageMs) => this.members.recordHeard(peer, ageMs, clock.wallMs()),
     });
     this.#gossip = new StateGossip({

@@ -8,6 +8,8 @@
  *     timestamps are moved back first if the clock was ahead (state/unshared-writes.ts).
  *  3. Neighbours never put the time forward: entries from the future would overwrite others for good. A node whose clock
  *     is behind shows a warning.
+ *  4. A message that a stalled link has held back looks like a wrong clock. So a surprising reading counts only after a
+ *     short round trip, or if the next one agrees.
  */
 import { type CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
@@ -29,6 +31,10 @@ type ClockCorrectionDeps = {
 
 /** If the first neighbour's clock differs, those of others are awaited for this long before timestamps are moved. */
 const votesMs = 1_000;
+/** Two readings of a clock agree if they differ by no more. */
+const agreementMs = 2_000;
+/** No connection survives a longer stall, so a larger offset needs no second reading. */
+const stallMsMax = 60_000;
 /** Reconciliation sends the others, and large ones. */
 const heldBatchesMax = 32;
 
@@ -36,6 +42,8 @@ export class ClockCorrection {
   readonly #deps: ClockCorrectionDeps;
   /** The clocks of neighbours minus this one. */
   readonly #offsets = new Map<PeerId, number>();
+  /** Offsets that wait for a second reading. */
+  readonly #unconfirmed = new Map<PeerId, number>();
   /** Wall clock minus monotonic clock; changes when the wall clock is set, and while the machine sleeps. */
   #epochMs: number;
   /** By how much the clock was set back since timestamps were last moved. */
@@ -91,18 +99,31 @@ export class ClockCorrection {
     return { nowMs, isShared: this.#offsets.size > 0 };
   }
 
-  /** A session compared the neighbour's clock with this one. */
-  record(peer: PeerId, offsetMs: number): void {
+  /** A session compared the neighbour's clock with this one. Returns false if it has to be compared again. */
+  record(peer: PeerId, offsetMs: number, mayBeLate = false): boolean {
     this.#checkWallClock();
+    const isSurprising =
+      Math.abs(offsetMs) > limits.clockOffMs &&
+      Math.abs(offsetMs) < stallMsMax &&
+      [this.#offsets, this.#unconfirmed].every(
+        (earlier) => Math.abs(offsetMs - (earlier.get(peer) ?? 0)) > agreementMs,
+      );
+    if (mayBeLate && isSurprising) {
+      this.#unconfirmed.set(peer, offsetMs);
+      return false;
+    }
+    this.#unconfirmed.delete(peer);
     this.#offsets.set(peer, offsetMs);
     this.#report();
-    if (this.isReady || this.#isSharing) return;
+    if (this.isReady || this.#isSharing) return true;
     if (this.#aheadMs() === 0) void this.#shareWrites();
     else this.#cancelSharing ??= this.#deps.clock.after(votesMs, () => void this.#shareWrites());
+    return true;
   }
 
   forget(peer: PeerId): void {
     this.#offsets.delete(peer);
+    this.#unconfirmed.delete(peer);
   }
 
   #aheadMs(): number {

@@ -48,7 +48,13 @@ export type SyncEffect =
   /** The peer heard from a member this long ago. */
   | { readonly kind: "memberHeard"; readonly member: PeerId; readonly ageMs: number }
   /** The peer's wall clock minus the local one. */
-  | { readonly kind: "clockOffset"; readonly peer: PeerId; readonly offsetMs: number }
+  /** `mayBeLate`: no short round trip bounds how long the peer's clock reading was under way. */
+  | {
+      readonly kind: "clockOffset";
+      readonly peer: PeerId;
+      readonly offsetMs: number;
+      readonly mayBeLate: boolean;
+    }
   /** A hash check compared this many ranges; if not `same`, the last one differed. */
   | {
       readonly kind: "hashCheck";

@@ -65,7 +65,11 @@ export function applyHello(
   { emit, recency }: SessionContext,
   session: Session,
   frame: HelloFrame,
-  { wallMs, saidOutdated }: { readonly wallMs: number; readonly saidOutdated: boolean },
+  {
+    wallMs,
+    mayBeLate,
+    saidOutdated,
+  }: { readonly wallMs: number; readonly mayBeLate: boolean; readonly saidOutdated: boolean },
 ): void {
   const { peer } = session;
   session.refusals = new Set(frame.refusals.map(refusalName));
@@ -73,7 +77,7 @@ export function applyHello(
   if (frame.recency.outdated && saidOutdated && recency !== undefined) {
     session.isTooLate = (now) => !recency.mayMergeOutdated(now.wallMs);
   }
-  emit({ kind: "clockOffset", peer, offsetMs: Math.round(frame.wallMs - wallMs) });
+  emit({ kind: "clockOffset", peer, offsetMs: Math.round(frame.wallMs - wallMs), mayBeLate });
   for (const { key, ageSeconds } of frame.heard) {
     emit({ kind: "memberHeard", member: peerIdOf(key), ageMs: ageSeconds * 1000 });
   }

@@ -11,6 +11,7 @@
  * due (corruption-checker.ts). A session without any difference consists of the two hellos.
  */
 import { protocolError } from "../core/errors.ts";
+import { limits } from "../core/limits.ts";
 import { HashCheck } from "./corruption-checker.ts";
 import {
   type Digest,
@@ -127,6 +128,7 @@ export class Initiator implements SessionHandler {
     applyHello(this.#context, this.#session, frame, {
       // not from when this node sent its own: the clock may have been set since
       wallMs: now.wallMs - travelMs,
+      mayBeLate: travelMs > limits.clockOffMs / 2,
       saidOutdated: this.#saidOutdated,
     });
     this.#session.lower = sessionBound(Math.floor(sent.wallMs), frame.wallMs);

@@ -76,7 +76,7 @@ export class Responder implements SessionHandler {
     const { replica } = this.#context;
     replica.promote(wallMs);
     const saidOutdated = this.#context.recency?.isOutdated(wallMs) === true;
-    applyHello(this.#context, this.#session, frame, { wallMs, saidOutdated });
+    applyHello(this.#context, this.#session, frame, { wallMs, mayBeLate: true, saidOutdated });
     this.#session.lower = sessionBound(wallMs, frame.wallMs);
     const digests = digestsOf(replica, this.#session.lower);
     this.#session.send(createHello(this.#context, wallMs, digests, frame));

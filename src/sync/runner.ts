@@ -28,7 +28,7 @@ export type SyncRunnerDeps = {
   readonly recentlyHeard: SessionContext["recentlyHeard"];
   readonly isReady: SessionContext["isReady"];
   /** Called when a session compared the neighbour's clock with this one. */
-  readonly onClockOffset: (peer: PeerId, offsetMs: number) => void;
+  readonly onClockOffset: (peer: PeerId, offsetMs: number, mayBeLate: boolean) => void;
   readonly recency: SessionContext["recency"];
   /** Called if a neighbour heard from a member `ageMs` ago. */
   readonly onMemberHeard: (member: PeerId, ageMs: number) => void;
@@ -128,7 +128,7 @@ export class SyncRunner {
         this.#deps.onMemberHeard(effect.member, effect.ageMs);
         return;
       case "clockOffset":
-        this.#deps.onClockOffset(effect.peer, effect.offsetMs);
+        this.#deps.onClockOffset(effect.peer, effect.offsetMs, effect.mayBeLate);
         return;
       case "hashCheck":
         this.#deps.metrics.count("sync.hash_checks", effect.ranges);

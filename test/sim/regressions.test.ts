@@ -320,6 +320,30 @@ const regressions: readonly Regression[] = [
       ],
     },
   },
+  {
+    bug: "hellos that a partition had held back for ten seconds made a node take its clock for ahead",
+    plan: {
+      seed: 71225796,
+      nodes: 8,
+      delayMs: 120,
+      connectionsWanted: 2,
+      newer: [2, 7],
+      healMs: 26753,
+      operations: [],
+      faults: [
+        {
+          atMs: 1280,
+          forMs: 9578,
+          kind: "cut",
+          shape: "alone",
+          pairs: [
+            ...[4, 0, 1, 5, 7, 6, 3].map((other) => [2, other] as const),
+            ...[4, 0, 1, 5, 7, 6, 3].map((other) => [other, 2] as const),
+          ],
+        },
+      ],
+    },
+  },
 ];
 
 test.each(regressions)("$bug", async ({ plan }) => {

@@ -133,4 +133,13 @@ describe("the median of the clocks", () => {
     for (const [index, offsetMs] of offsets.entries()) node.clocks.record(peers[index]!, offsetMs);
     expect(node.clocks.offsetMs()).toBe(expected);
   });
+
+  test("counts a reading that may be late only if the next one agrees", () => {
+    const { clocks } = startNode("a").node;
+    const offsets = [0, -10_000, -20_000, -20_100].map((offsetMs) => {
+      clocks.record(peers[0]!, offsetMs, true);
+      return clocks.offsetMs();
+    });
+    expect(offsets).toEqual([0, 0, 0, 20_100]);
+  });
 });
