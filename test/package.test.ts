@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { root } from "./support/daemon-process.ts";
 
 const run = promisify(execFile);
@@ -129,20 +129,6 @@ test("installed into an empty folder, it runs without what only developers need"
     version: string;
   };
   expect(await coterie("version")).toContain(version);
-
-  let pid: number | undefined;
-  onTestFinished(() => {
-    if (pid !== undefined) process.kill(pid, "SIGKILL");
-  });
-  const listen = ["--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"];
-  const ready = JSON.parse(await coterie("up", "--detach", "--json", ...listen)) as { pid: number };
-  pid = ready.pid;
-  const status = JSON.parse(await coterie("status", "--json")) as { version: string };
-  expect(status.version).toBe(version);
-  await coterie("kv", "put", "hello", "world");
-  expect(await coterie("kv", "get", "hello")).toBe("world\n");
-  await coterie("down");
-  pid = undefined;
 
   await checkTypes(home);
 

@@ -10,9 +10,10 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { archiveFolder, checksumLine } from "../scripts/package/archive.ts";
 import { root } from "./support/daemon-process.ts";
+import { expectFirstStepsToWork } from "./support/first-steps.ts";
 import { temporaryFolder } from "./support/temporary-folder.ts";
 
 const run = promisify(execFile);
@@ -59,15 +60,5 @@ test("the archive runs on a machine without Node", async (context) => {
   for (const text of ["The OpenLDAP Public License", "Standard text of ISC"]) {
     expect(licences).toContain(text);
   }
-  const env = { PATH: "/usr/bin:/bin", HOME: folder, COTERIE_DATA_DIR: join(folder, "node") };
-  const coterie = async (...words: string[]): Promise<string> =>
-    (await run(join(installed, "bin/coterie"), words, { env })).stdout;
-  const listen = ["--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"];
-  const ready = JSON.parse(await coterie("up", "--detach", "--json", ...listen)) as { pid: number };
-  let isRunning = true;
-  onTestFinished(() => void (isRunning && process.kill(ready.pid, "SIGKILL")));
-  await coterie("kv", "put", "hello", "world");
-  expect(await coterie("kv", "get", "hello")).toBe("world\n");
-  await coterie("down");
-  isRunning = false;
+  await expectFirstStepsToWork(join(installed, "bin/coterie"), "/usr/bin:/bin");
 }, 300_000);
