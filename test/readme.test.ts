@@ -59,7 +59,7 @@ class Reader {
 
   async #read(command: string): Promise<void> {
     if (command === "npm ci && npm test") {
-      expect(scripts["test"]).toBe("vitest run"); // which is what runs this
+      expect(scripts["test"]).toBe("vitest run --project fast"); // which is what runs this
     } else if (command === "npm ci && npm start") {
       expect(scripts["start"]).toBe("node bin/coterie.js up");
       await this.#up("npx coterie up");

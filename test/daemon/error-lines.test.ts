@@ -91,14 +91,14 @@ const cases: readonly Case[] = [
     words: () => ["status"],
     dataDir: nowhere,
     code: 3,
-    says: /no daemon answers.*start one with: node \S+ --data-dir \S+ up/,
+    says: /no daemon answers.*start one with: node .+ --data-dir \S+ up/,
   },
   {
     name: "a second daemon",
     words: () => ["up", "--no-mdns"],
     dataDir: () => dirOf("ours"),
     code: 1,
-    says: /process \d+ already uses .*; to see it, run: node \S+ --data-dir \S+ status/,
+    says: /process \d+ already uses .*; to see it, run: node .+ --data-dir \S+ status/,
   },
   {
     name: "a key that is not there",

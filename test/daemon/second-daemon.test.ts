@@ -1,5 +1,6 @@
 import { valueBody } from "../../src/api/client.ts";
 import { expect, test, vi } from "vitest";
+import { quote } from "../../src/cli/next-steps.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { program } from "../support/daemon-process.ts";
@@ -20,7 +21,7 @@ test("a second daemon on one data directory is refused at once, and the first is
   const up = ["up", "--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"];
   const second = await coterie(up, { dataDir });
   expect({ code: second.code, out: second.out }).toEqual({ code: 1, out: "" });
-  const here = `node ${program} --data-dir ${dataDir}`;
+  const here = `node ${quote(program)} --data-dir ${dataDir}`;
   const hint = `to see it, run: ${here} status; to stop it: ${here} down; or choose another --data-dir`;
   expect(second.err).toBe(`coterie: process ${first.pid} already uses ${dataDir}; ${hint}\n`);
   const coded = await coterie([...up, "--json"], { dataDir });

@@ -167,7 +167,11 @@ async function exitText(exitCode: number, output: string): Promise<string> {
     await file.read(tail, 0, tail.length, size - tail.length);
     const [line = ""] = tail.toString().trim().split("\n").slice(-1);
     const text = line.trim().slice(0, jobLimits.reasonCharsMax);
-    const [, missing] = /^prlimit: failed to execute (.*?)(?:: [^:]*)?$/.exec(text) ?? [];
+    // as the starters of jobs with and without a sandbox say it
+    const [, missing] =
+      /^prlimit: failed to execute (.*?)(?:: [^:]*)?$/.exec(text) ??
+      /^nice: ['‘]?(.*?)['’]?: [^:]*$/.exec(text) ??
+      [];
     if (missing !== undefined) return `there is no program ${JSON.stringify(missing)}`;
     return text === "" ? `exit code ${exitCode}` : `exit code ${exitCode}: ${text}`;
   } finally {

@@ -41,7 +41,7 @@ async function connectThrough(shapes = healthy) {
 test("each side can end before the other has said everything", async () => {
   const { client, server, state } = await connectThrough();
   client.end("question");
-  expect(await text(server)).toBe("question");
+  expect(await text(server.iterator({ destroyOnReturn: false }))).toBe("question");
   server.end("answer");
   expect(await text(client)).toBe("answer");
   await until("nothing is left", () => state.isClosed);
