@@ -31,7 +31,9 @@ export type Tick = {
 };
 
 const tickMs = 500;
-const healedWithinMs = 30_000;
+/** A phase lasts until the thief reaches so many members, or until the deadline. */
+const reach = { stolen: 4, partitioned: 2, removed: 2, healed: 0 };
+const settledWithinMs = 30_000;
 const names = ["ann", "ben", "cat", "dan"] as const;
 /** The side with the owner, who removes the laptop. */
 const ownersSide = 2;
@@ -117,8 +119,9 @@ async function watch(
   const startedMs = performance.now();
   const isOver = (): boolean => {
     const passedMs = performance.now() - startedMs;
-    const isShutOut = ticks.at(-1)?.readBy.length === 0 && ticks.at(-1)?.readFrom.length === 0;
-    return passedMs > phaseMs && (phase !== "healed" || isShutOut || passedMs > healedWithinMs);
+    const { readBy, readFrom } = ticks.at(-1) ?? {};
+    const isSettled = readBy?.length === reach[phase] && readFrom?.length === reach[phase];
+    return passedMs > phaseMs && (isSettled || passedMs > settledWithinMs);
   };
   while (!isOver()) {
     const atMs = Math.round(performance.now() - startedMs);

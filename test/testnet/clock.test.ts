@@ -66,7 +66,7 @@ test("programs that do not ask libc for the time are refused", patient, async ({
   skip(compiled.status !== 0, "there is no gcc that links statically");
   const platform = `typescript-${process.platform}-${process.arch}`;
   const inGo = join(import.meta.dirname, "../../node_modules/@typescript", platform, "lib/tsc");
-  const roles = `0) exec ${file};; 1) sleep 600 | ${inGo} --lsp --stdio;; 2) exec sleep 600`;
+  const roles = `0) exec ${file};; 1) sleep 600 | '${inGo}' --lsp --stdio;; 2) exec sleep 600`;
   const testnet = new Testnet();
   const program = `case {index} in ${roles};; esac`;
   await testnet.json("up", "-n", "3", "--no-daemon", "--clocks", "--program", program);
