@@ -65,6 +65,7 @@ await build({
   platform: "node",
   external: ["lmdb"], // a native library
   transform: { target: "node22" }, // has no `using`
+  optimization: { inlineConst: false }, // tests of upgrades change versions in the bundle
   input: {
     cli: "src/cli/main.ts",
     features: "src/features/index.ts",

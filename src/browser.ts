@@ -1,5 +1,6 @@
 /** `coterie/browser`: web pages use a namespace of a node with a token. It imports nothing of Node. */
 import { type ConnectOptions, createFetchClient } from "./api/client-fetch.ts";
+import { withOldMethods } from "./compat/client.ts";
 import { NodeClient } from "./node-client.ts";
 
 export type { ConnectOptions } from "./api/client-fetch.ts";
@@ -9,5 +10,5 @@ export type { Item, NodeClient, Writes } from "./node-client.ts";
 
 /** Sends nothing before the first call. */
 export function connect(options: ConnectOptions): NodeClient {
-  return new NodeClient(createFetchClient(options));
+  return new NodeClient(withOldMethods(createFetchClient(options)));
 }

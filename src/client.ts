@@ -4,8 +4,7 @@ import {
   type ClientOptions,
   createClient as create,
 } from "./api/client.ts";
-import type { OpenapiRoute } from "./api/openapi.ts";
-import type { Routes } from "./features/index.ts";
+import { type OldMethods, type ServedRoutes, withOldMethods } from "./compat/client.ts";
 
 export type { LogRecord, Status } from "./features/admin/schema.ts";
 export type { LogTail } from "./features/logs/routes.ts";
@@ -13,10 +12,9 @@ export type { InjectedFaults, LinkFaults } from "./features/members/faults.ts";
 export type { Invite } from "./features/members/invitations.ts";
 export type { Identity, Member, Members, Peer, Peers } from "./features/members/routes.ts";
 
-export type Client = ApiClient<Routes | OpenapiRoute>;
+export type Client = ApiClient<ServedRoutes> & OldMethods;
 
 /** Talks to the daemon that listens on the socket (see `controlSocketPath`). Connects when it is first used. */
-export const createClient: (
-  socketPath: string | (() => string),
-  options?: ClientOptions,
-) => Client = create;
+export function createClient(socketPath: string | (() => string), options?: ClientOptions): Client {
+  return withOldMethods(create(socketPath, options));
+}

@@ -3,11 +3,13 @@
  * fails before the node is visible to anyone.
  */
 import { resolve } from "node:path";
+import { withOldLogFields } from "./compat/output.ts";
+import { withDeprecated } from "./compat/routes.ts";
 import type { ConfigReload } from "./features/admin/schema.ts";
 import type { Route } from "./api/route.ts";
 import { type ApiServer, startApiServer } from "./api/server.ts";
 import { clockProblem } from "./cli/clock-problem.ts";
-import { diffConfig, type LoadedConfig } from "./config/config.ts";
+import { type Config, diffConfig, type LoadedConfig } from "./config/config.ts";
 import { createClient } from "./client.ts";
 import { toHex } from "./core/hex.ts";
 import { CoterieError, toCoterieError } from "./core/errors.ts";
@@ -16,6 +18,7 @@ import { parseByteSize } from "./core/units.ts";
 import type { Clock, Log } from "./core/ports.ts";
 import { Drain } from "./drain.ts";
 import { startFeatures, underWay } from "./features/feature.ts";
+import { readFreeSpace } from "./features/files/free-space.ts";
 import { loadFeatures } from "./features/index.ts";
 import { loadPlugins } from "./features/plugins.ts";
 import { prepareControlSocket, prepareDataDir, removeControlSocket } from "./host/data-dir.ts";
@@ -29,6 +32,7 @@ import { writeNetwork } from "./host/node-files.ts";
 import { systemClock, systemRandom, version } from "./host/system.ts";
 import { Admission } from "./membership/admission.ts";
 import type { Membership } from "./membership/membership.ts";
+import { migrateNode } from "./migrations/index.ts";
 import { NodeClient } from "./node-client.ts";
 import { Node } from "./node.ts";
 import type { LogOutput, NodeOptions, OpenNode, ReadyInfo } from "./node-options.ts";
@@ -46,6 +50,8 @@ export async function openNode(given: NodeOptions): Promise<OpenNode> {
   const { create = true, dataDir, ticket } = options;
   const name = options.settings?.["node.name"];
   const target = typeof name === "string" ? { dataDir, name } : { dataDir };
+  const { log } = openLog({ level: "info", format: "auto" }, options.log);
+  await migrateNode(dataDir, (line) => log.child("migration").info(line));
   const joined = ticket === undefined ? undefined : await joinNode({ ...target, ticket });
   const { node, created } = await ensureNode({ ...target, create });
   prepareDataDir(dataDir);
@@ -136,7 +142,7 @@ class RunningNode {
   async #startAll(): Promise<void> {
     const { dataDir, settings, enableFaults = false, log } = this.#options;
     this.#settings = await readConfig(dataDir, settings);
-    this.#logs = openLog(this.#settings, log);
+    this.#logs = openLog(this.#settings.config.log, log);
     for (const warning of this.#settings.warnings) this.log.warn(warning);
     const metrics = createMetrics();
     const { identity, network, bootstrap, paths, grant, invitation } = this.#node;
@@ -197,7 +203,7 @@ class RunningNode {
       identity,
       network: network.id,
       admission,
-      syncIntervalMs: () => limits.syncIntervalMs,
+      syncIntervalMs: () => this.#config.config.sync.intervalMs,
       probeIntervalMs: () =>
         machine.isOnBattery ? limits.probeIntervalOnBatteryMs : limits.probeIntervalMs,
       gracePeriodMs: () => config.state.gracePeriodDays * 86_400_000,
@@ -249,7 +255,11 @@ class RunningNode {
     });
     this.#started.push({ name: "features", stop: () => features.stop() });
     this.#refuseWork.push(() => features.drain());
-    const control = await this.#startControl(features.routes, metrics, () => {
+    const routes = withDeprecated(features.routes, {
+      state,
+      freeSpaceOf: (peer) => readFreeSpace(state, peer),
+    });
+    const control = await this.#startControl(routes, metrics, () => {
       const problem = clockProblem(node.clocks.offsetMs(), node.clocks.neighbours);
       return problem && `${problem.difference}; ${problem.remedy}`;
     });
@@ -371,18 +381,17 @@ class RunningNode {
   }
 }
 
-async function refuseRestart(): Promise<never> {
+export async function refuseRestart(): Promise<never> {
   throw new CoterieError("BAD_RUNTIME", "this node runs inside another program", {
     hint: "restart that program",
   });
 }
 
-function openLog({ config }: LoadedConfig, output: LogOutput | undefined): DaemonLog {
-  const { level, format } = config.log;
+function openLog({ level, format }: Config["log"], output: LogOutput | undefined): DaemonLog {
   return createLog({
     clock: systemClock,
     level,
     format: format === "auto" ? (output?.isTTY === true ? "text" : "json") : format,
-    write: (line) => void output?.write(`${line}\n`),
+    write: (line) => void output?.write(`${withOldLogFields(line)}\n`),
   });
 }

@@ -15,6 +15,9 @@ export { controlSocketPath, resolveDataDir } from "./host/data-dir.ts";
 export { errorCodes, exitCodes, type ErrorCode } from "./core/errors.ts";
 export { type Item, NodeClient, type Writes } from "./node-client.ts";
 export type * from "./api/schema.ts";
+export { type DaemonOptions, runDaemon } from "./compat/run-daemon.ts";
+export type * from "./compat/types.ts";
+export type { LogRecord, Member, Members, ServicesSummary, Status } from "./compat/types.ts";
 
 const firstSyncMs = 15_000;
 

@@ -37,9 +37,9 @@ import {
   ensureIdentity,
   ensureRootKey,
   readBootstrap,
-  readIdentity,
   readNetwork,
   readNetworkRootKey,
+  requireIdentity,
   writeBootstrap,
   writeNetwork,
 } from "./host/node-files.ts";
@@ -200,12 +200,7 @@ export async function loadNode(dataDir: string): Promise<LoadedNode> {
   const record = await readNetwork(paths);
   if (record === undefined) throw notInitialisedError(dataDir);
   prepareDataDir(dataDir);
-  const identity = await readIdentity(paths);
-  if (identity === undefined) {
-    throw new CoterieError("BAD_IDENTITY", `${paths.identity}: is missing`, {
-      hint: "restore it from a backup; without one, join again with another --data-dir",
-    });
-  }
+  const identity = await requireIdentity(paths);
   const grant = readGrant(paths, record);
   return {
     paths,

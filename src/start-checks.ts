@@ -11,6 +11,8 @@ import { loadPlugins } from "./features/plugins.ts";
 import { dataDirPaths, prepareControlSocket } from "./host/data-dir.ts";
 import { acquireLock, lockHolder } from "./host/lock.ts";
 import { listenError } from "./host/net/network.ts";
+import { otherSchemaOf } from "./migrations/index.ts";
+import { stepFrom } from "./migrations/steps.ts";
 import { openState } from "./open-state.ts";
 import { loadNode, readConfig } from "./setup.ts";
 
@@ -52,6 +54,9 @@ async function checkConfig(dataDir: string): Promise<string> {
 
 /** Also checks the files with the node's keys, and the path of its socket. */
 async function checkStore(dataDir: string): Promise<string> {
+  const schema = otherSchemaOf(dataDirPaths(dataDir));
+  if (schema !== undefined)
+    return `has schema ${stepFrom(schema).schema}; the next start migrates it`;
   const node = await loadNode(dataDir);
   const lock = await acquireLock(dataDir);
   try {

@@ -26,6 +26,15 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "src/api/": [core, "src/api/"],
   // the data directory says where the daemon listens
   "src/cli/": [core, "src/api/", "src/cli/", "src/client.ts", "src/host/data-dir.ts"],
+  "src/migrations/": [
+    ...state,
+    "src/types/",
+    "src/membership/",
+    "src/host/",
+    "src/config/",
+    "src/migrations/",
+  ],
+  "src/compat/": ["src/"],
   "src/pages/": [core, "src/api/", "src/pages/"],
   "testnet/": [
     core,
@@ -44,6 +53,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 /** A feature may import everything below it, and itself. */
 const belowFeatures = [
   "src/client.ts",
+  "src/migrations/",
   "src/yjs.ts",
   "src/features/feature.ts",
   ...state,
@@ -64,8 +74,18 @@ const nodePrograms = [
 /** Files directly in `src` and `src/features` put the parts together, and may import them all. */
 const composition = /^src\/(?:features\/)?[^/]+$/;
 
-/** Arrows that still point up or sideways. The list only gets shorter. */
-const exceptions: readonly (readonly [from: string, to: string])[] = [];
+/** Where old input enters or old output leaves. Nothing else knows of what is deprecated. */
+const usesCompat = [
+  "src/api/openapi.ts",
+  "src/cli/main.ts",
+  "src/config/",
+  "src/features/admin/stop-commands.ts",
+  "src/features/backup/",
+  "src/migrations/",
+  "testnet/commands/chaos.ts",
+  "testnet/scenario/parse.ts",
+  "testnet/steps.ts",
+];
 
 /** Modules of Node that a folder may use; folders that are not listed may use all. */
 const nodeModules: Readonly<Record<string, readonly string[]>> = {
@@ -124,7 +144,8 @@ function importFaults(path: string, code: string): string[] {
     if (!name.startsWith(".")) return [];
     const target = posix.join(posix.dirname(path), name);
     const isAllowed = allowed.some((prefix) => target.startsWith(prefix));
-    const isException = exceptions.some(([from, to]) => from === path && to === target);
+    const isException =
+      target.startsWith("src/compat/") && usesCompat.some((from) => path.startsWith(from));
     return isAllowed || isException ? [] : [`imports ${target}`];
   });
 }

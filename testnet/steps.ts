@@ -3,6 +3,7 @@ import type { Command, Invocation } from "../src/cli/command.ts";
 import type { CommandContext } from "../src/cli/context.ts";
 import { createRoot } from "../src/cli/main.ts";
 import { parseDurationOption } from "../src/cli/options.ts";
+import { currentWords } from "../src/compat/words.ts";
 import { exitCodes } from "../src/core/errors.ts";
 import { clock } from "./commands/clock.ts";
 import { heal } from "./commands/heal.ts";
@@ -122,7 +123,7 @@ const setHelp = "nodes, such as 3, 0-4 or 0,2,4";
 export function parseStep(words: readonly string[], declare = stepCommands): Invocation {
   const root = createRoot();
   declare(root.command("testnet"));
-  root.parse(["testnet", ...words], { from: "user" });
+  root.parse(currentWords(["testnet", ...words]), { from: "user" });
   if (root.invocation === undefined) throw new Error(`no command in ${words.join(" ")}`);
   return root.invocation;
 }

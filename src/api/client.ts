@@ -46,7 +46,7 @@ type BodyInput<Body> = Body extends { as: "json"; schema: infer Schema extends T
       : unknown;
 
 /** Path parameters by name, then `query`, and `json` or `type` and `body`, as the route has them. */
-type Input<R> =
+export type Input<R> =
   R extends Route<infer Name, infer Query, infer Body>
     ? Readonly<Record<PathParameter<Name>, string>> &
         QueryInput<Query> &
@@ -55,12 +55,14 @@ type Input<R> =
     : never;
 type InputArguments<R> = {} extends Input<R> ? [input?: Input<R>] : [input: Input<R>];
 
-type Named<Routes, Name> = Extract<Routes, { readonly name: Name }>;
+export type Named<Routes, Name> = Extract<Routes, { readonly name: Name }>;
 type Responding<Routes extends Route, As extends ResponseSpec["as"]> = Extract<
   Routes,
   { readonly response: { readonly as: As } }
 >["name"];
-type Output<R> = R extends { readonly response: { readonly schema: infer Schema extends TSchema } }
+export type Output<R> = R extends {
+  readonly response: { readonly schema: infer Schema extends TSchema };
+}
   ? Static<Schema>
   : Uint8Array;
 

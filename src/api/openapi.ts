@@ -1,5 +1,6 @@
 /** The OpenAPI 3.1 document of a table of routes. */
 import { type TObject, type TSchema, Type } from "typebox";
+import { oldSchemas } from "../compat/openapi.ts";
 import { type BodySpec, defineRoute, type ResponseSpec, type Route } from "./route.ts";
 import { isStreamRoute } from "./router.ts";
 import { ErrorResponse } from "./schema.ts";
@@ -14,6 +15,7 @@ export function openapiDocument(routes: readonly Route[], version: string): Json
     const path = (paths[route.path] ??= {});
     path[route.method.toLowerCase()] = operation(route);
   }
+  const schemas = titledSchemas(routes);
   const document = {
     openapi: "3.1.1",
     info: {
@@ -26,7 +28,7 @@ export function openapiDocument(routes: readonly Route[], version: string): Json
     servers: [{ url: "http://localhost", description: "through the unix socket" }],
     paths,
     components: {
-      schemas: titledSchemas(routes),
+      schemas: { ...schemas, ...oldSchemas(schemas) },
       responses: { Refusal: errorResponse },
     },
   };
@@ -127,7 +129,7 @@ function titleOf(schema: TSchema): string | undefined {
 
 function titledSchemas(routes: readonly Route[]): JsonObject {
   const schemas = routes.flatMap(({ query, body, response }) => [
-    ...Object.values(query?.properties ?? {}),
+    ...(query === undefined ? [] : [query, ...Object.values(query.properties)]),
     ...(body?.as === "json" ? [body.schema] : []),
     ...("schema" in response ? [response.schema] : []),
   ]);

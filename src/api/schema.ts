@@ -59,6 +59,7 @@ export const NameList = Type.Object(
   { items: Type.Array(Type.String()), next: PageEnd },
   { title: "NameList" },
 );
+export type NameList = Static<typeof NameList>;
 
 /** Exactly one of `value` and `valueBase64` is present. */
 export const WrittenValue = Type.Object(

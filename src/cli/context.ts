@@ -67,7 +67,10 @@ function withTimeout(client: Client, timeoutMs: number): Client {
     setTimeout(() => late.abort(reason), timeoutMs).unref();
     return { signal: late.signal };
   };
-  type Methods = Record<keyof Client, (name: string, input?: object) => unknown>;
+  type Methods = Record<
+    "request" | "requestBytes" | "stream" | "streamBytes",
+    (name: string, input?: object) => unknown
+  >;
   const { request, requestBytes, stream, streamBytes } = client as unknown as Methods;
   const limited: Methods = {
     request: (name, input) => request(name, { timeoutMs, ...input }),
@@ -75,5 +78,5 @@ function withTimeout(client: Client, timeoutMs: number): Client {
     stream: (name, input) => stream(name, { ...until(), ...input }),
     streamBytes: (name, input) => streamBytes(name, { ...until(), ...input }),
   };
-  return limited as unknown as Client;
+  return { ...client, ...limited } as unknown as Client;
 }

@@ -1,5 +1,7 @@
 /** The command line: finds the command, runs it, and turns an error into one line and an exit code. */
 import { type Command as Commander, CommanderError } from "commander";
+import { explainOlderDaemon } from "../compat/older-daemon.ts";
+import { currentWords } from "../compat/words.ts";
 import { exitCodes } from "../core/errors.ts";
 import { resolveDataDir } from "../host/data-dir.ts";
 import { Command } from "./command.ts";
@@ -29,10 +31,11 @@ export type CommandList = {
 
 /** Resolves with the exit code, when all output is handed to the system. */
 export async function main(
-  words: readonly string[],
+  given: readonly string[],
   commands: CommandList,
   io: Io = processIo(),
 ): Promise<number> {
+  const words = currentWords(given);
   const root = createProgram(commands, io);
   exitOnClosedOutput(io, () => root.invocation?.command.outlivesReader === true);
   const run = async (): Promise<number> => {
@@ -40,7 +43,7 @@ export async function main(
     return runProgram(root, words, io);
   };
   const code = await run().catch((error: unknown) =>
-    printError(io, error, {
+    printError(io, explainOlderDaemon(error), {
       json: hasFlag(words, "--json"),
       debug: hasFlag(words, "--debug"),
       dataDir: root.opts()["dataDir"],
@@ -110,12 +113,17 @@ export async function runCommand(
   commands: CommandList,
   io: Io,
 ): Promise<number> {
-  return runProgram(createProgram(commands, io), words, io);
+  return runProgram(createProgram(commands, io), currentWords(words), io);
 }
 
 async function runProgram(root: Command, words: readonly string[], io: Io): Promise<number> {
+  const expanded = expandHelp(root, words);
+  if (commandIndex(root, expanded) < 0 && hasFlag(words, "--json")) {
+    // help for programs describes all verbs
+    for (const command of root.commands) await (command as Command).load();
+  }
   try {
-    await root.parseAsync(expandHelp(root, words), { from: "user" });
+    await root.parseAsync(expanded, { from: "user" });
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode; // help was printed
     throw error;

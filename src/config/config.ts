@@ -2,6 +2,7 @@
  * Loads and edits the configuration. Flags override `COTERIE_*` variables, these override the file, and the file overrides the
  * defaults. Unknown keys are errors, and every value is checked, even one that another overrides.
  */
+import { currentValue, impliedDefaults, renamedSettings } from "../compat/settings.ts";
 import { suggest } from "../core/names.ts";
 import {
   badConfig,
@@ -19,6 +20,7 @@ import {
   type ConfigKey,
   configKeys,
   defaultOf,
+  deprecatedKeys,
   parseValue,
   valueProblem,
   variableOf,
@@ -26,10 +28,16 @@ import {
 
 export { defaultConfigText, describeKeys, type Config, type KeyHelp } from "./schema.ts";
 
-const byName = new Map(configKeys.map((key) => [key.key, key]));
-const byVariable = new Map(configKeys.map((key) => [variableOf(key.key), key]));
+const allKeys = [...configKeys, ...deprecatedKeys];
+const byName = new Map(allKeys.map((key) => [key.key, key]));
+const byVariable = new Map(allKeys.map((key) => [variableOf(key.key), key]));
 
-export type ConfigItem = { readonly key: string; readonly value: unknown; readonly origin: string };
+export type ConfigItem = {
+  readonly key: string;
+  readonly value: unknown;
+  readonly origin: string;
+  readonly deprecated?: true;
+};
 
 /** `items` lists every key with the origin of its value; `warnings` are messages for the user. */
 export type LoadedConfig = {
@@ -56,17 +64,62 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     flagLayer(sources.flags ?? {}),
     envLayer(sources.env),
     sources.file === undefined ? new Map<string, LayerValue>() : fileLayer(sources.file),
-  ];
-  const items = configKeys.map((key) => ({
+  ].map(withCurrentNames);
+  layers.push(impliedLayer(layers));
+  const itemOf = (key: ConfigKey): ConfigItem => ({
     key: key.key,
-    ...(firstValue(layers, key.key) ?? { value: defaultOf(key), origin: "default" }),
-  }));
+    ...(firstValue(layers, renamedSettings.get(key.key) ?? key.key) ?? {
+      value: defaultOf(key),
+      origin: "default",
+    }),
+  });
+  const items = configKeys.map(itemOf);
   const config = buildConfig(items);
   if (config.network.connectionsWanted > config.network.connectionsMax) {
     const { origin } = items.find(({ key }) => key === "network.connectionsWanted") ?? {};
     throw badConfig(origin ?? "", "network.connectionsWanted is more than network.connectionsMax");
   }
-  return { config, items, warnings: misspeltVariables(sources.env) };
+  return {
+    config,
+    items: [
+      ...items,
+      ...deprecatedKeys.map((key) => ({ ...itemOf(key), deprecated: true as const })),
+    ],
+    warnings: [...misspeltVariables(sources.env), ...deprecations(layers)],
+  };
+}
+
+/** Tables under both names are merged. */
+function withCurrentNames(given: Layer): Layer {
+  const layer = new Map(given);
+  for (const [name, current] of renamedSettings) {
+    const old = given.get(name);
+    if (old === undefined) continue;
+    const { value, origin } = given.get(current) ?? old;
+    layer.set(current, {
+      value: typeof value === "object" ? Object.assign({}, old.value, value) : value,
+      origin,
+    });
+  }
+  return layer;
+}
+
+function impliedLayer(layers: readonly Layer[]): Layer {
+  return new Map(
+    deprecatedKeys.flatMap(({ key: origin }) => {
+      const implied = impliedDefaults(origin, firstValue(layers, origin)?.value);
+      return Object.entries(implied).map(([key, value]) => [key, { value, origin }]);
+    }),
+  );
+}
+
+function deprecations(layers: readonly Layer[]): string[] {
+  return deprecatedKeys.flatMap(({ key, schema }) => {
+    const given = firstValue(layers, key);
+    return given === undefined
+      ? []
+      : [`${given.origin}: ${key} is deprecated; ${schema.description}`];
+  });
 }
 
 function firstValue(layers: readonly Layer[], key: string): LayerValue | undefined {
@@ -132,9 +185,10 @@ function readTable(
   path: TomlPath,
   layer: Map<string, LayerValue>,
 ): void {
-  for (const [name, value] of Object.entries(table)) {
+  for (const [name, given] of Object.entries(table)) {
     const inner = [...path, name];
-    const key = configKeys.find((one) => inner.every((part, depth) => part === one.path[depth]));
+    const value = currentValue(inner.join("."), given);
+    const key = allKeys.find((one) => inner.every((part, depth) => part === one.path[depth]));
     if (key === undefined) {
       throw badConfigFile(file, inner, unknownKey(pathText(inner)));
     } else if (key.path.length === inner.length) {
@@ -154,13 +208,15 @@ function isTable(value: unknown): value is object {
 }
 
 function unknownKey(key: string): string {
-  const near = suggest(key, [...byName.keys()]);
-  const known = [...byName.keys()].join(", ");
+  const names = configKeys.map((each) => each.key);
+  const near = suggest(key, names);
+  const known = names.join(", ");
   const rest = near === undefined ? `the keys are ${known}` : `did you mean ${near}?`;
   return `unknown key ${key}; ${rest}`;
 }
 
-function checkValue(key: ConfigKey, value: unknown, place: string): TomlValue {
+function checkValue(key: ConfigKey, given: unknown, place: string): TomlValue {
+  const value = currentValue(key.key, given);
   const problem = valueProblem(key, value);
   if (problem !== undefined) throw badConfig(place, problem);
   return value as TomlValue;
@@ -176,7 +232,7 @@ export function diffConfig(from: LoadedConfig, to: LoadedConfig): ConfigDiff {
   const changed = to.items.flatMap(({ key, value }) => {
     const before = from.items.find((item) => item.key === key)?.value;
     const same = JSON.stringify(before) === JSON.stringify(value);
-    return same ? [] : [{ key, from: before, to: value }];
+    return same || renamedSettings.has(key) ? [] : [{ key, from: before, to: value }];
   });
   const names = changed.map(({ key }) => key);
   return { changed, needRestart: names.filter((key) => byName.get(key)?.schema.reload !== "live") };
@@ -205,13 +261,23 @@ export function setConfigValue(file: TomlFile, name: string, text: string): stri
   const { key, entry } = settingOf(name);
   if (entry !== undefined) checkValue(key, { [entry]: text }, "config");
   const value = entry === undefined ? checkValue(key, parseValue(key, text), "config") : text;
-  return checkFile(file, setTomlValue(file, pathOf(key, entry), value));
+  const [current = key] = spellingsOf(key);
+  return checkFile(file, setTomlValue(file, pathOf(current, entry), value));
 }
 
 /** Returns the file's text without this key, which then has its default value. Throws `BAD_CONFIG`. */
 export function unsetConfigValue(file: TomlFile, name: string): string {
   const { key, entry } = settingOf(name);
-  return checkFile(file, unsetTomlValue(file, pathOf(key, entry)));
+  let { text } = file;
+  for (const each of spellingsOf(key))
+    text = unsetTomlValue({ ...file, text }, pathOf(each, entry));
+  return checkFile(file, text);
+}
+
+/** All names of a setting, the current one first. */
+function spellingsOf(key: ConfigKey): ConfigKey[] {
+  const currentName = ({ key: name }: ConfigKey): string => renamedSettings.get(name) ?? name;
+  return allKeys.filter((each) => currentName(each) === currentName(key));
 }
 
 function pathOf({ path }: ConfigKey, entry: string | undefined): TomlPath {

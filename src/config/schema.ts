@@ -6,6 +6,7 @@ import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { type Static, type TSchema, Type } from "typebox";
 import { Check } from "typebox/schema";
+import { renamedSettings, retiredSettings } from "../compat/settings.ts";
 import { limits } from "../core/limits.ts";
 import { nameProblem, parseTag, type Tags, tagsProblem } from "../core/names.ts";
 import { parseByteSize } from "../core/units.ts";
@@ -96,11 +97,27 @@ const configSchema = Type.Object({
         "How long deletions are kept for members that are away; the same on all nodes, or the shortest applies",
     }),
   }),
+  sync: Type.Object({
+    intervalMs: Type.Integer({
+      default: limits.syncIntervalMs,
+      minimum: 100,
+      maximum: 3_600_000,
+      description: "Milliseconds between anti-entropy rounds with a random neighbour",
+      ...reloadable,
+    }),
+  }),
   services: Type.Object({
     gateway: Type.String({
       default: "off",
       description:
         "Loopback address of the HTTP gateway to services, such as 127.0.0.1:8780; or off",
+    }),
+    answerMs: Type.Integer({
+      default: limits.gatewayAnswerMs,
+      minimum: 100,
+      maximum: 3_600_000,
+      description: "Milliseconds that the gateway waits for a service to begin its response",
+      ...reloadable,
     }),
   }),
   files: Type.Object({
@@ -127,6 +144,13 @@ const configSchema = Type.Object({
     peerDownloadRate: Type.String({
       default: "0",
       description: "Like files.downloadRate, for each member; 0 means no limit",
+      ...reloadable,
+    }),
+    concurrent: Type.Integer({
+      default: limits.shareFetchesAtOnceMax,
+      minimum: 1,
+      maximum: 64,
+      description: "How many shares to replicate to this node at once",
       ...reloadable,
     }),
   }),
@@ -231,6 +255,15 @@ export type ConfigKey = {
 
 export const configKeys: readonly ConfigKey[] = keysOf(configSchema);
 
+/** Accepted, but left out of help and of a new file. */
+export const deprecatedKeys: readonly ConfigKey[] = [
+  ...keysOf(retiredSettings),
+  ...Array.from(renamedSettings, ([key, current]) => {
+    const { schema } = configKeys.find((each) => each.key === current)!;
+    return { key, path: key.split("."), schema: { ...schema, description: `use ${current}` } };
+  }),
+];
+
 function keysOf(schema: TSchema, path: TomlPath = []): ConfigKey[] {
   if (!("properties" in schema))
     return [{ key: path.join("."), path, schema: schema as KeySchema }];
@@ -257,7 +290,7 @@ function defaultNodeName(): string {
 /** Returns what is wrong with `value`, or undefined. */
 export function valueProblem({ key, schema }: ConfigKey, value: unknown): string | undefined {
   if (!Check(schema, value)) return `${key} must be ${describeExpected(schema)}`;
-  const problem = valueProblems[key]?.(value as never);
+  const problem = valueProblems[renamedSettings.get(key) ?? key]?.(value as never);
   return problem === undefined ? undefined : `${key}: ${problem}`;
 }
 

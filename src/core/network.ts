@@ -90,10 +90,21 @@ export function formatNetworkFile(record: NetworkRecord): string {
   return `${JSON.stringify(fields, undefined, 2)}\n`;
 }
 
-/** Throws `BAD_FORMAT` for anything that `formatNetworkFile` does not write. The message never quotes the secret. */
+/** Throws `STORE_VERSION` or `BAD_FORMAT` for anything that `formatNetworkFile` does not write. The message never quotes the secret. */
 export function parseNetworkFile(text: string): NetworkRecord {
   const fields = parseObject(text);
-  if (fields["format"] !== networkFileFormat) {
+  const { format } = fields;
+  if (typeof format === "number" && format > networkFileFormat) {
+    const message = `its format is ${format}, this version reads ${networkFileFormat}`;
+    throw new CoterieError("STORE_VERSION", message, {
+      hint: "install a newer version of Coterie",
+    });
+  }
+  if (Object.hasOwn(fields, "ownerPublicKey")) {
+    const hint = "to migrate it, run: coterie up";
+    throw new CoterieError("STORE_VERSION", "an earlier release wrote it", { hint });
+  }
+  if (format !== networkFileFormat) {
     badFormat(
       `its format is ${JSON.stringify(fields["format"])}, this version reads ${networkFileFormat}`,
     );
@@ -116,7 +127,7 @@ export function parseNetworkFile(text: string): NetworkRecord {
   return checkNetworkRecord({ keys, grant, invitation });
 }
 
-function parseObject(text: string): Record<string, unknown> {
+export function parseObject(text: string): Record<string, unknown> {
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -285,7 +296,10 @@ function decodePayload(payload: Uint8Array): Ticket {
   try {
     ticket = readPayload(new BinaryReader(payload));
   } catch (error) {
-    return badTicket(`the ticket is malformed: ${toCoterieError(error).message}`);
+    // its checksum matched, and 4c7cefb used the same version for tickets without an invitation
+    return badTicket(
+      `the ticket is malformed, or from a member that is not upgraded yet: ${toCoterieError(error).message}`,
+    );
   }
   // each ticket has only one encoding: peers in the order of first use, and none unused
   if (!equals(encodePayload(ticket), payload)) badTicket("the ticket is malformed");

@@ -77,6 +77,10 @@ export type DataDirPaths = {
   readonly store: string;
   /** Blocks of shared files. */
   readonly blocks: string;
+  /** What migrations have replaced, in a folder for each schema. */
+  readonly originals: string;
+  /** The root key until the node is migrated from schema 2. */
+  readonly ownerKey: string;
   readonly lock: string;
   readonly lockPid: string;
   /** Nodes of networks that were left, each in a folder that is a data directory of its own. */
@@ -106,6 +110,8 @@ export function dataDirPaths(root: string): DataDirPaths {
     addresses: join(root, "addresses.json"),
     store: join(root, "store"),
     blocks: join(root, "blocks"),
+    originals: join(root, "originals"),
+    ownerKey: join(root, "owner.key"),
     lock: join(root, "lock"),
     lockPid: join(root, "lock.pid"),
     left: join(root, "left"),

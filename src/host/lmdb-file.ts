@@ -10,6 +10,8 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { errnoOf } from "./files.ts";
 
+export const lmdbDataFile = "data.mdb";
+
 const checksumBytes = 4;
 
 /** Returns the value with a checksum of the row at its end. */
@@ -45,9 +47,13 @@ export type RowVisitor = (key: Buffer, value: Buffer, isStray: boolean) => void;
 
 /**
  * Calls `visit` with each row that matches its checksum; they ascend unless pages are damaged. Returns undefined if the file does
- * not exist or is empty. Throws errors of the file system, also if the file is not writable.
+ * not exist or is empty. `unwrap` is for rows without checksums. Throws errors of the file system, also if the file is not writable.
  */
-export function scanLmdbFile(path: string, visit?: RowVisitor): FileScan | undefined {
+export function scanLmdbFile(
+  path: string,
+  visit?: RowVisitor,
+  unwrap = removeChecksum,
+): FileScan | undefined {
   let file: number;
   try {
     file = openSync(path, "r+");
@@ -56,10 +62,29 @@ export function scanLmdbFile(path: string, visit?: RowVisitor): FileScan | undef
     throw error;
   }
   try {
-    return fstatSync(file).size === 0 ? undefined : new Scanner(file, visit).run();
+    return fstatSync(file).size === 0 ? undefined : new Scanner(file, unwrap, visit).run();
   } finally {
     closeSync(file);
   }
+}
+
+export const asStored = (_key: Uint8Array, stored: Buffer): Buffer => stored;
+
+/** Returns a value as it is stored. Reads all rows before it, so it suits those at the beginning. */
+export function findLmdbRow(path: string, wanted: Uint8Array): Buffer | undefined {
+  const reached = new Error("the key is reached");
+  let found: Buffer | undefined;
+  const visit: RowVisitor = (key, value, isStray) => {
+    if (isStray || key.compare(wanted) < 0) return;
+    if (key.equals(wanted)) found = Buffer.from(value);
+    throw reached;
+  };
+  try {
+    scanLmdbFile(path, visit, asStored);
+  } catch (error) {
+    if (error !== reached) throw error;
+  }
+  return found;
 }
 
 const pageHeaderBytes = 24;
@@ -102,6 +127,7 @@ type KeyRange = { readonly from: Buffer | undefined; readonly to: Buffer | undef
 
 class Scanner {
   readonly #file: number;
+  readonly #unwrap: typeof removeChecksum;
   readonly #visit: RowVisitor;
   readonly #pageBytes: number;
   /** Whole pages in the file. */
@@ -115,8 +141,9 @@ class Scanner {
   readonly #damagedTables = new Set<number>();
   #damagedPages = 0;
 
-  constructor(file: number, visit: RowVisitor = () => undefined) {
+  constructor(file: number, unwrap: typeof removeChecksum, visit: RowVisitor = () => undefined) {
     this.#file = file;
+    this.#unwrap = unwrap;
     this.#visit = visit;
     // the second one is a page after the first one
     const sizes = [0, ...pageSizes].flatMap((at) => this.#readMeta(at)?.pageBytes ?? []);
@@ -152,7 +179,7 @@ class Scanner {
   }
 
   #visitRow(key: Buffer, stored: Buffer, isStray: boolean): void {
-    const value = removeChecksum(key, stored);
+    const value = this.#unwrap(key, stored);
     if (value === undefined) {
       this.#damagedRows++;
       this.#damagedTables.add(key[0] ?? 0);

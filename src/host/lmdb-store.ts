@@ -33,10 +33,15 @@ import { limits } from "../core/limits.ts";
 import type { RangeOptions, Row, Store, StoreWriter } from "../core/ports.ts";
 import { errnoOf } from "./files.ts";
 import { systemClock } from "./system.ts";
-import { addChecksum, type FileScan, removeChecksum, scanLmdbFile } from "./lmdb-file.ts";
+import {
+  addChecksum,
+  type FileScan,
+  lmdbDataFile,
+  removeChecksum,
+  scanLmdbFile,
+} from "./lmdb-file.ts";
 
 const MiB = 1024 * 1024;
-export const lmdbDataFile = "data.mdb";
 const lmdbLockFile = "lock.mdb";
 /** More than lmdb writes into a new folder. */
 const newStoreBytes = 64 * 1024;
@@ -268,7 +273,7 @@ function prepareFolder(folder: string): void {
 export function checkVersion({ rows, damagedRows }: FileScan): void {
   if (rows > 0 || damagedRows === 0) return;
   throw new CoterieError("STORE_VERSION", "another version of Coterie wrote the store", {
-    hint: "use that version, or another --data-dir",
+    hint: "to migrate the store of an earlier release, run: coterie up",
   });
 }
 

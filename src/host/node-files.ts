@@ -31,7 +31,8 @@ async function readParsed<T>(path: string, kind: FileKind<T>): Promise<T | undef
   try {
     return kind.parse(text);
   } catch (error) {
-    const { message } = toCoterieError(error);
+    const { code, message, hint = kind.remedy } = toCoterieError(error);
+    if (code === "STORE_VERSION") throw new CoterieError(code, `${path}: ${message}`, { hint });
     throw new CoterieError(kind.code, `${path}: ${message}`, { hint: kind.remedy, cause: error });
   }
 }
@@ -39,6 +40,17 @@ async function readParsed<T>(path: string, kind: FileKind<T>): Promise<T | undef
 /** Throws `BAD_IDENTITY` if the key file is damaged or others may read it. */
 export function readIdentity(paths: DataDirPaths): Promise<Identity | undefined> {
   return readKey("identity", paths.identity);
+}
+
+/** Also throws if the file is missing. */
+export async function requireIdentity(paths: DataDirPaths): Promise<Identity> {
+  const identity = await readIdentity(paths);
+  if (identity === undefined) {
+    throw new CoterieError("BAD_IDENTITY", `${paths.identity}: is missing`, {
+      hint: "restore it from a backup; without one, join again with another --data-dir",
+    });
+  }
+  return identity;
 }
 
 /** The root key; only the node that created the network has it. */

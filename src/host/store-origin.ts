@@ -11,7 +11,7 @@ import { toHex } from "../core/hex.ts";
 import { domainTag, sha256 } from "../core/identity.ts";
 import { dataDirPaths } from "./data-dir.ts";
 import { errnoOf, fileError } from "./files.ts";
-import { lmdbDataFile } from "./lmdb-store.ts";
+import { lmdbDataFile } from "./lmdb-file.ts";
 
 /**
  * `machineId` is hashed, since the original is confidential (machine-id(5)). `dev` and `ino` are decimal. `made` is the birth

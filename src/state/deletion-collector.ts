@@ -7,6 +7,7 @@ import {
   latestHorizon,
   moveHorizon,
 } from "./deletions.ts";
+import { metaKeys, readNumber } from "./metadata.ts";
 import type { State } from "./state.ts";
 
 /** One transaction: some milliseconds. */
@@ -51,7 +52,10 @@ export class DeletionCollector {
     if (isOutdated(wallMs)) return untilNextMs;
     try {
       const graceMs = gracePeriodMs();
-      moveHorizon(store, horizonAt(wallMs, graceMs), latestHorizon(wallMs, graceMs));
+      // members that are upgraded later may lack deletions of any age
+      const isUpgrading = wallMs < Number(readNumber(store, metaKeys.migrated)) + graceMs;
+      if (!isUpgrading)
+        moveHorizon(store, horizonAt(wallMs, graceMs), latestHorizon(wallMs, graceMs));
       const expired = expiredDeletions(store, deletionsPerSlice);
       if (expired.length === 0) return untilNextMs;
       state.remove(expired);

@@ -19,7 +19,16 @@ import {
   runsWithin,
 } from "./range-index.ts";
 import { shardsOf } from "./shards.ts";
-import { endBound, positionBytesOf, startBound, sumKey, sumLevelEnd } from "./tables.ts";
+import {
+  endBound,
+  hashInKeyRow,
+  namespacePrefix,
+  positionBytesOf,
+  prefixEnd,
+  startBound,
+  sumKey,
+  sumLevelEnd,
+} from "./tables.ts";
 
 /** 32-bit words of a hash. */
 const words = 8;
@@ -262,4 +271,14 @@ export function stateHash({ store }: { readonly store: StoreReader }): StateHash
   const sum = stateFingerprint(store);
   const digest = sha256(concatBytes(stateHashTag, sum.encode()));
   return { entries: sum.count, digest: toHex(digest) };
+}
+
+/** Reads a row for each live entry of the namespace. */
+export function namespaceFingerprint(store: StoreReader, namespace: string): Accumulator {
+  const sum = new Accumulator();
+  const from = namespacePrefix(namespace);
+  for (const { key, value } of store.range({ from, to: prefixEnd(from) })) {
+    sum.add(hashInKeyRow(from.length, key, value));
+  }
+  return sum;
 }

@@ -25,6 +25,8 @@ export const metaKeys = {
   forks: metaKey("forks"),
   /** Deletions with smaller timestamps were collected, see deletions.ts. */
   horizon: metaKey("horizon"),
+  /** When the store was migrated from a schema that never collected deletions, see deletion-collector.ts. */
+  migrated: metaKey("migrated"),
   /** When this state was last equal to that of the network, see sync/recency.ts. */
   recency: metaKey("recency"),
 } as const;
@@ -74,7 +76,11 @@ function checkSchema(store: Store): void {
   }
   const found = new BinaryReader(row).u16();
   if (found === schemaVersion) return;
-  throw new CoterieError(
+  throw schemaError(found);
+}
+
+export function schemaError(found: number): CoterieError {
+  return new CoterieError(
     "STORE_VERSION",
     `the store has schema version ${found}, this program reads only ${schemaVersion}`,
     { hint: "run the version of Coterie that wrote it, or use another --data-dir" },

@@ -15,7 +15,7 @@ import { rosterNamespace } from "./statements.ts";
 import { authorUsages, readUsage, type Usage } from "./usage.ts";
 
 /** The quota of a member is that of the state, divided by this. */
-const memberQuotaDivisor = 4;
+export const memberQuotaDivisor = 4;
 /** Entries of others are accepted up to this many times their author's quota. */
 const acceptedQuotas = 2;
 const MiB = 1024 * 1024;

@@ -166,6 +166,17 @@ export function decodeKeyRow(
   return { ...locator, stamp, hash: rest.bytes(hashBytes), isDeletion, writer, range };
 }
 
+/** Returns the prefix of all rows of a namespace in the keys table. */
+export function namespacePrefix(namespace: string): Uint8Array {
+  return namePrefix(tables.keys, namespace).finish();
+}
+
+/** `prefixLength` is the size of `namespacePrefix`. */
+export function hashInKeyRow(prefixLength: number, key: Uint8Array, value: Uint8Array): Uint8Array {
+  if (key[prefixLength] !== mergeClasses.lastWriterWins) return key.subarray(-hashBytes);
+  return value.subarray(locatorBytes + 8, locatorBytes + 8 + hashBytes);
+}
+
 const noWriterOrRange = { writer: undefined, range: undefined };
 
 /** Encodes a position so that the bytes sort like (ts, id). */

@@ -95,21 +95,26 @@ export function signAndApply(
   signer: Signer,
   { namespace, entries, stamp }: UnsignedBatch,
 ): { readonly signed: VerifiedBundle; readonly applied: ApplyResult } {
-  const signed = signBatch(tx, signer, namespace, entries, stamp);
+  const signed = signBatch(
+    readChain(tx, namespace, signer.nonce),
+    signer,
+    namespace,
+    entries,
+    stamp,
+  );
   tx.put(chainKey(namespace, signer.nonce), encodeChain(signed));
   const applied = live.apply(signed);
   keepHeader(tx, signed);
   return { signed, applied };
 }
 
-function signBatch(
-  store: StoreReader,
+export function signBatch(
+  chain: { readonly seq: bigint; readonly hash: Uint8Array },
   { identity, network, nonce }: Signer,
   namespace: string,
   entries: readonly Entry[],
   stamp: bigint,
 ): VerifiedBundle {
-  const chain = readChain(store, namespace, nonce);
   const position = {
     network,
     namespace,

@@ -30,8 +30,7 @@ export function installCopy(folder: string, { version, protocol, schema }: Diffe
     replace(folder, fileWith("/coterie/sync/"), /(?<=\/coterie\/sync\/)\d[\d.]+/g, protocol);
   }
   if (schema !== undefined) {
-    const place = /(?<=metaKeys\.schema, new BinaryWriter\(\)\.u16\(|found === |reads only )\d+/g;
-    replace(folder, fileWith("function checkSchema("), place, String(schema));
+    replace(folder, fileWith("schemaVersion = "), /(?<=schemaVersion = )\d+/g, String(schema));
   }
   return join(folder, "bin/coterie.js");
 }

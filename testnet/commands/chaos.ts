@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
+import { withOldChaosFields } from "../../src/compat/output.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
 import {
   disagreementsText,
@@ -206,7 +207,7 @@ async function report(run: ChaosRun, { load, ...result }: ChaosResult): Promise<
   const { acknowledged, unanswered, counts } = load;
   const writes = { acknowledged, unanswered, ...counts };
   const { out } = run.call;
-  if (out.json) return out.printJson({ ...result, writes });
+  if (out.json) return out.printJson(withOldChaosFields({ ...result, writes }));
   const failed = result.faults.filter(({ error }) => error !== null).length;
   const { convergedMs, members, before, after, lost } = result;
   const agreed = convergedMs === null ? "no agreement" : `agreement after ${convergedMs} ms`;

@@ -1,4 +1,4 @@
-/** Writes the report of a scenario: a page for people, JUnit XML for CI, and JSON. */
+/** Writes the report of a scenario: a page for people, its picture, JUnit XML for CI, and JSON. */
 import {
   copyFileSync,
   existsSync,
@@ -15,7 +15,12 @@ import { element, escapeXml, seconds, type Span } from "./picture/svg.ts";
 import { findFailure, isCheck, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { timelineSvg } from "./timeline.ts";
 
-export type ReportPaths = { readonly html: string; readonly junit: string; readonly json: string };
+export type ReportPaths = {
+  readonly html: string;
+  readonly junit: string;
+  readonly json: string;
+  readonly svg: string;
+};
 
 const keptEndings = [".toml", ".html", ".json", ".jsonl"];
 
@@ -39,10 +44,16 @@ export function keepFailure(dir: string, file: string): string | undefined {
 /** Into the folder, which is made; files of an earlier run are replaced. */
 export function writeReport(dir: string, report: ScenarioReport): ReportPaths {
   const name = join(dir, basename(report.file, ".toml"));
-  const paths = { html: `${name}.html`, junit: `${name}.xml`, json: `${name}.json` };
+  const paths = {
+    html: `${name}.html`,
+    junit: `${name}.xml`,
+    json: `${name}.json`,
+    svg: `${name}.svg`,
+  };
   try {
     mkdirSync(dir, { recursive: true });
     writeFileSync(paths.html, reportPage(report));
+    writeFileSync(paths.svg, timelineSvg(report));
     writeFileSync(paths.junit, junitXml(report));
     if (report.history !== null) writeFileSync(`${name}.jsonl`, report.history);
     writeFileSync(paths.json, `${JSON.stringify(figuresOf(report), null, 2)}\n`);

@@ -86,7 +86,8 @@ async function show(
   const settings = await readConfigView(call);
   if (call.out.json) return call.out.printJson(settings);
   const columns = origin ? [...configColumns, originColumn] : configColumns;
-  return call.out.printTable(columns, settings.items);
+  const shown = settings.items.filter(({ deprecated }) => !(deprecated && call.out.tty));
+  return call.out.printTable(columns, shown);
 }
 
 /** A setting, or one entry of a setting that is a table, such as `labels.os`. */

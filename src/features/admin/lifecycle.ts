@@ -17,8 +17,10 @@ import { readTicket } from "../../cli/input.ts";
 import { choiceOption, collectOption } from "../../cli/options.ts";
 import type { ConfigFlags } from "../../config/config.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
+import { unlock } from "../../host/passphrase.ts";
+import { migrateNode, otherSchemaOf } from "../../migrations/index.ts";
 import type { ReadyInfo } from "../../node-options.ts";
-import { prepareDataDir } from "../../host/data-dir.ts";
+import { dataDirPaths, prepareDataDir } from "../../host/data-dir.ts";
 import { waitForExit } from "../../host/process-exit.ts";
 import { leftText } from "./networks.ts";
 import { askPassphrase, unlockNode } from "./passphrase.ts";
@@ -240,6 +242,11 @@ async function startDetached(call: CommandContext, options: UpOptions): Promise<
   const ticket = await ticketOf(call, options);
   const input = passphrase === undefined ? ticket : `${passphrase}\n${ticket ?? ""}`;
   prepareDataDir(dataDir);
+  if (otherSchemaOf(dataDirPaths(dataDir)) !== undefined) {
+    // here, since it may take longer than a start may, and the user should see it
+    if (passphrase) await unlock(dataDirPaths(dataDir), passphrase);
+    await migrateNode(dataDir, (line) => out.noteUnlessJson(escapeText(line)));
+  }
   const log = startLogOf(dataDir);
 
   const words = [

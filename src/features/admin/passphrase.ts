@@ -1,6 +1,8 @@
 /** The passphrase of a node: commands that set and remove it, and the question for it. */
+import { existsSync } from "node:fs";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
+import { escapeText } from "../../cli/format.ts";
 import { readPassphrase } from "../../cli/input.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { dataDirPaths, prepareDataDir } from "../../host/data-dir.ts";
@@ -60,6 +62,10 @@ async function set(call: CommandContext): Promise<void> {
   } finally {
     lock.release();
   }
+  if (existsSync(paths.originals))
+    out.noteUnlessJson(
+      `warning: delete ${escapeText(paths.originals)}, which may have keys from before an upgrade`,
+    );
   if (out.json) return out.printJson({ passphrase: true });
   return out.printLine("the keys of this node are encrypted; coterie up asks for the passphrase");
 }

@@ -2,6 +2,7 @@
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanDuration } from "../../cli/format.ts";
+import { cannotRestartError, stopsOnlyAtOnce } from "../../compat/older-daemon.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { lockHolder } from "../../host/lock.ts";
@@ -66,7 +67,9 @@ async function requestStop(
   const timeoutMs = call.timeoutMs(downTimeoutMs);
   try {
     const status = await client.request("GET /v1/status", { timeoutMs });
-    await client.request("POST /v1/shutdown", { timeoutMs, query });
+    const isOld = stopsOnlyAtOnce(status);
+    if (isOld && query.restart) throw cannotRestartError();
+    await client.request("POST /v1/shutdown", { timeoutMs, query: isOld ? {} : query });
     return status;
   } catch (error) {
     throw unresponsiveError(call, toCoterieError(error));
@@ -82,9 +85,8 @@ async function down(call: CommandContext, options: StopOptions): Promise<void> {
   const { out } = call;
   const timeoutMs = call.timeoutMs(downTimeoutMs);
   const untilMs = performance.now() + timeoutMs;
-  const { process: daemon, name } = await requestStop(call, {
-    drainMs: drainMsOf(options, timeoutMs),
-  });
+  const status = await requestStop(call, { drainMs: drainMsOf(options, timeoutMs) });
+  const { process: daemon, name } = status;
   const report = new WorkReport(call);
   while (!(await waitForExit(daemon.pid, pollMs))) {
     if (performance.now() > untilMs) {
@@ -94,7 +96,7 @@ async function down(call: CommandContext, options: StopOptions): Promise<void> {
         { hint: `wait, or end it with: kill -9 ${daemon.pid}` },
       );
     }
-    await report.show();
+    if (!stopsOnlyAtOnce(status)) await report.show();
   }
   if (out.json) await out.printJson({ stopped: true, pid: daemon.pid, name });
   else out.noteOnTerminal(`${name} has stopped`);

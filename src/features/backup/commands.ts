@@ -16,7 +16,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { StateHash } from "../../state/fingerprints.ts";
 import { addBackup } from "./backup-folder.ts";
-import { BackupReader, type BackupRecord } from "./format.ts";
+import { BackupReader, type BackupRecord, namespacesIn } from "./format.ts";
 import type { BackupReport, RestoreReport } from "./restore.ts";
 
 const keepMax = 10_000;
@@ -114,7 +114,7 @@ function twoPassProgress(
   };
 }
 
-type WrittenBackup = { readonly bytes: number; readonly sum: StateHash };
+type WrittenBackup = Pick<BackupReport, "bytes" | "namespaces"> & { readonly sum: StateHash };
 
 /** Passes on what the daemon sends; resolves only if the backup is complete. */
 async function receiveBackup(
@@ -124,11 +124,13 @@ async function receiveBackup(
   const reader = new BackupReader();
   const progress = new ProgressLine(call.io.stderr);
   let entries = 0;
+  let namespaces: BackupReport["namespaces"];
   let last: BackupRecord | undefined;
   try {
     for await (const chunk of call.client.streamBytes("GET /v1/backup")) {
       for (const record of reader.push(chunk)) {
         if (record.kind === "bundles") entries += record.entries;
+        namespaces ??= namespacesIn(record);
         last = record;
       }
       await write(chunk);
@@ -139,7 +141,7 @@ async function receiveBackup(
     progress.clear();
   }
   if (last?.kind !== "end") throw new CoterieError("INTERNAL", "the backup has no end");
-  return { bytes: reader.bytes, sum: last.sum };
+  return { bytes: reader.bytes, sum: last.sum, namespaces };
 }
 
 /** Readable by its owner alone: it holds keys. */
@@ -158,9 +160,9 @@ async function writeFile(call: CommandContext, file: string): Promise<WrittenBac
 }
 
 async function backupToFile(call: CommandContext, file: string): Promise<void> {
-  const { bytes, sum } = await writeFile(call, file);
+  const { bytes, sum, namespaces } = await writeFile(call, file);
   if (call.out.json) {
-    await call.out.printJson({ file, bytes, ...sum });
+    await call.out.printJson({ file, bytes, ...sum, namespaces });
     return;
   }
   const counted = plural(sum.entries, "entry", "entries");
@@ -262,6 +264,7 @@ async function printRestoreReport(call: CommandContext, report: RestoreReport): 
       `The state is ${humanDuration(leadMs)} ahead of this machine's clock. If the clock is wrong, set it.`,
     );
   }
+  for (const note of report.notes) call.out.note(escapeText(note));
   await call.out.printLine(`Next: ${call.commandLine("up")}`);
 }
 

@@ -4,6 +4,7 @@
  * later versions, so that any reader can tell a newer file from a damaged one. Layout: docs/formats.md, "Backup".
  */
 import { createHash } from "node:crypto";
+import type { NamespaceDigest } from "../../compat/namespace-digests.ts";
 import {
   badFormat,
   concatBytes,
@@ -17,7 +18,9 @@ import { equals } from "uint8arrays/equals";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { hashBytes } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
+import { parseObject } from "../../core/network.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { readFirstLayoutEnd } from "../../migrations/schema-2/backup-end.ts";
 import type { StateHash } from "../../state/fingerprints.ts";
 
 /** Names the node that was backed up. */
@@ -32,13 +35,18 @@ export type BackupInfo = {
   readonly network: { readonly id: string; readonly name: string };
 };
 
-/** In this order: one `info`, files, bundles, one `end`. */
+/** One `info`, then files and bundles, then one `end`. */
 export type BackupRecord =
   | { readonly kind: "info"; readonly info: BackupInfo }
   | { readonly kind: "file"; readonly name: string; readonly text: string }
   /** `entries` counts those in the bundles, including overwritten ones. */
   | { readonly kind: "bundles"; readonly entries: number; readonly bundles: readonly Uint8Array[] }
-  | { readonly kind: "end"; readonly sum: StateHash };
+  /** `ofSchema2` is present in the first layout, whose content needs a migration. */
+  | {
+      readonly kind: "end";
+      readonly sum: StateHash;
+      readonly ofSchema2?: readonly NamespaceDigest[];
+    };
 
 const backupMagic = encodeUtf8("coterie backup\n");
 const backupVersion = 1;
@@ -215,6 +223,15 @@ function startsWithMagic(bytes: Uint8Array): boolean {
   return length > 0 && equals(bytes.subarray(0, length), backupMagic.subarray(0, length));
 }
 
+/** A file record that is not restored. It has the deprecated `namespaces` of reports. */
+export const namespacesFile = "namespaces.json";
+
+export function namespacesIn(record: BackupRecord): readonly NamespaceDigest[] | undefined {
+  if (record.kind === "end") return record.ofSchema2;
+  if (record.kind !== "file" || record.name !== namespacesFile) return undefined;
+  return parseObject(record.text)["namespaces"] as NamespaceDigest[];
+}
+
 /** True for the name of a file that a backup may hold: one directly in the data directory. */
 export function isBackupFile(name: string): boolean {
   return /^[a-z][a-z0-9-]*\.(?:json|key|toml)$/.test(name);
@@ -255,9 +272,11 @@ function decodeRecord(kind: BackupRecord["kind"], body: Uint8Array): BackupRecor
     return { kind, name, text: decodeUtf8(reader.bytes(reader.remaining)) };
   }
   if (kind === "end") {
-    const sum = { digest: toHex(reader.bytes(hashBytes)), entries: reader.varint() };
+    const digest = toHex(reader.bytes(hashBytes));
+    const ofSchema2 = readFirstLayoutEnd(reader);
+    const entries = ofSchema2?.reduce((sum, each) => sum + each.entries, 0) ?? reader.varint();
     reader.end();
-    return { kind, sum };
+    return { kind, sum: { digest, entries }, ...(ofSchema2 && { ofSchema2 }) };
   }
   const entries = reader.varint();
   const bundles: Uint8Array[] = [];

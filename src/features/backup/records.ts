@@ -5,6 +5,7 @@
  */
 import { join } from "node:path";
 import { equals } from "uint8arrays/equals";
+import { namespaceDigests } from "../../compat/namespace-digests.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
 import { limits } from "../../core/limits.ts";
@@ -12,7 +13,7 @@ import { readSecretFile } from "../../host/passphrase.ts";
 import { version } from "../../host/system.ts";
 import { stateHash } from "../../state/fingerprints.ts";
 import type { DaemonControl, FeatureContext } from "../feature.ts";
-import type { BackupRecord } from "./format.ts";
+import { type BackupRecord, namespacesFile } from "./format.ts";
 
 export type BackupContext = Pick<
   FeatureContext,
@@ -59,5 +60,11 @@ export async function* backupRecords(context: BackupContext): AsyncGenerator<Bac
       hint: "this node was away for long, and takes over the state of others; try again",
     });
   }
-  yield { kind: "end", sum: stateHash(state) };
+  const sum = stateHash(state);
+  yield {
+    kind: "file",
+    name: namespacesFile,
+    text: JSON.stringify({ namespaces: namespaceDigests(state) }),
+  };
+  yield { kind: "end", sum };
 }

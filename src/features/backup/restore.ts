@@ -5,48 +5,46 @@
  * empty directory, and running it again starts over.
  */
 import { existsSync } from "node:fs";
-import { type FileHandle, open, readdir, rename, rm } from "node:fs/promises";
+import { readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { pipe } from "it-pipe";
+import { digestOf } from "../../compat/namespace-digests.ts";
 import { badFormat } from "../../core/codec.ts";
-import { fromHex, toHex } from "../../core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../core/errors.ts";
-import {
-  formatKeyFile,
-  type Identity,
-  identityFromSeed,
-  parseKeyFile,
-} from "../../core/identity.ts";
+import { formatKeyFile, type Identity, identityFromSeed } from "../../core/identity.ts";
 import { formatNetworkFile, parseNetworkFile } from "../../core/network.ts";
+import type { Store } from "../../core/ports.ts";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../../host/data-dir.ts";
-import {
-  errnoOf,
-  fileError,
-  removeTemporaryFiles,
-  syncFolder,
-  writeFileAtomic,
-} from "../../host/files.ts";
+import { removeTemporaryFiles, syncFolder, writeFileAtomic } from "../../host/files.ts";
 import { openLmdbStore } from "../../host/lmdb-store.ts";
 import { storeOrigin } from "../../host/store-origin.ts";
 import { acquireLock } from "../../host/lock.ts";
 import { systemClock, systemRandom } from "../../host/system.ts";
-import { verifyBundle } from "../../state/bundle.ts";
+import type { NodeFiles, StoreMigration } from "../../migrations/step.ts";
 import { oldestDeletions } from "../../state/deletions.ts";
-import { stateHash, type StateHash } from "../../state/fingerprints.ts";
+import { namespaceFingerprint, stateHash, type StateHash } from "../../state/fingerprints.ts";
 import { State } from "../../state/state.ts";
+import { rosterNamespace } from "../../state/statements.ts";
 import { saveRecency } from "../../sync/recency.ts";
-import { decodeGrant, type Issuer, ranks, signGrant } from "../../trust/statement.ts";
-import { type BackupInfo, BackupReader, type BackupRecord, isBackupFile } from "./format.ts";
-
-/** Called with the number of bytes read so far, and the size of the file. */
-type OnProgress = (progress: { readonly bytes: number; readonly of: number }) => void;
+import { decodeGrant, type Grant, type Issuer, ranks, signGrant } from "../../trust/statement.ts";
+import {
+  type BackupContent,
+  BackupFile,
+  checkSignatures,
+  type OnProgress,
+  readBackupContent,
+} from "./backup-file.ts";
+import { type BackupInfo, isBackupFile } from "./format.ts";
 
 /** What a backup contains. */
 export type BackupReport = BackupInfo &
   StateHash & {
     readonly file: string;
     readonly bytes: number;
+    /** @deprecated Absent for backups of 94175fe. */
+    readonly namespaces: BackupContent["namespaces"];
+    /** @deprecated True if the node was an owner. */
+    readonly owner: boolean;
   };
 
 /** `peerId` is that of the restored node. */
@@ -57,7 +55,11 @@ export type RestoreReport = BackupReport & {
   readonly needsTicket: boolean;
   /** How far the newest restored timestamp is ahead of this machine's clock. */
   readonly leadMs: number;
+  /** What the user should know after a migration. */
+  readonly notes: readonly string[];
 };
+
+type Restored = Pick<RestoreReport, "leadMs" | "notes">;
 
 /** Checks a backup, signatures included, without restoring it. Throws `BAD_BACKUP` or `STORE_VERSION`. */
 export async function verifyBackup(options: {
@@ -67,7 +69,7 @@ export async function verifyBackup(options: {
   const backup = await BackupFile.open(options.file, options.onProgress);
   try {
     const content = await readBackupContent(backup);
-    await checkSignatures(backup, content.networkId);
+    await checkSignatures(backup, content);
     return reportOf(backup, content);
   } finally {
     await backup.close();
@@ -92,7 +94,7 @@ export async function restoreBackup(options: {
   try {
     const content = await readBackupContent(backup);
     const identity = newIdentity ? identityFromSeed(systemRandom.bytes(32)) : content.identity;
-    const leadMs = await restoreInto(paths, backup, content, identity);
+    const restored = await restoreInto(paths, backup, content, identity);
     const report = reportOf(backup, content);
     return {
       ...report,
@@ -100,15 +102,17 @@ export async function restoreBackup(options: {
       dataDir,
       identity: newIdentity ? "new" : "same",
       needsTicket: newIdentity && issuerIn(content) === undefined,
-      leadMs,
+      ...restored,
     };
   } finally {
     await backup.close();
   }
 }
 
-function reportOf({ path }: BackupFile, { info, sum, bytes }: BackupContent): BackupReport {
-  return { file: path, bytes, ...info, ...sum };
+function reportOf({ path }: BackupFile, content: BackupContent): BackupReport {
+  const { info, sum, bytes, namespaces } = content;
+  const owner = issuerIn(content)?.proof.rank === ranks.owner;
+  return { file: path, bytes, ...info, ...sum, namespaces, owner };
 }
 
 async function restoreInto(
@@ -116,7 +120,7 @@ async function restoreInto(
   backup: BackupFile,
   content: BackupContent,
   identity: Identity,
-): Promise<number> {
+): Promise<Restored> {
   prepareDataDir(paths.root);
   const lock = await acquireLock(paths.root);
   try {
@@ -125,11 +129,11 @@ async function restoreInto(
     try {
       await removeRestored(paths);
       await writeFileAtomic(paths.restoring, networkFile(content, identity));
-      const leadMs = await restoreStore(paths, backup, content, identity);
-      await restoreFiles(paths, content, identity);
+      const { files, ...restored } = await restoreStore(paths, backup, content, identity);
+      await restoreFiles(paths, files, identity);
       await rename(paths.restoring, paths.network);
       await syncFolder(paths.root);
-      return leadMs;
+      return restored;
     } catch (error) {
       await removeRestored(paths);
       throw error;
@@ -157,7 +161,10 @@ function networkFile(content: BackupContent, identity: Identity): string {
 }
 
 /** The node of the backup, if it can admit others. */
-function issuerIn({ files, identity }: BackupContent): Issuer | undefined {
+function issuerIn({
+  files,
+  identity,
+}: BackupContent): (Issuer & { readonly proof: Grant }) | undefined {
   const { keys, grant } = parseNetworkFile(files.get("network.json")!);
   const proof = grant && decodeGrant(grant, keys.id);
   return proof && proof.rank > ranks.member ? { identity, proof } : undefined;
@@ -193,44 +200,84 @@ async function removeRestored(paths: DataDirPaths): Promise<void> {
 const timestampMsMax = 2 ** 48;
 const removedAtOnce = 1_000;
 
-/** Returns how many ms the state is ahead of the wall clock. */
+type Filled = ReturnType<StoreMigration["finish"]>;
+
 async function restoreStore(
   paths: DataDirPaths,
   backup: BackupFile,
-  { networkId, checksum, sum, info }: BackupContent,
+  content: BackupContent,
   identity: Identity,
-): Promise<number> {
+): Promise<Restored & Filled> {
+  const { networkId: network, info, step } = content;
   const store = openLmdbStore(paths.store);
   try {
-    const state = new State({
-      store,
-      identity,
-      network: networkId,
-      random: systemRandom,
-      origin: JSON.stringify(storeOrigin(paths.root)),
-    });
-    const sound = await backup.read((record) => {
-      if (record.kind !== "bundles") return;
-      const results = state.ingestAll(record.bundles, identity.peer, timestampMsMax);
-      const refusal = results.find(({ refused }) => refused > 0);
-      if (refusal !== undefined) badFormat(refusal.reason ?? "an entry was refused");
-    });
-    if (!equals(sound.checksum, checksum))
-      throw backup.badBackup("it changed while it was being read");
-    removeCollected(state, sum.entries);
-    const { digest, entries } = stateHash(state);
-    if (digest !== sum.digest) {
-      throw backup.badBackup(
-        `its entries (${entries}) do not match its digest (of ${sum.entries} entries)`,
-      );
-    }
+    // a migration signs as the node of the backup, under a nonce that the first start replaces
+    const target = { store, identity: step ? content.identity : identity, network };
+    const origin = step ? "migration" : JSON.stringify(storeOrigin(paths.root));
+    const state = new State({ ...target, random: systemRandom, origin });
+    const filled = await (step
+      ? migrateBundles(backup, content, store, step.begin({ ...target, state }))
+      : applyBundles(backup, content, state));
     saveRecency(store, info.createdAt); // so that nothing comes back that was deleted long ago
     await store.flushed();
-    return state.clock.leadMs(systemClock.wallMs());
+    return { ...filled, leadMs: state.clock.leadMs(systemClock.wallMs()) };
   } finally {
     await store.close();
     await syncFolder(paths.store);
   }
+}
+
+async function readBundles(
+  backup: BackupFile,
+  { checksum }: BackupContent,
+  visit: (bundles: readonly Uint8Array[]) => void,
+): Promise<void> {
+  const sound = await backup.read((record) => {
+    if (record.kind === "bundles") visit(record.bundles);
+  });
+  if (!equals(sound.checksum, checksum))
+    throw backup.badBackup("it changed while it was being read");
+}
+
+async function applyBundles(
+  backup: BackupFile,
+  content: BackupContent,
+  state: State,
+): Promise<Filled> {
+  const { identity, sum, files } = content;
+  await readBundles(backup, content, (bundles) => {
+    const results = state.ingestAll(bundles, identity.peer, timestampMsMax);
+    const refusal = results.find(({ refused }) => refused > 0);
+    if (refusal !== undefined) badFormat(refusal.reason ?? "an entry was refused");
+  });
+  removeCollected(state, sum.entries);
+  const { digest, entries } = stateHash(state);
+  if (digest === sum.digest) return { files, notes: [] };
+  throw backup.badBackup(
+    `its entries (${entries}) do not match its digest (of ${sum.entries} entries)`,
+  );
+}
+
+async function migrateBundles(
+  backup: BackupFile,
+  content: BackupContent,
+  store: Store,
+  migration: StoreMigration,
+): Promise<Filled> {
+  await readBundles(backup, content, (bundles) =>
+    bundles.forEach((each) => migration.addBundle(each)),
+  );
+  const refusal = migration.flush();
+  if (refusal !== undefined) throw backup.badBackup(`it is invalid: ${refusal}`);
+  for (const { name, digest } of content.namespaces ?? []) {
+    if (
+      name === rosterNamespace ||
+      digestOf(name, namespaceFingerprint(store, name)).digest === digest
+    )
+      continue;
+    throw backup.badBackup(`the entries of namespace ${name} do not match their digest`);
+  }
+  return migration.finish(content.files);
 }
 
 /** Removes deletions that the node collected after they were written to the backup. It collects the oldest first. */
@@ -244,7 +291,7 @@ function removeCollected(state: State, entries: number): void {
 /** All but `network.json`. */
 async function restoreFiles(
   paths: DataDirPaths,
-  { files }: BackupContent,
+  files: NodeFiles,
   identity: Identity,
 ): Promise<void> {
   for (const [name, text] of files) {
@@ -252,140 +299,4 @@ async function restoreFiles(
     const content = name === "identity.key" ? formatKeyFile("identity", identity.seed) : text;
     await writeFileAtomic(join(paths.root, name), content);
   }
-}
-
-/** A file that was read to its end and matched its checksum. */
-type VerifiedFile = { readonly bytes: number; readonly checksum: Uint8Array };
-
-const readChunkBytes = 256 * 1024;
-
-class BackupFile {
-  readonly path: string;
-  readonly #handle: FileHandle;
-  readonly #onProgress: OnProgress;
-
-  /** Throws `NOT_FOUND` or `BAD_DATA_DIR` for what cannot be read. */
-  static async open(path: string, onProgress: OnProgress = () => undefined): Promise<BackupFile> {
-    try {
-      return new BackupFile(path, await open(path, "r"), onProgress);
-    } catch (error) {
-      if (errnoOf(error) !== "ENOENT") throw fileError("read", path, error);
-      throw new CoterieError("NOT_FOUND", `there is no file ${path}`, { cause: error });
-    }
-  }
-
-  private constructor(path: string, handle: FileHandle, onProgress: OnProgress) {
-    this.path = path;
-    this.#handle = handle;
-    this.#onProgress = onProgress;
-  }
-
-  /**
-   * Calls `visit` with each record; it throws `BAD_FORMAT` for an invalid one. Throws `BAD_BACKUP` and `STORE_VERSION`
-   * with the name of the file.
-   */
-  async read(visit: (record: BackupRecord) => void): Promise<VerifiedFile> {
-    const reader = new BackupReader();
-    try {
-      await pipe(
-        this.#chunks(),
-        async function* decode(chunks) {
-          for await (const chunk of chunks) yield reader.push(chunk);
-        },
-        async (batches) => {
-          for await (const records of batches) for (const record of records) visit(record);
-        },
-      );
-      return { bytes: reader.bytes, checksum: reader.finish() };
-    } catch (error) {
-      throw this.withFileName(error);
-    }
-  }
-
-  /** Reports progress when the records of a chunk have been handled. */
-  async *#chunks(): AsyncGenerator<Uint8Array, void> {
-    const { size } = await this.#handle.stat();
-    let bytes = 0;
-    for (;;) {
-      const buffer = new Uint8Array(readChunkBytes);
-      const { bytesRead } = await this.#handle.read(buffer, 0, readChunkBytes, bytes);
-      if (bytesRead === 0) return;
-      bytes += bytesRead;
-      yield buffer.subarray(0, bytesRead);
-      this.#onProgress({ bytes, of: size });
-    }
-  }
-
-  badBackup(reason: string): CoterieError {
-    return new CoterieError("BAD_BACKUP", `${this.path}: ${reason}`);
-  }
-
-  /** Adds the name of the file to an error about its content. */
-  withFileName(error: unknown): unknown {
-    if (!(error instanceof CoterieError)) {
-      return errnoOf(error) === undefined ? error : fileError("read", this.path, error);
-    }
-    const { code, message, hint } = error;
-    if (code === "BAD_FORMAT") return this.badBackup(`it is invalid: ${message}`);
-    if (code !== "BAD_BACKUP" && code !== "STORE_VERSION") return error;
-    const options = hint === undefined ? {} : { hint };
-    return new CoterieError(code, `${this.path}: ${message}`, options);
-  }
-
-  async close(): Promise<void> {
-    await this.#handle.close();
-  }
-}
-
-/** Everything in a backup except its bundles. */
-type BackupContent = VerifiedFile & {
-  readonly info: BackupInfo;
-  readonly sum: StateHash;
-  readonly files: ReadonlyMap<string, string>;
-  /** Of the node that was backed up. */
-  readonly identity: Identity;
-  /** 32 bytes. */
-  readonly networkId: Uint8Array;
-};
-
-/** Reads the whole file, and checks that its parts belong together. */
-async function readBackupContent(backup: BackupFile): Promise<BackupContent> {
-  const found: { info?: BackupInfo; sum?: StateHash } = {};
-  const files = new Map<string, string>();
-  const sound = await backup.read((record) => {
-    if (record.kind === "info") found.info = record.info;
-    else if (record.kind === "file") files.set(record.name, record.text);
-    else if (record.kind === "end") found.sum = record.sum;
-  });
-  try {
-    const { info = badFormat("no info"), sum = badFormat("no end") } = found;
-    const networkId = fromHex(info.network.id);
-    return { ...sound, info, sum, files, identity: checkIdentityFiles(files, info), networkId };
-  } catch (error) {
-    throw backup.withFileName(error);
-  }
-}
-
-/** Checks the signatures of all entries. Throws `BAD_BACKUP`. */
-async function checkSignatures(backup: BackupFile, networkId: Uint8Array): Promise<void> {
-  await backup.read((record) => {
-    if (record.kind !== "bundles") return;
-    for (const bundle of record.bundles) {
-      const [refusal] = verifyBundle(bundle, networkId).refusals;
-      if (refusal !== undefined) badFormat(refusal);
-    }
-  });
-}
-
-/** The identity in the files. Throws unless identity and network are those that the info names. */
-function checkIdentityFiles(
-  files: ReadonlyMap<string, string>,
-  { peerId, network }: BackupInfo,
-): Identity {
-  const textOf = (name: string): string => files.get(name) ?? badFormat(`no ${name}`);
-  const identity = identityFromSeed(parseKeyFile("identity", textOf("identity.key")));
-  if (identity.peer !== peerId) badFormat("identity.key belongs to another node");
-  const { keys } = parseNetworkFile(textOf("network.json"));
-  if (toHex(keys.id) !== network.id) badFormat("network.json belongs to another network");
-  return identity;
 }

@@ -44,7 +44,7 @@ const CounterAdd = Type.Object(
       Type.String({ pattern: "^-?[0-9]{1,20}$" }),
     ]),
   },
-  { additionalProperties: false },
+  { title: "CounterAdd", additionalProperties: false },
 );
 
 /** `value` is the counter's value on this node after the write. */

@@ -3,7 +3,6 @@
  * copies of each share as it asks for.
  */
 import { toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import { parseByteSize } from "../../core/units.ts";
 import {
   type Feature,
@@ -106,7 +105,7 @@ async function startFiles(context: FeatureContext): Promise<RunningFeature> {
       },
     },
   };
-  const concurrent = (): number => (machine.isMetered ? 0 : limits.shareFetchesAtOnceMax);
+  const concurrent = (): number => (machine.isMetered ? 0 : context.config().files.concurrent);
   const replicator = new Replicator({ ...deps, concurrent });
   replicator.start();
   const stopPublishing = await publishFreeSpace(context, freeSpace);

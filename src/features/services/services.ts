@@ -38,8 +38,8 @@ export class Services {
   #fileProblem: string | undefined;
   #saving: Promise<void> = Promise.resolve();
 
-  /** `answerMs` limits how long the gateway waits for a service to begin its response. */
-  constructor(context: FeatureContext, answerMs: number = limits.gatewayAnswerMs) {
+  /** `answerMs` overrides the setting `services.answerMs`. */
+  constructor(context: FeatureContext, answerMs?: number) {
     this.context = context;
     const registry = new ServiceRegistry(context);
     this.registry = registry;
@@ -55,7 +55,9 @@ export class Services {
         ...context,
         registry,
         connector: this.connector,
-        answerMs,
+        get answerMs() {
+          return answerMs ?? context.config().services.answerMs;
+        },
       });
     }
     context.net.bulk.on(tunnelPurpose, { handle: serve });

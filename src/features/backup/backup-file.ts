@@ -1,0 +1,185 @@
+/** Reads a backup from a file, and checks that its parts belong together. */
+import { type FileHandle, open } from "node:fs/promises";
+import { pipe } from "it-pipe";
+import type { NamespaceDigest } from "../../compat/namespace-digests.ts";
+import { badFormat } from "../../core/codec.ts";
+import { fromHex, toHex } from "../../core/hex.ts";
+import { CoterieError } from "../../core/errors.ts";
+import { type Identity, identityFromSeed, parseKeyFile } from "../../core/identity.ts";
+import { parseNetworkFile } from "../../core/network.ts";
+import { errnoOf, fileError } from "../../host/files.ts";
+import type { MigrationStep } from "../../migrations/step.ts";
+import { stepFrom } from "../../migrations/steps.ts";
+import { verifyBundle } from "../../state/bundle.ts";
+import type { StateHash } from "../../state/fingerprints.ts";
+import { rosterNamespace } from "../../state/statements.ts";
+import {
+  type BackupInfo,
+  BackupReader,
+  type BackupRecord,
+  namespacesFile,
+  namespacesIn,
+} from "./format.ts";
+
+/** Called with the number of bytes read so far, and the size of the file. */
+export type OnProgress = (progress: { readonly bytes: number; readonly of: number }) => void;
+
+/** A file that was read to its end and matched its checksum. */
+type VerifiedFile = { readonly bytes: number; readonly checksum: Uint8Array };
+
+const readChunkBytes = 256 * 1024;
+
+export class BackupFile {
+  readonly path: string;
+  readonly #handle: FileHandle;
+  readonly #onProgress: OnProgress;
+
+  /** Throws `NOT_FOUND` or `BAD_DATA_DIR` for what cannot be read. */
+  static async open(path: string, onProgress: OnProgress = () => undefined): Promise<BackupFile> {
+    try {
+      return new BackupFile(path, await open(path, "r"), onProgress);
+    } catch (error) {
+      if (errnoOf(error) !== "ENOENT") throw fileError("read", path, error);
+      throw new CoterieError("NOT_FOUND", `there is no file ${path}`, { cause: error });
+    }
+  }
+
+  private constructor(path: string, handle: FileHandle, onProgress: OnProgress) {
+    this.path = path;
+    this.#handle = handle;
+    this.#onProgress = onProgress;
+  }
+
+  /**
+   * Calls `visit` with each record; it throws `BAD_FORMAT` for an invalid one. Throws `BAD_BACKUP` and `STORE_VERSION`
+   * with the name of the file.
+   */
+  async read(visit: (record: BackupRecord) => void): Promise<VerifiedFile> {
+    const reader = new BackupReader();
+    try {
+      await pipe(
+        this.#chunks(),
+        async function* decode(chunks) {
+          for await (const chunk of chunks) yield reader.push(chunk);
+        },
+        async (batches) => {
+          for await (const records of batches) for (const record of records) visit(record);
+        },
+      );
+      return { bytes: reader.bytes, checksum: reader.finish() };
+    } catch (error) {
+      throw this.withFileName(error);
+    }
+  }
+
+  /** Reports progress when the records of a chunk have been handled. */
+  async *#chunks(): AsyncGenerator<Uint8Array, void> {
+    const { size } = await this.#handle.stat();
+    let bytes = 0;
+    for (;;) {
+      const buffer = new Uint8Array(readChunkBytes);
+      const { bytesRead } = await this.#handle.read(buffer, 0, readChunkBytes, bytes);
+      if (bytesRead === 0) return;
+      bytes += bytesRead;
+      yield buffer.subarray(0, bytesRead);
+      this.#onProgress({ bytes, of: size });
+    }
+  }
+
+  badBackup(reason: string): CoterieError {
+    return new CoterieError("BAD_BACKUP", `${this.path}: ${reason}`);
+  }
+
+  /** Adds the name of the file to an error about its content. */
+  withFileName(error: unknown): unknown {
+    if (!(error instanceof CoterieError)) {
+      return errnoOf(error) === undefined ? error : fileError("read", this.path, error);
+    }
+    const { code, message, hint } = error;
+    if (code === "BAD_FORMAT") return this.badBackup(`it is invalid: ${message}`);
+    if (code !== "BAD_BACKUP" && code !== "STORE_VERSION") return error;
+    const options = hint === undefined ? {} : { hint };
+    return new CoterieError(code, `${this.path}: ${message}`, options);
+  }
+
+  async close(): Promise<void> {
+    await this.#handle.close();
+  }
+}
+
+/** Everything in a backup except its bundles. */
+export type BackupContent = VerifiedFile & {
+  readonly info: BackupInfo;
+  readonly sum: StateHash;
+  readonly files: ReadonlyMap<string, string>;
+  readonly namespaces: readonly NamespaceDigest[] | undefined;
+  /** For a backup of an earlier release. `files` have passed through it. */
+  readonly step: MigrationStep | undefined;
+  /** Of the node that was backed up. */
+  readonly identity: Identity;
+  /** 32 bytes. */
+  readonly networkId: Uint8Array;
+};
+
+/** Reads the whole file, and checks that its parts belong together. */
+export async function readBackupContent(backup: BackupFile): Promise<BackupContent> {
+  const found: { info?: BackupInfo; end?: BackupRecord & { kind: "end" } } = {};
+  const stored = new Map<string, string>();
+  let namespaces: BackupContent["namespaces"];
+  const sound = await backup.read((record) => {
+    namespaces ??= namespacesIn(record);
+    if (record.kind === "info") found.info = record.info;
+    else if (record.kind === "file") stored.set(record.name, record.text);
+    else if (record.kind === "end") found.end = record;
+  });
+  stored.delete(namespacesFile);
+  try {
+    const { info = badFormat("no info"), end: { sum, ofSchema2 } = badFormat("no end") } = found;
+    const step = ofSchema2 && stepFrom(2);
+    const files = step?.migrateFiles(stored) ?? stored;
+    const identity = checkIdentityFiles(files, info);
+    return {
+      ...sound,
+      info,
+      sum,
+      namespaces,
+      step,
+      files,
+      identity,
+      networkId: fromHex(info.network.id),
+    };
+  } catch (error) {
+    throw backup.withFileName(error);
+  }
+}
+
+/** Checks the signatures of all entries. Throws `BAD_BACKUP`. */
+export async function checkSignatures(
+  backup: BackupFile,
+  { networkId, step }: BackupContent,
+): Promise<void> {
+  await backup.read((record) => {
+    if (record.kind !== "bundles") return;
+    for (const bundle of record.bundles) {
+      const {
+        header,
+        refusals: [refusal],
+      } = verifyBundle(bundle, networkId);
+      const isMoved = step !== undefined && header.namespace === rosterNamespace;
+      if (refusal !== undefined && !isMoved) badFormat(refusal);
+    }
+  });
+}
+
+/** The identity in the files. Throws unless identity and network are those that the info names. */
+function checkIdentityFiles(
+  files: ReadonlyMap<string, string>,
+  { peerId, network }: BackupInfo,
+): Identity {
+  const textOf = (name: string): string => files.get(name) ?? badFormat(`no ${name}`);
+  const identity = identityFromSeed(parseKeyFile("identity", textOf("identity.key")));
+  if (identity.peer !== peerId) badFormat("identity.key belongs to another node");
+  const { keys } = parseNetworkFile(textOf("network.json"));
+  if (toHex(keys.id) !== network.id) badFormat("network.json belongs to another network");
+  return identity;
+}

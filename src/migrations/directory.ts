@@ -1,0 +1,147 @@
+/**
+ * Runs a step on a data directory. The new store is built beside the old one. Then each file that changes is kept in `originals` and
+ * replaced by a rename, the store's last: until then the directory has the old schema, and the next start does it all again.
+ */
+import { existsSync } from "node:fs";
+import { copyFile, link, mkdir, readFile, rename, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { CoterieError } from "../core/errors.ts";
+import { parseNetworkFile } from "../core/network.ts";
+import type { DataDirPaths } from "../host/data-dir.ts";
+import { fileError, syncFolder, writeFileAtomic } from "../host/files.ts";
+import { asStored, lmdbDataFile, type RowVisitor, scanLmdbFile } from "../host/lmdb-file.ts";
+import { openLmdbStore } from "../host/lmdb-store.ts";
+import { requireIdentity } from "../host/node-files.ts";
+import { readSecretFile, secretFileContent } from "../host/passphrase.ts";
+import { systemClock, systemRandom } from "../host/system.ts";
+import { State } from "../state/state.ts";
+import { schemaVersion, tables } from "../state/tables.ts";
+import type { MigrationStep, NodeFiles, StoreMigration } from "./step.ts";
+
+type Report = (line: string) => void;
+
+/** In the order in which they are replaced or removed: a key is in its new place before it leaves the old one. */
+const fileNames = ["identity.key", "config.toml", "root.key", "network.json", "owner.key"];
+const progressMs = 2_000;
+
+/** The caller holds the lock. */
+export async function migrateDirectory(
+  paths: DataDirPaths,
+  step: MigrationStep,
+  report: Report,
+): Promise<void> {
+  const [source, building] = [join(paths.store, lmdbDataFile), `${paths.store}.new`];
+  const originals = join(paths.originals, `schema-${step.schema}`);
+  report(`migrating ${paths.root} from schema ${step.schema} to ${schemaVersion}`);
+  try {
+    const before = await readFiles(paths);
+    await rm(building, { recursive: true, force: true });
+    const { files, notes } = await buildStore(paths, building, step, before, report);
+    for (const folder of [paths.store, join(originals, "store")])
+      await mkdir(folder, { recursive: true, mode: 0o700 });
+    if (existsSync(source)) await keepStore(source, join(originals, "store", lmdbDataFile));
+    for (const folder of [originals, paths.originals, paths.root]) await syncFolder(folder);
+    if (notes.length > 0)
+      await writeFileAtomic(join(originals, "notes.txt"), `${notes.join("\n")}\n`);
+    for (const name of fileNames) {
+      if (files.get(name) !== before.get(name))
+        await replaceFile(paths, originals, name, files.get(name));
+    }
+    await rename(join(building, lmdbDataFile), source);
+    await syncFolder(paths.store);
+    for (const note of notes) report(note);
+    report(`migrated; delete ${originals} once you no longer need the old data and keys in it`);
+  } catch (thrown) {
+    const error = fileError("migrate", paths.root, thrown);
+    if (error.code !== "STORE_FULL") throw error;
+    throw new CoterieError(
+      error.code,
+      "the disk has no room for the migrated store; nothing is lost",
+      {
+        hint: `free about twice the size of ${paths.store}, then run: coterie up`,
+        cause: error,
+      },
+    );
+  } finally {
+    await rm(building, { recursive: true, force: true });
+  }
+}
+
+async function readFiles({ root }: DataDirPaths): Promise<NodeFiles> {
+  const files = new Map<string, string>();
+  for (const name of fileNames) {
+    const text = await readSecretFile(join(root, name), { code: "BAD_DATA_DIR" });
+    if (text !== undefined) files.set(name, text);
+  }
+  return files;
+}
+
+async function buildStore(
+  paths: DataDirPaths,
+  folder: string,
+  step: MigrationStep,
+  before: NodeFiles,
+  report: Report,
+): Promise<ReturnType<StoreMigration["finish"]>> {
+  const identity = await requireIdentity(paths);
+  const migrated = step.migrateFiles(before);
+  const network = parseNetworkFile(migrated.get("network.json")!).keys.id;
+  const store = openLmdbStore(folder);
+  try {
+    const state = new State({
+      store,
+      identity,
+      network,
+      random: systemRandom,
+      origin: "migration",
+    });
+    const migration = step.begin({ store, state, identity, network });
+    const damage = copyRows(join(paths.store, lmdbDataFile), migration, report);
+    const { files, notes } = migration.finish(migrated);
+    const lost = `warning: the old store is damaged (${damage}); other members restore what it lacks`;
+    return { files, notes: damage === undefined ? notes : [...notes, lost] };
+  } finally {
+    await store.close();
+  }
+}
+
+/** Returns the damage that it met. Of a damaged store only batches are taken, since they are signed. */
+function copyRows(source: string, migration: StoreMigration, report: Report): string | undefined {
+  let [batches, done, reportedMs] = [0, 0, systemClock.monotonicMs()];
+  const count: RowVisitor = ([table]) => void (table === tables.batches && batches++);
+  const { isTruncated = false, damagedPages = 0 } = scanLmdbFile(source, count, asStored) ?? {};
+  if (isTruncated) {
+    throw new CoterieError("STORE_DAMAGED", `the end of ${source} is missing`, {
+      hint: "copy it again, restore a backup, or move it away to get the state from other members",
+    });
+  }
+  const copy: RowVisitor = (key, value) => {
+    const isBatch = key[0] === tables.batches;
+    if (isBatch || damagedPages === 0) migration.addRow(key, value);
+    if (isBatch) done++;
+    if (systemClock.monotonicMs() - reportedMs < progressMs) return;
+    reportedMs = systemClock.monotonicMs();
+    report(`migrated ${done} of ${batches} batches`);
+  };
+  scanLmdbFile(source, copy, asStored);
+  return migration.flush() ?? (damagedPages > 0 ? `unreadable pages: ${damagedPages}` : undefined);
+}
+
+async function keepStore(source: string, kept: string): Promise<void> {
+  await rm(kept, { force: true });
+  await link(source, kept).catch(() => copyFile(source, kept)); // some file systems have no links
+  for (const path of [kept, dirname(kept)]) await syncFolder(path);
+}
+
+async function replaceFile(
+  paths: DataDirPaths,
+  originals: string,
+  name: string,
+  text: string | undefined,
+): Promise<void> {
+  const path = join(paths.root, name);
+  if (existsSync(path)) await writeFileAtomic(join(originals, name), await readFile(path));
+  if (text === undefined) await rm(path);
+  else
+    await writeFileAtomic(path, path === paths.config ? text : await secretFileContent(path, text));
+}

@@ -1,0 +1,45 @@
+/** Migrates the data directory of an earlier release. Finding that there is nothing to do loads little and reads a few pages. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../host/data-dir.ts";
+import { fileError } from "../host/files.ts";
+import { findLmdbRow, lmdbDataFile, removeChecksum } from "../host/lmdb-file.ts";
+import { acquireLock } from "../host/lock.ts";
+import { metaKey, schemaVersion } from "../state/tables.ts";
+
+/** The schema of a node that is not in the current one. Damage is left for the start to find. */
+export function otherSchemaOf(paths: DataDirPaths): number | undefined {
+  if (!existsSync(paths.network)) return undefined;
+  const key = metaKey("schema");
+  let row: Buffer | undefined;
+  try {
+    row = findLmdbRow(join(paths.store, lmdbDataFile), key);
+  } catch (error) {
+    throw fileError("open", paths.store, error);
+  }
+  if (row === undefined) return existsSync(paths.ownerKey) ? 2 : undefined; // never started
+  const value = row.length === 2 ? row : removeChecksum(key, row); // schema 2 has no checksums
+  const schema = value?.length === 2 ? value.readUInt16BE() : undefined;
+  return schema === schemaVersion ? undefined : schema;
+}
+
+/**
+ * Does nothing unless the directory is a node in another schema. `report` gets progress and advice, line by line. Throws
+ * `STORE_VERSION` for a schema without a step, `ALREADY_RUNNING`, and errors of the disk; calling it again then starts over.
+ */
+export async function migrateNode(dataDir: string, report: (line: string) => void): Promise<void> {
+  const paths = dataDirPaths(dataDir);
+  if (otherSchemaOf(paths) === undefined) return;
+  const [{ migrateDirectory }, { stepFrom }] = await Promise.all([
+    import("./directory.ts"),
+    import("./steps.ts"),
+  ]);
+  prepareDataDir(dataDir);
+  const lock = await acquireLock(dataDir);
+  try {
+    const schema = otherSchemaOf(paths); // another process may have been quicker
+    if (schema !== undefined) await migrateDirectory(paths, stepFrom(schema), report);
+  } finally {
+    lock.release();
+  }
+}

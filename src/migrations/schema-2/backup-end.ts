@@ -1,0 +1,17 @@
+/** The first backup layout ends with a count and a digest for each namespace. It has the same version number as the second. */
+import type { NamespaceDigest } from "../../compat/namespace-digests.ts";
+import { type BinaryReader, decodeUtf8 } from "../../core/codec.ts";
+import { toHex } from "../../core/hex.ts";
+import { hashBytes } from "../../core/ids.ts";
+import { limits } from "../../core/limits.ts";
+
+/** Reads what follows the digest in an end record. Undefined in the second layout, which has one varint there. */
+export function readFirstLayoutEnd(reader: BinaryReader): NamespaceDigest[] | undefined {
+  if (reader.remaining > 0 && reader.remaining < hashBytes) return undefined;
+  const namespaces: NamespaceDigest[] = [];
+  while (reader.remaining > 0) {
+    const name = decodeUtf8(reader.prefixed(limits.namespaceBytesMax));
+    namespaces.push({ name, entries: reader.varint(), digest: toHex(reader.bytes(hashBytes)) });
+  }
+  return namespaces;
+}
