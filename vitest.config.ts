@@ -23,6 +23,8 @@ const slowTests = [
   "test/hostile/false-copies.test.ts",
   "test/hostile/peer-attacks.test.ts",
   "test/hostile/smallest-frames.test.ts",
+  "test/migrations/interrupted.test.ts",
+  "test/releases/side-by-side.test.ts",
   "test/testnet/clock.test.ts",
   "test/testnet/guide.test.ts",
   "test/testnet/netns/mobility.test.ts",

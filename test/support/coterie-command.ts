@@ -1,7 +1,7 @@
 /** The command line as a person uses it: the built program, run to its end or followed while it runs. */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { type Place, plainEnvironment, program } from "./daemon-process.ts";
+import { type Place, plainEnvironment, programIn, root } from "./daemon-process.ts";
 
 export type Outcome = {
   readonly code: number | null;
@@ -19,8 +19,8 @@ export type CommandOptions = Place & {
 const endsWithinMs = 25_000;
 
 function start(words: readonly string[], options: CommandOptions): ChildProcessWithoutNullStreams {
-  const { dataDir, env, through = [] } = options;
-  const [command = "", ...args] = [...through, process.execPath, program, ...words];
+  const { dataDir, env, through = [], build = root } = options;
+  const [command = "", ...args] = [...through, process.execPath, programIn(build), ...words];
   const where = dataDir === undefined ? {} : { COTERIE_DATA_DIR: dataDir };
   const child = spawn(command, args, { env: { ...plainEnvironment(), ...where, ...env } });
   child.stdin.on("error", () => undefined); // it may end before it has read all
@@ -53,6 +53,16 @@ export async function coterie(
   } finally {
     clearTimeout(timer);
   }
+}
+
+/** Runs `coterie --json WORDS`, and returns its last line. Throws if it fails. */
+export async function coterieJson<T>(
+  words: readonly string[],
+  options: CommandOptions = {},
+): Promise<T> {
+  const { code, out, err } = await coterie(["--json", ...words], options);
+  if (code !== 0) throw new Error(`coterie ${words.join(" ")}: exit code ${code}: ${err}${out}`);
+  return JSON.parse(out.trimEnd().split("\n").at(-1)!) as T;
 }
 
 export type Followed = {

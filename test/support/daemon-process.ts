@@ -12,9 +12,12 @@ import type { ReadyInfo } from "../../src/node-options.ts";
 import { waitUntil } from "../../testnet/convergence.ts";
 
 export const root = join(import.meta.dirname, "../..");
-export const program = join(root, "bin", "coterie.js");
+export const programIn = (build: string): string => join(build, "bin", "coterie.js");
+export const program = programIn(root);
 
 export type Place = {
+  /** The folder of another build than this checkout's. */
+  readonly build?: string;
   /** A command that runs the one that follows it, such as `nsenter ...`. */
   readonly through?: readonly string[];
   /** Where the file system of that place is seen from here. */
@@ -56,10 +59,15 @@ export function plainEnvironment(): NodeJS.ProcessEnv {
   return { PATH: process.env["PATH"], HOME: tmpdir(), TMPDIR: tmpdir() };
 }
 
-function spawnDaemon({ dataDir, words = [], through = [] }: StartOptions): ChildProcess {
+function spawnDaemon({
+  dataDir,
+  words = [],
+  through = [],
+  build = root,
+}: StartOptions): ChildProcess {
   const listen = words.includes("--listen") ? [] : ["--listen", "/ip4/127.0.0.1/tcp/0"];
   const up = ["up", "--json", "--no-mdns", "--lifeline", ...listen, "--data-dir", dataDir];
-  const [command = "", ...args] = [...through, process.execPath, program, ...up, ...words];
+  const [command = "", ...args] = [...through, process.execPath, programIn(build), ...up, ...words];
   return spawn(command, args, { env: plainEnvironment(), stdio: "pipe" });
 }
 

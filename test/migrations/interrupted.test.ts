@@ -1,0 +1,68 @@
+import { execFile } from "node:child_process";
+import { cpSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import { namespaceDigests } from "../../src/compat/namespace-digests.ts";
+import { migrateNode } from "../../src/migrations/index.ts";
+import { openState } from "../../src/open-state.ts";
+import { loadNode } from "../../src/setup.ts";
+import { noSmallDisk, smallDisk } from "../daemon/small-disk.ts";
+import { expectedIn, unpack } from "../releases/fixture.ts";
+import { coterie } from "../support/coterie-command.ts";
+import { daemonOfTest } from "../support/daemon-of-test.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+
+const run = promisify(execFile);
+const child = join(import.meta.dirname, "interrupted-child.ts");
+
+test.each(["kill", "full disk"])(
+  "after a %s at any point, the next migration finishes",
+  { timeout: 600_000 },
+  async (how) => {
+    const network = unpack("4c7cefb", "network");
+    const copy = (): string => {
+      const dataDir = temporaryFolder();
+      cpSync(join(network, "ann"), dataDir, { recursive: true });
+      return dataDir;
+    };
+    const calls = Number((await run(process.execPath, [child, copy()])).stdout);
+    expect(calls).toBeGreaterThan(30);
+    for (let nth = 1; nth <= calls; nth++) {
+      const dataDir = copy();
+      const ended = await run(process.execPath, [child, dataDir, how, `${nth}`]).catch(
+        (error) => error,
+      );
+      if (how === "kill") expect(ended.signal).toBe("SIGKILL");
+      else expect(ended.stderr).toMatch(/^$|no space left/); // one write of a start may fail
+      await migrateNode(dataDir, () => undefined);
+      const node = await loadNode(dataDir);
+      const { store, state } = openState(node);
+      expect(namespaceDigests(state), `at call ${nth}`).toContainEqual(
+        expectedIn(network)[0].namespace,
+      );
+      expect([state.valueCount("roster"), node.rootKey]).toEqual([3, expect.anything()]);
+      await store.close();
+      for (const name of ["network.json", "owner.key", "store/data.mdb"]) {
+        const kept = readFileSync(join(dataDir, "originals/schema-2", name));
+        expect(kept.equals(readFileSync(join(network, "ann", name))), name).toBe(true);
+      }
+    }
+  },
+);
+
+test("on a disk that is really full, up says how much to free, and then succeeds", async ({
+  skip,
+}) => {
+  const reason = noSmallDisk();
+  skip(reason !== undefined, reason);
+  const [network, disk] = [unpack("4c7cefb", "network"), await smallDisk()];
+  const [program = "", ...words] = disk.through!;
+  await run(program, [...words, "cp", "-aT", join(network, "ann"), disk.dataDir]);
+  disk.fill(100_000);
+  const { code, err } = await coterie(["up", "--detach", "--no-mdns"], disk);
+  expect([code, err]).toEqual([1, expect.stringContaining("nothing is lost; free about twice")]);
+  disk.free();
+  const { client } = await daemonOfTest(disk);
+  expect(await client.counterGet("default", "visits")).toMatchObject({ value: "12" });
+});

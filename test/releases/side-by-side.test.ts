@@ -1,0 +1,103 @@
+/** The real programs of earlier releases beside the current build. */
+import { execFile } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
+import { expect, test, vi } from "vitest";
+import { coterie, coterieJson } from "../support/coterie-command.ts";
+import { daemonOfTest } from "../support/daemon-of-test.ts";
+import { type DaemonProcess, root } from "../support/daemon-process.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+import { buildRelease } from "./build.ts";
+import { expectedIn, surfaceOf, unpack } from "./fixture.ts";
+import { memberNames, readNode, untilEqual } from "./network.ts";
+
+vi.setConfig({ testTimeout: 600_000 });
+const run = promisify(execFile);
+
+test("nodes of 94175fe and of this build are one network", async () => {
+  const [folder, old] = [temporaryFolder(), buildRelease("94175fe")];
+  const daemons: DaemonProcess[] = [];
+  for (const [index, build] of [old, root, old].entries()) {
+    const name = memberNames[index]!;
+    const inviting = ["invite", ...(index === 1 ? ["--admin"] : [])];
+    const invited =
+      daemons.at(-1) && (await coterieJson<{ ticket: string }>(inviting, daemons.at(-1)!.info));
+    const words = ["--name", name, ...(invited ? ["--join", invited.ticket] : [])];
+    daemons.push(await daemonOfTest({ build, dataDir: join(folder, name), words }));
+    await untilEqual(daemons);
+  }
+  await coterieJson(
+    ["council", "create", "main", "--voters", memberNames.join()],
+    daemons[0]!.info,
+  );
+  for (const { client, info } of daemons) {
+    await client.counterAdd("default", "visits", 1);
+    const content = Readable.from([Buffer.from(info.name)]);
+    for await (const progress of client.shareAddStream(content, { name: info.name })) void progress;
+  }
+  await untilEqual(daemons);
+  await coterieJson(["cas", "put", "leader", "ben"], daemons[1]!.info);
+  for (const { client, info } of daemons) {
+    expect(await client.counterGet("default", "visits")).toMatchObject({ value: "3" });
+    for (const name of memberNames) expect(await text(client.fileBytes(name))).toBe(name);
+    expect(await coterieJson(["cas", "get", "leader"], info)).toMatchObject({ value: "ben" });
+    expect((await client.status()).counters).not.toHaveProperty(["peers.penalized"]);
+  }
+  const file = join(folder, "backup");
+  await coterieJson(["backup", file], daemons[1]!.info);
+  expect(
+    await coterieJson(["restore", file], { build: old, dataDir: join(folder, "back") }),
+  ).toMatchObject({ name: "ben" });
+});
+
+test("a running network of 4c7cefb is upgraded machine by machine, and can go back", async () => {
+  const [folder, old] = [unpack("4c7cefb", "network"), buildRelease("4c7cefb")];
+  // at the addresses that they know of each other
+  const start = (index: number, build: string) =>
+    daemonOfTest({
+      build,
+      dataDir: join(folder, memberNames[index]!),
+      words: ["--listen", `/ip4/127.0.0.1/tcp/${17_401 + index}`],
+    });
+  const daemons = await Promise.all(memberNames.map((_, index) => start(index, old)));
+  await untilEqual(daemons);
+  for (const [index, { info }] of daemons.entries()) {
+    for (const word of ["status", "restart"])
+      expect((await coterie([word], info)).err).toContain("to upgrade it, run");
+    await coterieJson(["backup", join(folder, "before.backup")], info);
+    await coterieJson(["down"], info);
+    daemons[index] = await start(index, root);
+    for (const { client } of daemons) await client.counterAdd("meanwhile", "writes", 1);
+  }
+  const { ticket } = await daemons[0]!.client.invite();
+  const newcomer = await daemonOfTest({ dataDir: join(folder, "dan"), words: ["--join", ticket] });
+  await untilEqual([...daemons, newcomer]);
+  expect(await newcomer.client.counterGet("meanwhile", "writes")).toMatchObject({ value: "9" });
+  const found = await Promise.all(
+    daemons.map(({ client }) => readNode(client, surfaceOf("4c7cefb"))),
+  );
+  expect(found).toMatchObject(expectedIn(folder));
+
+  await coterieJson(["down"], daemons[0]!.info);
+  await run("cp", ["-R", "originals/schema-2/.", "."], { cwd: join(folder, "ann") });
+  expect(await (await start(0, old)).client.counterGet("default", "visits")).toMatchObject({
+    value: "12",
+  });
+});
+
+test("first-program.ts is a program for 4c7cefb", async () => {
+  const cwd = buildRelease("4c7cefb");
+  const source = readFileSync(join(import.meta.dirname, "first-program.ts"), "utf8");
+  writeFileSync(join(cwd, "program.ts"), source.replace("../../src/index.ts", "coterie"));
+  const options =
+    "--strict --noEmit --skipLibCheck --ignoreConfig --module nodenext --types node program.ts";
+  await run(join(root, "node_modules/.bin/tsc"), options.split(" "), { cwd });
+  const { stdout } = await run(process.execPath, ["program.ts", temporaryFolder()], {
+    cwd,
+    timeout: 60_000,
+  });
+  expect(stdout).toBe("exit code 0\n");
+});

@@ -1,0 +1,62 @@
+/** Nothing that a release offered to programs is gone. */
+import { spawnSync } from "node:child_process";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { expect, test } from "vitest";
+import { currentWords } from "../../src/compat/words.ts";
+import { root } from "../support/daemon-process.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+import { recordedReleases } from "./build.ts";
+import { surfaceOf, unpack } from "./fixture.ts";
+import { readSurface } from "./surface.ts";
+import { comparisonProgram } from "./types.ts";
+
+/** Where 94175fe contradicts 4c7cefb: a reply cannot say both `offline` and `left`. */
+const contradicted = /^route .*members.* reply.*\.status = left$/;
+const contradictedTypes: Record<string, string[]> = {
+  "4c7cefb": ["Member.status", "Members.members.status"],
+};
+
+/** Help does not show deprecated spellings. */
+const respelled = (fact: string): string =>
+  fact.replace(/(?<=^command ).*/, (words) => currentWords(words.split(" ")).join(" "));
+
+test("all exports, commands, flags, routes, fields, settings and error codes remain", async () => {
+  const current = new Set(await readSurface(root, temporaryFolder()));
+  expect(recordedReleases()).toEqual(expect.arrayContaining(["4c7cefb", "94175fe"]));
+  for (const release of recordedReleases()) {
+    const lost = surfaceOf(release).filter(
+      (fact) => !current.has(respelled(fact)) && !contradicted.test(fact),
+    );
+    expect(lost, release).toEqual([]);
+  }
+});
+
+test.each(recordedReleases())(
+  "all types of %s remain",
+  (release) => {
+    const types = unpack(release, "types");
+    const cwd = dirname(types);
+    symlinkSync(join(root, "node_modules"), join(types, "node_modules"));
+    mkdirSync(join(cwd, "node_modules"));
+    symlinkSync(root, join(cwd, "node_modules/coterie"));
+    writeFileSync(
+      join(cwd, "kept.mts"),
+      comparisonProgram(types, surfaceOf(release), contradictedTypes[release] ?? []),
+    );
+    const options =
+      "--strict --noEmit --skipLibCheck --ignoreConfig --module nodenext --types node";
+    const words = [
+      ...options.split(" "),
+      "--typeRoots",
+      join(root, "node_modules/@types"),
+      "kept.mts",
+    ];
+    const { status, stdout } = spawnSync(join(root, "node_modules/.bin/tsc"), words, {
+      cwd,
+      encoding: "utf8",
+    });
+    expect({ status, stdout }).toEqual({ status: 0, stdout: "" });
+  },
+  120_000,
+);
