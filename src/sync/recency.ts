@@ -135,6 +135,10 @@ export class Recency {
     // what a new node gets from an outdated one is as old; with a time ahead, this one would never be outdated
     if (this.#equalMs === 0 && theirs.outdated) {
       this.#save(Math.min(theirs.equalMs, Math.floor(wallMs)), 0);
+      // and it would never be equal to that one while it refused its old deletions
+      const { store } = this.#deps;
+      if (theirs.horizon < readHorizon(store))
+        this.#tryWrite(() => moveHorizon(store, theirs.horizon, theirs.horizon));
     }
     const isBehind = this.isOutdated(wallMs) && !theirs.outdated && theirs.equalMs > 0;
     if (isBehind) this.#metRecentMs = wallMs;
