@@ -38,7 +38,11 @@ _coterie() {
 }
 if [[ \${funcstack[1]} == _coterie ]]; then _coterie; else compdef _coterie coterie; fi
 `,
-  fish: `complete -c coterie -a '(coterie complete -- (commandline -opc)[2..] (commandline -ct) 2>/dev/null)'
+  fish: `function __coterie
+  coterie complete -- (commandline -opc)[2..] (commandline -ct) 2>/dev/null | string match -r '.+'
+  or __fish_complete_path (commandline -ct)
+end
+complete -c coterie -f -a '(__coterie)'
 `,
 };
 

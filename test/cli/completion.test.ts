@@ -55,11 +55,7 @@ const askers: Readonly<Record<string, readonly string[]>> = {
      source <(coterie completion zsh); words=("$@"); CURRENT=$#; _coterie`,
     "zsh",
   ],
-  fish: [
-    "-N",
-    "-c",
-    `coterie completion fish | source; complete -C "$argv" | string split -f1 \\t`,
-  ],
+  fish: ["-N", "-c", `coterie completion fish | source; complete -C "$argv" | cut -f1`],
 };
 
 describe.each(Object.entries(askers))("%s", (shell, asker) => {
