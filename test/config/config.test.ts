@@ -64,7 +64,9 @@ describe("a setting", () => {
 
   test("is there for every key, with its origin", () => {
     const { items, config } = loadConfig({ env: {} });
-    expect(items.map(({ key }) => key)).toEqual(describeKeys().map(({ key }) => key));
+    expect(items.filter((item) => !item.deprecated).map(({ key }) => key)).toEqual(
+      describeKeys().map(({ key }) => key),
+    );
     expect(new Set(items.map((item) => item.origin))).toEqual(new Set(["default"]));
     expect(config.node.name).toMatch(/^[\w-]{1,64}$/);
   });
@@ -241,7 +243,9 @@ describe("the file of a new node", () => {
     expect(items.map(({ key, value }) => [key, value])).toEqual(
       loadConfig({ env: {} }).items.map(({ key, value }) => [key, value]),
     );
-    expect(new Set(items.map((item) => item.origin))).toEqual(new Set([path]));
+    expect(new Set(items.filter((item) => !item.deprecated).map((item) => item.origin))).toEqual(
+      new Set([path]),
+    );
   });
 });
 

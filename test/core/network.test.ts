@@ -79,7 +79,7 @@ describe("network file", () => {
     ["upper-case digits", { secret: "AA".repeat(32) }, /lower-case/],
     ["epoch 0", { epoch: 0 }, /epoch/],
     ["an epoch that is text", { epoch: "1" }, /epoch/],
-    ["a newer format", { format: 2 }, /format is 2/],
+    ["a format that never was", { format: 0 }, /format is 0/],
     ["an unknown field", { colour: "red" }, /"colour" is unknown/],
     ["the key of an invitation of wrong length", { invitation: "00" }, /invitation has 32/],
     ["a name with a line break", { name: "a\nb" }, /control/],

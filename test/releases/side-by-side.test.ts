@@ -72,14 +72,15 @@ test("a running network of 4c7cefb is upgraded machine by machine, and can go ba
     daemons[index] = await start(index, root);
     for (const { client } of daemons) await client.counterAdd("meanwhile", "writes", 1);
   }
-  const { ticket } = await daemons[0]!.client.invite();
-  const newcomer = await daemonOfTest({ dataDir: join(folder, "dan"), words: ["--join", ticket] });
-  await untilEqual([...daemons, newcomer]);
-  expect(await newcomer.client.counterGet("meanwhile", "writes")).toMatchObject({ value: "9" });
+  await untilEqual(daemons);
   const found = await Promise.all(
     daemons.map(({ client }) => readNode(client, surfaceOf("4c7cefb"))),
   );
   expect(found).toMatchObject(expectedIn(folder));
+  const { ticket } = await daemons[0]!.client.invite();
+  const newcomer = await daemonOfTest({ dataDir: join(folder, "dan"), words: ["--join", ticket] });
+  await untilEqual([...daemons, newcomer]);
+  expect(await newcomer.client.counterGet("meanwhile", "writes")).toMatchObject({ value: "9" });
 
   await coterieJson(["down"], daemons[0]!.info);
   await run("cp", ["-R", "originals/schema-2/.", "."], { cwd: join(folder, "ann") });

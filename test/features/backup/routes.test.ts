@@ -27,6 +27,7 @@ test("a backup holds the node's files, those of its features, and all entries", 
     { kind: "file", name: "config.toml", text: "config.toml" },
     { kind: "file", name: "plugin.json", text: "plugin.json" },
     { kind: "bundles" },
+    { kind: "file", name: "namespaces.json" },
     { kind: "end", sum: stateHash(context.state) },
   ]);
 });
