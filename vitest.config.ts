@@ -19,7 +19,7 @@ const slowTests = [
   "test/features/files/large-vectors.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",
   "test/host/net/process.test.ts",
-  "test/host/net/rejoin.test.ts",
+  "test/host/net/discovery/rejoin.test.ts",
   "test/hostile/false-copies.test.ts",
   "test/hostile/peer-attacks.test.ts",
   "test/hostile/smallest-frames.test.ts",
@@ -37,7 +37,7 @@ const slowTests = [
 ];
 
 /** These need the npm registry. */
-const installTests = ["test/{install,package,release-files}.test.ts"];
+const installTests = ["test/packaging/{install,package,release-files}.test.ts"];
 const onlyAsRoot = ["test/features/jobs/slurm.test.ts"];
 /** The product takes other paths as root, so these run as both users. */
 const alsoAsRoot = [
@@ -48,7 +48,7 @@ const alsoAsRoot = [
 const suites = [
   {
     name: "fast",
-    include: ["test/**/*.test.ts"],
+    include: ["{test,bench}/**/*.test.ts"],
     exclude: [...slowTests, ...installTests, ...onlyAsRoot],
   },
   { name: "slow", include: slowTests },

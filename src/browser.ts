@@ -1,12 +1,12 @@
 /** `coterie/browser`: web pages use a namespace of a node with a token. It imports nothing of Node. */
-import { type ConnectOptions, createFetchClient } from "./api/client-fetch.ts";
+import { type ConnectOptions, createFetchClient } from "./api/client/fetch.ts";
 import { withOldMethods } from "./compat/client.ts";
-import { NodeClient } from "./node-client.ts";
+import { NodeClient } from "./client/node-client.ts";
 
-export type { ConnectOptions } from "./api/client-fetch.ts";
+export type { ConnectOptions } from "./api/client/fetch.ts";
 export { CoterieError, type ErrorCode } from "./core/errors.ts";
-export type { FollowEvent, FollowOptions } from "./follow.ts";
-export type { Item, NodeClient, Writes } from "./node-client.ts";
+export type { FollowEvent, FollowOptions } from "./client/follow.ts";
+export type { Item, NodeClient, Writes } from "./client/node-client.ts";
 
 /** Sends nothing before the first call. */
 export function connect(options: ConnectOptions): NodeClient {

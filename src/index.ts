@@ -1,19 +1,19 @@
 /** The library: use a running node, or run one in this process. */
 import { CoterieError } from "./core/errors.ts";
-import type { NodeOptions, OpenNode } from "./node-options.ts";
+import type { NodeOptions, OpenNode } from "./daemon/node-options.ts";
 
 export { CoterieError };
 
-export type { NodeOptions, OpenNode, ReadyInfo } from "./node-options.ts";
-export type { CallOptions, ClientOptions } from "./api/client.ts";
+export type { NodeOptions, OpenNode, ReadyInfo } from "./daemon/node-options.ts";
+export type { CallOptions, ClientOptions } from "./api/client/client.ts";
 export { StoredJson } from "./api/stored-json.ts";
-export { createClient } from "./client.ts";
-export type * from "./client.ts";
-export { connect, type ConnectOptions } from "./connect.ts";
-export type { FollowEvent, FollowOptions } from "./follow.ts";
-export { controlSocketPath, resolveDataDir } from "./host/data-dir.ts";
+export { createClient } from "./client/client.ts";
+export type * from "./client/client.ts";
+export { connect, type ConnectOptions } from "./client/connect.ts";
+export type { FollowEvent, FollowOptions } from "./client/follow.ts";
+export { controlSocketPath, resolveDataDir } from "./host/data-dir/data-dir.ts";
 export { errorCodes, exitCodes, type ErrorCode } from "./core/errors.ts";
-export { type Item, NodeClient, type Writes } from "./node-client.ts";
+export { type Item, NodeClient, type Writes } from "./client/node-client.ts";
 export type * from "./api/schema.ts";
 export { type DaemonOptions, runDaemon } from "./compat/run-daemon.ts";
 export type * from "./compat/types.ts";
@@ -33,7 +33,7 @@ export async function openNode(options: NodeOptions): Promise<OpenNode> {
       hint: "openNode needs 22.19 or newer; connect works with 20",
     });
   }
-  const daemon = await import("./daemon.ts"); // programs that only connect need none of it
+  const daemon = await import("./daemon/daemon.ts"); // programs that only connect need none of it
   const node = await daemon.openNode(options);
   if (options.ticket !== undefined) await node.untilInSync(firstSyncMs);
   return node;

@@ -7,4 +7,4 @@ export { defineRoute, type Route } from "./api/route.ts";
 export { CoterieError } from "./core/errors.ts";
 export type { Feature, FeatureContext, RunningFeature } from "./features/feature.ts";
 export type { Plugin } from "./features/plugins.ts";
-export { getRegister, listRegisters, registerEntry } from "./types/register.ts";
+export { getRegister, listRegisters, registerEntry } from "./crdt/register.ts";

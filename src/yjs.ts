@@ -1,7 +1,7 @@
 /** `coterie/yjs`: binds the `Y.Text` of an editor, such as CodeMirror with `y-codemirror.next`, to a shared document. */
 import type * as Y from "yjs";
-import { pause } from "./api/client-pause.ts";
-import type { Client } from "./client.ts";
+import { pause } from "./api/client/pause.ts";
+import type { Client } from "./client/client.ts";
 import { fromBase64 } from "./core/base64.ts";
 import { type CoterieError, toCoterieError } from "./core/errors.ts";
 import { EditorCopy, textOf } from "./features/documents/editor-copy.ts";

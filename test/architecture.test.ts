@@ -17,18 +17,24 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   [core]: [core],
   "src/trust/": trust,
   "src/state/": state,
-  "src/types/": [...state, "src/types/"],
+  "src/crdt/": [...state, "src/crdt/"],
   "src/sync/": [...state, "src/sync/"],
   "src/gossip/": [...state, "src/gossip/"],
-  "src/membership/": [...state, "src/types/", "src/membership/"],
+  "src/membership/": [...state, "src/crdt/", "src/membership/"],
   "src/host/": [core, "src/host/"],
   "src/config/": [core, "src/config/"],
   "src/api/": [core, "src/api/"],
   // the data directory says where the daemon listens
-  "src/cli/": [core, "src/api/", "src/cli/", "src/client.ts", "src/host/data-dir.ts"],
+  "src/cli/": [
+    core,
+    "src/api/",
+    "src/cli/",
+    "src/client/client.ts",
+    "src/host/data-dir/data-dir.ts",
+  ],
   "src/migrations/": [
     ...state,
-    "src/types/",
+    "src/crdt/",
     "src/membership/",
     "src/host/",
     "src/config/",
@@ -40,10 +46,10 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     core,
     "src/api/",
     "src/cli/",
-    "src/client.ts",
+    "src/client/client.ts",
     // for a testnet's programs on loopback
-    "src/host/net/shaped-connection.ts",
-    "src/host/signals.ts",
+    "src/host/net/faults/shaped-connection.ts",
+    "src/host/process/signals.ts",
     "src/host/sqlite.ts",
     "src/host/system.ts",
     "src/pages/",
@@ -52,7 +58,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 };
 /** A feature may import everything below it, and itself. */
 const belowFeatures = [
-  "src/client.ts",
+  "src/client/client.ts",
   "src/migrations/",
   "src/yjs.ts",
   "src/features/feature.ts",
@@ -65,11 +71,11 @@ const belowFeatures = [
 const nodeCommands =
   /^src\/features\/admin\/(?:autostart|commands|config|foreground|lifecycle|networks)\.ts$/;
 const nodePrograms = [
-  "src/daemon.ts",
-  "src/node-options.ts",
-  "src/repair-state.ts",
-  "src/setup.ts",
-  "src/start-checks.ts",
+  "src/daemon/daemon.ts",
+  "src/daemon/node-options.ts",
+  "src/daemon/repair-state.ts",
+  "src/daemon/setup.ts",
+  "src/daemon/start-checks.ts",
 ];
 /** Files directly in `src` and `src/features` put the parts together, and may import them all. */
 const composition = /^src\/(?:features\/)?[^/]+$/;
@@ -84,7 +90,7 @@ const usesCompat = [
   "src/migrations/",
   "testnet/commands/chaos.ts",
   "testnet/scenario/parse.ts",
-  "testnet/steps.ts",
+  "testnet/commands/steps.ts",
 ];
 
 /** Modules of Node that a folder may use; folders that are not listed may use all. */
@@ -92,13 +98,13 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
   [core]: ["node:crypto"],
   "src/trust/": [],
   "src/state/": [],
-  "src/types/": [],
+  "src/crdt/": [],
   "src/sync/": [],
   "src/gossip/": [],
   "src/membership/": [],
   // browsers load these
-  "src/node-client.ts": [],
-  "src/follow.ts": [],
+  "src/client/node-client.ts": [],
+  "src/client/follow.ts": [],
   "src/api/plain-value.ts": [],
 };
 
@@ -213,7 +219,11 @@ describe("a fault is found:", () => {
       'import { book } from "../host/net/address-file.ts";',
       "imports src/host/net/address-file.ts",
     ],
-    ["testnet/a.ts", 'import { lock } from "../src/host/lock.ts";', "imports src/host/lock.ts"],
+    [
+      "testnet/a.ts",
+      'import { lock } from "../src/host/data-dir/lock.ts";',
+      "imports src/host/data-dir/lock.ts",
+    ],
     ["src/stray/a.ts", "export const a = 1;", "is in no folder of the import table"],
     ["src/core/a.ts", "const now = Date.now();", "touches Date.now"],
     ["src/state/a.ts", "all.push(...more);", "calls .push(..."],

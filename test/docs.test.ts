@@ -5,7 +5,7 @@ import { referencePages } from "../scripts/reference.ts";
 import { createProgram } from "../src/cli/main.ts";
 import { processIo } from "../src/cli/output.ts";
 import { commands } from "../src/features/index.ts";
-import { NodeClient } from "../src/node-client.ts";
+import { NodeClient } from "../src/client/node-client.ts";
 import { shellWords } from "../testnet/scenario/parse.ts";
 
 const root = join(import.meta.dirname, "..");

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { NodeClient } from "../src/node-client.ts";
+import { NodeClient } from "../src/client/node-client.ts";
 import { launchPair, type Pair } from "./support/daemon-pair.ts";
 import { type DaemonProcess, plainEnvironment, root, until } from "./support/daemon-process.ts";
 

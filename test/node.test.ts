@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { encodeUtf8 } from "../src/core/codec.ts";
 import { limits } from "../src/core/limits.ts";
 import { encodeBundleMessage, stateTopic } from "../src/gossip/messages.ts";
-import { getRegister } from "../src/types/register.ts";
+import { getRegister } from "../src/crdt/register.ts";
 import { makeBatch, register, stampOf, testWriter } from "./state/fixture.ts";
 import { codedError } from "./support/coded-error.ts";
 import { digestOf, meet, network, startNode, type TestNode, until } from "./support/memory-node.ts";

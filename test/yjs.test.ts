@@ -1,7 +1,7 @@
 /** Editors with a `Y.Text` of their own, bound to documents of a node. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import * as Y from "yjs";
-import type { Client } from "../src/client.ts";
+import type { Client } from "../src/client/client.ts";
 import { CoterieError } from "../src/core/errors.ts";
 import { type BindingStatus, TextBinding } from "../src/yjs.ts";
 import { type Fixture, startFixture } from "./support/api-server.ts";

@@ -10,29 +10,29 @@ import { processIo } from "../src/cli/output.ts";
 import { CoterieError } from "../src/core/errors.ts";
 import { parseDuration } from "../src/core/units.ts";
 import { checkHistory, type ModelName } from "./checkers/check.ts";
-import { formatNodeSet } from "./faults.ts";
-import { readHistory } from "./history-file.ts";
-import { logPath } from "./launch.ts";
+import { formatNodeSet } from "./faults/faults.ts";
+import { readHistory } from "./record/history-file.ts";
+import { logPath } from "./processes/launch.ts";
 import { addressOf, type NetKind } from "./netns/namespaces.ts";
-import { peersOf } from "./program.ts";
+import { peersOf } from "./processes/program.ts";
 import {
   parseFaultKinds,
   type RandomFaultKind,
   usualFaultKinds,
   randomFaults,
   randomSeed,
-} from "./random-faults.ts";
-import { type CommandResult, runCommand } from "./run-command.ts";
+} from "./faults/random-faults.ts";
+import { type CommandResult, runCommand } from "./processes/run-command.ts";
 import { parseScenario } from "./scenario/parse.ts";
 import { randomScenario } from "./scenario/random-scenario.ts";
 import { findFailure } from "./scenario/recorder.ts";
 import { runInTestnet } from "./scenario/run-scenario.ts";
-import { TemporaryTestnet } from "./temporary-testnet.ts";
-import type { NodeRecord } from "./testnet.ts";
+import { TemporaryTestnet } from "./commands/temporary-testnet.ts";
+import type { NodeRecord } from "./record/testnet.ts";
 
-export type { CommandResult } from "./run-command.ts";
+export type { CommandResult } from "./processes/run-command.ts";
 export type { HistoryVerdict, ModelName } from "./checkers/check.ts";
-export type { RandomFaultKind } from "./random-faults.ts";
+export type { RandomFaultKind } from "./faults/random-faults.ts";
 export { CoterieError } from "../src/core/errors.ts";
 
 export type TestnetOptions = {

@@ -8,14 +8,14 @@ import { run } from "./commands/run.ts";
 import { down } from "./commands/start-stop.ts";
 import { testCommand } from "./commands/test.ts";
 import { up } from "./commands/up.ts";
-import { nodesMax } from "./launch.ts";
+import { nodesMax } from "./processes/launch.ts";
 import { runForwarder } from "./loopback/forwarder.ts";
 import { parseNat } from "./netns/nat.ts";
 import { netKinds } from "./netns/namespaces.ts";
 import { runSwitch } from "./netns/switch.ts";
 import { partitionTestCommand } from "./partition-test/command.ts";
 import { soakCommand } from "./soak/command.ts";
-import { stepCommands } from "./steps.ts";
+import { stepCommands } from "./commands/steps.ts";
 import { ui } from "./ui/command.ts";
 
 export function testnetCommands(testnet: Command): void {

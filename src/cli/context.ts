@@ -1,7 +1,7 @@
 /** What the handler of a command works with: the terminal, the daemon, and the options that every command has. */
-import { type Client, createClient } from "../client.ts";
+import { type Client, createClient } from "../client/client.ts";
 import { CoterieError } from "../core/errors.ts";
-import { controlSocketPath, resolveDataDir } from "../host/data-dir.ts";
+import { controlSocketPath, resolveDataDir } from "../host/data-dir/data-dir.ts";
 import { humanDuration } from "./format.ts";
 import { runnableCommands } from "./next-steps.ts";
 import { type Io, Output } from "./output.ts";

@@ -1,4 +1,4 @@
-import type { LogRecord } from "../client.ts";
+import type { LogRecord } from "../client/client.ts";
 import type { ErrorBody } from "../core/errors.ts";
 import type { LogLevel } from "../core/ports.ts";
 import { clockTime, escapeText, isoTime } from "./format.ts";

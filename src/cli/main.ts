@@ -3,7 +3,7 @@ import { type Command as Commander, CommanderError } from "commander";
 import { explainOlderDaemon } from "../compat/older-daemon.ts";
 import { currentWords } from "../compat/words.ts";
 import { exitCodes } from "../core/errors.ts";
-import { resolveDataDir } from "../host/data-dir.ts";
+import { resolveDataDir } from "../host/data-dir/data-dir.ts";
 import { Command } from "./command.ts";
 import { completionCommands } from "./completion.ts";
 import { CommandContext } from "./context.ts";

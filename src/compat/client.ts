@@ -1,7 +1,7 @@
 /** The deprecated client methods of 4c7cefb, one for each route. */
 import type { Static, TSchema } from "typebox";
-import type { CallOptions, Client, Input, Named, Output } from "../api/client.ts";
-import { type UntypedClient, valueBody } from "../api/client-request.ts";
+import type { CallOptions, Client, Input, Named, Output } from "../api/client/client.ts";
+import { type UntypedClient, valueBody } from "../api/client/request.ts";
 import type { OpenapiRoute } from "../api/openapi.ts";
 import { valueTypes } from "../api/value-types.ts";
 import type { Routes } from "../features/index.ts";

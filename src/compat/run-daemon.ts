@@ -1,5 +1,5 @@
 import type { ConfigFlags } from "../config/config.ts";
-import type { ReadyInfo } from "../node-options.ts";
+import type { ReadyInfo } from "../daemon/node-options.ts";
 
 /** @deprecated Use `NodeOptions`. */
 export type DaemonOptions = {
@@ -20,7 +20,7 @@ export type DaemonOptions = {
 export async function runDaemon(options: DaemonOptions): Promise<number> {
   const { dataDir, flags: settings, enableFaults, lifeline = false, joinTicket: ticket } = options;
   const { runUntilStopped } = await import("../features/admin/foreground.ts");
-  const { refuseRestart: checkRestart } = await import("../daemon.ts");
+  const { refuseRestart: checkRestart } = await import("../daemon/daemon.ts");
   const node = { dataDir, settings, enableFaults, lifeline, checkRestart };
   const end = await runUntilStopped(ticket === undefined ? node : { ...node, ticket }, (info) =>
     options.onReady(info),

@@ -19,7 +19,7 @@ import type {
   Random,
   Store,
 } from "../core/ports.ts";
-import type { DataDirPaths } from "../host/data-dir.ts";
+import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import type { DaemonLog } from "../host/log.ts";
 import type { ProcessStats } from "../host/metrics.ts";
 import type { RunningNet } from "../host/net/types.ts";
@@ -28,9 +28,9 @@ import type { MemberList } from "../membership/members.ts";
 import type { Membership } from "../membership/membership.ts";
 import type { Node } from "../node.ts";
 import type { State } from "../state/state.ts";
-import type { DoctorCheckResult } from "./admin/doctor.ts";
+import type { DoctorCheckResult } from "./health/doctor.ts";
 
-export type { DoctorCheckResult } from "./admin/doctor.ts";
+export type { DoctorCheckResult } from "./health/doctor.ts";
 
 export type Feature = {
   /** Names its section in `coterie status` and its log records. */

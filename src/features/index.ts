@@ -9,8 +9,8 @@ import type { eventRoutes } from "./events/routes.ts";
 import type { Feature } from "./feature.ts";
 import type { filesRoutes } from "./files/routes.ts";
 import type { hookRoutes } from "./hooks/routes.ts";
-import type { lendingRoutes } from "./jobs/lending-routes.ts";
-import type { jobRoutes } from "./jobs/routes.ts";
+import type { lendingRoutes } from "./jobs/worker/lending-routes.ts";
+import type { jobRoutes } from "./jobs/submitter/routes.ts";
 import type { kvRoutes } from "./kv/index.ts";
 import type { logRoutes } from "./logs/routes.ts";
 import type { faultRoutes } from "./members/faults.ts";
@@ -113,7 +113,7 @@ export const commands: CommandList = {
         {
           name: "status",
           summary: "show what the daemon is doing, on one page",
-          load: async () => (await import("./admin/status.ts")).statusCommand,
+          load: async () => (await import("./health/status.ts")).statusCommand,
         },
         {
           name: "top",
@@ -318,17 +318,17 @@ export const commands: CommandList = {
         {
           name: "run",
           summary: "run a program on a member that allows it",
-          load: async () => (await import("./jobs/run-command.ts")).runCommand,
+          load: async () => (await import("./jobs/commands/run-command.ts")).runCommand,
         },
         {
           name: "jobs",
           summary: "see what became of the programs that you ran",
-          load: async () => (await import("./jobs/jobs-commands.ts")).jobsCommands,
+          load: async () => (await import("./jobs/commands/jobs-commands.ts")).jobsCommands,
         },
         {
           name: "lend",
           summary: "let members run programs on this machine",
-          load: async () => (await import("./jobs/lend-command.ts")).lendCommand,
+          load: async () => (await import("./jobs/commands/lend-command.ts")).lendCommand,
         },
       ],
     },

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { CommandGroup } from "../cli/main.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
-import { readConfig } from "../setup.ts";
+import { readConfig } from "../daemon/setup.ts";
 import type { Feature } from "./feature.ts";
 
 /** What the module of a plugin exports. */

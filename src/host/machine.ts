@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, Machine } from "../core/ports.ts";
 import { errnoOf } from "./files.ts";
-import { environmentForPrograms } from "./service-manager.ts";
+import { environmentForPrograms } from "./process/service-manager.ts";
 
 type MachineMonitorDeps = {
   readonly clock: Clock;

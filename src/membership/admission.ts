@@ -28,7 +28,7 @@ import {
 import type { Roster } from "../trust/roster.ts";
 import type { Standing } from "../trust/standing.ts";
 import { type Grant, type Rank, ranks, type Statement } from "../trust/statement.ts";
-import { getRegister, registerEntry, registerKeys } from "../types/register.ts";
+import { getRegister, registerEntry, registerKeys } from "../crdt/register.ts";
 
 const namespace = "sys";
 /** By then, statements that others signed have arrived in the replicated state, unless their issuer could not write them. */

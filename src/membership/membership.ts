@@ -10,7 +10,7 @@ import { timestampMs } from "../state/hybrid-clock.ts";
 import type { Replication } from "../state/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { Roster } from "../trust/roster.ts";
-import { getRegister, registerEntry, registerKeys } from "../types/register.ts";
+import { getRegister, registerEntry, registerKeys } from "../crdt/register.ts";
 import type { MemberStatus } from "./effects.ts";
 import { HiddenMembers, MemberList } from "./members.ts";
 import { decodeMetadata, LocalMetadata, memberFromKey, memberKey } from "./metadata.ts";

@@ -1,10 +1,10 @@
 /** Migrates the data directory of an earlier release. Finding that there is nothing to do loads little and reads a few pages. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../host/data-dir.ts";
+import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../host/data-dir/data-dir.ts";
 import { fileError } from "../host/files.ts";
-import { findLmdbRow, lmdbDataFile, removeChecksum } from "../host/lmdb-file.ts";
-import { acquireLock } from "../host/lock.ts";
+import { findLmdbRow, lmdbDataFile, removeChecksum } from "../host/store/lmdb-file.ts";
+import { acquireLock } from "../host/data-dir/lock.ts";
 import { metaKey, schemaVersion } from "../state/tables.ts";
 
 /** The schema of a node that is not in the current one. Damage is left for the start to find. */

@@ -18,7 +18,7 @@ export const mergeClasses = {
 } as const;
 export type MergeClass = (typeof mergeClasses)[keyof typeof mergeClasses];
 
-/** The type of records, see types/record.ts. The state has to know it because their bodies contain timestamps. */
+/** The type of records, see crdt/record.ts. The state has to know it because their bodies contain timestamps. */
 export const recordType = "record";
 
 /** For each writer (40 bytes), the largest timestamp of the key that the author of the entry had received. Sorted by writer. */

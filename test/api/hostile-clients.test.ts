@@ -13,7 +13,7 @@ import {
   until,
 } from "../support/api-server.ts";
 import { countWatches } from "../support/feature-context.ts";
-import { registerEntry } from "../../src/types/register.ts";
+import { registerEntry } from "../../src/crdt/register.ts";
 
 let fixture: Fixture;
 beforeEach(async () => {

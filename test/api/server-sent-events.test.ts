@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { eventParser } from "../../src/api/client-events.ts";
+import { eventParser } from "../../src/api/client/events.ts";
 import { formatSseError, formatSseEvent } from "../../src/api/reply.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 

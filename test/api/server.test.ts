@@ -7,7 +7,7 @@ import type { TSchema } from "typebox";
 import { Compile } from "typebox/schema";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import * as admin from "../../src/features/admin/schema.ts";
-import { createClient } from "../../src/client.ts";
+import { createClient } from "../../src/client/client.ts";
 import { startApiServer } from "../../src/api/server.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { ask, errorCode, type Fixture, startFixture, until } from "../support/api-server.ts";

@@ -4,7 +4,7 @@ import { limits } from "../../src/core/limits.ts";
 import { PeerPenalties } from "../../src/core/peer-penalties.ts";
 import type { Clock } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
-import { DenyList } from "../../src/host/net/connection-gater.ts";
+import { DenyList } from "../../src/host/net/connections/connection-gater.ts";
 import { manualClock } from "../host/net/fixture.ts";
 import { MeshNet } from "../support/memory-network.ts";
 import { silentLog } from "../support/silent-log.ts";

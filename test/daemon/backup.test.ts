@@ -1,11 +1,11 @@
 /** A node is backed up while it writes, dies, and comes back from the backup. */
-import { valueBody } from "../../src/api/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createWriteStream, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Client } from "../../src/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import type { BackupReport, RestoreReport } from "../../src/features/backup/restore.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";

@@ -3,7 +3,7 @@
  * missing, and its new writes must reach a second daemon that was connected all along. In some rounds the start itself
  * is killed first.
  */
-import { valueBody } from "../../src/api/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
 import { join } from "node:path";
 import type { Random } from "../../src/core/ports.ts";
 import { joining } from "../support/daemon-pair.ts";

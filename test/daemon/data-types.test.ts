@@ -1,5 +1,5 @@
 /** What the types promise, between real daemons: apart and together again, and through kill -9. */
-import { valueBody } from "../../src/api/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { expect, test, vi } from "vitest";

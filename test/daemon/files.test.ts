@@ -1,5 +1,5 @@
 /** Shared files between real daemons: what one adds the others have, through losses, lies, kills and full disks. */
-import { valueBody } from "../../src/api/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

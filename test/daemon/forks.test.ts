@@ -1,5 +1,5 @@
 /** Writers that fork, as people see it: an equivocator, and a data directory put back from an older copy. */
-import { valueBody } from "../../src/api/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
 import { copyFileSync, cpSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";

@@ -1,4 +1,4 @@
-import { valueBody } from "../../src/api/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
 import { describe, expect, test, vi } from "vitest";
 import type { Doctor } from "../../src/features/admin/schema.ts";
 import { type CoterieError, toCoterieError } from "../../src/core/errors.ts";

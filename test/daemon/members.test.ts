@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import type { Member } from "../../src/client.ts";
+import type { Member } from "../../src/client/client.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";

@@ -1,4 +1,4 @@
-import { valueBody } from "../../src/api/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
 import { expect, test, vi } from "vitest";
 import { quote } from "../../src/cli/next-steps.ts";
 import { coterie } from "../support/coterie-command.ts";

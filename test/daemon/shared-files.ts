@@ -2,9 +2,9 @@
 import { createHash } from "node:crypto";
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import type { Client } from "../../src/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import type { DiagnosisStep, FilesProgress } from "../../src/features/files/schemas.ts";
-import { configSet } from "../../src/setup.ts";
+import { configSet } from "../../src/daemon/setup.ts";
 import type { DaemonProcess } from "../support/daemon-process.ts";
 
 /** The result that a stream of progress ends with. */

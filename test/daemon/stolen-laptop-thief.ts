@@ -2,7 +2,7 @@
  * A node whose owner ignores what others decide about it: our own code, changed to forget every removal. Started with its
  * data directory as argument; prints the path of its socket when it is ready.
  */
-import { openNode } from "../../src/daemon.ts";
+import { openNode } from "../../src/daemon/daemon.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import type { Statement } from "../../src/trust/statement.ts";
 

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Client, createClient } from "../../src/client.ts";
+import { type Client, createClient } from "../../src/client/client.ts";
 import { joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
 

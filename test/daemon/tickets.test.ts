@@ -2,7 +2,7 @@
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { decodeTicket, encodeTicket } from "../../src/core/network.ts";
-import { joinNode } from "../../src/setup.ts";
+import { joinNode } from "../../src/daemon/setup.ts";
 import { testIdentity, testNetwork } from "../host/net/fixture.ts";
 import { coterie, type Outcome } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";

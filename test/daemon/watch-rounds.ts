@@ -1,5 +1,5 @@
 /** A watcher of a daemon that is killed again and again: what it saw, beside what there was to see. */
-import { valueBody } from "../../src/api/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { WatchEvent } from "../../src/features/kv/watch.ts";

@@ -1,6 +1,6 @@
 /** A steady load: several callers at once that put, delete and write batches over a few hundred keys. */
-import { valueBody } from "../../src/api/client.ts";
-import type { Client } from "../../src/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import type { KvOp } from "../../src/features/kv/write-operations.ts";
 import type { Random } from "../../src/core/ports.ts";
 import type { Write, WriteHistory } from "./write-history.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { limits } from "../../src/core/limits.ts";
-import { getRegister } from "../../src/types/register.ts";
+import { getRegister } from "../../src/crdt/register.ts";
 import { honestNodes, siege, type SiegeReport } from "./hostile-majority.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-siege-"));

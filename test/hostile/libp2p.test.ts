@@ -1,6 +1,6 @@
 /** The same over real connections: who breaks the rules is cut off and stays out, and the others hear each other. */
 import { expect, onTestFinished, test } from "vitest";
-import { openLmdbStore } from "../../src/host/lmdb-store.ts";
+import { openLmdbStore } from "../../src/host/store/lmdb-store.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";

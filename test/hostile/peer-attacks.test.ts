@@ -4,10 +4,10 @@
  */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { valueBody } from "../../src/api/client.ts";
-import { type Client, createClient } from "../../src/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
+import { type Client, createClient } from "../../src/client/client.ts";
 import { blocksProtocol } from "../../src/features/files/transfer/frames.ts";
-import { controlSocketPath } from "../../src/host/data-dir.ts";
+import { controlSocketPath } from "../../src/host/data-dir/data-dir.ts";
 import { type Child, startChild } from "../support/child-process.ts";
 import { until } from "../support/daemon-process.ts";
 import { startHostileMember } from "../support/hostile-member.ts";

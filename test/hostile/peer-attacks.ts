@@ -10,14 +10,14 @@ import { encodeUserEvent, eventsTopic } from "../../src/features/events/event.ts
 import { blocksProtocol, encodeWants } from "../../src/features/files/transfer/frames.ts";
 import { tunnelPurpose } from "../../src/features/services/tunnel.ts";
 import { encodeBatchAnnouncement, membersTopic, stateTopic } from "../../src/gossip/messages.ts";
-import type { Libp2pNode } from "../../src/host/net/libp2p.ts";
+import type { Libp2pNode } from "../../src/host/net/libp2p/libp2p.ts";
 import type { RunningNet } from "../../src/host/net/network.ts";
 import {
   decodeProbeFrame,
   encodeMemberUpdate,
   encodeProbeFrame,
 } from "../../src/membership/messages.ts";
-import type { LoadedNode } from "../../src/setup.ts";
+import type { LoadedNode } from "../../src/daemon/setup.ts";
 import { splitBatch } from "../../src/state/bundle.ts";
 import { cidOf } from "../features/files/transfer/memory-blocks.ts";
 import { makeBatch, register } from "../state/fixture.ts";

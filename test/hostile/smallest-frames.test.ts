@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Connection, Stream } from "@libp2p/interface";
 import { expect, onTestFinished, test } from "vitest";
 import { sha256 } from "../../src/core/identity.ts";
-import type { Libp2pNode } from "../../src/host/net/libp2p.ts";
+import type { Libp2pNode } from "../../src/host/net/libp2p/libp2p.ts";
 import { until } from "../host/net/fixture.ts";
 import { startHostileMember } from "../support/hostile-member.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

@@ -6,13 +6,13 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { toCoterieError } from "../../src/core/errors.ts";
-import { dataDirPaths } from "../../src/host/data-dir.ts";
-import { lmdbDataFile } from "../../src/host/lmdb-file.ts";
-import { openLmdbStore } from "../../src/host/lmdb-store.ts";
+import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
+import { lmdbDataFile } from "../../src/host/store/lmdb-file.ts";
+import { openLmdbStore } from "../../src/host/store/lmdb-store.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
-import { repairState } from "../../src/repair-state.ts";
+import { repairState } from "../../src/daemon/repair-state.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { register, testWriter } from "../state/fixture.ts";

@@ -12,7 +12,7 @@ import {
 } from "../../src/trust/invitation.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { ranks, signInvitation, signRemoval } from "../../src/trust/statement.ts";
-import { getRegister, registerEntry, registerKeyRef } from "../../src/types/register.ts";
+import { getRegister, registerEntry, registerKeyRef } from "../../src/crdt/register.ts";
 import { until } from "../support/api-server.ts";
 import { failingStore } from "../support/failing-store.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../support/feature-context.ts";

@@ -1,7 +1,7 @@
 /** A network of three members with every kind of data: how a release writes it, and how to read it back. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Client } from "../../src/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
 

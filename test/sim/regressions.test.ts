@@ -3,8 +3,8 @@
  * `npm run sim` prints for a seed that breaks.
  */
 import { expect, test } from "vitest";
-import type { Plan } from "./plan.ts";
-import { simulate } from "./simulation.ts";
+import type { Plan } from "../../sim/plan.ts";
+import { simulate } from "../../sim/simulation.ts";
 
 type Regression = { readonly bug: string; readonly plan: Plan };
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { drawPlan } from "./plan.ts";
-import { shrink } from "./shrink.ts";
-import { simulate } from "./simulation.ts";
+import { drawPlan } from "../../sim/plan.ts";
+import { shrink } from "../../sim/shrink.ts";
+import { simulate } from "../../sim/simulation.ts";
 
 const options = { nodesMax: 5 };
 

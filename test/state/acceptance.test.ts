@@ -3,12 +3,12 @@ import { CoterieError } from "../../src/core/errors.ts";
 import { peerIdOf } from "../../src/core/ids.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { Store } from "../../src/core/ports.ts";
-import { openLmdbStore } from "../../src/host/lmdb-store.ts";
+import { openLmdbStore } from "../../src/host/store/lmdb-store.ts";
 import { Quarantine } from "../../src/state/quarantine.ts";
 import { verifyBundle } from "../../src/state/bundle.ts";
 import { mergeClasses } from "../../src/state/entry.ts";
 import type { State } from "../../src/state/state.ts";
-import { getRegister } from "../../src/types/register.ts";
+import { getRegister } from "../../src/crdt/register.ts";
 import { failingStore } from "../support/failing-store.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import {

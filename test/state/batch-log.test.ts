@@ -1,7 +1,7 @@
 /** The arrivals, passed one by one while others come, make another state equal to what this one is at the end. */
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { openLmdbStore } from "../../src/host/lmdb-store.ts";
+import { openLmdbStore } from "../../src/host/store/lmdb-store.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import type { State } from "../../src/state/state.ts";
 import { memoryStore } from "../support/memory-store.ts";

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { Store } from "../../src/core/ports.ts";
 import type { State } from "../../src/state/state.ts";
-import { getRegister, registerKeyRef, registerType } from "../../src/types/register.ts";
+import { getRegister, registerKeyRef, registerType } from "../../src/crdt/register.ts";
 import { failingStore } from "../support/failing-store.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import {

@@ -9,9 +9,9 @@ import {
 } from "../../src/state/deletions.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import type { State } from "../../src/state/state.ts";
-import { counterAdd, counterDelete } from "../../src/types/counter.ts";
-import { getRegister } from "../../src/types/register.ts";
-import { getElement, setAdd, setRemove } from "../../src/types/set.ts";
+import { counterAdd, counterDelete } from "../../src/crdt/counter.ts";
+import { getRegister } from "../../src/crdt/register.ts";
+import { getElement, setAdd, setRemove } from "../../src/crdt/set.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { checkTables } from "./check-tables.ts";
 import { openState, register, somePeer, testWriter, wallMs } from "./fixture.ts";

@@ -3,10 +3,10 @@ import { describe, expect, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import type { Entry } from "../../src/state/entry.ts";
 import type { Write } from "../../src/state/write.ts";
-import { counterAdd } from "../../src/types/counter.ts";
-import { logAppend } from "../../src/types/log.ts";
-import { multiValueWrite } from "../../src/types/multi-value.ts";
-import { setAdd, setRemove } from "../../src/types/set.ts";
+import { counterAdd } from "../../src/crdt/counter.ts";
+import { logAppend } from "../../src/crdt/log.ts";
+import { multiValueWrite } from "../../src/crdt/multi-value.ts";
+import { setAdd, setRemove } from "../../src/crdt/set.ts";
 import { makeBatch, register, stampOf, testWriter, wallMs } from "./fixture.ts";
 import { ForkingNode, ns, settle } from "./forking-node.ts";
 

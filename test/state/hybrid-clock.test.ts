@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { openLmdbStore } from "../../src/host/lmdb-store.ts";
+import { openLmdbStore } from "../../src/host/store/lmdb-store.ts";
 import { mergeClasses } from "../../src/state/entry.ts";
 import {
   HybridClock,

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
-import { openLmdbStore } from "../../src/host/lmdb-store.ts";
+import { openLmdbStore } from "../../src/host/store/lmdb-store.ts";
 import { verifyBundle } from "../../src/state/bundle.ts";
 import type { Entry, MergeClass } from "../../src/state/entry.ts";
 import { entriesSupersededBy, liveEntries } from "../../src/state/live-entries.ts";

@@ -9,7 +9,7 @@ import { endBound, startBound } from "../../src/state/tables.ts";
 import type { Write } from "../../src/state/write.ts";
 import { LocalReplica } from "../../src/sync/local-replica.ts";
 import { ranks } from "../../src/trust/statement.ts";
-import { logAppend, logCompact } from "../../src/types/log.ts";
+import { logAppend, logCompact } from "../../src/crdt/log.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { seededRandom } from "../support/seeded-random.ts";
 import { grantTo, root } from "../trust/fixture.ts";

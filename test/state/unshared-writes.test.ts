@@ -10,11 +10,11 @@ import type { State } from "../../src/state/state.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 import type { Write } from "../../src/state/write.ts";
 import { LocalReplica } from "../../src/sync/local-replica.ts";
-import { counterAdd, counterDelete, getCounter } from "../../src/types/counter.ts";
-import { itemsOf, logAppend, logCompact, logDelete, logKeyRef } from "../../src/types/log.ts";
-import { getMultiValue, multiValueWrite } from "../../src/types/multi-value.ts";
-import { getRecord, recordChange } from "../../src/types/record.ts";
-import { getRegister } from "../../src/types/register.ts";
+import { counterAdd, counterDelete, getCounter } from "../../src/crdt/counter.ts";
+import { itemsOf, logAppend, logCompact, logDelete, logKeyRef } from "../../src/crdt/log.ts";
+import { getMultiValue, multiValueWrite } from "../../src/crdt/multi-value.ts";
+import { getRecord, recordChange } from "../../src/crdt/record.ts";
+import { getRegister } from "../../src/crdt/register.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { checkTables } from "./check-tables.ts";
 import {

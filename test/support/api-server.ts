@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { type Client, createClient } from "../../src/client.ts";
+import { type Client, createClient } from "../../src/client/client.ts";
 import type { Route } from "../../src/api/route.ts";
 import { startFeatures } from "../../src/features/feature.ts";
 import { loadFeatures } from "../../src/features/index.ts";

@@ -6,10 +6,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { type Client, createClient } from "../../src/client.ts";
+import { type Client, createClient } from "../../src/client/client.ts";
 import type { LogRecord } from "../../src/features/admin/schema.ts";
-import type { ReadyInfo } from "../../src/node-options.ts";
-import { waitUntil } from "../../testnet/convergence.ts";
+import type { ReadyInfo } from "../../src/daemon/node-options.ts";
+import { waitUntil } from "../../testnet/checkers/convergence.ts";
 
 export const root = join(import.meta.dirname, "../..");
 export const programIn = (build: string): string => join(build, "bin", "coterie.js");

@@ -1,13 +1,13 @@
-/** Stand-ins for `src/daemon.ts` and `src/setup.ts`; they write down what they were asked. */
+/** Stand-ins for `src/daemon/daemon.ts` and `src/daemon/setup.ts`; they write down what they were asked. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createClient } from "../../src/client.ts";
+import { createClient } from "../../src/client/client.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { Log } from "../../src/core/ports.ts";
-import type * as daemon from "../../src/daemon.ts";
-import { NodeClient } from "../../src/node-client.ts";
-import type * as setup from "../../src/setup.ts";
-import type * as startChecks from "../../src/start-checks.ts";
+import type * as daemon from "../../src/daemon/daemon.ts";
+import { NodeClient } from "../../src/client/node-client.ts";
+import type * as setup from "../../src/daemon/setup.ts";
+import type * as startChecks from "../../src/daemon/start-checks.ts";
 import { startFake } from "./cli-process.ts";
 import { networkId, peerA } from "./canned-answers.ts";
 

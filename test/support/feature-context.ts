@@ -7,7 +7,7 @@ import { sha256 } from "../../src/core/identity.ts";
 import { publicKeyOf } from "../../src/core/ids.ts";
 import type { PeerId } from "../../src/core/ports.ts";
 import type { FeatureContext } from "../../src/features/feature.ts";
-import { dataDirPaths } from "../../src/host/data-dir.ts";
+import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { createLog } from "../../src/host/log.ts";
 import { createMetrics, readProcessStats } from "../../src/host/metrics.ts";
 import type { RunningNet } from "../../src/host/net/types.ts";

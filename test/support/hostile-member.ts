@@ -4,7 +4,7 @@ import type { Gate } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
 import { type RunningNet, startNet } from "../../src/host/net/network.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
-import { joinNode, type LoadedNode, loadNode } from "../../src/setup.ts";
+import { joinNode, type LoadedNode, loadNode } from "../../src/daemon/setup.ts";
 import { GateSession } from "../../src/trust/gate.ts";
 import { signJoinRequest } from "../../src/trust/invitation.ts";
 import { Roster } from "../../src/trust/roster.ts";

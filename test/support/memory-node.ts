@@ -2,7 +2,7 @@
 import { expect, onTestFinished } from "vitest";
 import { type Identity, sha256 } from "../../src/core/identity.ts";
 import type { Clock, Log, Metrics, Store } from "../../src/core/ports.ts";
-import { openLmdbStore } from "../../src/host/lmdb-store.ts";
+import { openLmdbStore } from "../../src/host/store/lmdb-store.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import type { MemberList } from "../../src/membership/members.ts";

@@ -5,8 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { onTestFinished } from "vitest";
-import { killProcess, type ProcessIdentity } from "../../testnet/process.ts";
-import { type LiveNode, liveNodes, readRecord, type TestnetRecord } from "../../testnet/testnet.ts";
+import { killProcess, type ProcessIdentity } from "../../testnet/processes/process.ts";
+import {
+  type LiveNode,
+  liveNodes,
+  readRecord,
+  type TestnetRecord,
+} from "../../testnet/record/testnet.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
 const root = join(import.meta.dirname, "../..");

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { timestampMs } from "../../src/state/hybrid-clock.ts";
-import { getRegister } from "../../src/types/register.ts";
+import { getRegister } from "../../src/crdt/register.ts";
 import { register, testWriter } from "../state/fixture.ts";
 import { codedError } from "../support/coded-error.ts";
 import { digestOf, meet, startNode, type TestNode, until } from "../support/memory-node.ts";

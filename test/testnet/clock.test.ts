@@ -2,8 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { formatClockOffset, parseClockOffset } from "../../testnet/clock.ts";
-import { changeRecord, createRecord } from "../../testnet/testnet.ts";
+import { formatClockOffset, parseClockOffset } from "../../testnet/faults/clock.ts";
+import { changeRecord, createRecord } from "../../testnet/record/testnet.ts";
 import { codedError } from "../support/coded-error.ts";
 import { until } from "../support/daemon-process.ts";
 import { namespacesRefusal } from "../support/namespaces.ts";

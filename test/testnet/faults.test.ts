@@ -8,7 +8,7 @@ import {
   parsePartition,
   parseProbability,
   partitionedFrom,
-} from "../../testnet/faults.ts";
+} from "../../testnet/faults/faults.ts";
 import { codedError } from "../support/coded-error.ts";
 
 test("a cut holds in both directions, between nodes that share no group alone", () => {

@@ -3,9 +3,9 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { checkHistory } from "../../testnet/checkers/check.ts";
-import { historyPath } from "../../testnet/history-file.ts";
-import { identify } from "../../testnet/process.ts";
-import { changeNodes, changeRecord, createRecord } from "../../testnet/testnet.ts";
+import { historyPath } from "../../testnet/record/history-file.ts";
+import { identify } from "../../testnet/processes/process.ts";
+import { changeNodes, changeRecord, createRecord } from "../../testnet/record/testnet.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { runMain } from "./run-command.ts";
 

@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { waitUntil } from "../../testnet/convergence.ts";
-import { launch, type LaunchedDaemon, logPath } from "../../testnet/launch.ts";
-import { isRunning } from "../../testnet/process.ts";
-import { createRecord, readRecord } from "../../testnet/testnet.ts";
+import { waitUntil } from "../../testnet/checkers/convergence.ts";
+import { launch, type LaunchedDaemon, logPath } from "../../testnet/processes/launch.ts";
+import { isRunning } from "../../testnet/processes/process.ts";
+import { createRecord, readRecord } from "../../testnet/record/testnet.ts";
 import { codedError } from "../support/coded-error.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { runMain } from "./run-command.ts";

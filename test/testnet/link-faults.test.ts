@@ -1,6 +1,11 @@
 import { expect, test } from "vitest";
-import { faultsForNode, parseDirections, parseRate, withShape } from "../../testnet/faults.ts";
-import type { NodeRecord } from "../../testnet/testnet.ts";
+import {
+  faultsForNode,
+  parseDirections,
+  parseRate,
+  withShape,
+} from "../../testnet/faults/faults.ts";
+import type { NodeRecord } from "../../testnet/record/testnet.ts";
 import { codedError } from "../support/coded-error.ts";
 
 const nodes = [0, 1, 2].map((index) => ({ index, peerId: `peer-${index}` }) as NodeRecord);

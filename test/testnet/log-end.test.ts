@@ -1,7 +1,7 @@
 import { appendFileSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { logPath } from "../../testnet/launch.ts";
-import { lastLogLine, limitLog } from "../../testnet/log-end.ts";
+import { logPath } from "../../testnet/processes/launch.ts";
+import { lastLogLine, limitLog } from "../../testnet/processes/log-end.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 test("a log that grows without end keeps its end, and programs go on writing to it", () => {

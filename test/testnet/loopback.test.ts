@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { canBind, listenAddresses } from "../../testnet/launch.ts";
+import { canBind, listenAddresses } from "../../testnet/processes/launch.ts";
 
 const hasWholeLoopback = await canBind("127.0.9.1");
 

@@ -1,8 +1,8 @@
 import { buffer } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import type { Client } from "../../src/client.ts";
-import { waitForConvergence } from "../../testnet/convergence.ts";
-import type { LiveNode } from "../../testnet/testnet.ts";
+import type { Client } from "../../src/client/client.ts";
+import { waitForConvergence } from "../../testnet/checkers/convergence.ts";
+import type { LiveNode } from "../../testnet/record/testnet.ts";
 import { patient, startTestnet } from "../support/testnet.ts";
 import { Model } from "./acknowledged-writes.ts";
 

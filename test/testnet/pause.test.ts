@@ -1,7 +1,7 @@
-import { valueBody } from "../../src/api/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
 import { expect, test } from "vitest";
-import { waitUntil } from "../../testnet/convergence.ts";
-import { isRunning } from "../../testnet/process.ts";
+import { waitUntil } from "../../testnet/checkers/convergence.ts";
+import { isRunning } from "../../testnet/processes/process.ts";
 import { patient, startTestnet } from "../support/testnet.ts";
 
 type States = { readonly nodes: readonly { readonly state: string }[] };

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
-import { waitUntil } from "../../testnet/convergence.ts";
+import { waitUntil } from "../../testnet/checkers/convergence.ts";
 import {
   fromPs,
   identify,
@@ -13,7 +13,7 @@ import {
   resumeProcess,
   signalProcess,
   stopProcess,
-} from "../../testnet/process.ts";
+} from "../../testnet/processes/process.ts";
 
 function startScript(script: string): { child: ChildProcess; identity: ProcessIdentity } {
   const child = spawn(

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { CommandContext } from "../../src/cli/context.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { testnet } from "../../testnet/index.ts";
-import { testProgram } from "../../testnet/program-test.ts";
+import { testProgram } from "../../testnet/scenario/program-test.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import { until } from "../support/daemon-process.ts";
 import { namespacesRefusal } from "../support/namespaces.ts";

@@ -1,14 +1,14 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseDirections, parsePartition } from "../../testnet/faults.ts";
+import { parseDirections, parsePartition } from "../../testnet/faults/faults.ts";
 import {
   faultCommandText,
   faultCommandWords,
   parseFaultKinds,
   randomFaults,
   usualFaultKinds,
-} from "../../testnet/random-faults.ts";
-import { parseStep } from "../../testnet/steps.ts";
+} from "../../testnet/faults/random-faults.ts";
+import { parseStep } from "../../testnet/commands/steps.ts";
 import { parseScenario } from "../../testnet/scenario/parse.ts";
 import { randomScenario } from "../../testnet/scenario/random-scenario.ts";
 import { codedError } from "../support/coded-error.ts";

@@ -1,5 +1,5 @@
 /** Changes one node of the record many times, as commands that run at the same time do. */
-import { changeNodes, readRecord } from "../../testnet/testnet.ts";
+import { changeNodes, readRecord } from "../../testnet/record/testnet.ts";
 
 const [, , dir = "", node = "", times = ""] = process.argv;
 for (let count = 0; count < Number(times); count++) {

@@ -10,7 +10,7 @@ import {
   readRecord,
   removeFiles,
   type TestnetRecord,
-} from "../../testnet/testnet.ts";
+} from "../../testnet/record/testnet.ts";
 import { codedError } from "../support/coded-error.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { type FaultCommand, faultCommandText } from "../../testnet/random-faults.ts";
-import { reduceFaults, type Schedule } from "../../testnet/reduce-faults.ts";
+import { type FaultCommand, faultCommandText } from "../../testnet/faults/random-faults.ts";
+import { reduceFaults, type Schedule } from "../../testnet/faults/reduce-faults.ts";
 
 function fault(atMs: number, verb: FaultCommand["verb"], ...args: string[]) {
   return { atMs, command: { verb, args, options: {} } };

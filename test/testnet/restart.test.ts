@@ -1,9 +1,9 @@
-import { valueBody } from "../../src/api/client.ts";
+import { valueBody } from "../../src/api/client/client.ts";
 import { spawn } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
-import { waitForConvergence, waitForFullMembership } from "../../testnet/convergence.ts";
-import { isRunning } from "../../testnet/process.ts";
-import { changeNodes } from "../../testnet/testnet.ts";
+import { waitForConvergence, waitForFullMembership } from "../../testnet/checkers/convergence.ts";
+import { isRunning } from "../../testnet/processes/process.ts";
+import { changeNodes } from "../../testnet/record/testnet.ts";
 import { patient, startTestnet } from "../support/testnet.ts";
 
 const namespace = "default";

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { waitUntil } from "../../testnet/convergence.ts";
-import { isRunning } from "../../testnet/process.ts";
-import type { NodeReport } from "../../testnet/status-report.ts";
+import { waitUntil } from "../../testnet/checkers/convergence.ts";
+import { isRunning } from "../../testnet/processes/process.ts";
+import type { NodeReport } from "../../testnet/commands/status-report.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { outcomeOf, patient, Testnet } from "../support/testnet.ts";
 

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { changeRecord, createRecord } from "../../testnet/testnet.ts";
+import { changeRecord, createRecord } from "../../testnet/record/testnet.ts";
 import { codedError } from "../support/coded-error.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { runMain } from "./run-command.ts";

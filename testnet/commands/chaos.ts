@@ -10,11 +10,11 @@ import {
   waitForConvergence,
   waitForMemberStatus,
   waitUntil,
-} from "../convergence.ts";
-import { runInterruptibly } from "../interruptible.ts";
+} from "../checkers/convergence.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
 import { type Finding, findingText } from "../model/check-history.ts";
 import { Workload } from "../model/workload.ts";
-import { checkHasDaemons } from "../program.ts";
+import { checkHasDaemons } from "../processes/program.ts";
 import {
   faultCommandText,
   faultCommandWords,
@@ -26,10 +26,10 @@ import {
   seededRandom,
   type ScheduledFault,
   seedMax,
-} from "../random-faults.ts";
-import { findLeaks, readResourceUsage, type ResourceUsage } from "../status-report.ts";
-import { runStep } from "../steps.ts";
-import { commandFor, liveNodes, LiveTestnet, openTestnet, readRecord } from "../testnet.ts";
+} from "../faults/random-faults.ts";
+import { findLeaks, readResourceUsage, type ResourceUsage } from "./status-report.ts";
+import { runStep } from "./steps.ts";
+import { commandFor, liveNodes, LiveTestnet, openTestnet, readRecord } from "../record/testnet.ts";
 
 /** Connections that ended are closed, and their descriptors given back, within this. */
 const settleMs = 10_000;

@@ -5,8 +5,8 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { readChunks } from "../../src/cli/input.ts";
 import { exitCodes } from "../../src/core/errors.ts";
 import { checkHistory, type ModelName, modelNames } from "../checkers/check.ts";
-import { historyPath } from "../history-file.ts";
-import { readRecord } from "../testnet.ts";
+import { historyPath } from "../record/history-file.ts";
+import { readRecord } from "../record/testnet.ts";
 
 export function checkCommand(testnet: Command): void {
   testnet

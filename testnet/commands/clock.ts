@@ -1,7 +1,7 @@
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { changeClocks, checkClocks, wrongClocks } from "../clock.ts";
-import { hasProcess, openTestnet, selectedNodes } from "../testnet.ts";
+import { changeClocks, checkClocks, wrongClocks } from "../faults/clock.ts";
+import { hasProcess, openTestnet, selectedNodes } from "../record/testnet.ts";
 
 type ClockOptions = { readonly dir: string; readonly clear?: boolean };
 

@@ -1,10 +1,10 @@
 import type { CommandContext } from "../../src/cli/context.ts";
-import { activeFaults, faultText } from "../active-faults.ts";
-import { changeClocks, wrongClocks } from "../clock.ts";
-import { changeFaults, formatNodeSet } from "../faults.ts";
+import { activeFaults, faultText } from "../faults/active-faults.ts";
+import { changeClocks, wrongClocks } from "../faults/clock.ts";
+import { changeFaults, formatNodeSet } from "../faults/faults.ts";
 import { applyLinks } from "../netns/shaping.ts";
-import { silent } from "../silent.ts";
-import { commandFor, hasProcess, nodeState, openTestnet, readRecord } from "../testnet.ts";
+import { silent } from "./silent.ts";
+import { commandFor, hasProcess, nodeState, openTestnet, readRecord } from "../record/testnet.ts";
 import { resume, start } from "./start-stop.ts";
 
 type HealOptions = { readonly dir: string; readonly all?: boolean };

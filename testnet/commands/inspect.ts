@@ -8,8 +8,8 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { logText } from "../../src/cli/log-line.ts";
 import { quote } from "../../src/cli/next-steps.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
-import { wrongClocks } from "../clock.ts";
-import { type Convergence, digestGroupText, waitForConvergence } from "../convergence.ts";
+import { wrongClocks } from "../faults/clock.ts";
+import { type Convergence, digestGroupText, waitForConvergence } from "../checkers/convergence.ts";
 import {
   changeFaults,
   formatLink,
@@ -20,12 +20,12 @@ import {
   type ShapeOptions,
   toShape,
   withShape,
-} from "../faults.ts";
-import { cleanEnvironment, logPath } from "../launch.ts";
-import { runInterruptibly } from "../interruptible.ts";
+} from "../faults/faults.ts";
+import { cleanEnvironment, logPath } from "../processes/launch.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
 import { applyLinks } from "../netns/shaping.ts";
-import { checkHasDaemons, programCommand } from "../program.ts";
-import { printNodes, reportNodes } from "../status-report.ts";
+import { checkHasDaemons, programCommand } from "../processes/program.ts";
+import { printNodes, reportNodes } from "./status-report.ts";
 import {
   commandFor,
   liveNodes,
@@ -33,7 +33,7 @@ import {
   openTestnet,
   readRecord,
   selectedNode,
-} from "../testnet.ts";
+} from "../record/testnet.ts";
 
 type DirOption = { readonly dir: string };
 

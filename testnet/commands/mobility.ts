@@ -3,13 +3,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { humanDuration } from "../../src/cli/format.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
-import { formatNodeSet } from "../faults.ts";
-import { runInterruptibly } from "../interruptible.ts";
+import { formatNodeSet } from "../faults/faults.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
 import { applyPartition } from "../netns/firewall.ts";
 import { changeAddress, nextAddress, setCables } from "../netns/mobility.ts";
 import { addressOf } from "../netns/namespaces.ts";
 import { applyLinks } from "../netns/shaping.ts";
-import { silent } from "../silent.ts";
+import { silent } from "./silent.ts";
 import {
   changeRecord,
   commandFor,
@@ -19,7 +19,7 @@ import {
   openTestnet,
   selectedNodes,
   type TestnetRecord,
-} from "../testnet.ts";
+} from "../record/testnet.ts";
 import { pause, resume } from "./start-stop.ts";
 
 type SleepOptions = {

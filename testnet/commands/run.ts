@@ -2,13 +2,13 @@ import { readFileSync } from "node:fs";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { escapeText } from "../../src/cli/format.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
-import { runInterruptibly } from "../interruptible.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
 import { parseScenario, type Scenario } from "../scenario/parse.ts";
 import { findFailure, isCheck, type ScenarioReport } from "../scenario/recorder.ts";
 import { runScenario } from "../scenario/run-scenario.ts";
 import { notYetText, stepText } from "../scenario/timeline.ts";
 import { figuresOf, keepFailure, writeReport } from "../scenario/write-report.ts";
-import { commandFor } from "../testnet.ts";
+import { commandFor } from "../record/testnet.ts";
 
 type RunOptions = { readonly dir: string; readonly report: string; readonly keep?: boolean };
 

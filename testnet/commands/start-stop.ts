@@ -2,20 +2,20 @@ import { availableParallelism } from "node:os";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { ProgressLine } from "../../src/cli/output.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
-import { applyFaults, faultFailuresText, formatNodeSet } from "../faults.ts";
-import { keepHistory } from "../history-file.ts";
-import { DaemonLauncher } from "../launch.ts";
+import { applyFaults, faultFailuresText, formatNodeSet } from "../faults/faults.ts";
+import { keepHistory } from "../record/history-file.ts";
+import { DaemonLauncher } from "../processes/launch.ts";
 import { setCables } from "../netns/mobility.ts";
-import { runInterruptibly } from "../interruptible.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
 import {
   killProcess,
   pauseProcess,
   type ProcessIdentity,
   resumeProcess,
   stopProcess,
-} from "../process.ts";
-import { recordKilled, startPrograms } from "../program.ts";
-import { printNodes, reportNode } from "../status-report.ts";
+} from "../processes/process.ts";
+import { recordKilled, startPrograms } from "../processes/program.ts";
+import { printNodes, reportNode } from "./status-report.ts";
 import {
   changeNodes,
   connect,
@@ -30,7 +30,7 @@ import {
   removeFiles,
   selectedNodes,
   commandFor,
-} from "../testnet.ts";
+} from "../record/testnet.ts";
 
 type DirOption = { readonly dir: string };
 type DownOptions = DirOption & { readonly keepsHistory?: boolean };

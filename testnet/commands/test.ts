@@ -12,11 +12,11 @@ import {
 } from "../../src/cli/options.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { type ModelName, modelNames } from "../checkers/check.ts";
-import { findInBatches } from "../batches.ts";
-import { runInterruptibly } from "../interruptible.ts";
-import { nodesMax } from "../launch.ts";
+import { findInBatches } from "../faults/batches.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
+import { nodesMax } from "../processes/launch.ts";
 import { type NetKind, netKinds } from "../netns/namespaces.ts";
-import { type FailedTest, type ProgramTestOptions, testProgram } from "../program-test.ts";
+import { type FailedTest, type ProgramTestOptions, testProgram } from "../scenario/program-test.ts";
 import {
   parseFaultKinds,
   type RandomFaultKind,
@@ -24,7 +24,7 @@ import {
   randomFaults,
   randomSeed,
   seedMax,
-} from "../random-faults.ts";
+} from "../faults/random-faults.ts";
 import type { ProgramTest } from "../scenario/random-scenario.ts";
 import { notYetText, stepText } from "../scenario/timeline.ts";
 

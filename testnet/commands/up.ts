@@ -1,26 +1,31 @@
 import type { CommandContext } from "../../src/cli/context.ts";
 import { ProgressLine } from "../../src/cli/output.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
-import { findClockLibrary } from "../clock.ts";
+import { findClockLibrary } from "../faults/clock.ts";
 import {
   configureConnections,
   connectionsFor,
   type FullMembership,
   fullMembershipMs,
   waitForFullMembership,
-} from "../convergence.ts";
-import { formatNodeSet } from "../faults.ts";
-import type { BackgroundProcess } from "../background-process.ts";
-import { DaemonLauncher, listenAddresses, sharedAddress, startNetwork } from "../launch.ts";
-import { runInterruptibly } from "../interruptible.ts";
+} from "../checkers/convergence.ts";
+import { formatNodeSet } from "../faults/faults.ts";
+import type { BackgroundProcess } from "../processes/background-process.ts";
+import {
+  DaemonLauncher,
+  listenAddresses,
+  sharedAddress,
+  startNetwork,
+} from "../processes/launch.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
 import { startForwarder } from "../loopback/forwarder-control.ts";
 import { findFirewallTool } from "../netns/firewall.ts";
 import { holdNamespaces, namespaceAddresses, type NetKind } from "../netns/namespaces.ts";
 import type { NatKind } from "../netns/nat.ts";
 import { applyLinks } from "../netns/shaping.ts";
-import { killProcess } from "../process.ts";
-import { checkLoopbackCommand, checkPlaceholders, startPrograms } from "../program.ts";
-import { printNodes, reportNodes } from "../status-report.ts";
+import { killProcess } from "../processes/process.ts";
+import { checkLoopbackCommand, checkPlaceholders, startPrograms } from "../processes/program.ts";
+import { printNodes, reportNodes } from "./status-report.ts";
 import {
   changeRecord,
   commandFor,
@@ -31,7 +36,7 @@ import {
   removeFiles,
   type Program,
   type TestnetRecord,
-} from "../testnet.ts";
+} from "../record/testnet.ts";
 
 export type UpOptions = {
   readonly dir: string;

@@ -2,8 +2,8 @@
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
-import { type BackgroundProcess, startInBackground } from "../background-process.ts";
-import { sharedAddress } from "../launch.ts";
+import { type BackgroundProcess, startInBackground } from "../processes/background-process.ts";
+import { sharedAddress } from "../processes/launch.ts";
 import type { Env } from "../netns/namespaces.ts";
 import type { Forwarder } from "./forwarder-record.ts";
 

@@ -1,5 +1,5 @@
 import { type Static, Type } from "typebox";
-import { ProcessIdentity } from "../process-identity.ts";
+import { ProcessIdentity } from "../record/process-identity.ts";
 
 const Port = Type.Integer({ minimum: 1, maximum: 65_535 });
 

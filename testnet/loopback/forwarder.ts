@@ -8,10 +8,10 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
-import { watchParentProcess } from "../../src/host/signals.ts";
-import { canBind, sharedAddress } from "../launch.ts";
+import { watchParentProcess } from "../../src/host/process/signals.ts";
+import { canBind, sharedAddress } from "../processes/launch.ts";
 import { blockedSendersOf } from "../netns/firewall.ts";
-import { type LinkShape, readRecord, type TestnetRecord } from "../testnet.ts";
+import { type LinkShape, readRecord, type TestnetRecord } from "../record/testnet.ts";
 import { ForwardedConnection, type LinkShapes } from "./forwarded-connection.ts";
 
 /** For each pair of nodes. Each holds at most about 1 MiB. */

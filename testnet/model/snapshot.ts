@@ -1,5 +1,5 @@
 /** Reads all keys with a prefix from a node, of every data type. */
-import type { Client } from "../../src/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 
 export type SnapshotContent = {

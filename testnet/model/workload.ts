@@ -2,8 +2,8 @@
  * Writes every data type on all nodes while faults happen, and checks that no acknowledged write was lost. Every 30 s it
  * begins a segment with new keys and a new history, so that histories stay small however long it runs.
  */
-import type { CallOptions } from "../../src/api/client.ts";
-import type { LiveNode, LiveTestnet } from "../testnet.ts";
+import type { CallOptions } from "../../src/api/client/client.ts";
+import type { LiveNode, LiveTestnet } from "../record/testnet.ts";
 import { checkHistory, type Finding, parseSubject } from "./check-history.ts";
 import { History } from "./history.ts";
 import { type DataType, dataTypes, takeSnapshot } from "./snapshot.ts";

@@ -8,8 +8,8 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { quote } from "../../src/cli/next-steps.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { detachChild, firstLine, type BackgroundProcess } from "../background-process.ts";
-import { identify, stopProcess } from "../process.ts";
+import { detachChild, firstLine, type BackgroundProcess } from "../processes/background-process.ts";
+import { identify, stopProcess } from "../processes/process.ts";
 
 export type Env = Readonly<Record<string, string | undefined>>;
 

@@ -1,10 +1,10 @@
 /** Sends what crosses shaped links through the switch; see `switch.ts`. */
 import { readFileSync } from "node:fs";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
-import { waitUntil } from "../convergence.ts";
-import { startInBackground } from "../background-process.ts";
-import { type ProcessIdentity, signalProcess } from "../process.ts";
-import { appliedLinksPath, changeRecord, type TestnetRecord } from "../testnet.ts";
+import { waitUntil } from "../checkers/convergence.ts";
+import { startInBackground } from "../processes/background-process.ts";
+import { type ProcessIdentity, signalProcess } from "../processes/process.ts";
+import { appliedLinksPath, changeRecord, type TestnetRecord } from "../record/testnet.ts";
 import {
   addressOf,
   configureNetwork,

@@ -10,7 +10,7 @@ import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import type { CommandContext } from "../../src/cli/context.ts";
-import { appliedLinksPath, readRecord } from "../testnet.ts";
+import { appliedLinksPath, readRecord } from "../record/testnet.ts";
 import {
   addressOf,
   macOf,

@@ -7,11 +7,11 @@ import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
-import { runInterruptibly } from "../interruptible.ts";
-import { nodesMax } from "../launch.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
+import { nodesMax } from "../processes/launch.ts";
 import { type Finding, findingText } from "../model/check-history.ts";
-import { randomSeed, seededRandom, seedMax } from "../random-faults.ts";
-import { type TemporaryTestnet, withTemporaryTestnet } from "../temporary-testnet.ts";
+import { randomSeed, seededRandom, seedMax } from "../faults/random-faults.ts";
+import { type TemporaryTestnet, withTemporaryTestnet } from "../commands/temporary-testnet.ts";
 import {
   parsePartitionPlan,
   type PartitionKind,

@@ -5,7 +5,7 @@ import {
   parsePartition,
   type Partition,
   partitionedFrom,
-} from "../faults.ts";
+} from "../faults/faults.ts";
 import type { Reachability } from "../model/history.ts";
 
 export const partitionKinds = [

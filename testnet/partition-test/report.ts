@@ -1,5 +1,5 @@
 /** What the partition test prints: one line for each round, and a table of all kinds at the end. */
-import { percentile } from "../percentile.ts";
+import { percentile } from "../../src/core/percentile.ts";
 import { type Finding, findingText } from "../model/check-history.ts";
 import type { PartitionKind } from "./partitions.ts";
 import type { Round } from "./rounds.ts";

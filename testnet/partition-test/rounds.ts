@@ -4,13 +4,13 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { CoterieError } from "../../src/core/errors.ts";
-import { waitForConvergence } from "../convergence.ts";
+import { waitForConvergence } from "../checkers/convergence.ts";
 import { type Finding, checkHistory } from "../model/check-history.ts";
 import { History } from "../model/history.ts";
 import { type Snapshot, takeSnapshot } from "../model/snapshot.ts";
 import { Writers } from "../model/writers.ts";
-import type { TemporaryTestnet } from "../temporary-testnet.ts";
-import type { LiveNode } from "../testnet.ts";
+import type { TemporaryTestnet } from "../commands/temporary-testnet.ts";
+import type { LiveNode } from "../record/testnet.ts";
 import type { PartitionPlan } from "./partitions.ts";
 
 const convergeTimeoutMs = 60_000;

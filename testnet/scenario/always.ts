@@ -1,11 +1,11 @@
 /** Checks that must hold at all times: they are repeated during all later steps of a scenario. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { activeFaults, faultText } from "../active-faults.ts";
+import { activeFaults, faultText } from "../faults/active-faults.ts";
 import { checkHistory } from "../checkers/check.ts";
-import { readHistory } from "../history-file.ts";
-import { lastLogLine } from "../log-end.ts";
-import { programExit } from "../program.ts";
-import { nodeState, readRecord } from "../testnet.ts";
+import { readHistory } from "../record/history-file.ts";
+import { lastLogLine } from "../processes/log-end.ts";
+import { programExit } from "../processes/program.ts";
+import { nodeState, readRecord } from "../record/testnet.ts";
 import type { CheckResult } from "./expect.ts";
 import type { StepAction } from "./parse.ts";
 

@@ -1,5 +1,5 @@
 /** Waits until an expectation holds, or its time is up. */
-import type { Client } from "../../src/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import {
   digestGroupText,
@@ -8,11 +8,11 @@ import {
   waitForMemberStatus,
   type WaitOptions,
   waitUntil,
-} from "../convergence.ts";
-import { formatNodeSet } from "../faults.ts";
+} from "../checkers/convergence.ts";
+import { formatNodeSet } from "../faults/faults.ts";
 import { findingText } from "../model/check-history.ts";
 import type { Workload } from "../model/workload.ts";
-import type { LiveNode, NodeRecord } from "../testnet.ts";
+import type { LiveNode, NodeRecord } from "../record/testnet.ts";
 import type { Expectation, ValueType } from "./parse.ts";
 
 const namespace = "default";

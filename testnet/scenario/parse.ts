@@ -6,11 +6,11 @@ import { CoterieError } from "../../src/core/errors.ts";
 import { parseDuration } from "../../src/core/units.ts";
 import { type ModelName, modelNames } from "../checkers/check.ts";
 import { chaosCommand } from "../commands/chaos.ts";
-import { formatNodeSet, parseDirections, parseNodeSet, parsePartition } from "../faults.ts";
-import { nodesMax } from "../launch.ts";
+import { formatNodeSet, parseDirections, parseNodeSet, parsePartition } from "../faults/faults.ts";
+import { nodesMax } from "../processes/launch.ts";
 import { type DataType, dataTypes } from "../model/snapshot.ts";
 import { type NetKind, netKinds } from "../netns/namespaces.ts";
-import { parseStep as parseTestnetWords, stepCommands } from "../steps.ts";
+import { parseStep as parseTestnetWords, stepCommands } from "../commands/steps.ts";
 import { parseTable, type TomlTable } from "./toml-table.ts";
 
 export const memberStatuses = ["alive", "suspect", "failed", "offline"] as const;

@@ -2,7 +2,7 @@
 import { stringify } from "smol-toml";
 import type { ModelName } from "../checkers/check.ts";
 import type { NetKind } from "../netns/namespaces.ts";
-import { faultCommandText, type ScheduledFault } from "../random-faults.ts";
+import { faultCommandText, type ScheduledFault } from "../faults/random-faults.ts";
 
 export type ProgramTest = {
   readonly nodes: number;

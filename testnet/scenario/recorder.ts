@@ -4,10 +4,10 @@
  */
 import { statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ActiveFault, activeFaults, type FaultKind } from "../active-faults.ts";
-import { blockedSenders, formatNodeSet, partitionedFrom } from "../faults.ts";
-import { historyPath } from "../history-file.ts";
-import { limitLog } from "../log-end.ts";
+import { type ActiveFault, activeFaults, type FaultKind } from "../faults/active-faults.ts";
+import { blockedSenders, formatNodeSet, partitionedFrom } from "../faults/faults.ts";
+import { historyPath } from "../record/history-file.ts";
+import { limitLog } from "../processes/log-end.ts";
 import type { DataType } from "../model/snapshot.ts";
 import type { NetKind } from "../netns/namespaces.ts";
 import {
@@ -18,7 +18,7 @@ import {
   nodeState,
   readRecord,
   type TestnetRecord,
-} from "../testnet.ts";
+} from "../record/testnet.ts";
 import { groupByDigest } from "./agreement.ts";
 import type { HistorySize, OperationSpan } from "./operations.ts";
 

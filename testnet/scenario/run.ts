@@ -4,12 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
-import { raceSignal } from "../interruptible.ts";
-import { cleanEnvironment } from "../launch.ts";
+import { raceSignal } from "../processes/interruptible.ts";
+import { cleanEnvironment } from "../processes/launch.ts";
 import { Workload } from "../model/workload.ts";
-import { seededRandom } from "../random-faults.ts";
-import { runStep as runTestnetWords } from "../steps.ts";
-import { type LiveNode, LiveTestnet } from "../testnet.ts";
+import { seededRandom } from "../faults/random-faults.ts";
+import { runStep as runTestnetWords } from "../commands/steps.ts";
+import { type LiveNode, LiveTestnet } from "../record/testnet.ts";
 import {
   checkModel,
   growingHistoryCheck,

@@ -1,5 +1,5 @@
 /** Draws what happened in a scenario, with time from left to right. */
-import type { FaultKind } from "../active-faults.ts";
+import type { FaultKind } from "../faults/active-faults.ts";
 import { type Bar, bars } from "./picture/bars.ts";
 import { lanes } from "./picture/lanes.ts";
 import { legend, marks, marksOf } from "./picture/marks.ts";

@@ -1,6 +1,6 @@
 /** Runs the user's own checks: commands that hold if their exit code is 0. */
 import type { Env } from "../netns/namespaces.ts";
-import { runCommand } from "../run-command.ts";
+import { runCommand } from "../processes/run-command.ts";
 import type { CheckResult } from "./expect.ts";
 
 const outputCharsMax = 4_000;

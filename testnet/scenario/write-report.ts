@@ -9,7 +9,7 @@ import {
 } from "node:fs";
 import { basename, join } from "node:path";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
-import { timeInName } from "../history-file.ts";
+import { timeInName } from "../record/history-file.ts";
 import { marksOf, markText } from "./picture/marks.ts";
 import { element, escapeXml, seconds, type Span } from "./picture/svg.ts";
 import { findFailure, isCheck, type ScenarioReport, type StepResult } from "./recorder.ts";

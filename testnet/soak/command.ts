@@ -9,9 +9,9 @@ import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
-import { waitForConvergence } from "../convergence.ts";
-import { runInterruptibly } from "../interruptible.ts";
-import { nodesMax } from "../launch.ts";
+import { waitForConvergence } from "../checkers/convergence.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
+import { nodesMax } from "../processes/launch.ts";
 import type { Finding } from "../model/check-history.ts";
 import { Workload } from "../model/workload.ts";
 import {
@@ -22,8 +22,8 @@ import {
   randomSeed,
   seededRandom,
   seedMax,
-} from "../random-faults.ts";
-import { type TemporaryTestnet, withTemporaryTestnet } from "../temporary-testnet.ts";
+} from "../faults/random-faults.ts";
+import { type TemporaryTestnet, withTemporaryTestnet } from "../commands/temporary-testnet.ts";
 import {
   failures,
   type InjectedFault,

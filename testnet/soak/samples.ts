@@ -13,8 +13,8 @@
 import { readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { percentile } from "../percentile.ts";
-import type { LiveNode, LiveTestnet } from "../testnet.ts";
+import { percentile } from "../../src/core/percentile.ts";
+import type { LiveNode, LiveTestnet } from "../record/testnet.ts";
 
 const sampleTimeoutMs = 3_000;
 

@@ -5,8 +5,8 @@ import { showPage } from "../../src/cli/open-browser.ts";
 import { exitCodes } from "../../src/core/errors.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { PageServer } from "../../src/pages/page-server.ts";
-import { runInterruptibly } from "../interruptible.ts";
-import { isRecorded, openTestnet } from "../testnet.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
+import { isRecorded, openTestnet } from "../record/testnet.ts";
 import { testnetRoutes } from "./routes.ts";
 
 const checkMs = 1_000;

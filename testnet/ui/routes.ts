@@ -4,10 +4,10 @@ import { eventStream, jsonReply } from "../../src/api/reply.ts";
 import { defineRoute } from "../../src/api/route.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { formatNodeSet } from "../faults.ts";
-import { nodesMax } from "../launch.ts";
-import { runStep } from "../steps.ts";
-import { commandFor, readRecord, type TestnetRecord } from "../testnet.ts";
+import { formatNodeSet } from "../faults/faults.ts";
+import { nodesMax } from "../processes/launch.ts";
+import { runStep } from "../commands/steps.ts";
+import { commandFor, readRecord, type TestnetRecord } from "../record/testnet.ts";
 import { type Action, actions, type ActionResult } from "./messages.ts";
 import { watchTestnet } from "./watch-testnet.ts";
 

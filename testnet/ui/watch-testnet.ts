@@ -1,8 +1,8 @@
 /** Asks each node of a testnet for its own view, once a second while a page is open. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { CoterieError } from "../../src/core/errors.ts";
-import { formatPartition, formatShape } from "../faults.ts";
-import { type LiveNode, LiveTestnet, nodeState, type TestnetRecord } from "../testnet.ts";
+import { formatPartition, formatShape } from "../faults/faults.ts";
+import { type LiveNode, LiveTestnet, nodeState, type TestnetRecord } from "../record/testnet.ts";
 import type { NodeReport, TestnetView } from "./messages.ts";
 
 const intervalMs = 1_000;

@@ -5,9 +5,9 @@ import { resolve } from "node:path";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { dataDirPaths, prepareDataDir, resolveDataDir } from "../../host/data-dir.ts";
-import { lockHolder } from "../../host/lock.ts";
-import { hasPassphrase } from "../../host/passphrase.ts";
+import { dataDirPaths, prepareDataDir, resolveDataDir } from "../../host/data-dir/data-dir.ts";
+import { lockHolder } from "../../host/data-dir/lock.ts";
+import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
 import { launchdOf } from "./autostart/launchd.ts";
 import type { Job, JobManager } from "./autostart/manager.ts";
 import { startsAtBoot, systemdOf } from "./autostart/systemd.ts";
@@ -77,7 +77,7 @@ async function turnOn(call: CommandContext): Promise<void> {
 
 async function createNode(call: CommandContext): Promise<void> {
   await unlockNode(call);
-  const { initNode } = await import("../../setup.ts");
+  const { initNode } = await import("../../daemon/setup.ts");
   await initNode({ dataDir: call.dataDir });
 }
 

@@ -61,7 +61,7 @@ export function versionCommand(command: Command): void {
 async function repair(call: CommandContext): Promise<void> {
   const { out } = call;
   await unlockNode(call);
-  const { repairNode } = await import("../../repair-state.ts");
+  const { repairNode } = await import("../../daemon/repair-state.ts");
   const repaired = await repairNode(call.dataDir);
   if (out.json) return out.printJson(repaired ?? {});
   if (repaired === undefined) return out.printLine("the store is not damaged");
@@ -93,7 +93,7 @@ async function requestDoctorReport(call: CommandContext): Promise<Doctor> {
   } catch (thrown) {
     const error = toCoterieError(thrown);
     await unlockNode(call);
-    const { offlineDoctor } = await import("../../start-checks.ts");
+    const { offlineDoctor } = await import("../../daemon/start-checks.ts");
     const { checks } = await offlineDoctor(call.dataDir);
     if (error.code === "NOT_RUNNING") return { checks };
     const mayHang = error.code === "TIMEOUT" || error.hint === undefined;

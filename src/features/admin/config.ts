@@ -68,7 +68,7 @@ async function readConfigView(call: CommandContext): Promise<ConfigView> {
     return await call.client.request("GET /v1/config");
   } catch (error) {
     if (!(error instanceof CoterieError) || error.code !== "NOT_RUNNING") throw error;
-    const { configShow } = await import("../../setup.ts");
+    const { configShow } = await import("../../daemon/setup.ts");
     return configShow(call.dataDir);
   }
 }
@@ -121,7 +121,7 @@ async function get(call: CommandContext, key: string): Promise<void> {
 
 async function set(call: CommandContext, given: string, text?: string): Promise<void> {
   const [key, value] = typeof text === "string" ? [given, text] : parseAssignment(given);
-  const { configSet } = await import("../../setup.ts");
+  const { configSet } = await import("../../daemon/setup.ts");
   await reportWritten(call, key, await configSet(call.dataDir, key, value));
 }
 
@@ -133,7 +133,7 @@ function parseAssignment(text: string): readonly [key: string, value: string] {
 }
 
 async function unset(call: CommandContext, key: string): Promise<void> {
-  const { configUnset } = await import("../../setup.ts");
+  const { configUnset } = await import("../../daemon/setup.ts");
   await reportWritten(call, key, await configUnset(call.dataDir, key));
 }
 

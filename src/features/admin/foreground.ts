@@ -1,10 +1,13 @@
 /** The process of `coterie up`: a node with what belongs to a process, namely signals, exception handlers, V8's flags and stderr. */
 import { exitCodes, toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
-import type { NodeOptions, OpenNode, ReadyInfo } from "../../node-options.ts";
-import { collectBuffersEarly, collectGarbage } from "../../host/heap.ts";
-import { environmentForPrograms, notifyServiceManager } from "../../host/service-manager.ts";
-import { watchParentProcess, watchSignals } from "../../host/signals.ts";
+import type { NodeOptions, OpenNode, ReadyInfo } from "../../daemon/node-options.ts";
+import { collectBuffersEarly, collectGarbage } from "../../host/process/heap.ts";
+import {
+  environmentForPrograms,
+  notifyServiceManager,
+} from "../../host/process/service-manager.ts";
+import { watchParentProcess, watchSignals } from "../../host/process/signals.ts";
 import { SleepWatcher } from "../../host/sleep-watcher.ts";
 import { systemClock } from "../../host/system.ts";
 
@@ -41,7 +44,7 @@ export async function runUntilStopped(
   const stopCollecting = collectBuffersEarly();
   let sleepWatcher: SleepWatcher | undefined;
   try {
-    const { openNode } = await import("../../daemon.ts");
+    const { openNode } = await import("../../daemon/daemon.ts");
     let drainMs: number = limits.shutdownDrainMs;
     let restarts = false;
     const onShutdown = (withinMs: number, isRestart = false): void => {

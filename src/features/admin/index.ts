@@ -1,6 +1,6 @@
 /** Administration of the node: status, checks, configuration, logs, shutdown. */
 import type { Feature } from "../feature.ts";
-import { healthGauges } from "./health-facts.ts";
+import { healthGauges } from "../health/health-facts.ts";
 import { adminRoutes } from "./routes.ts";
 
 export const feature: Feature = {

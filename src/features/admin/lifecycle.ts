@@ -17,11 +17,11 @@ import { readTicket } from "../../cli/input.ts";
 import { choiceOption, collectOption } from "../../cli/options.ts";
 import type { ConfigFlags } from "../../config/config.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
-import { unlock } from "../../host/passphrase.ts";
+import { unlock } from "../../host/data-dir/passphrase.ts";
 import { migrateNode, otherSchemaOf } from "../../migrations/index.ts";
-import type { ReadyInfo } from "../../node-options.ts";
-import { dataDirPaths, prepareDataDir } from "../../host/data-dir.ts";
-import { waitForExit } from "../../host/process-exit.ts";
+import type { ReadyInfo } from "../../daemon/node-options.ts";
+import { dataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
+import { waitForExit } from "../../host/process/process-exit.ts";
 import { leftText } from "./networks.ts";
 import { askPassphrase, unlockNode } from "./passphrase.ts";
 import { checkRestart, startAgain } from "./start-again.ts";
@@ -79,7 +79,7 @@ type UpOptions = {
 
 async function runInForeground(call: CommandContext, options: UpOptions): Promise<number> {
   const { enableFaults = false, lifeline = false } = options;
-  void import("../../daemon.ts"); // most of a start is loading, and the ticket may still be on its way
+  void import("../../daemon/daemon.ts"); // most of a start is loading, and the ticket may still be on its way
   await unlockNode(call);
   const ticket = await ticketOf(call, options);
   // a ticket on the command line would stay in the list of processes as long as the daemon runs

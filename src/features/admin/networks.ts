@@ -4,7 +4,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { readTicket } from "../../cli/input.ts";
 import { runnableCommands } from "../../cli/next-steps.ts";
-import type { LeftNetwork, NodeInfo } from "../../setup.ts";
+import type { LeftNetwork, NodeInfo } from "../../daemon/setup.ts";
 import { unlockNode } from "./passphrase.ts";
 
 export function initCommand(command: Command): void {
@@ -41,7 +41,7 @@ async function init(
   { name, network }: { readonly name?: string; readonly network?: string },
 ): Promise<void> {
   await unlockNode(call);
-  const { initNode } = await import("../../setup.ts");
+  const { initNode } = await import("../../daemon/setup.ts");
   const info = await initNode({
     dataDir: call.dataDir,
     ...(name === undefined ? {} : { name }),
@@ -63,7 +63,7 @@ async function join(
 ): Promise<void> {
   await unlockNode(call);
   const ticket = await readTicket(given, call.io);
-  const { joinNode } = await import("../../setup.ts");
+  const { joinNode } = await import("../../daemon/setup.ts");
   const info = await joinNode({
     dataDir: call.dataDir,
     ticket,
@@ -79,7 +79,7 @@ async function join(
 
 async function leave(call: CommandContext): Promise<void> {
   const { io, out } = call;
-  const { leaveNetwork } = await import("../../setup.ts");
+  const { leaveNetwork } = await import("../../daemon/setup.ts");
   const left = await leaveNetwork(call.dataDir);
   if (out.json) return out.printJson(left);
   const { name, keptIn } = left;

@@ -5,15 +5,15 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { readPassphrase } from "../../cli/input.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { dataDirPaths, prepareDataDir } from "../../host/data-dir.ts";
-import { acquireLock } from "../../host/lock.ts";
+import { dataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
+import { acquireLock } from "../../host/data-dir/lock.ts";
 import {
   hasPassphrase,
   passphraseOfEnvironment,
   removePassphrase,
   setPassphrase,
   unlock,
-} from "../../host/passphrase.ts";
+} from "../../host/data-dir/passphrase.ts";
 
 export function passphraseCommands(command: Command): void {
   command

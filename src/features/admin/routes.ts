@@ -12,12 +12,12 @@ import { memberKey } from "../../membership/metadata.ts";
 import { stateHash } from "../../state/fingerprints.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import { rankName } from "../../trust/statement.ts";
-import { listRegisters, registerKeyRef } from "../../types/register.ts";
+import { listRegisters, registerKeyRef } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
-import { type DoctorCheckResult, runDoctor } from "./doctor.ts";
-import { healthFacts, memberFacts, refusalOf } from "./health-facts.ts";
-import { incompatibleMembers, judgeHealth } from "./health.ts";
-import { quotaProblems } from "./quota.ts";
+import { type DoctorCheckResult, runDoctor } from "../health/doctor.ts";
+import { healthFacts, memberFacts, refusalOf } from "../health/health-facts.ts";
+import { incompatibleMembers, judgeHealth } from "../health/health.ts";
+import { quotaProblems } from "../health/quota.ts";
 import {
   ConfigReload,
   ConfigView,

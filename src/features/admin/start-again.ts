@@ -5,8 +5,8 @@
  */
 import { existsSync } from "node:fs";
 import { CoterieError } from "../../core/errors.ts";
-import { dataDirPaths } from "../../host/data-dir.ts";
-import { hasPassphrase, passphraseOfEnvironment } from "../../host/passphrase.ts";
+import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
+import { hasPassphrase, passphraseOfEnvironment } from "../../host/data-dir/passphrase.ts";
 
 /** Throws if the daemon could not start again, while it still runs. */
 export async function checkRestart(dataDir: string, script: string): Promise<void> {

@@ -5,8 +5,8 @@ import { escapeText, humanDuration } from "../../cli/format.ts";
 import { cannotRestartError, stopsOnlyAtOnce } from "../../compat/older-daemon.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
-import { lockHolder } from "../../host/lock.ts";
-import { waitForExit } from "../../host/process-exit.ts";
+import { lockHolder } from "../../host/data-dir/lock.ts";
+import { waitForExit } from "../../host/process/process-exit.ts";
 import type { Health, Status } from "./schema.ts";
 import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
 

@@ -9,7 +9,7 @@ import { namespaceDigests } from "../../compat/namespace-digests.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
 import { limits } from "../../core/limits.ts";
-import { readSecretFile } from "../../host/passphrase.ts";
+import { readSecretFile } from "../../host/data-dir/passphrase.ts";
 import { version } from "../../host/system.ts";
 import { stateHash } from "../../state/fingerprints.ts";
 import type { DaemonControl, FeatureContext } from "../feature.ts";

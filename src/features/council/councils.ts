@@ -11,7 +11,7 @@ import { publicKeyOf } from "../../core/ids.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { parseJson } from "../../core/value.ts";
 import { ranks } from "../../trust/statement.ts";
-import { getMultiValue, listMultiValues, multiValueWrite } from "../../types/multi-value.ts";
+import { getMultiValue, listMultiValues, multiValueWrite } from "../../crdt/multi-value.ts";
 import type { FeatureContext } from "../feature.ts";
 import { Council } from "./council.ts";
 import { councilLimits } from "./limits.ts";

@@ -1,19 +1,14 @@
 import { setTimeout } from "node:timers/promises";
-import type { Client } from "../../client.ts";
+import type { Client } from "../../client/client.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { humanDuration } from "../../cli/format.ts";
 import { parseDurationOption } from "../../cli/options.ts";
 import { stopSignals } from "../../cli/stop-signals.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
-import { checkProgram } from "../../host/run-command.ts";
+import { checkProgram } from "../../host/process/run-command.ts";
 import { msWithSleep, systemClock } from "../../host/system.ts";
-import {
-  type HeldLease,
-  keepLease,
-  type LeaseHolderDeps,
-  waitForLease,
-} from "../../core/lease-holder.ts";
+import { type HeldLease, keepLease, type LeaseHolderDeps, waitForLease } from "./lease-holder.ts";
 import { type LeasedProgram, startLeasedProgram } from "./leased-program.ts";
 import { councilLimits } from "./limits.ts";
 import type { LeaseStatusView } from "./routes.ts";

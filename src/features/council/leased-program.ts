@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
 import type { Writable } from "node:stream";
 import { CoterieError } from "../../core/errors.ts";
-import { signalGroup } from "../../host/run-command.ts";
+import { signalGroup } from "../../host/process/run-command.ts";
 
 export type LeasedProgram = {
   /** Its exit code, or 128 and the number of the signal that ended it, as shells do. Rejects if it cannot be started. */

@@ -13,7 +13,7 @@ import {
   type CounterRecord,
   getCounter,
   listCounters,
-} from "../../types/counter.ts";
+} from "../../crdt/counter.ts";
 import type { FeatureContext } from "../feature.ts";
 
 const Integer = Type.String({

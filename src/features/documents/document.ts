@@ -6,7 +6,7 @@
 import { toHex } from "../../core/hex.ts";
 import { CoterieError, isErrorCode, toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
-import type { WorkerThread } from "../../host/worker-thread.ts";
+import type { WorkerThread } from "../../host/process/worker-thread.ts";
 import {
   docAppend,
   docCheckpoint,
@@ -14,7 +14,7 @@ import {
   docClientsMax,
   docDelete,
   isClientOf,
-} from "../../types/text.ts";
+} from "../../crdt/text.ts";
 import type { FeatureContext } from "../feature.ts";
 import { type DocUpdates, planCheckpoints, readDocUpdates } from "./updates.ts";
 import type { DocChanges } from "./yjs-text.ts";

@@ -4,7 +4,7 @@ import { mergeClasses } from "../../state/entry.ts";
 import { liveKeys } from "../../state/list-keys.ts";
 import { followChanges } from "../../state/change-feed.ts";
 import { isSameKey } from "../../state/tables.ts";
-import { docKeyRef, docType } from "../../types/text.ts";
+import { docKeyRef, docType } from "../../crdt/text.ts";
 import {
   type DocumentDeps,
   type DocumentState,

@@ -7,10 +7,10 @@
  * are merged into it, as `coterie doc edit` does.
  */
 import * as Y from "yjs";
-import { hunksBetween, mergeTexts } from "../../types/merge-text.ts";
-import { portions, type Splice } from "../../types/splices.ts";
+import { hunksBetween, mergeTexts } from "../../crdt/merge-text.ts";
+import { portions, type Splice } from "../../crdt/splices.ts";
 
-/** As in `types/text.ts`, which needs Node. */
+/** As in `crdt/text.ts`, which needs Node. */
 const docRoot = "text";
 /** Updates are sent together up to this size. */
 const sentBytesMax = 128 * 1024;

@@ -21,7 +21,7 @@ import {
   docKeyRef,
   type DocPiece,
   piecesOf,
-} from "../../types/text.ts";
+} from "../../crdt/text.ts";
 
 export type DocUpdates = {
   /** In the order in which they are applied. */

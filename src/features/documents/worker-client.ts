@@ -6,10 +6,10 @@ import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { Metrics } from "../../core/ports.ts";
-import { WorkerThread } from "../../host/worker-thread.ts";
-import { docClientId, type DocPiece } from "../../types/text.ts";
+import { WorkerThread } from "../../host/process/worker-thread.ts";
+import { docClientId, type DocPiece } from "../../crdt/text.ts";
 import type { DocUpdates } from "./updates.ts";
-import type { Splice } from "../../types/splices.ts";
+import type { Splice } from "../../crdt/splices.ts";
 import type { DocApplyResult, DocChanges } from "./yjs-text.ts";
 
 /** The thread starts with its first request. */

@@ -2,8 +2,8 @@
 import { parentPort } from "node:worker_threads";
 import { badFormat } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import type { WorkerAnswer } from "../../host/worker-thread.ts";
-import { mergeTexts } from "../../types/merge-text.ts";
+import type { WorkerAnswer } from "../../host/process/worker-thread.ts";
+import { mergeTexts } from "../../crdt/merge-text.ts";
 import {
   type ClockRange,
   clientOfUpdate,
@@ -11,7 +11,7 @@ import {
   type DocStruct,
   encodeDocUpdate,
   type YjsId,
-} from "../../types/text.ts";
+} from "../../crdt/text.ts";
 import { findReturns, withLineFeeds } from "./line-breaks.ts";
 import type { DocAnswers, DocEdit, DocRequest, EditOutcome } from "./worker-client.ts";
 import { YjsText } from "./yjs-text.ts";

@@ -14,13 +14,13 @@ import {
   isClientOf,
   sharedClientId,
   type YjsId,
-} from "../../types/text.ts";
+} from "../../crdt/text.ts";
 import {
   portions,
   type Splice,
   splitLargeSplices,
   splitsSurrogatePair,
-} from "../../types/splices.ts";
+} from "../../crdt/splices.ts";
 
 /** `refused`: invalid, or an edit of another writer's text. `partly`: some of it refers to text that is missing. */
 export type DocApplyResult = "applied" | "partly" | "refused";

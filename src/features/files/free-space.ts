@@ -8,7 +8,7 @@ import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { memberKey } from "../../membership/metadata.ts";
 import type { State } from "../../state/state.ts";
-import { getRegister, registerEntry } from "../../types/register.ts";
+import { getRegister, registerEntry } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 import { weightOf } from "./allocation.ts";
 import type { FilesUsage } from "./schemas.ts";

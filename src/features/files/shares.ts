@@ -18,8 +18,8 @@ import {
   type MultiValueRecord,
   multiValueWrite,
   readMultiValue,
-} from "../../types/multi-value.ts";
-import { getRegister, listRegisters, registerEntry } from "../../types/register.ts";
+} from "../../crdt/multi-value.ts";
+import { getRegister, listRegisters, registerEntry } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 import { isCid, parseRootCid } from "./blocks/cid.ts";
 import type { Share } from "./schemas.ts";

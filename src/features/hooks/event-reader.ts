@@ -2,10 +2,10 @@
  * Where the events of a hook come from. A reader waits for events and returns them again until they are confirmed, in their latest
  * state: so a command that failed gets what is true when it is tried again.
  */
-import { eventParser } from "../../api/client-events.ts";
+import { eventParser } from "../../api/client/events.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { defaultNamespace } from "../../core/ids.ts";
-import { currentCursor, watchKeys } from "../../types/watch.ts";
+import { currentCursor, watchKeys } from "../../crdt/watch.ts";
 import { callRoute, type FeatureContext } from "../feature.ts";
 import { hookLimits } from "./limits.ts";
 import { MemberReader } from "./member-reader.ts";

@@ -1,7 +1,7 @@
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { Semaphore } from "../../core/semaphore.ts";
-import { runLoggedCommand } from "../../host/logged-command.ts";
+import { runLoggedCommand } from "../../host/process/logged-command.ts";
 import { metaKey } from "../../state/tables.ts";
 import type { FeatureContext } from "../feature.ts";
 import { createReader, type EventReader } from "./event-reader.ts";

@@ -16,18 +16,18 @@ import {
 import { ContentUses } from "./content-uses.ts";
 import { createProcessExecutor } from "./executors/process.ts";
 import { createSlurmExecutor } from "./executors/slurm.ts";
-import { Jobs } from "./jobs.ts";
+import { Jobs } from "./submitter/jobs.ts";
 import { RowWriter } from "./json-rows.ts";
 import { Lenders } from "./lenders.ts";
-import { Lending, type LendingSettings } from "./lending.ts";
-import { lendingRoutes } from "./lending-routes.ts";
+import { Lending, type LendingSettings } from "./worker/lending.ts";
+import { lendingRoutes } from "./worker/lending-routes.ts";
 import { jobLimits } from "./limits.ts";
-import { LocalWorker } from "./local-worker.ts";
-import { OwnerUse } from "./owner-use.ts";
-import { jobRoutes } from "./routes.ts";
-import { WorkerLease } from "./worker-lease.ts";
-import { serveSubmitters } from "./worker-server.ts";
-import { Workplace } from "./workplace.ts";
+import { LocalWorker } from "./worker/local-worker.ts";
+import { OwnerUse } from "./worker/owner-use.ts";
+import { jobRoutes } from "./submitter/routes.ts";
+import { WorkerLease } from "./worker/worker-lease.ts";
+import { serveSubmitters } from "./worker/worker-server.ts";
+import { Workplace } from "./worker/workplace.ts";
 
 export const feature: Feature = { name: "jobs", start };
 

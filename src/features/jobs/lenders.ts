@@ -6,7 +6,7 @@ import { encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { memberKey } from "../../membership/metadata.ts";
-import { getRegister, registerEntry, registerKeys } from "../../types/register.ts";
+import { getRegister, registerEntry, registerKeys } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 
 const namespace = "sys";

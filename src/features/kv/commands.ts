@@ -1,5 +1,5 @@
 import { writeFile } from "node:fs/promises";
-import { valueBody } from "../../api/client.ts";
+import { valueBody } from "../../api/client/client.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import {

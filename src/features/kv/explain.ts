@@ -22,12 +22,12 @@ import type { LiveEntry } from "../../state/live-entries.ts";
 import { checkKey } from "../../state/local-writes.ts";
 import type { State } from "../../state/state.ts";
 import type { KeyRef } from "../../state/tables.ts";
-import { counterType, decodeCounterSums } from "../../types/counter.ts";
-import { keyOfEveryType } from "../../types/key-types.ts";
-import { itemsOf, logType } from "../../types/log.ts";
-import { fieldsOf } from "../../types/record.ts";
-import { setKey } from "../../types/set.ts";
-import { docEntryProblem, docType, piecesOf } from "../../types/text.ts";
+import { counterType, decodeCounterSums } from "../../crdt/counter.ts";
+import { keyOfEveryType } from "../../crdt/key-types.ts";
+import { itemsOf, logType } from "../../crdt/log.ts";
+import { fieldsOf } from "../../crdt/record.ts";
+import { setKey } from "../../crdt/set.ts";
+import { docEntryProblem, docType, piecesOf } from "../../crdt/text.ts";
 
 const TimestampProperties = {
   stamp: Timestamp,

@@ -15,7 +15,7 @@ import { valueProperty } from "../../core/value.ts";
 import type { Entry } from "../../state/entry.ts";
 import { checkWritable } from "../../state/local-writes.ts";
 import type { State } from "../../state/state.ts";
-import { listRegisters, type RegisterRecord } from "../../types/register.ts";
+import { listRegisters, type RegisterRecord } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 import { ImportBatcher, type ImportedWrite, type WriteEntries } from "./group-writer.ts";
 import { ImportProgress, ImportStats } from "./import-progress.ts";

@@ -1,7 +1,7 @@
 /** Parts of the schemas of events about keys of all types. */
 import { type Static, Type } from "typebox";
 import { WrittenValue } from "../../api/schema.ts";
-import type { KeySelection } from "../../types/key-events.ts";
+import type { KeySelection } from "../../crdt/key-events.ts";
 
 /**
  * Unless `deleted`, a register has `value` or `valueBase64`, a multi-value key has `values`, a record has `fields` by name, and a counter has `value` as

@@ -15,8 +15,8 @@ import {
   listMultiValues,
   type MultiValueRecord,
   multiValueWrite,
-} from "../../types/multi-value.ts";
-import { recordProperties } from "../../types/register.ts";
+} from "../../crdt/multi-value.ts";
+import { recordProperties } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 
 export const MultiItem = Type.Object(

@@ -17,7 +17,7 @@ import {
   recordProperties,
   registerEntry,
   type RegisterRecord,
-} from "../../types/register.ts";
+} from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 import { KvBatch, parseBatch } from "./write-operations.ts";
 

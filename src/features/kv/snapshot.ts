@@ -15,10 +15,10 @@ import {
   type KeySelection,
   keyText,
   readKey,
-} from "../../types/key-events.ts";
-import { typesOfClass } from "../../types/key-types.ts";
-import { listRegisters, registerType } from "../../types/register.ts";
-import { cursorText, lastChangePerKey } from "../../types/watch.ts";
+} from "../../crdt/key-events.ts";
+import { typesOfClass } from "../../crdt/key-types.ts";
+import { listRegisters, registerType } from "../../crdt/register.ts";
+import { cursorText, lastChangePerKey } from "../../crdt/watch.ts";
 import type { FeatureContext } from "../feature.ts";
 import { keyProperties, selectionOf, SelectionQuery } from "./key-schema.ts";
 

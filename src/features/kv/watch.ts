@@ -3,8 +3,8 @@ import { type Static, Type } from "typebox";
 import { eventPageStream } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
 import { namespaceParam } from "../../api/router.ts";
-import type { WatchContext } from "../../types/key-events.ts";
-import { watchKeys } from "../../types/watch.ts";
+import type { WatchContext } from "../../crdt/key-events.ts";
+import { watchKeys } from "../../crdt/watch.ts";
 import { keyProperties, selectionOf, SelectionQuery } from "./key-schema.ts";
 
 /** What a key holds after its latest change. */

@@ -13,7 +13,7 @@ import {
   valueFromJson,
 } from "../../core/value.ts";
 import type { Entry } from "../../state/entry.ts";
-import { registerEntry } from "../../types/register.ts";
+import { registerEntry } from "../../crdt/register.ts";
 
 export const KvOp = Type.Object(
   {

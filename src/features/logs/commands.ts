@@ -1,4 +1,4 @@
-import { valueBody } from "../../api/client.ts";
+import { valueBody } from "../../api/client/client.ts";
 import type { WriteResult } from "../../api/schema.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";

@@ -1,6 +1,6 @@
 import { toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
-import { logCompact } from "../../types/log.ts";
+import { logCompact } from "../../crdt/log.ts";
 import type { FeatureContext } from "../feature.ts";
 
 /** Logs whose appended items are counted at a time. */

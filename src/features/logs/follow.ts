@@ -12,7 +12,7 @@ import {
   LogTail,
   readLogTail,
   uncompactedEntries,
-} from "../../types/log.ts";
+} from "../../crdt/log.ts";
 import type { FeatureContext } from "../feature.ts";
 
 type LogContext = Pick<FeatureContext, "node" | "state" | "clock">;

@@ -17,8 +17,8 @@ import {
   logDelete,
   type LogItem as ItemRecord,
   parsePosition,
-} from "../../types/log.ts";
-import { recordProperties } from "../../types/register.ts";
+} from "../../crdt/log.ts";
+import { recordProperties } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 import type { LogCompactor } from "./compactor.ts";
 import { followLog, readTail } from "./follow.ts";

@@ -16,7 +16,7 @@ import type { Column, Style } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { formatTags, parseTag, type Tags } from "../../core/names.ts";
 import { statusText } from "../../core/status-text.ts";
-import type { Client } from "../../client.ts";
+import type { Client } from "../../client/client.ts";
 import type { Member, MembersQuery, Peer } from "./routes.ts";
 
 export function idCommand(command: Command): void {

@@ -16,7 +16,7 @@ import { bytesKey, concatBytes } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { domainTag, type Identity, identityFromSeed, sha256 } from "../../core/identity.ts";
-import { readNetworkRootKey } from "../../host/node-files.ts";
+import { readNetworkRootKey } from "../../host/data-dir/node-files.ts";
 import { type Grant, type Issuer, originOf, ranks, signGrant } from "../../trust/statement.ts";
 import type { FeatureContext } from "../feature.ts";
 

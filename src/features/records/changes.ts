@@ -7,7 +7,7 @@ import {
   valueFromBase64,
   valueFromJson,
 } from "../../core/value.ts";
-import { type FieldChange, fieldNameProblem } from "../../types/record.ts";
+import { type FieldChange, fieldNameProblem } from "../../crdt/record.ts";
 
 export const RecordChange = Type.Object(
   {

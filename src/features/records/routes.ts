@@ -21,7 +21,7 @@ import {
   listRecords,
   recordChange,
   recordDelete,
-} from "../../types/record.ts";
+} from "../../crdt/record.ts";
 import type { FeatureContext } from "../feature.ts";
 import { parseChanges, RecordChange } from "./changes.ts";
 

@@ -8,7 +8,7 @@ import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import type { DeferredWrite } from "../../state/write.ts";
-import { type FieldsRecord, listRecords, recordChange, recordDelete } from "../../types/record.ts";
+import { type FieldsRecord, listRecords, recordChange, recordDelete } from "../../crdt/record.ts";
 import type { FeatureContext } from "../feature.ts";
 import { scheduleLimits } from "./limits.ts";
 import { Run } from "./routes.ts";

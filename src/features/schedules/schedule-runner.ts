@@ -1,7 +1,7 @@
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { Semaphore } from "../../core/semaphore.ts";
-import { runLoggedCommand } from "../../host/logged-command.ts";
+import { runLoggedCommand } from "../../host/process/logged-command.ts";
 import { metaKey } from "../../state/tables.ts";
 import { callJsonRoute, type FeatureContext } from "../feature.ts";
 import { addClaim, type Claims } from "./claims.ts";

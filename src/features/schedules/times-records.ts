@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { Type } from "typebox";
 import { encodeUtf8 } from "../../core/codec.ts";
-import { getRecord, recordChange } from "../../types/record.ts";
+import { getRecord, recordChange } from "../../crdt/record.ts";
 import type { FeatureContext } from "../feature.ts";
 import { type ScheduleSettings, When } from "./routes.ts";
 import { ownFields, schedulesNamespace } from "./run-records.ts";

@@ -8,7 +8,7 @@ import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { memberKey } from "../../membership/metadata.ts";
 import type { MemberStatus } from "../../membership/effects.ts";
-import { getRegister, registerEntry, registerKeys } from "../../types/register.ts";
+import { getRegister, registerEntry, registerKeys } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 import { isDenied } from "../../membership/access.ts";
 import { isServiceName } from "./endpoint.ts";

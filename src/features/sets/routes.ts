@@ -16,7 +16,7 @@ import {
   setKey,
   setKeyProblem,
   setRemove,
-} from "../../types/set.ts";
+} from "../../crdt/set.ts";
 import type { FeatureContext } from "../feature.ts";
 
 export const SetElementView = Type.Object(

@@ -1,7 +1,7 @@
 /** One frame of `coterie top`: the verdict, the node's own figures, and its members. */
 import { escapeText, humanBytes, humanDuration } from "../../cli/format.ts";
 import { type Column, type Paint, tableLines, truncate } from "../../cli/table.ts";
-import type { Member, Peer, Status } from "../../client.ts";
+import type { Member, Peer, Status } from "../../client/client.ts";
 
 /** What the daemon says at one moment. */
 export type Sample = {

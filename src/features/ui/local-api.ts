@@ -1,6 +1,6 @@
 /** Routes of the control API, called within the daemon. */
 import type { Route } from "../../api/route.ts";
-import type { Client } from "../../client.ts";
+import type { Client } from "../../client/client.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { DaemonControl } from "../feature.ts";
 

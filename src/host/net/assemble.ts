@@ -3,28 +3,33 @@ import { setMaxListeners } from "node:events";
 import type { Connection, PeerInfo } from "@libp2p/interface";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
-import { AddressBookFile } from "./address-book.ts";
-import { AddressVerifier } from "./address-verifier.ts";
+import { AddressBookFile } from "./discovery/address-book.ts";
+import { AddressVerifier } from "./discovery/address-verifier.ts";
 import { listenIps } from "./addresses.ts";
-import { BulkTransport } from "./bulk-transport.ts";
-import { connectionGater, DenyList } from "./connection-gater.ts";
-import { ConnectedPeers } from "./connections.ts";
-import { ContentRouting } from "./content-routing.ts";
-import { Dialer, DialLimiter } from "./dialer.ts";
-import { DhtDiscovery, MdnsDiscovery } from "./discovery.ts";
-import { InjectedFaults, TrafficShaper } from "./fault-injection.ts";
-import { InterruptionMonitor } from "./interruption-monitor.ts";
-import { ConnectionMaintenance, ConnectionMonitor } from "./keep-alive.ts";
-import { KnownAddresses } from "./known-addresses.ts";
-import { createLibp2pNode } from "./libp2p.ts";
-import { probeProtocol, ProtocolStreams, pullProtocol, syncProtocol } from "./protocols.ts";
-import { Libp2pPubSub } from "./pubsub.ts";
-import { PortMapping } from "./port-mapping.ts";
-import { ReconnectQueue } from "./reconnect.ts";
-import { HolePuncher } from "./relay/hole-punching.ts";
-import { ReachabilityMonitor } from "./relay/reachability-monitor.ts";
-import { RelayService } from "./relay/relay-service.ts";
-import { RendezvousPort, rendezvousPortOf } from "./rendezvous-port.ts";
+import { BulkTransport } from "./channels/bulk-transport.ts";
+import { connectionGater, DenyList } from "./connections/connection-gater.ts";
+import { ConnectedPeers } from "./connections/connections.ts";
+import { ContentRouting } from "./libp2p/content-routing.ts";
+import { Dialer, DialLimiter } from "./connections/dialer.ts";
+import { DhtDiscovery, MdnsDiscovery } from "./discovery/discovery.ts";
+import { InjectedFaults, TrafficShaper } from "./faults/fault-injection.ts";
+import { InterruptionMonitor } from "./connections/interruption-monitor.ts";
+import { ConnectionMaintenance, ConnectionMonitor } from "./connections/keep-alive.ts";
+import { KnownAddresses } from "./discovery/known-addresses.ts";
+import { createLibp2pNode } from "./libp2p/libp2p.ts";
+import {
+  probeProtocol,
+  ProtocolStreams,
+  pullProtocol,
+  syncProtocol,
+} from "./channels/protocols.ts";
+import { Libp2pPubSub } from "./libp2p/pubsub.ts";
+import { PortMapping } from "./nat/port-mapping.ts";
+import { ReconnectQueue } from "./connections/reconnect.ts";
+import { HolePuncher } from "./nat/hole-punching.ts";
+import { ReachabilityMonitor } from "./nat/reachability-monitor.ts";
+import { RelayService } from "./nat/relay-service.ts";
+import { RendezvousPort, rendezvousPortOf } from "./discovery/rendezvous-port.ts";
 import type { NetDeps } from "./types.ts";
 
 export type NetComponents = Awaited<ReturnType<typeof createNetComponents>>;

@@ -14,12 +14,12 @@ import type {
 } from "../../core/ports.ts";
 import { bareAddress, parseAddress, portOf, relayIn } from "./addresses.ts";
 import { createNetComponents, dropConnections, type NetComponents } from "./assemble.ts";
-import { pingConnection } from "./keep-alive.ts";
-import { settledConnection, syncProtocol, syncVersionOf } from "./protocols.ts";
-import { type PeerHandler, socketTraffic, type Traffic } from "./connections.ts";
-import { mostSpecificError } from "./dialer.ts";
-import { ticketAddresses } from "./known-addresses.ts";
-import type { Libp2pNode } from "./libp2p.ts";
+import { pingConnection } from "./connections/keep-alive.ts";
+import { settledConnection, syncProtocol, syncVersionOf } from "./channels/protocols.ts";
+import { type PeerHandler, socketTraffic, type Traffic } from "./connections/connections.ts";
+import { mostSpecificError } from "./connections/dialer.ts";
+import { ticketAddresses } from "./discovery/known-addresses.ts";
+import type { Libp2pNode } from "./libp2p/libp2p.ts";
 import type { ConnectedPeer, LinkShape, NetDeps, RunningNet } from "./types.ts";
 
 class Libp2pNet implements RunningNet {

@@ -18,7 +18,7 @@ import { decodeMetadata, memberKey } from "../../membership/metadata.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import { rosterNamespace, statementEntry } from "../../state/statements.ts";
 import { decodeGrant, ranks, signGrant } from "../../trust/statement.ts";
-import { getRegister } from "../../types/register.ts";
+import { getRegister } from "../../crdt/register.ts";
 import type { NodeFiles, Target } from "../step.ts";
 
 /** Turns `owner.key` into `root.key`, and the origin of the network into the founder's grant. Other members have neither. */

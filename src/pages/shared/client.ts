@@ -1,5 +1,5 @@
-import type { Client } from "../../api/client.ts";
-import { createFetchClient } from "../../api/client-fetch.ts";
+import type { Client } from "../../api/client/client.ts";
+import { createFetchClient } from "../../api/client/fetch.ts";
 import type { Route } from "../../api/route.ts";
 
 /** Calls the routes that the server of this page offers, with the cookie of its session. */

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
 import { State } from "../../../src/state/state.ts";
-import { registerEntry } from "../../../src/types/register.ts";
+import { registerEntry } from "../../../src/crdt/register.ts";
 import { startFixture } from "../../support/api-server.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, test } from "vitest";
 import { checkRestart } from "../../../src/features/admin/start-again.ts";
-import { waitForExit } from "../../../src/host/process-exit.ts";
+import { waitForExit } from "../../../src/host/process/process-exit.ts";
 import { outcomeOf, run, start, temporaryFolder } from "../../support/cli-process.ts";
 import { startChild } from "../../support/child-process.ts";
 import { runPiped } from "../../support/cli-terminal.ts";
@@ -153,7 +153,7 @@ test("a daemon that could not start again refuses to restart", async () => {
 
 test("down names the process that has the directory but does not answer, and how to end it", async () => {
   using folder = temporaryFolder();
-  const child = startChild("host/lock-child.ts", [folder.path]);
+  const child = startChild("host/data-dir/lock-child.ts", [folder.path]);
   child.say("go");
   await child.line((line) => line === "held");
   const { code, err } = await runPiped(["down"], folder.path);

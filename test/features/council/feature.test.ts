@@ -9,7 +9,7 @@ import type { CouncilView } from "../../../src/features/council/routes.ts";
 import { callJsonRoute, callRoute, type RunningFeature } from "../../../src/features/feature.ts";
 import type { RunningNet } from "../../../src/host/net/types.ts";
 import { systemClock } from "../../../src/host/system.ts";
-import { multiValueWrite } from "../../../src/types/multi-value.ts";
+import { multiValueWrite } from "../../../src/crdt/multi-value.ts";
 import { otherMember } from "../../support/other-member.ts";
 import { createFeatureContext, grantTo } from "../../support/feature-context.ts";
 

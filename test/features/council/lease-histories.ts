@@ -7,10 +7,10 @@ import {
   keepLease,
   type LeaseHolderDeps,
   waitForLease,
-} from "../../../src/core/lease-holder.ts";
+} from "../../../src/features/council/lease-holder.ts";
 import { Leases } from "../../../src/features/council/leases.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
-import type { ProcessClock } from "../../sim/virtual-clock.ts";
+import type { ProcessClock } from "../../../sim/virtual-clock.ts";
 import { type Machine, Machines, type PlantedBug } from "./machines.ts";
 
 export type LeaseHistoryResult = {

@@ -9,9 +9,9 @@ import { createVoters } from "../../../src/features/council/voter-change.ts";
 import type { VoterSet } from "../../../src/features/council/voters.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { Clock, PeerId, Random } from "../../../src/core/ports.ts";
-import { Prng } from "../../sim/prng.ts";
-import { SimDisk } from "../../sim/sim-disk.ts";
-import { ProcessClock, VirtualTime } from "../../sim/virtual-clock.ts";
+import { Prng } from "../../../sim/prng.ts";
+import { SimDisk } from "../../../sim/sim-disk.ts";
+import { ProcessClock, VirtualTime } from "../../../sim/virtual-clock.ts";
 
 export const plantedBugs = [
   "forgotten flush",

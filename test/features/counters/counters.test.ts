@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import type { Client } from "../../../src/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { CounterItem, CounterList, CounterResult } from "../../../src/features/counters/routes.ts";
 import { ask, errorCode, type Fixture, startFixture } from "../../support/api-server.ts";
 import { expectSchema } from "../../support/schema-check.ts";

@@ -18,7 +18,7 @@ import {
   type DocPiece,
   encodeDocCheckpoint,
   piecesOf,
-} from "../../../src/types/text.ts";
+} from "../../../src/crdt/text.ts";
 import { DocNode, key, letter, updateOf, viewOf } from "./sample-updates.ts";
 
 const noEntries = Object.assign([], { select: () => [] });

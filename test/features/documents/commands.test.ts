@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Client, createClient } from "../../../src/client.ts";
+import { type Client, createClient } from "../../../src/client/client.ts";
 import {
   type Fake,
   run,

@@ -5,7 +5,7 @@ import { Documents } from "../../../src/features/documents/documents.ts";
 import { createDocWorker } from "../../../src/features/documents/worker-client.ts";
 import { createMetrics } from "../../../src/host/metrics.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
-import type { WorkerThread } from "../../../src/host/worker-thread.ts";
+import type { WorkerThread } from "../../../src/host/process/worker-thread.ts";
 import type { State } from "../../../src/state/state.ts";
 import type { Write } from "../../../src/state/write.ts";
 import { openState, somePeer, testWriter, wallMs } from "../../state/fixture.ts";

@@ -9,7 +9,7 @@ import {
   type DocStruct,
   encodeDocUpdate,
   type YjsId,
-} from "../../../src/types/text.ts";
+} from "../../../src/crdt/text.ts";
 
 export const key = "notes";
 

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { limits } from "../../../src/core/limits.ts";
 import { YjsText } from "../../../src/features/documents/yjs-text.ts";
-import type { DocPiece, DocStruct, YjsId } from "../../../src/types/text.ts";
+import type { DocPiece, DocStruct, YjsId } from "../../../src/crdt/text.ts";
 import { DocNode, inOrder, letter, updateOf, viewOf } from "./sample-updates.ts";
 
 const act = fc.record({

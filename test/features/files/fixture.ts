@@ -5,7 +5,7 @@ import { create as createDigest } from "multiformats/hashes/digest";
 import type { Metrics, Store } from "../../../src/core/ports.ts";
 import { BlockStore } from "../../../src/features/files/blocks/block-store.ts";
 import { sha256Of } from "../../../src/features/files/blocks/cid.ts";
-import { openLmdbStore } from "../../../src/host/lmdb-store.ts";
+import { openLmdbStore } from "../../../src/host/store/lmdb-store.ts";
 import { createMetrics } from "../../../src/host/metrics.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { silentLog } from "../../support/silent-log.ts";

@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
 import { limits } from "../../../src/core/limits.ts";
 import { publishFreeSpace, readFreeSpace } from "../../../src/features/files/free-space.ts";
-import { registerEntry } from "../../../src/types/register.ts";
+import { registerEntry } from "../../../src/crdt/register.ts";
 import { createFeatureContext } from "../../support/feature-context.ts";
 
 async function started() {

@@ -7,7 +7,7 @@ import { Hooks } from "../../../src/features/hooks/hooks.ts";
 import { hookLimits } from "../../../src/features/hooks/limits.ts";
 import type { HookEvent, HookRequest } from "../../../src/features/hooks/routes.ts";
 import { systemClock } from "../../../src/host/system.ts";
-import { registerEntry } from "../../../src/types/register.ts";
+import { registerEntry } from "../../../src/crdt/register.ts";
 import { testWriter } from "../../state/fixture.ts";
 import { hurriedClock, until } from "../../support/api-server.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../../support/feature-context.ts";

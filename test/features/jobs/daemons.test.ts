@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { exitCodes } from "../../../src/core/errors.ts";
-import { fillIn } from "../../../src/features/jobs/job-requests.ts";
+import { fillIn } from "../../../src/features/jobs/commands/job-requests.ts";
 import { start } from "../../support/cli-process.ts";
 import { runPiped } from "../../support/cli-terminal.ts";
 import { coterie } from "../../support/coterie-command.ts";

@@ -1,7 +1,7 @@
 import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
-import type { Job } from "../../../src/features/jobs/job.ts";
-import { type OutputDeps, readJobOutput } from "../../../src/features/jobs/job-output.ts";
+import type { Job } from "../../../src/features/jobs/submitter/job.ts";
+import { type OutputDeps, readJobOutput } from "../../../src/features/jobs/submitter/job-output.ts";
 import { channelPair } from "../../../src/features/services/tunnel.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { silentLog } from "../../support/silent-log.ts";

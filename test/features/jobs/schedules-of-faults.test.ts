@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { isLive } from "../../../src/features/jobs/job.ts";
+import { isLive } from "../../../src/features/jobs/submitter/job.ts";
 import { JobNetwork } from "./job-network.ts";
 
 const faultsMs = 120_000;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { jobLimits } from "../../../src/features/jobs/limits.ts";
-import { type WhyDeps, whyNotRunning } from "../../../src/features/jobs/why.ts";
+import { type WhyDeps, whyNotRunning } from "../../../src/features/jobs/submitter/why.ts";
 import { JobNetwork, type Member } from "./job-network.ts";
 
 /** One member, which runs its own jobs. */

@@ -1,4 +1,4 @@
-import { valueBody } from "../../../src/api/client.ts";
+import { valueBody } from "../../../src/api/client/client.ts";
 import {
   afterAll,
   beforeAll,
@@ -9,7 +9,7 @@ import {
   test,
   vi,
 } from "vitest";
-import type { Client } from "../../../src/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { ImportProgress } from "../../../src/features/kv/import-progress.ts";
 import type { KvOp } from "../../../src/features/kv/write-operations.ts";
 import type { LocalBatch, State } from "../../../src/state/state.ts";

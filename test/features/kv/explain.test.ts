@@ -1,6 +1,6 @@
-import { valueBody } from "../../../src/api/client.ts";
+import { valueBody } from "../../../src/api/client/client.ts";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import type { Client } from "../../../src/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { encodeValue } from "../../../src/core/value.ts";
 import { Explanation } from "../../../src/features/kv/explain.ts";
 import { somePeer } from "../../state/fixture.ts";

@@ -1,4 +1,4 @@
-import { valueBody } from "../../../src/api/client.ts";
+import { valueBody } from "../../../src/api/client/client.ts";
 import fc from "fast-check";
 import { Compile } from "typebox/schema";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
@@ -6,7 +6,7 @@ import { CoterieError } from "../../../src/core/errors.ts";
 import { limits } from "../../../src/core/limits.ts";
 import { ImportProgress } from "../../../src/features/kv/import-progress.ts";
 import type { Write } from "../../../src/state/write.ts";
-import { listRegisters, registerEntry, type RegisterRecord } from "../../../src/types/register.ts";
+import { listRegisters, registerEntry, type RegisterRecord } from "../../../src/crdt/register.ts";
 import {
   ask,
   chunked,

@@ -1,9 +1,9 @@
-import { valueBody } from "../../../src/api/client.ts";
+import { valueBody } from "../../../src/api/client/client.ts";
 import { WriteResult } from "../../../src/api/schema.ts";
 import { encodeValue } from "../../../src/core/value.ts";
 import { MultiItem, MultiList } from "../../../src/features/kv/multi-values.ts";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import type { Client } from "../../../src/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { type Fixture, startFixture } from "../../support/api-server.ts";
 import { receiveFromOther } from "../../support/other-member.ts";
 import { expectSchema } from "../../support/schema-check.ts";

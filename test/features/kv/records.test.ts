@@ -5,7 +5,7 @@ import { decodeValue, type Value } from "../../../src/core/value.ts";
 import { exportLine } from "../../../src/features/kv/import.ts";
 import { kvItemText } from "../../../src/features/kv/routes.ts";
 import { parseImportLine } from "../../../src/features/kv/write-operations.ts";
-import type { RegisterRecord } from "../../../src/types/register.ts";
+import type { RegisterRecord } from "../../../src/crdt/register.ts";
 
 const anyValue: fc.Arbitrary<Value> = fc.record({
   kind: fc.constantFrom("text", "json", "bytes"),

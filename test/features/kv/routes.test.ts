@@ -1,10 +1,10 @@
-import { valueBody } from "../../../src/api/client.ts";
+import { valueBody } from "../../../src/api/client/client.ts";
 import { Compile } from "typebox/schema";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { WriteResult } from "../../../src/api/schema.ts";
 import { limits } from "../../../src/core/limits.ts";
 import { KvItem, KvList } from "../../../src/features/kv/routes.ts";
-import { listRegisters, registerEntry, type RegisterRecord } from "../../../src/types/register.ts";
+import { listRegisters, registerEntry, type RegisterRecord } from "../../../src/crdt/register.ts";
 import { ask, errorCode, type Fixture, startFixture } from "../../support/api-server.ts";
 
 let fixture: Fixture;

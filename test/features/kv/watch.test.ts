@@ -1,12 +1,12 @@
-import { valueBody } from "../../../src/api/client.ts";
+import { valueBody } from "../../../src/api/client/client.ts";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
-import type { Client } from "../../../src/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import type { SseEvent } from "../../../src/api/reply.ts";
 import { encodeValue } from "../../../src/core/value.ts";
 import { WatchEvent } from "../../../src/features/kv/watch.ts";
 import type { RecordChange } from "../../../src/features/records/changes.ts";
-import { registerEntry, registerKeyRef } from "../../../src/types/register.ts";
-import { watchKeys } from "../../../src/types/watch.ts";
+import { registerEntry, registerKeyRef } from "../../../src/crdt/register.ts";
+import { watchKeys } from "../../../src/crdt/watch.ts";
 import {
   ask,
   collect,

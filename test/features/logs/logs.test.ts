@@ -1,6 +1,6 @@
-import { valueBody } from "../../../src/api/client.ts";
+import { valueBody } from "../../../src/api/client/client.ts";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import type { Client } from "../../../src/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { limits } from "../../../src/core/limits.ts";
 import { LogItemView, LogTail } from "../../../src/features/logs/routes.ts";
 import { systemClock } from "../../../src/host/system.ts";

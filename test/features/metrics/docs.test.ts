@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { poolFullPrefix } from "../../../src/host/net/fair-pool.ts";
+import { poolFullPrefix } from "../../../src/host/net/channels/fair-pool.ts";
 import { startFixture } from "../../support/api-server.ts";
 
 const root = join(import.meta.dirname, "../../..");

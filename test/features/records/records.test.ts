@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Client } from "../../../src/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { type RecordChange } from "../../../src/features/records/changes.ts";
 import { RecordItem } from "../../../src/features/records/routes.ts";
 import { type Fixture, startFixture } from "../../support/api-server.ts";

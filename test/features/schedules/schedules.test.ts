@@ -11,7 +11,7 @@ import { Schedules } from "../../../src/features/schedules/schedules.ts";
 import { recordRun } from "../../../src/features/schedules/run-records.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { encodeValue } from "../../../src/core/value.ts";
-import { encodeFields, getRecord, recordKeyRef } from "../../../src/types/record.ts";
+import { encodeFields, getRecord, recordKeyRef } from "../../../src/crdt/record.ts";
 import { stampOf } from "../../state/fixture.ts";
 import { hurriedClock, until } from "../../support/api-server.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../../support/feature-context.ts";

@@ -7,7 +7,7 @@ import {
   encodeTunnelRequest,
   type TunnelChannel,
 } from "../../../src/features/services/tunnel.ts";
-import { registerEntry } from "../../../src/types/register.ts";
+import { registerEntry } from "../../../src/crdt/register.ts";
 import { until } from "../../support/daemon-process.ts";
 import { servicesSummary } from "../../../src/features/services/status.ts";
 import { Cluster } from "./cluster.ts";

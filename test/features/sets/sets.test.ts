@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import type { Client } from "../../../src/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { NameList, WriteResult } from "../../../src/api/schema.ts";
 import { SetElementView, SetElementList } from "../../../src/features/sets/routes.ts";
 import { type Fixture, startFixture } from "../../support/api-server.ts";

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { request } from "node:http";
 import { connect as connectSocket, type Socket } from "node:net";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import type { Client } from "../../../src/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { connect } from "../../../src/browser.ts";
 import { loadConfig } from "../../../src/config/config.ts";
 import { BackupReader } from "../../../src/features/backup/format.ts";

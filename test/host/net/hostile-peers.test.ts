@@ -6,8 +6,8 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { concatBytes, encodeUtf8 } from "../../../src/core/codec.ts";
 import { limits } from "../../../src/core/limits.ts";
-import { encryptionProtocol } from "../../../src/host/net/encryption.ts";
-import { encodeFrameLength } from "../../../src/host/net/frame-stream.ts";
+import { encryptionProtocol } from "../../../src/host/net/libp2p/encryption.ts";
+import { encodeFrameLength } from "../../../src/host/net/channels/frame-stream.ts";
 import {
   chain,
   connectedAll,

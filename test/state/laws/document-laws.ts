@@ -17,7 +17,7 @@ import {
   docRoot,
   docType,
   piecesOf,
-} from "../../../src/types/text.ts";
+} from "../../../src/crdt/text.ts";
 import { stampOf, wallMs, writerBytesOf } from "../fixture.ts";
 import { hostileWriters, type Plan } from "../hostile-entries.ts";
 import type { Law } from "./laws.ts";

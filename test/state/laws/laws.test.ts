@@ -1,4 +1,4 @@
-/** Each law of order and formats with a thousand cases; scripts/measure/laws.ts runs as many as one likes. */
+/** Each law of order and formats with a thousand cases; bench/scenarios/laws.ts runs as many as one likes. */
 import fc from "fast-check";
 import { describe, test } from "vitest";
 import { lawsOfFormats, lawsOfOrder } from "./laws.ts";

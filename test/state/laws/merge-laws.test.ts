@@ -1,4 +1,4 @@
-/** Hundreds of cases of each law; `npm run measure -- laws` runs many more. */
+/** Hundreds of cases of each law; `npm run bench -- laws` runs many more. */
 import fc from "fast-check";
 import { describe, test } from "vitest";
 import { lawsOfCrowds, lawsOfMerge } from "./laws.ts";

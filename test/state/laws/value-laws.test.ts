@@ -1,4 +1,4 @@
-/** A thousand cases of the law of values, shared by the types; scripts/measure/laws.ts runs as many as one likes of each. */
+/** A thousand cases of the law of values, shared by the types; bench/scenarios/laws.ts runs as many as one likes of each. */
 import fc from "fast-check";
 import { describe, test } from "vitest";
 import { lawsOfDocuments, lawsOfValues } from "./laws.ts";

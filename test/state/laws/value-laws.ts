@@ -10,11 +10,11 @@ import {
   type TimestampRange,
 } from "../../../src/state/entry.ts";
 import type { LiveEntry } from "../../../src/state/live-entries.ts";
-import { counterType, readCounter } from "../../../src/types/counter.ts";
-import { LogTail, logType } from "../../../src/types/log.ts";
-import { multiValueType, readMultiValue } from "../../../src/types/multi-value.ts";
-import { readRecord } from "../../../src/types/record.ts";
-import { readElement, setKey, setType } from "../../../src/types/set.ts";
+import { counterType, readCounter } from "../../../src/crdt/counter.ts";
+import { LogTail, logType } from "../../../src/crdt/log.ts";
+import { multiValueType, readMultiValue } from "../../../src/crdt/multi-value.ts";
+import { readRecord } from "../../../src/crdt/record.ts";
+import { readElement, setKey, setType } from "../../../src/crdt/set.ts";
 import { plansOf, someEntry, someStamp } from "../hostile-entries.ts";
 import type { Law } from "./laws.ts";
 import { filled, onlyLive, sentOf } from "./merge-laws.ts";

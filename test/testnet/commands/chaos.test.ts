@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { DataType } from "../../../testnet/model/snapshot.ts";
-import { randomFaults } from "../../../testnet/random-faults.ts";
+import { randomFaults } from "../../../testnet/faults/random-faults.ts";
 import { patient, startTestnet } from "../../support/testnet.ts";
 
 type Report = {

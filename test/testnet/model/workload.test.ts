@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { Client } from "../../../src/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { dataTypes } from "../../../testnet/model/snapshot.ts";
 import { Workload } from "../../../testnet/model/workload.ts";
-import { seededRandom } from "../../../testnet/random-faults.ts";
-import { type LiveNode, LiveTestnet } from "../../../testnet/testnet.ts";
+import { seededRandom } from "../../../testnet/faults/random-faults.ts";
+import { type LiveNode, LiveTestnet } from "../../../testnet/record/testnet.ts";
 
 /** Takes every write and shows none, or answers no write. */
 function forgetfulNode(answers: boolean): LiveNode {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { waitForConvergence, waitForMemberStatus } from "../../../testnet/convergence.ts";
+import { waitForConvergence, waitForMemberStatus } from "../../../testnet/checkers/convergence.ts";
 import { namespacesRefusal } from "../../support/namespaces.ts";
 import { patient, Testnet } from "../../support/testnet.ts";
 import { Model } from "../acknowledged-writes.ts";

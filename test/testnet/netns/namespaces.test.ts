@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { waitForConvergence, waitUntil } from "../../../testnet/convergence.ts";
-import { faultsForNode } from "../../../testnet/faults.ts";
+import { waitForConvergence, waitUntil } from "../../../testnet/checkers/convergence.ts";
+import { faultsForNode } from "../../../testnet/faults/faults.ts";
 import { nftScript } from "../../../testnet/netns/firewall.ts";
-import { isRunning } from "../../../testnet/process.ts";
+import { isRunning } from "../../../testnet/processes/process.ts";
 import { namespacesRefusal } from "../../support/namespaces.ts";
 import { patient, Testnet } from "../../support/testnet.ts";
 import { Model } from "../acknowledged-writes.ts";

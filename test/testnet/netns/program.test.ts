@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { NodeReport } from "../../../testnet/status-report.ts";
-import { historyPath } from "../../../testnet/history-file.ts";
+import type { NodeReport } from "../../../testnet/commands/status-report.ts";
+import { historyPath } from "../../../testnet/record/history-file.ts";
 import { until } from "../../support/daemon-process.ts";
 import { namespacesRefusal } from "../../support/namespaces.ts";
 import { patient, Testnet } from "../../support/testnet.ts";

@@ -2,12 +2,12 @@
 import { expect, test } from "vitest";
 import { CommandContext } from "../../../src/cli/context.ts";
 import { processIo } from "../../../src/cli/output.ts";
-import { TemporaryTestnet } from "../../../testnet/temporary-testnet.ts";
+import { TemporaryTestnet } from "../../../testnet/commands/temporary-testnet.ts";
 import { type PartitionKind, randomPartition } from "../../../testnet/partition-test/partitions.ts";
 import type { Outage } from "../../../testnet/partition-test/rounds.ts";
 import { runRound } from "../../../testnet/partition-test/rounds.ts";
 import { findingText } from "../../../testnet/model/check-history.ts";
-import { seededRandom } from "../../../testnet/random-faults.ts";
+import { seededRandom } from "../../../testnet/faults/random-faults.ts";
 import { launcher, patient, startTestnet } from "../../support/testnet.ts";
 
 const count = 4;

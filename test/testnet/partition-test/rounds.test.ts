@@ -4,7 +4,7 @@ import {
   partitionKinds,
   randomPartition,
 } from "../../../testnet/partition-test/partitions.ts";
-import { seededRandom } from "../../../testnet/random-faults.ts";
+import { seededRandom } from "../../../testnet/faults/random-faults.ts";
 
 test.each([
   [

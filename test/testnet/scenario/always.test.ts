@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { growingHistoryCheck } from "../../../testnet/scenario/always.ts";
-import { historyPath } from "../../../testnet/history-file.ts";
+import { historyPath } from "../../../testnet/record/history-file.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 const leader = {

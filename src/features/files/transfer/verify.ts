@@ -5,7 +5,7 @@ import { CoterieError } from "../../../core/errors.ts";
 import { sha256 } from "../../../core/identity.ts";
 import { limits } from "../../../core/limits.ts";
 import type { HashResult, Hasher } from "../../../core/ports.ts";
-import { WorkerThread } from "../../../host/worker-thread.ts";
+import { WorkerThread } from "../../../host/process/worker-thread.ts";
 
 /** SHA-256 on a thread that starts with the first request. Buffers are transferred to it and back, not copied. */
 export class HashThread implements Hasher {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
 import { errnoOf } from "../../../host/files.ts";
-import { signalGroup } from "../../../host/run-command.ts";
+import { signalGroup } from "../../../host/process/run-command.ts";
 import type { JobToRun } from "./executor.ts";
 import { openPidNamespace, type PidNamespace } from "./pid-namespace.ts";
 import { holdDescriptor, readStatus } from "./sandbox.ts";

@@ -9,7 +9,7 @@ import { closeSync, fstatSync, openSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
-import { signalGroup } from "../../../host/run-command.ts";
+import { signalGroup } from "../../../host/process/run-command.ts";
 import { ifPresent } from "./usage.ts";
 
 export type PidNamespace = {

@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Clock, Log } from "../../../core/ports.ts";
 import { errnoOf } from "../../../host/files.ts";
-import { environmentForPrograms } from "../../../host/service-manager.ts";
+import { environmentForPrograms } from "../../../host/process/service-manager.ts";
 
 export type QueuedJob = {
   /** As `squeue` names it, such as `RUNNING`. */

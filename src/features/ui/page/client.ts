@@ -1,4 +1,4 @@
-import type { Client } from "../../../client.ts";
+import type { Client } from "../../../client/client.ts";
 import { createPageClient } from "../../../pages/shared/client.ts";
 
 /** Calls the routes in `page-routes.ts`. */

@@ -1,5 +1,5 @@
 import type * as Y from "yjs";
-import { hunksBetween, mergeTexts, spliceBetween } from "../../../types/merge-text.ts";
+import { hunksBetween, mergeTexts, spliceBetween } from "../../../crdt/merge-text.ts";
 
 /** The part of `HTMLTextAreaElement` that is used. */
 type Area = {

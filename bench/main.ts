@@ -1,0 +1,53 @@
+/** `npm run bench -- NAME [OPTIONS]` runs one benchmark, by default `speed`. `npm run bench -- list` lists them. */
+import { spawn } from "node:child_process";
+import { join } from "node:path";
+
+const measurements: Readonly<Record<string, string>> = {
+  speed: "latency, throughput and memory; --only NAME selects a part",
+  network: "start, latency, partition and restart of ten nodes",
+  detection: "how fast members notice failures, and how often they are wrong",
+  nat: "how nodes behind routers connect to each other, and how long it takes",
+  "nat-traffic": "writes and files between nodes behind routers",
+  sleep: "how fast laptops agree with the others after they wake in another network",
+  crash: "writes lost when a daemon is killed with -9 under load",
+  files: "copies of shared files after losses and partitions; many small files",
+  "files-crash": "shared files of a daemon that is killed with -9",
+  "files-quota": "disk use and write latency close to the file quota",
+  services: "load balancing, failover and throughput of services",
+  watch: "changes missed by a watcher of a daemon that is killed with -9",
+  links: "latency and throughput between ten programs, with and without shaped links",
+  jobs: "jobs that are lost while members are killed, paused and partitioned",
+  "job-overhead": "a command for each file of a folder, on members and here",
+  council: "histories of councils and leases in virtual time, with planted bugs",
+  "council-speed": "a council next to etcd: swaps, and writes after a member is killed",
+  schedules: "runs of a nightly schedule at the changes of daylight saving time, simulated",
+  histories: "the checker of registers, against published verdicts on etcd",
+  laws: "laws of the replicated state, as property tests with many cases",
+  attacks: "real nodes under attack by a member, and stores damaged at random",
+  hostile: "honest nodes among a majority of hostile ones",
+  "hostile-jobs": "how fast jobs that use too much memory, disk or time are ended",
+  replay: "recorded editing histories as documents",
+  scale: "simulated groups of up to 10,000 nodes, against theory and real daemons",
+};
+/** Simulating 10,000 nodes takes more memory than Node allows by default. */
+const nodeOptions: Readonly<Record<string, readonly string[]>> = {
+  scale: ["--max-old-space-size=12288"],
+};
+
+const words = process.argv.slice(2);
+const [name = "speed", ...options] = words[0]?.startsWith("-") ? ["speed", ...words] : words;
+if (Object.hasOwn(measurements, name)) {
+  const script = join(
+    import.meta.dirname,
+    ["speed", "scale"].includes(name) ? `${name}/run.ts` : `scenarios/${name}.ts`,
+  );
+  const line = [...(nodeOptions[name] ?? []), script, ...options];
+  const child = spawn(process.execPath, line, { stdio: "inherit" });
+  process.on("SIGINT", () => undefined); // the terminal sends Ctrl-C to the child too
+  process.on("SIGTERM", () => child.kill("SIGTERM"));
+  child.on("exit", (code) => (process.exitCode = code ?? 1));
+} else {
+  const list = Object.entries(measurements).map(([key, what]) => `  ${key.padEnd(14)} ${what}\n`);
+  process.stderr.write(`usage: npm run bench -- NAME [OPTIONS]\n\n${list.join("")}`);
+  process.exitCode = name === "list" ? 0 : 2;
+}

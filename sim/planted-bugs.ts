@@ -1,0 +1,125 @@
+/**
+ * Bugs planted on purpose, to prove that the simulator sees such: one change of a module's text while it is loaded, or
+ * for `early-flush` of the simulated disk. The files in `src` stay as they are.
+ */
+import { registerHooks } from "node:module";
+
+type Plant = { readonly file: string; readonly from: string; readonly to: string };
+
+const plants: Readonly<Record<string, Plant | undefined>> = {
+  /** Writes are acknowledged before they are on disk. */
+  "early-flush": undefined,
+  /** Of two entries of one stamp each node keeps the one it had first. */
+  "no-tie-break": {
+    file: "src/state/merge.ts",
+    from: "return compareBytes(x.hash, y.hash) > 0;",
+    to: "return false;",
+  },
+  /** A deletion or choice supersedes what its writer had seen, but not what that had been built on. */
+  "not-transitive": {
+    file: "src/crdt/multi-value.ts",
+    from: "for (const { writer, stamp } of entry.context ?? []) take(writer, stamp);",
+    to: "",
+  },
+  /** Of changes that share a batch the feed tells the first only, when a page ends between them. */
+  "feed-skips": {
+    file: "src/state/change-feed.ts",
+    from: "const from = batchRecordKey(Number((after + 1n) >> 7n));",
+    to: "const from = batchRecordKey(Number((after + 127n) >> 7n));",
+  },
+  /** Each node accepts only the first 256 namespaces that it meets. */
+  "first-namespaces": {
+    file: "src/state/state.ts",
+    from: "const results = bundles.map((accepted) => live.apply(accepted));",
+    to: `const known = new Set(listNamespaces(tx, 256));
+      const results = bundles.map((accepted) => {
+        const { namespace } = accepted.header;
+        if (known.size >= 256 && !known.has(namespace)) return { applied: 0, known: 0 };
+        known.add(namespace);
+        return live.apply(accepted);
+      });`,
+  },
+  /** Deletions are never collected. */
+  "deletions-stay": {
+    file: "src/state/deletion-collector.ts",
+    from: "if (expired.length === 0) return untilNextMs;",
+    to: "return untilNextMs;",
+  },
+  /** A node that was away for longer than deletions are kept exchanges entries as if it had been there. */
+  "returns-as-before": {
+    file: "src/sync/recency.ts",
+    from: "if (isBehind) this.#metRecentMs = wallMs;",
+    to: "if (isBehind) return false;",
+  },
+  /** Such a node takes over the state of the others without saving what they never received. */
+  "unsent-lost": {
+    file: "src/sync/recency.ts",
+    from: "if (stamp <= (theirs.get(bytesKey(writer)) ?? -1n)) obsolete.push(locator);",
+    to: "if (theirs.size > 0) obsolete.push(locator);",
+  },
+  /** It sends its old deletions as they are, and the others do not accept them any more. */
+  "old-deletions-sent": {
+    file: "src/sync/recency.ts",
+    from: "else if (!isOldDeletion) unsent.push(item);",
+    to: "else unsent.push(item); if (1 > 0) continue;",
+  },
+  /** It writes them again at once, over what the others have written since. */
+  "old-deletions-at-once": {
+    file: "src/sync/recency.ts",
+    from: "else if (this.#unsentDeletions.has(bytesKey(item.id))) {",
+    to: "else if (stamp > 0n) {",
+  },
+  /** A suspected member does not contradict. */
+  "no-refutation": {
+    file: "src/membership/local-member.ts",
+    from: "this.#contested = Math.max(this.#contested ?? 0, record.incarnation);",
+    to: "",
+  },
+  /** A node whose clock was set back refuses to write until it has caught up. */
+  "clock-refuses": {
+    file: "src/state/hybrid-clock.ts",
+    from: "const now = timestampAt(wallMs);",
+    to: "const now = timestampAt(wallMs); if (timestampMs(last) > wallMs + 60_000) throw new Error();",
+  },
+  /** Writes without contact keep the timestamps of a clock that was ahead. */
+  "clock-unmoved": {
+    file: "src/state/unshared-writes.ts",
+    from: "if (moves.length === 0) return moves;",
+    to: "if (moves.length < 99) return [];",
+  },
+  /** A node whose clock is ahead of its neighbours' writes with its own time. */
+  "clock-ahead": {
+    file: "src/sync/clock-correction.ts",
+    from: "this.#deps.clock.wallMs() - this.#aheadMs()",
+    to: "this.#deps.clock.wallMs()",
+  },
+  /** The median leaves out the node's own clock, and is the larger one of two. */
+  "clock-median": {
+    file: "src/sync/clock-correction.ts",
+    from: "sorted[Math.floor((sorted.length - 1) / 2)]!",
+    to: "offsets.toSorted((a, b) => a - b)[Math.floor(offsets.length / 2)]!",
+  },
+  /** Reconciliation takes the last range of a message for equal; not found yet, the states of a run are too small. */
+  "range-short": {
+    file: "src/sync/reconcile.ts",
+    from: "for (const range of open) {",
+    to: "for (const range of open.slice(0, -1)) {",
+  },
+};
+
+export const plantNames = Object.keys(plants);
+
+/** From now on the module is loaded with the bug in it; throws when the text to change is not there. */
+export function plantSource(name: string): void {
+  const plant = plants[name];
+  if (plant === undefined) return;
+  registerHooks({
+    load(url, context, nextLoad) {
+      const loaded = nextLoad(url, context);
+      if (!url.endsWith(plant.file)) return loaded;
+      const text = Buffer.from(loaded.source as Uint8Array).toString();
+      if (!text.includes(plant.from)) throw new Error(`${plant.file} has changed: ${name}`);
+      return { ...loaded, source: text.replace(plant.from, () => plant.to) };
+    },
+  });
+}

@@ -1,0 +1,158 @@
+/**
+ * The typed client of the control API, used by the command line, the testnet and other programs. Its types derive from
+ * the routes; at run time it loads nothing but `node:http`, so that a call costs little more than the start of Node.
+ */
+import type { Static, TObject, TSchema } from "typebox";
+import { fetchResponse } from "./http.ts";
+import {
+  type CallOptions,
+  type HttpResponse,
+  type Parse,
+  parseJsonResponse,
+  type RawInput,
+  startDeadline,
+  streamedBody,
+  toRequest,
+  type UntypedClient,
+} from "./request.ts";
+import type { Opening } from "./stream.ts";
+import type { PathParameter, ResponseSpec, Route, RouteName } from "../route.ts";
+import { parseExactly } from "../stored-json.ts";
+import { valueTypes } from "../value-types.ts";
+
+export { type CallOptions, valueBody } from "./request.ts";
+
+const { Agent } = process.getBuiltinModule("node:http"); // see client-http.ts
+
+type QueryInput<Query> = Query extends TObject
+  ? {} extends Static<Query>
+    ? { readonly query?: Static<Query> }
+    : { readonly query: Static<Query> }
+  : unknown;
+
+/** What the client accepts may be read-only at any depth. */
+type Immutable<T> = T extends readonly (infer Item)[]
+  ? readonly Immutable<Item>[]
+  : T extends object
+    ? { readonly [Key in keyof T]: Immutable<T[Key]> }
+    : T;
+
+type BodyInput<Body> = Body extends { as: "json"; schema: infer Schema extends TSchema }
+  ? { readonly json: Immutable<Static<Schema>> }
+  : Body extends { as: "bytes" }
+    ? { readonly type: string; readonly body: Uint8Array | string }
+    : Body extends { as: "stream" }
+      ? { readonly type: string; readonly body: AsyncIterable<Uint8Array> }
+      : unknown;
+
+/** Path parameters by name, then `query`, and `json` or `type` and `body`, as the route has them. */
+export type Input<R> =
+  R extends Route<infer Name, infer Query, infer Body>
+    ? Readonly<Record<PathParameter<Name>, string>> &
+        QueryInput<Query> &
+        BodyInput<Body> &
+        CallOptions
+    : never;
+type InputArguments<R> = {} extends Input<R> ? [input?: Input<R>] : [input: Input<R>];
+
+export type Named<Routes, Name> = Extract<Routes, { readonly name: Name }>;
+type Responding<Routes extends Route, As extends ResponseSpec["as"]> = Extract<
+  Routes,
+  { readonly response: { readonly as: As } }
+>["name"];
+export type Output<R> = R extends {
+  readonly response: { readonly schema: infer Schema extends TSchema };
+}
+  ? Static<Schema>
+  : Uint8Array;
+
+/**
+ * Calls routes by their names: `client.request("GET /v1/kv/{ns}/{key}", { ns: "default", key: "a" })`. Every call rejects
+ * with a `CoterieError`: the daemon's own code and message, `NOT_RUNNING` when nothing listens on the socket, `TIMEOUT`
+ * after `timeoutMs`, `ABORTED` when the signal aborts.
+ */
+export interface Client<Routes extends Route> {
+  /** The JSON of the answer. */
+  request<Name extends Responding<Routes, "json">>(
+    name: Name,
+    ...input: InputArguments<Named<Routes, Name>>
+  ): Promise<Output<Named<Routes, Name>>>;
+  /** Headers and bytes of an answer that is text, or also available as `application/octet-stream`. */
+  requestBytes<Name extends Responding<Routes, "json" | "text">>(
+    name: Name,
+    ...input: InputArguments<Named<Routes, Name>>
+  ): Promise<HttpResponse>;
+  /**
+   * Events or lines as they arrive, while a streamed body goes up. The request opens when the stream is first read, and
+   * closes when the loop is left.
+   */
+  stream<Name extends Responding<Routes, "events" | "lines">>(
+    name: Name,
+    ...input: InputArguments<Named<Routes, Name>>
+  ): AsyncIterable<Output<Named<Routes, Name>>>;
+  /** The same as raw chunks. */
+  streamBytes<Name extends Responding<Routes, "lines" | "bytes">>(
+    name: Name,
+    ...input: InputArguments<Named<Routes, Name>>
+  ): AsyncIterable<Uint8Array>;
+}
+
+export type ClientOptions = {
+  /**
+   * Returns stored JSON values as `StoredJson`, which has their text. Otherwise they are parsed, so that large integers lose
+   * digits.
+   */
+  readonly exactJson?: boolean;
+  /** Called with what the daemon warns of when it is told to change something, such as a wrong clock. */
+  readonly onWarning?: (text: string) => void;
+};
+
+/**
+ * Connections are kept for some seconds between calls; they do not keep a process alive. A path that changes while the client
+ * is used is given as a function.
+ */
+export function createClient<Routes extends Route>(
+  socketPath: string | (() => string),
+  { exactJson = false, onWarning }: ClientOptions = {},
+): Client<Routes> {
+  const currentPath = typeof socketPath === "string" ? () => socketPath : socketPath;
+  const parse: Parse = exactJson ? parseExactly : JSON.parse;
+  const keeping = new Agent({ keepAlive: true, maxSockets: 64 });
+  // the daemon may close a kept connection just when it is used again, and a POST must not be sent twice
+  const closing = new Agent({ maxSockets: 64 });
+  const fetch = async (name: RouteName, input: RawInput, accept?: string) => {
+    const { signal, cancel } = startDeadline(input);
+    const agent = name.startsWith("POST ") ? closing : keeping;
+    try {
+      return await fetchResponse(
+        { socketPath: currentPath(), agent, signal, onWarning },
+        toRequest(name, input, accept),
+      );
+    } finally {
+      cancel();
+    }
+  };
+  const opening =
+    (options: CallOptions): Opening =>
+    () => {
+      const { signal, cancel } = startDeadline(options);
+      return {
+        connection: { socketPath: currentPath(), agent: false, signal, onWarning },
+        opened: cancel,
+      };
+    };
+  const client: UntypedClient = {
+    request: async (name, input = {}) =>
+      parseJsonResponse((await fetch(name, input)).bytes.toString(), parse),
+    requestBytes: (name, input = {}) => fetch(name, input, valueTypes.bytes),
+    stream: async function* (name, input = {}) {
+      const { streamItems } = await import("./stream.ts");
+      yield* streamItems(opening(input), toRequest(name, input), parse, streamedBody(input));
+    },
+    streamBytes: async function* (name, input = {}) {
+      const { streamChunks } = await import("./stream.ts");
+      yield* streamChunks(opening(input), toRequest(name, input), streamedBody(input));
+    },
+  };
+  return client as Client<Routes>;
+}

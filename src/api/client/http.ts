@@ -1,0 +1,128 @@
+/** HTTP requests of the client over the daemon's socket, and what can go wrong with them as coded errors. */
+import type { Agent, ClientRequest, IncomingMessage } from "node:http";
+import { CoterieError } from "../../core/errors.ts";
+import { abortError, type HttpRequest, type HttpResponse, refusalOf } from "./request.ts";
+
+// An import of node:http reads all its exports, among them getters that load the fetch implementation: 60 ms a call.
+const { request: httpRequest } = process.getBuiltinModule("node:http");
+
+export type Connection = {
+  readonly socketPath: string;
+  /** False opens a connection for this request alone. */
+  readonly agent: Agent | false;
+  readonly signal: AbortSignal;
+  /** Called with a warning of the daemon that came with an answer. */
+  readonly onWarning?: ((text: string) => void) | undefined;
+};
+
+export type OpenRequest = {
+  readonly request: ClientRequest;
+  readonly response: Promise<IncomingMessage>;
+};
+
+const answerBytesMax = 64 * 1024 * 1024;
+
+/** Sends the head; the caller ends the request. The response rejects unless its status is one of success. */
+export function openRequest(connection: Connection, sent: HttpRequest): OpenRequest {
+  const { socketPath, agent, signal } = connection;
+  const headers = { host: "localhost", ...sent.headers };
+  const { method, target: path } = sent;
+  const request = httpRequest({ socketPath, agent, signal, method, path, headers });
+  const answered = new Promise<IncomingMessage>((resolve, reject) => {
+    request.once("response", resolve);
+    request.on("error", reject);
+  });
+  return { request, response: succeeded(answered, connection) };
+}
+
+async function succeeded(
+  answered: Promise<IncomingMessage>,
+  connection: Connection,
+): Promise<IncomingMessage> {
+  const response = await answered.catch((error: unknown) => {
+    throw brokenOff(error, connection);
+  });
+  const warning = response.headers["coterie-warning"];
+  if (typeof warning === "string") connection.onWarning?.(warning);
+  const status = response.statusCode ?? 0;
+  if (status >= 200 && status < 300) return response;
+  throw refusalOf(status, (await collect(response, connection)).toString());
+}
+
+/** A request and the whole of its answer. */
+export async function fetchResponse(
+  connection: Connection,
+  sent: HttpRequest,
+): Promise<HttpResponse & { readonly bytes: Buffer }> {
+  const { request, response } = openRequest(connection, sent);
+  request.end(sent.body);
+  try {
+    const answer = await response;
+    return { headers: answer.headers, bytes: await collect(answer, connection) };
+  } catch (error) {
+    if (!wasClosedWhileIdle(request, sent, error)) throw error;
+    return fetchResponse({ ...connection, agent: false }, sent);
+  }
+}
+
+/** A kept connection may be closed by the daemon in the moment it is used again; what repeats safely is repeated. */
+function wasClosedWhileIdle(request: ClientRequest, sent: HttpRequest, error: unknown): boolean {
+  const cause = error instanceof CoterieError ? error.cause : undefined;
+  const code = (cause as NodeJS.ErrnoException | undefined)?.code;
+  return (
+    request.reusedSocket && sent.method !== "POST" && (code === "ECONNRESET" || code === "EPIPE")
+  );
+}
+
+async function collect(response: IncomingMessage, connection: Connection): Promise<Buffer> {
+  const pieces: Uint8Array[] = [];
+  let length = 0;
+  for await (const piece of chunksOf(response, connection)) {
+    length += piece.length;
+    if (length > answerBytesMax)
+      throw new CoterieError("TOO_LARGE", "the answer is over the limit");
+    pieces.push(piece);
+  }
+  return Buffer.concat(pieces, length);
+}
+
+/** The body as it arrives. Leaving the loop closes the connection. */
+export async function* chunksOf(
+  response: IncomingMessage,
+  connection: Connection,
+): AsyncGenerator<Uint8Array, void> {
+  try {
+    for await (const chunk of response) yield chunk as Uint8Array;
+  } catch (error) {
+    throw brokenOff(error, connection);
+  }
+}
+
+/** Why there was no answer, or not the whole of it. */
+function brokenOff(cause: unknown, { socketPath, signal }: Connection): CoterieError {
+  if (signal.aborted) return abortError(signal.reason);
+  if (cause instanceof CoterieError) return cause;
+  const { code, message } = cause as NodeJS.ErrnoException;
+  switch (code) {
+    case "ENOENT":
+    case "ENOTDIR":
+    case "ECONNREFUSED":
+      return new CoterieError("NOT_RUNNING", `no daemon answers at ${socketPath}`, {
+        hint: "start one with: coterie up",
+        cause,
+      });
+    case "EACCES":
+    case "EPERM":
+      return new CoterieError("REFUSED", `not allowed to open ${socketPath}`, {
+        hint: "run this as the user who started the daemon",
+        cause,
+      });
+    case "EAGAIN":
+      return new CoterieError("OVERLOADED", "the daemon takes no more connections", { cause });
+    default:
+      return new CoterieError("UNREACHABLE", `the daemon broke off: ${message}`, {
+        hint: "find out why with: coterie doctor",
+        cause,
+      });
+  }
+}

@@ -1,0 +1,20 @@
+/** The client of the control API, typed with all routes of the built-in features. */
+import {
+  type Client as ApiClient,
+  type ClientOptions,
+  createClient as create,
+} from "../api/client/client.ts";
+import { type OldMethods, type ServedRoutes, withOldMethods } from "../compat/client.ts";
+
+export type { LogRecord, Status } from "../features/admin/schema.ts";
+export type { LogTail } from "../features/logs/routes.ts";
+export type { InjectedFaults, LinkFaults } from "../features/members/faults.ts";
+export type { Invite } from "../features/members/invitations.ts";
+export type { Identity, Member, Members, Peer, Peers } from "../features/members/routes.ts";
+
+export type Client = ApiClient<ServedRoutes> & OldMethods;
+
+/** Talks to the daemon that listens on the socket (see `controlSocketPath`). Connects when it is first used. */
+export function createClient(socketPath: string | (() => string), options?: ClientOptions): Client {
+  return withOldMethods(create(socketPath, options));
+}

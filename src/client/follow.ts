@@ -1,0 +1,183 @@
+/**
+ * Follows a namespace: a snapshot, then its changes. Runs in browsers too.
+ *
+ * A lost connection is opened again and goes on after the last event (`GET /v1/watch/{ns}` with a cursor). If the store is
+ * another one, or can no longer tell what was deleted, the cursor is refused, and a new snapshot follows.
+ */
+import { pause } from "../api/client/pause.ts";
+import { readPlainFields, readPlainValue } from "../api/plain-value.ts";
+import type { Client } from "./client.ts";
+import { CoterieError, type ErrorCode, toCoterieError } from "../core/errors.ts";
+import type { SnapshotEvent } from "../features/kv/snapshot.ts";
+import type { WatchEvent } from "../features/kv/watch.ts";
+
+export type FollowOptions = {
+  /** Only keys that begin with it. */
+  readonly prefix?: string;
+  /** Only keys of these types, such as `["register", "counter"]`. */
+  readonly types?: readonly string[];
+  /** False leaves out what logs and documents hold, which is one more request for each of their events. */
+  readonly values?: boolean;
+  /** Of the last event of an earlier run: only what changed since, without a snapshot and `ready`. */
+  readonly cursor?: string;
+  /** Ends the loop with an error. To end it from inside, leave it. */
+  readonly signal?: AbortSignal;
+};
+
+type Key = {
+  /** `register`, `multi`, `record`, `counter`, `set`, `log`, `doc`, or one of a plugin. */
+  readonly type: string;
+  readonly key: string;
+  /** Of the set `key`; each element has events of its own. */
+  readonly element?: string;
+  /** Continues after this event, see `FollowOptions`. Missing until `ready`. */
+  readonly cursor?: string;
+};
+
+type KeyEvent = Key &
+  ({ readonly kind: "put"; readonly value: unknown } | { readonly kind: "delete" });
+
+/**
+ * - `put`: what a key holds now. `value` is that of a register, the number of a counter, the fields of a record, all concurrent values of a multi-value
+ *   key, the last 100 items of a log, the text of a document (undefined if it is too large).
+ * - `delete`: a key, or an element of a set, is gone.
+ * - `ready`: everything was there before this event. From here on, events are changes.
+ * - `reset`: forget all keys, since some may have been deleted unnoticed. A new snapshot and another `ready` follow.
+ */
+export type FollowEvent =
+  | KeyEvent
+  | { readonly kind: "ready"; readonly cursor: string }
+  | { readonly kind: "reset" };
+
+/** Errors of a connection that was open, and those while the daemon is not back yet. */
+const lostCodes: readonly ErrorCode[] = ["UNREACHABLE", "SHUTTING_DOWN"];
+const downCodes: readonly ErrorCode[] = [...lostCodes, "NOT_RUNNING", "OVERLOADED", "TIMEOUT"];
+
+/** Before the next attempt; doubles while there is no event. */
+const retryMs = 100;
+const retryMsMax = 3_000;
+
+/** Ends when `closed` aborts. Throws if the daemon does not run at the start; later it waits for it. */
+export async function* followNamespace(
+  client: Client,
+  namespace: string,
+  options: FollowOptions,
+  closed: AbortSignal = new AbortController().signal,
+): AsyncGenerator<FollowEvent, void> {
+  const signal = options.signal === undefined ? closed : AbortSignal.any([options.signal, closed]);
+  const reader = new NamespaceReader(client, namespace, options, signal);
+  let waitMs = retryMs;
+  let retried: readonly ErrorCode[] = lostCodes;
+  for (;;) {
+    try {
+      for await (const event of reader.read()) {
+        yield event;
+        waitMs = retryMs;
+        retried = downCodes;
+      }
+    } catch (error) {
+      if (closed.aborted) return;
+      if (!retried.includes(toCoterieError(error).code)) throw error;
+    }
+    retried = downCodes;
+    await pause(waitMs, signal);
+    waitMs = Math.min(2 * waitMs, retryMsMax);
+  }
+}
+
+/** Reads until the connection is lost, and goes on from there the next time. */
+class NamespaceReader {
+  readonly #client: Client;
+  readonly #query: { readonly prefix?: string; readonly types?: string };
+  readonly #input: { readonly ns: string; readonly signal: AbortSignal };
+  readonly #values: boolean;
+  #cursor: string | undefined;
+  /** The program may have keys from an earlier snapshot. */
+  #isStale: boolean;
+
+  constructor(client: Client, namespace: string, options: FollowOptions, signal: AbortSignal) {
+    const { prefix, types, values = true, cursor } = options;
+    if (types !== undefined && !Array.isArray(types)) {
+      throw new CoterieError("BAD_REQUEST", "types must be a list, such as ['record']");
+    }
+    this.#client = client;
+    this.#query = {
+      ...(prefix === undefined ? {} : { prefix }),
+      ...(types === undefined ? {} : { types: types.join(",") }),
+    };
+    this.#input = { ns: namespace, signal };
+    this.#values = values;
+    this.#cursor = cursor;
+    this.#isStale = cursor !== undefined;
+  }
+
+  async *read(): AsyncGenerator<FollowEvent, void> {
+    if (this.#cursor === undefined) yield* this.#readSnapshot();
+    if (this.#cursor === undefined) return;
+    const query = { ...this.#query, cursor: this.#cursor };
+    try {
+      for await (const change of this.#client.stream("GET /v1/watch/{ns}", {
+        ...this.#input,
+        query,
+      })) {
+        const event = await this.#toEvent(change);
+        this.#cursor = change.cursor;
+        yield { ...event, cursor: change.cursor };
+      }
+    } catch (error) {
+      if (toCoterieError(error).code !== "BAD_CURSOR") throw error;
+      this.#cursor = undefined;
+    }
+  }
+
+  async *#readSnapshot(): AsyncGenerator<FollowEvent, void> {
+    if (this.#isStale) yield { kind: "reset" };
+    this.#isStale = true;
+    const input = { ...this.#input, query: this.#query };
+    for await (const item of this.#client.stream("GET /v1/snapshot/{ns}", input)) {
+      if ("cursor" in item) this.#cursor = item.cursor;
+      else yield await this.#toEvent(item);
+    }
+    if (this.#cursor !== undefined) yield { kind: "ready", cursor: this.#cursor };
+  }
+
+  async #toEvent(change: KeyState): Promise<KeyEvent> {
+    const { type, key, set, element, deleted } = change;
+    const name = element === undefined ? { type, key } : { type, key: set ?? key, element };
+    if (deleted) return { kind: "delete", ...name };
+    switch (type) {
+      case "log":
+      case "doc": {
+        const held = this.#values ? await this.#readContent(type, key) : { value: undefined };
+        return held === undefined ? { kind: "delete", ...name } : { kind: "put", ...name, ...held };
+      }
+      case "counter":
+        return { kind: "put", ...name, value: Number(change.value) };
+      case "record":
+        return { kind: "put", ...name, value: readPlainFields(change.fields ?? {}) };
+      case "multi":
+        return { kind: "put", ...name, value: change.values?.map(readPlainValue) };
+      default:
+        return { kind: "put", ...name, value: readPlainValue(change) };
+    }
+  }
+
+  /** Undefined if it was deleted since. */
+  async #readContent(type: "log" | "doc", key: string): Promise<{ value: unknown } | undefined> {
+    const input = { ...this.#input, key };
+    try {
+      if (type === "doc") {
+        return { value: (await this.#client.request("GET /v1/doc/{ns}/{key}", input)).text };
+      }
+      const { items } = await this.#client.request("GET /v1/log/{ns}/{key}", input);
+      return { value: items.map(readPlainValue) };
+    } catch (error) {
+      const { code } = toCoterieError(error);
+      if (code === "NOT_FOUND") return undefined;
+      if (code === "TOO_LARGE" || code === "TIMEOUT") return { value: undefined };
+      throw error;
+    }
+  }
+}
+
+type KeyState = Exclude<SnapshotEvent, { readonly cursor: string }> | WatchEvent;

@@ -1,0 +1,169 @@
+/**
+ * The client for programs: values by their keys, and everything that changes. It works over any `Client`, so this file and
+ * what it imports run in browsers too.
+ */
+import type { CallOptions } from "../api/client/client.ts";
+import {
+  type Fields,
+  plainFieldChanges,
+  plainValueBody,
+  plainValueProperty,
+  readPlainFields,
+  readPlainValue,
+} from "../api/plain-value.ts";
+import type { Client } from "./client.ts";
+import { toCoterieError } from "../core/errors.ts";
+import type { KvList } from "../features/kv/routes.ts";
+import type { RecordList } from "../features/records/routes.ts";
+import { followNamespace, type FollowEvent, type FollowOptions } from "./follow.ts";
+
+/** A key with its value, as `get` returns it. */
+export type Item = { readonly key: string; readonly value: unknown };
+
+export type Writes = {
+  /** Values by their keys. */
+  readonly put?: Readonly<Record<string, unknown>>;
+  readonly delete?: readonly string[];
+};
+
+/**
+ * Reads and writes the shared state through a node. All methods reject with a `CoterieError`.
+ *
+ * A value is a string, bytes (`Uint8Array`), or anything else that JSON can express. Any member of the network may have written
+ * anything, so values that are read have type `unknown`.
+ */
+export class NodeClient {
+  /** Calls all routes of the node by their names. */
+  readonly client: Client;
+  readonly #closed: AbortSignal | undefined;
+
+  /** `closed` ends all `follow` loops. */
+  constructor(client: Client, closed?: AbortSignal) {
+    this.client = client;
+    this.#closed = closed;
+  }
+
+  /** The value of a key; undefined if there is none. */
+  async get(namespace: string, key: string, options: CallOptions = {}): Promise<unknown> {
+    const input = { ...options, ns: namespace, key };
+    try {
+      return readPlainValue(await this.client.request("GET /v1/kv/{ns}/{key}", input));
+    } catch (error) {
+      if (toCoterieError(error).code === "NOT_FOUND") return undefined;
+      throw error;
+    }
+  }
+
+  /** Resolves once the value is on this node's disk; the other members receive it by themselves. */
+  async put(
+    namespace: string,
+    key: string,
+    value: unknown,
+    options: CallOptions = {},
+  ): Promise<void> {
+    const input = { ...options, ns: namespace, key, ...plainValueBody(value) };
+    await this.client.request("PUT /v1/kv/{ns}/{key}", input);
+  }
+
+  async delete(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
+    await this.client.request("DELETE /v1/kv/{ns}/{key}", { ...options, ns: namespace, key });
+  }
+
+  /** Writes and deletes up to 128 keys at once: every member sees all of it or nothing. */
+  async write(namespace: string, writes: Writes, options: CallOptions = {}): Promise<void> {
+    const ops = [
+      ...Object.entries(writes.put ?? {}).map(([key, value]) => ({
+        key,
+        ...plainValueProperty(value),
+      })),
+      ...(writes.delete ?? []).map((key) => ({ key, delete: true as const })),
+    ];
+    if (ops.length === 0) return;
+    const input = { ...options, ns: namespace, query: { atomic: true }, json: { ops } };
+    await this.client.request("POST /v1/kv/{ns}", input);
+  }
+
+  /** The fields of a record by their names; undefined if there is none. */
+  async getRecord(
+    namespace: string,
+    key: string,
+    options: CallOptions = {},
+  ): Promise<Fields | undefined> {
+    const input = { ...options, ns: namespace, key };
+    try {
+      return readPlainFields(
+        (await this.client.request("GET /v1/record/{ns}/{key}", input)).fields,
+      );
+    } catch (error) {
+      if (toCoterieError(error).code === "NOT_FOUND") return undefined;
+      throw error;
+    }
+  }
+
+  /** All records whose keys begin with `prefix`, in order. */
+  async *listRecords(
+    namespace: string,
+    options: ListOptions = {},
+  ): AsyncGenerator<{ readonly key: string; readonly value: Fields }, void> {
+    const items = allItems(options, (input): Promise<RecordList> =>
+      this.client.request("GET /v1/record/{ns}", { ...input, ns: namespace }),
+    );
+    for await (const { key, fields } of items) yield { key, value: readPlainFields(fields) };
+  }
+
+  /**
+   * Sets fields of a record, and removes those whose value is undefined. The others stay as they are, so members can change different
+   * fields at the same time.
+   */
+  async updateRecord(
+    namespace: string,
+    key: string,
+    fields: Fields,
+    options: CallOptions = {},
+  ): Promise<void> {
+    const input = { ...options, ns: namespace, key, json: plainFieldChanges(fields) };
+    await this.client.request("PATCH /v1/record/{ns}/{key}", input);
+  }
+
+  /** Deletes a record, together with what others change in it at the same time. */
+  async deleteRecord(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
+    await this.client.request("DELETE /v1/record/{ns}/{key}", { ...options, ns: namespace, key });
+  }
+
+  /** All keys that begin with `prefix`, in order. Records and other types have lists of their own. */
+  async *list(namespace: string, options: ListOptions = {}): AsyncGenerator<Item, void> {
+    const items = allItems(options, (input): Promise<KvList> =>
+      this.client.request("GET /v1/kv/{ns}", { ...input, ns: namespace }),
+    );
+    for await (const item of items) yield { key: item.key, value: readPlainValue(item) };
+  }
+
+  /**
+   * First everything that a namespace holds, then `ready`, then changes as they happen, until the loop is left. It outlasts
+   * restarts of the daemon. See `FollowEvent`.
+   */
+  follow(namespace: string, options: FollowOptions = {}): AsyncGenerator<FollowEvent, void> {
+    return followNamespace(this.client, namespace, options, this.#closed);
+  }
+}
+
+type ListOptions = CallOptions & { readonly prefix?: string };
+type PageInput = CallOptions & {
+  readonly query: { readonly prefix: string; readonly after?: string };
+};
+
+/** Yields the items of all pages of a list. */
+async function* allItems<Listed>(
+  { prefix = "", ...options }: ListOptions,
+  readPage: (
+    input: PageInput,
+  ) => Promise<{ readonly items: Listed[]; readonly next: string | null }>,
+): AsyncGenerator<Listed, void> {
+  let after: string | undefined;
+  do {
+    const query = { prefix, ...(after === undefined ? {} : { after }) };
+    const { items, next } = await readPage({ ...options, query });
+    yield* items;
+    after = next ?? undefined;
+  } while (after !== undefined);
+}

@@ -1,0 +1,401 @@
+/**
+ * Runs a node in this process: starts its components in order and stops them in reverse. Everything that can fail at start
+ * fails before the node is visible to anyone.
+ */
+import { resolve } from "node:path";
+import { withOldLogFields } from "../compat/output.ts";
+import { withDeprecated } from "../compat/routes.ts";
+import type { ConfigReload } from "../features/admin/schema.ts";
+import type { Route } from "../api/route.ts";
+import { type ApiServer, startApiServer } from "../api/server.ts";
+import { clockProblem } from "../cli/clock-problem.ts";
+import { type Config, diffConfig, type LoadedConfig } from "../config/config.ts";
+import { createClient } from "../client/client.ts";
+import { toHex } from "../core/hex.ts";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
+import { limits } from "../core/limits.ts";
+import { parseByteSize } from "../core/units.ts";
+import type { Clock, Log } from "../core/ports.ts";
+import { Drain } from "./drain.ts";
+import { startFeatures, underWay } from "../features/feature.ts";
+import { readFreeSpace } from "../features/files/free-space.ts";
+import { loadFeatures } from "../features/index.ts";
+import { loadPlugins } from "../features/plugins.ts";
+import {
+  prepareControlSocket,
+  prepareDataDir,
+  removeControlSocket,
+} from "../host/data-dir/data-dir.ts";
+import { removeTemporaryFiles } from "../host/files.ts";
+import { acquireLock, type DataDirLock } from "../host/data-dir/lock.ts";
+import { createLog, type DaemonLog } from "../host/log.ts";
+import { MachineMonitor } from "../host/machine.ts";
+import { createMetrics, readProcessStats } from "../host/metrics.ts";
+import { type RunningNet, startNet } from "../host/net/network.ts";
+import { writeNetwork } from "../host/data-dir/node-files.ts";
+import { systemClock, systemRandom, version } from "../host/system.ts";
+import { Admission } from "../membership/admission.ts";
+import type { Membership } from "../membership/membership.ts";
+import { migrateNode } from "../migrations/index.ts";
+import { NodeClient } from "../client/node-client.ts";
+import { Node } from "../node.ts";
+import type { LogOutput, NodeOptions, OpenNode, ReadyInfo } from "./node-options.ts";
+import { openRepairedState } from "./repair-state.ts";
+import { ensureNode, joinNode, type LoadedNode, readConfig } from "./setup.ts";
+import { Scrubber } from "../state/scrubber.ts";
+import { Roster } from "../trust/roster.ts";
+import type { Grant } from "../trust/statement.ts";
+
+/**
+ * Starts a node in this process, which keeps its signals, exception handlers and output. Throws a coded error if it cannot start.
+ */
+export async function openNode(given: NodeOptions): Promise<OpenNode> {
+  const options = { ...given, dataDir: resolve(given.dataDir) };
+  const { create = true, dataDir, ticket } = options;
+  const name = options.settings?.["node.name"];
+  const target = typeof name === "string" ? { dataDir, name } : { dataDir };
+  const { log } = openLog({ level: "info", format: "auto" }, options.log);
+  await migrateNode(dataDir, (line) => log.child("migration").info(line));
+  const joined = ticket === undefined ? undefined : await joinNode({ ...target, ticket });
+  const { node, created } = await ensureNode({ ...target, create });
+  prepareDataDir(dataDir);
+  const lock = await acquireLock(dataDir);
+  const running = new RunningNode(options, node, lock);
+  try {
+    await removeTemporaryFiles(dataDir);
+    await running.start();
+    if (running.stopped.aborted) {
+      throw new CoterieError("ABORTED", "the node was stopped while it started");
+    }
+  } catch (error) {
+    await running.stop();
+    throw error;
+  }
+  const info = running.readyInfo(created);
+  return Object.assign(new NodeClient(createClient(info.socketPath), running.stopped), {
+    info: joined?.left === undefined ? info : { ...info, left: joined.left },
+    log: running.log,
+    drain: (withinMs: number) => running.drain.run(withinMs),
+    untilInSync: (withinMs: number) => running.untilInSync(withinMs),
+    stop: () => running.stop(),
+  });
+}
+
+class RunningNode {
+  readonly #options: NodeOptions;
+  readonly #node: LoadedNode;
+  /** What has been started, in order; stopped in reverse. */
+  readonly #started: { readonly name: string; stop(): void | Promise<void> }[] = [];
+  #settings: LoadedConfig | undefined;
+  #logs: DaemonLog | undefined;
+  #net: RunningNet | undefined;
+  #replica: Node | undefined;
+  #membership: Membership | undefined;
+  #socketPath = "";
+  #starting: Promise<void> = Promise.resolve();
+  #stopping: Promise<void> | undefined;
+  /**
+   * Until a node whose store has failed is stopped, its timers still read the store. Their errors must not end the process. Timers that
+   * are left once it is stopped do not run.
+   */
+  readonly #clock: Clock = {
+    ...systemClock,
+    after: (delayMs, run) =>
+      systemClock.after(delayMs, () => {
+        if (this.#isStoreClosed) return;
+        try {
+          run();
+        } catch (error) {
+          if (!this.#hasStoreFailed) throw error;
+          this.log.debug("a timer failed", { reason: toCoterieError(error).message });
+        }
+      }),
+  };
+  /** Of each component that has work: refuses more of it, and returns what is under way. */
+  readonly #refuseWork: (() => readonly string[])[] = [];
+  readonly drain = new Drain({
+    clock: this.#clock,
+    log: () => this.log,
+    refuseWork: () => this.#refuseWork.flatMap((refuse) => refuse()),
+  });
+  readonly #stopped = new AbortController();
+  #hasStoreFailed = false;
+  #isStoreClosed = false;
+
+  constructor(options: NodeOptions, node: LoadedNode, lock: DataDirLock) {
+    this.#options = options;
+    this.#node = node;
+    this.#started.push({ name: "lock", stop: () => lock.release() });
+  }
+
+  get #config(): LoadedConfig {
+    if (this.#settings === undefined) throw new Error("the configuration is not loaded yet");
+    return this.#settings;
+  }
+
+  get log(): Log {
+    if (this.#logs === undefined) throw new Error("the log is not open yet");
+    return this.#logs.log;
+  }
+
+  start(): Promise<void> {
+    this.#starting = this.#startAll();
+    return this.#starting;
+  }
+
+  async #startAll(): Promise<void> {
+    const { dataDir, settings, enableFaults = false, log } = this.#options;
+    this.#settings = await readConfig(dataDir, settings);
+    this.#logs = openLog(this.#settings.config.log, log);
+    for (const warning of this.#settings.warnings) this.log.warn(warning);
+    const metrics = createMetrics();
+    const { identity, network, bootstrap, paths, grant, invitation } = this.#node;
+    const roster = new Roster(network.id);
+    if (grant !== undefined) roster.add([grant]);
+    const { store, state } = await this.#openState(roster);
+    this.#started.push({
+      name: "store",
+      stop: () => {
+        this.#isStoreClosed = true;
+        return store.close();
+      },
+    });
+    const scrubber = new Scrubber({ store, clock: this.#clock, log: this.log });
+    scrubber.start();
+    this.#started.push({ name: "scrubber", stop: () => scrubber.stop() });
+    const { config } = this.#settings;
+    const admission = new Admission({
+      clock: this.#clock,
+      log: this.log.child("admission"),
+      metrics,
+      identity,
+      roster,
+      invitation,
+      saveGrant: (latest) => this.#saveGrant(latest),
+    });
+    const machine = new MachineMonitor({
+      clock: this.#clock,
+      log: this.log.child("machine"),
+      cost: () => this.#config.config.network.cost,
+    });
+    void machine.start();
+    this.#started.push({ name: "machine", stop: () => machine.stop() });
+    const net = await startNet({
+      identity,
+      network,
+      gate: admission,
+      ...config.network,
+      bootstrap,
+      addressBookFile: paths.addresses,
+      faults: enableFaults,
+      clock: this.#clock,
+      random: systemRandom,
+      log: this.log.child("net"),
+      metrics,
+    });
+    this.#net = net;
+    this.#started.push({ name: "network", stop: () => net.stop() });
+    const node = new Node({
+      clock: this.#clock,
+      random: systemRandom,
+      log: this.log.child("node"),
+      metrics,
+      store,
+      net,
+      pubsub: net.pubsub,
+      state,
+      identity,
+      network: network.id,
+      admission,
+      syncIntervalMs: () => this.#config.config.sync.intervalMs,
+      probeIntervalMs: () =>
+        machine.isOnBattery ? limits.probeIntervalOnBatteryMs : limits.probeIntervalMs,
+      gracePeriodMs: () => config.state.gracePeriodDays * 86_400_000,
+    });
+    net.onFlood((peer) =>
+      node.penalize(peer, { code: "OVERLOADED", reason: "it sent far more requests than it may" }),
+    );
+    node.start();
+    this.#replica = node;
+    this.#started.push({ name: "node", stop: () => node.stop() });
+    const { members, membership } = node;
+    await membership.join(config.node.name, version, config.labels);
+    this.#membership = membership;
+    this.#started.push({
+      name: "membership",
+      stop: () => membership.goOffline(),
+    });
+    const plugins = await loadPlugins(config.plugins, dataDir);
+    const available = [...(await loadFeatures()), ...plugins.map(({ feature }) => feature)];
+    const features = await startFeatures(available, {
+      clock: this.#clock,
+      random: systemRandom,
+      log: this.log,
+      metrics,
+      store,
+      identity,
+      network,
+      net,
+      node,
+      state,
+      members,
+      membership,
+      admission,
+      machine,
+      paths,
+      config: () => this.#config.config,
+      daemon: {
+        logs: this.#logs,
+        processStats: readProcessStats,
+        faultsEnabled: enableFaults,
+        bootstrap,
+        settings: () => this.#config,
+        reloadConfig: () => this.#reload(),
+        shutdown:
+          this.#options.onShutdown ?? ((ms) => void this.drain.run(ms).then(() => this.stop())),
+        restart: this.#options.onRestart ?? refuseRestart,
+        waitingFor: () => this.drain.waitingFor,
+      },
+    });
+    this.#started.push({ name: "features", stop: () => features.stop() });
+    this.#refuseWork.push(() => features.drain());
+    const routes = withDeprecated(features.routes, {
+      state,
+      freeSpaceOf: (peer) => readFreeSpace(state, peer),
+    });
+    const control = await this.#startControl(routes, metrics, () => {
+      const problem = clockProblem(node.clocks.offsetMs(), node.clocks.neighbours);
+      return problem && `${problem.difference}; ${problem.remedy}`;
+    });
+    this.#started.push({ name: "control", stop: () => control.stop() });
+    this.#refuseWork.push(() => underWay(control.drain(), "request"));
+    this.log.info("ready", {
+      version,
+      peer: identity.peer,
+      network: network.name,
+      addresses: net.addresses().join(" "),
+    });
+  }
+
+  /** See `OpenNode`. */
+  async untilInSync(withinMs: number): Promise<void> {
+    await this.#replica?.untilInSync(withinMs);
+  }
+
+  #openState(roster: Roster): ReturnType<typeof openRepairedState> {
+    const options = {
+      roster,
+      quotaBytes: () => parseByteSize(this.#config.config.state.quota) ?? 0,
+      onFailure: ({ code, message: reason, hint = "" }: CoterieError) => {
+        this.#hasStoreFailed = true;
+        this.log.error("the store has failed", { code, reason, hint });
+        const { onFailure = () => void this.stop() } = this.#options;
+        onFailure(code === "STORE_DAMAGED");
+      },
+    };
+    return openRepairedState(this.#node, options, this.log);
+  }
+
+  #saveGrant({ encoded }: Grant): void {
+    const { paths, network } = this.#node;
+    const record = { keys: network, grant: encoded, invitation: undefined };
+    writeNetwork(paths, record).catch((error: unknown) => {
+      const { code, message: reason } = toCoterieError(error);
+      this.log.warn("could not save this node's grant", { code, reason });
+    });
+  }
+
+  readyInfo(created: boolean): ReadyInfo {
+    const { identity, network } = this.#node;
+    return {
+      peerId: identity.peer,
+      name: this.#config.config.node.name,
+      network: { id: toHex(network.id), name: network.name },
+      addresses: this.#net?.addresses() ?? [],
+      socketPath: this.#socketPath,
+      dataDir: this.#options.dataDir,
+      created,
+      pid: process.pid,
+    };
+  }
+
+  /** Aborts when the node begins to stop. */
+  get stopped(): AbortSignal {
+    return this.#stopped.signal;
+  }
+
+  /** A node that still starts is stopped after that. */
+  stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#stopping ??= this.#starting.catch(() => undefined).then(() => this.#stopAll());
+    return this.#stopping;
+  }
+
+  /** Stops the components in reverse order. One that fails to stop does not keep the others from stopping. */
+  async #stopAll(): Promise<void> {
+    for (const component of this.#started.splice(0).toReversed()) {
+      try {
+        await component.stop();
+      } catch (error) {
+        this.#logs?.log.warn("a component did not stop cleanly", {
+          name: component.name,
+          reason: toCoterieError(error).message,
+        });
+      }
+    }
+  }
+
+  async #startControl(
+    routes: readonly Route[],
+    metrics: ReturnType<typeof createMetrics>,
+    warning: () => string | undefined,
+  ): Promise<ApiServer> {
+    const { dataDir } = this.#options;
+    this.#socketPath = prepareControlSocket(dataDir);
+    this.#started.push({ name: "socket", stop: () => removeControlSocket(dataDir) });
+    return startApiServer({
+      routes,
+      socketPath: this.#socketPath,
+      log: this.log.child("control"),
+      metrics,
+      clock: this.#clock,
+      version,
+      warning,
+    });
+  }
+
+  async #reload(): Promise<ConfigReload> {
+    const next = await readConfig(this.#options.dataDir, this.#options.settings);
+    const diff = diffConfig(this.#config, next);
+    this.#settings = next;
+    if (diff.changed.some(({ key }) => key === "log.level")) {
+      this.#logs?.setLevel(next.config.log.level);
+    }
+    if (diff.changed.some(({ key }) => key === "labels")) {
+      await this.#membership?.setLabels(next.config.labels);
+    }
+    for (const { key, from, to } of diff.changed) {
+      this.log.info("setting changed", {
+        key,
+        from: JSON.stringify(from),
+        to: JSON.stringify(to),
+      });
+    }
+    return diff;
+  }
+}
+
+export async function refuseRestart(): Promise<never> {
+  throw new CoterieError("BAD_RUNTIME", "this node runs inside another program", {
+    hint: "restart that program",
+  });
+}
+
+function openLog({ level, format }: Config["log"], output: LogOutput | undefined): DaemonLog {
+  return createLog({
+    clock: systemClock,
+    level,
+    format: format === "auto" ? (output?.isTTY === true ? "text" : "json") : format,
+    write: (line) => void output?.write(`${withOldLogFields(line)}\n`),
+  });
+}

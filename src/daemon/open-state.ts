@@ -1,0 +1,36 @@
+import type { CoterieError } from "../core/errors.ts";
+import type { Store } from "../core/ports.ts";
+import { openLmdbStore } from "../host/store/lmdb-store.ts";
+import { storeOrigin } from "../host/store/store-origin.ts";
+import { systemRandom } from "../host/system.ts";
+import type { LoadedNode } from "./setup.ts";
+import { State, type StateDeps } from "../state/state.ts";
+import { Roster } from "../trust/roster.ts";
+
+/**
+ * Opens the replicated state; the caller closes the store. Adds the stored statements about members to `roster`. Throws
+ * `STORE_VERSION` and errors of the store.
+ */
+export function openState(
+  { paths, identity, network }: Pick<LoadedNode, "paths" | "identity" | "network">,
+  {
+    roster = new Roster(network.id),
+    quotaBytes,
+    onFailure,
+  }: Pick<StateDeps, "roster" | "quotaBytes"> & {
+    readonly onFailure?: (error: CoterieError) => void;
+  } = {},
+): {
+  store: Store;
+  state: State;
+} {
+  const store = openLmdbStore(paths.store, onFailure);
+  try {
+    const origin = JSON.stringify(storeOrigin(paths.root));
+    const deps = { store, identity, network: network.id, random: systemRandom, origin, roster };
+    return { store, state: new State(quotaBytes === undefined ? deps : { ...deps, quotaBytes }) };
+  } catch (error) {
+    void store.close();
+    throw error;
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Rebuilds a damaged store from the rows that can still be read. Only the batches of entries count. All else follows from them
+ * and is computed again, as if a peer had sent them.
+ *
+ * Other members restore the rest: afterwards the node takes itself for one that was away for long (sync/recency.ts), so it
+ * fetches what it lacks, and drops what others have deleted.
+ */
+import { link, readdir, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { toCoterieError } from "../core/errors.ts";
+import type { Log, Row } from "../core/ports.ts";
+import { damagedStorePrefix } from "../host/data-dir/data-dir.ts";
+import { fileError, syncFolder } from "../host/files.ts";
+import { type FileScan, lmdbDataFile, scanLmdbFile } from "../host/store/lmdb-file.ts";
+import { checkVersion, openLmdbStore } from "../host/store/lmdb-store.ts";
+import { acquireLock } from "../host/data-dir/lock.ts";
+import { systemClock, systemRandom } from "../host/system.ts";
+import { openState } from "./open-state.ts";
+import { type LoadedNode, loadNode } from "./setup.ts";
+import { BatchRecord } from "../state/batch-log.ts";
+import { LeafSet } from "../state/merkle.ts";
+import { State } from "../state/state.ts";
+import { batchNumberOf, metaKey, tables } from "../state/tables.ts";
+import { saveRecency } from "../sync/recency.ts";
+
+type StoredNode = Pick<LoadedNode, "paths" | "identity" | "network">;
+
+export type StateRepair = {
+  /** Number of entries that were kept. */
+  readonly entries: number;
+  readonly damagedRows: number;
+  readonly damagedPages: number;
+  /** The damaged file. */
+  readonly keptIn: string;
+};
+
+/** Metadata that belongs to the damaged store itself. */
+const replacedMetadata = ["schema", "writer", "origin", "salt", "store", "arrival"].map((name) =>
+  Buffer.from(metaKey(name)),
+);
+/** Damaged files that stay until somebody deletes them: the first, and the latest. */
+const keptFilesMax = 3;
+const bundlesAtOnce = 64;
+/** The wall clock for kept entries, later than any timestamp, so that none is quarantined. */
+const wallMsMax = 2 ** 48;
+
+/**
+ * Repairs the store of a stopped node. Returns undefined if it is not damaged. Throws `NOT_INITIALISED`, `ALREADY_RUNNING` and
+ * `STORE_VERSION`.
+ */
+export async function repairNode(dataDir: string): Promise<StateRepair | undefined> {
+  const node = await loadNode(dataDir);
+  const lock = await acquireLock(dataDir);
+  try {
+    return await repairState(node);
+  } finally {
+    lock.release();
+  }
+}
+
+/** See `repairNode`. The caller holds the lock. */
+export async function repairState(node: StoredNode): Promise<StateRepair | undefined> {
+  const { store: folder } = node.paths;
+  const source = join(folder, lmdbDataFile);
+  const newFolder = `${folder}.new`;
+  const time = new Date(systemClock.wallMs()).toISOString().replaceAll(":", "-");
+  const keptIn = join(folder, `${damagedStorePrefix}${time}.mdb`);
+  try {
+    const { scan, live, rows } = readSmallRows(source);
+    if (scan === undefined || !isDamaged(scan)) return undefined;
+    checkVersion(scan);
+    await rm(newFolder, { recursive: true, force: true });
+    const entries = await rebuild(node, newFolder, { source, live, rows });
+    await link(source, keptIn);
+    await rename(join(newFolder, lmdbDataFile), source);
+    await syncFolder(folder);
+    await limitKeptFiles(folder);
+    return { entries, damagedRows: scan.damagedRows, damagedPages: scan.damagedPages, keptIn };
+  } catch (error) {
+    throw fileError("repair", folder, error);
+  } finally {
+    await rm(newFolder, { recursive: true, force: true });
+  }
+}
+
+/** A disk that damages the store again and again would soon be full. */
+async function limitKeptFiles(folder: string): Promise<void> {
+  const kept = (await readdir(folder)).filter((name) => name.startsWith(damagedStorePrefix));
+  for (const name of kept.toSorted().slice(1, 1 - keptFilesMax))
+    await rm(join(folder, name), { force: true });
+}
+
+/** True if the store is truncated. The whole file may still be where it was copied from. */
+function isTruncated({ paths }: Pick<StoredNode, "paths">): boolean {
+  return scanLmdbFile(join(paths.store, lmdbDataFile))?.isTruncated === true;
+}
+
+function isDamaged({ isTruncated: isCut, damagedRows, damagedPages }: FileScan): boolean {
+  return isCut || damagedRows + damagedPages > 0;
+}
+
+type ReadRows = {
+  /** The live entries of batches that also have others, by batch number. */
+  readonly live: ReadonlyMap<number, Uint8Array>;
+  /** Metadata, and the rows of features if all of them can be read. */
+  readonly rows: readonly Row[];
+};
+
+function readSmallRows(source: string): ReadRows & { readonly scan: FileScan | undefined } {
+  const live = new Map<number, Uint8Array>();
+  const metadata: Row[] = [];
+  const features: Row[] = [];
+  const scan = scanLmdbFile(source, (key, value, isStray) => {
+    if (isStray) return; // batches are signed, all else could be forged
+    const [table = 0] = key;
+    if (table === tables.live) live.set(batchNumberOf(key), new Uint8Array(value));
+    if (table !== tables.meta && isStateTable(table)) return;
+    if (replacedMetadata.some((replaced) => replaced.equals(key))) return;
+    const row = { key: new Uint8Array(key), value: new Uint8Array(value) };
+    (table === tables.meta ? metadata : features).push(row);
+  });
+  const areFeaturesWhole = scan?.damagedPages === 0 && [...scan.damagedTables].every(isStateTable);
+  return { scan, live, rows: areFeaturesWhole ? [...metadata, ...features] : metadata };
+}
+
+function isStateTable(table: number): boolean {
+  return Object.values<number>(tables).includes(table);
+}
+
+/** Writes a new store, and returns the number of its entries. */
+async function rebuild(
+  { identity, network }: StoredNode,
+  folder: string,
+  { source, live, rows }: ReadRows & { readonly source: string },
+): Promise<number> {
+  const store = openLmdbStore(folder);
+  try {
+    store.transaction((tx) => {
+      for (const { key, value } of rows) tx.put(key, value);
+    });
+    const options = { store, identity, network: network.id, random: systemRandom };
+    const state = new State({ ...options, origin: "repair" });
+    let bundles: Uint8Array[] = [];
+    let entries = 0;
+    const ingest = (): void => {
+      for (const { applied } of state.ingestAll(bundles, identity.peer, wallMsMax))
+        entries += applied;
+      bundles = [];
+    };
+    scanLmdbFile(source, (key, value) => {
+      if (key[0] !== tables.batches) return;
+      bundles.push(liveBundle(new Uint8Array(value), live.get(batchNumberOf(key))));
+      if (bundles.length === bundlesAtOnce) ingest();
+    });
+    ingest();
+    saveRecency(store, 1);
+    await store.flushed();
+    return entries;
+  } finally {
+    await store.close();
+  }
+}
+
+function liveBundle(bundle: Uint8Array, live: Uint8Array | undefined): Uint8Array {
+  if (live === undefined) return bundle;
+  const record = new BatchRecord(bundle);
+  return record.prune(LeafSet.decode(record.present.count, live));
+}
+
+/** As `openState`, after repairing a damaged store. Throws `STORE_DAMAGED` for a truncated one. */
+export async function openRepairedState(
+  node: StoredNode,
+  options: Parameters<typeof openState>[1],
+  log: Log,
+): Promise<ReturnType<typeof openState>> {
+  try {
+    return openState(node, options);
+  } catch (thrown) {
+    const { code, message: reason } = toCoterieError(thrown);
+    if (code !== "STORE_DAMAGED" || isTruncated(node)) throw thrown;
+    log.error("repairing the store", { reason });
+  }
+  const repair = await repairState(node);
+  log.warn("the store was repaired; other members restore what it lacks", { ...repair });
+  return openState(node, options);
+}

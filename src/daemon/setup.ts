@@ -1,0 +1,353 @@
+/**
+ * What can be done with a data directory while no daemon runs in it. Everything is written under the daemon's own
+ * lock, file by file, each whole or absent, and `network.json` last: a directory is a node once that file is there,
+ * and whatever an interruption leaves before that is completed by running the command again.
+ */
+import { existsSync } from "node:fs";
+import {
+  type ConfigFlags,
+  type ConfigItem,
+  defaultConfigText,
+  isLiveSetting,
+  loadConfig,
+  type LoadedConfig,
+  setConfigValue,
+  unsetConfigValue,
+} from "../config/config.ts";
+import type { TomlFile } from "../config/file.ts";
+import { toHex } from "../core/hex.ts";
+import { equals } from "uint8arrays/equals";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
+import type { Identity } from "../core/identity.ts";
+import { nameProblem } from "../core/names.ts";
+import {
+  createNetwork,
+  decodeTicket,
+  networkNonceBytes,
+  type NetworkRecord,
+  networkSecretBytes,
+  type Ticket,
+} from "../core/network.ts";
+import type { NetworkKeys } from "../core/ports.ts";
+import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../host/data-dir/data-dir.ts";
+import { hasRemains, isUnused, moveNode } from "./leave.ts";
+import { readTextFile, removeTemporaryFiles, writeFileAtomic } from "../host/files.ts";
+import { acquireLock, withLockFile } from "../host/data-dir/lock.ts";
+import {
+  ensureIdentity,
+  ensureRootKey,
+  readBootstrap,
+  readNetwork,
+  readNetworkRootKey,
+  requireIdentity,
+  writeBootstrap,
+  writeNetwork,
+} from "../host/data-dir/node-files.ts";
+import { systemClock, systemRandom } from "../host/system.ts";
+import { decodeGrant, type Grant, originOf, ranks, signGrant } from "../trust/statement.ts";
+
+/** A node as `init` and `join` report it. */
+export type NodeInfo = {
+  readonly peerId: string;
+  readonly name: string;
+  readonly network: { readonly id: string; readonly name: string };
+  readonly dataDir: string;
+};
+
+/** What a daemon needs of its data directory. */
+export type LoadedNode = {
+  readonly paths: DataDirPaths;
+  readonly identity: Identity;
+  readonly network: NetworkKeys;
+  /** Proves that the node is a member; undefined until an admin has admitted it. */
+  readonly grant: Grant | undefined;
+  /** Secret key of the invitation with which it joins. */
+  readonly invitation: Uint8Array | undefined;
+  /** The root key of the network, if this node created it and still has the key. */
+  readonly rootKey: Identity | undefined;
+  /** Addresses with peer ids, from tickets. */
+  readonly bootstrap: readonly string[];
+};
+
+/**
+ * Makes an identity and a private network. Throws `ALREADY_INITIALISED` for a directory that is a node already,
+ * `ALREADY_RUNNING` while another process works on it.
+ */
+export async function initNode(options: {
+  readonly dataDir: string;
+  readonly name?: string;
+  /** The node's name, if not given. */
+  readonly networkName?: string;
+}): Promise<NodeInfo> {
+  return withLock(options.dataDir, async (paths) => {
+    const known = await readNetwork(paths);
+    if (known !== undefined) throw alreadyInitialisedError(paths, known.keys);
+    const nodeName = await ensureConfig(paths, options.name);
+    const networkName = options.networkName ?? nodeName;
+    const problem = nameProblem(networkName);
+    if (problem !== undefined) throw new CoterieError("USAGE", `network name: ${problem}`);
+    const identity = await ensureIdentity(paths);
+    const rootKey = await ensureRootKey(paths);
+    const { keys, origin } = createNetwork({
+      name: networkName,
+      rootSeed: rootKey.seed,
+      secret: systemRandom.bytes(networkSecretBytes),
+      nonce: systemRandom.bytes(networkNonceBytes),
+    });
+    const grant = signGrant(
+      { identity: rootKey, proof: origin },
+      { subject: identity.publicKey, rank: ranks.owner, signedAtMs: systemClock.wallMs() },
+    );
+    await writeBootstrap(paths, []);
+    await writeNetwork(paths, { keys, grant: grant.encoded, invitation: undefined });
+    return nodeInfoOf(paths, identity, nodeName, keys);
+  });
+}
+
+/** A network that a data directory has left. */
+export type LeftNetwork = {
+  readonly name: string;
+  /** Data directory with everything that the node had in this network. */
+  readonly keptIn: string;
+};
+
+/** Makes the directory ready for another network. Throws `NOT_INITIALISED` if it is no node. */
+export async function leaveNetwork(dataDir: string): Promise<LeftNetwork> {
+  const paths = dataDirPaths(dataDir);
+  if (!existsSync(paths.network)) throw notInitialisedError(dataDir);
+  return withLock(dataDir, async () => {
+    const name = await readNetworkName(paths);
+    return { name, keptIn: await moveNode(paths) };
+  });
+}
+
+/** Also of a damaged node, which can be left as well. */
+async function readNetworkName(paths: DataDirPaths): Promise<string> {
+  const record = await readNetwork(paths).catch(() => undefined);
+  return record?.keys.name ?? "unknown";
+}
+
+/** `renewed`: the ticket brought a newer secret of the network this node is in; `merged`: it brought addresses. */
+export type JoinOutcome = "joined" | "merged" | "renewed";
+
+/**
+ * Makes the directory a node of the ticket's network, or adds the ticket's addresses to one. An unused network, such as the
+ * first `coterie up` creates, is left for it. Throws `BAD_TICKET`, `ALREADY_INITIALISED` for a node of another network that is
+ * used, and `WRONG_NETWORK` for an older or contradicting secret.
+ */
+export async function joinNode(options: {
+  readonly dataDir: string;
+  readonly ticket: string;
+  readonly name?: string;
+}): Promise<NodeInfo & { readonly outcome: JoinOutcome; readonly left?: LeftNetwork }> {
+  const ticket = decodeTicket(options.ticket);
+  return withLock(options.dataDir, async (paths) => {
+    const found = await readNetwork(paths);
+    const isOther = found !== undefined && !equals(found.keys.id, ticket.network.id);
+    const left = isOther ? await leaveUnused(paths, found) : undefined;
+    const known = isOther ? undefined : found;
+    const { outcome, record } = applyTicket(known, ticket);
+    const nodeName = await ensureConfig(paths, options.name);
+    const identity = await ensureIdentity(paths);
+    const others = ticket.addresses.filter((address) => !address.endsWith(`/${identity.peer}`));
+    const kept = known === undefined ? [] : await readBootstrap(paths);
+    await writeBootstrap(paths, [...others, ...kept]);
+    if (record !== known) await writeNetwork(paths, record);
+    const info = { ...nodeInfoOf(paths, identity, nodeName, record.keys), outcome };
+    return left === undefined ? info : { ...info, left };
+  });
+}
+
+async function leaveUnused(paths: DataDirPaths, record: NetworkRecord): Promise<LeftNetwork> {
+  if (!(await isUnused(paths, record))) throw alreadyInitialisedError(paths, record.keys);
+  return { name: record.keys.name, keptIn: await moveNode(paths) };
+}
+
+/** What a ticket changes in the record of its network; the known record itself when it stays. */
+function applyTicket(
+  known: NetworkRecord | undefined,
+  { network, invitation }: Ticket,
+): { outcome: JoinOutcome; record: NetworkRecord } {
+  if (known === undefined) {
+    return { outcome: "joined", record: { keys: network, grant: undefined, invitation } };
+  }
+  const ours = known.keys;
+  if (network.epoch > ours.epoch) {
+    const keys = { ...ours, secret: network.secret, epoch: network.epoch };
+    return { outcome: "renewed", record: { ...known, keys } };
+  }
+  if (network.epoch < ours.epoch) {
+    throw new CoterieError(
+      "WRONG_NETWORK",
+      `the ticket has the secret of epoch ${network.epoch}; this node is at ${ours.epoch} already`,
+      { hint: "nothing to do; if this node cannot connect, ask a member for a new ticket" },
+    );
+  }
+  if (equals(ours.secret, network.secret)) {
+    const isAdmitted = known.grant !== undefined;
+    return { outcome: "merged", record: isAdmitted ? known : { ...known, invitation } };
+  }
+  throw new CoterieError(
+    "WRONG_NETWORK",
+    "the ticket names this network but has another secret of the same epoch",
+    { hint: "one of the two is forged: ask the member who gave you the ticket" },
+  );
+}
+
+/** Throws `NOT_INITIALISED`, or `BAD_IDENTITY` or `BAD_DATA_DIR` for what is broken. Takes no lock. */
+export async function loadNode(dataDir: string): Promise<LoadedNode> {
+  const paths = dataDirPaths(dataDir);
+  const record = await readNetwork(paths);
+  if (record === undefined) throw notInitialisedError(dataDir);
+  prepareDataDir(dataDir);
+  const identity = await requireIdentity(paths);
+  const grant = readGrant(paths, record);
+  return {
+    paths,
+    identity,
+    network: record.keys,
+    grant,
+    invitation: record.invitation,
+    rootKey: await readNetworkRootKey(paths, grant && originOf(grant)),
+    bootstrap: await readBootstrap(paths),
+  };
+}
+
+/** Throws `BAD_DATA_DIR` if the file has a grant of another network. */
+function readGrant({ network }: DataDirPaths, { keys, grant }: NetworkRecord): Grant | undefined {
+  try {
+    return grant && decodeGrant(grant, keys.id);
+  } catch (error) {
+    throw new CoterieError("BAD_DATA_DIR", `${network}: ${toCoterieError(error).message}`, {
+      hint: `restore ${network} from a backup, or remove it and join again with a ticket`,
+    });
+  }
+}
+
+/**
+ * The node of a data directory, made first if there is none: what `coterie up` starts with. A name is saved in the
+ * configuration. Throws `ALREADY_RUNNING` if it would change the name of a running daemon, and `NOT_INITIALISED` instead of making a
+ * node if `create` is false.
+ */
+export async function ensureNode(options: {
+  readonly dataDir: string;
+  readonly name?: string;
+  readonly create?: boolean;
+}): Promise<{ node: LoadedNode; created: boolean }> {
+  const { dataDir, name, create = true } = options;
+  try {
+    const node = await loadNode(dataDir);
+    if (name !== undefined) await withLock(dataDir, (paths) => ensureConfig(paths, name));
+    return { node, created: false };
+  } catch (error) {
+    if (!(error instanceof CoterieError && error.code === "NOT_INITIALISED")) throw error;
+    if (!create) {
+      throw new CoterieError("NOT_INITIALISED", `there is no node in ${dataDir}`, {
+        hint: "if it is on another disk, mount that disk; to create a new node, run: coterie up",
+      });
+    }
+  }
+  await initNode(options);
+  return { node: await loadNode(options.dataDir), created: true };
+}
+
+/** The settings a daemon started now would have. Throws `BAD_CONFIG`. */
+export async function readConfig(dataDir: string, flags: ConfigFlags = {}): Promise<LoadedConfig> {
+  const file = await readConfigFile(dataDirPaths(dataDir));
+  return loadConfig({ file, env: process.env, flags });
+}
+
+export async function configShow(dataDir: string): Promise<{ items: ConfigItem[] }> {
+  const { items } = await readConfig(dataDir);
+  return { items: [...items] };
+}
+
+/** Whether a running daemon takes it on a reload, and not only when it starts. */
+type ConfigWrite = { readonly isLive: boolean };
+
+/** Writes one setting to the configuration file; throws `BAD_CONFIG` and leaves the file alone when it is wrong. */
+export async function configSet(dataDir: string, key: string, value: string): Promise<ConfigWrite> {
+  await changeConfig(dataDir, (file) => setConfigValue(file, key, value));
+  return { isLive: isLiveSetting(key) };
+}
+
+/** Takes one setting out of the configuration file; throws as `configSet`. */
+export async function configUnset(dataDir: string, key: string): Promise<ConfigWrite> {
+  await changeConfig(dataDir, (file) => unsetConfigValue(file, key));
+  return { isLive: isLiveSetting(key) };
+}
+
+async function changeConfig(dataDir: string, change: (file: TomlFile) => string): Promise<void> {
+  const paths = dataDirPaths(dataDir);
+  prepareDataDir(dataDir);
+  await withLockFile(paths.configLock, async () => {
+    const known = await readConfigFile(paths);
+    const text = change(known ?? { path: paths.config, text: defaultConfigText() });
+    await writeFileAtomic(paths.config, text);
+  });
+}
+
+async function readConfigFile(paths: DataDirPaths): Promise<TomlFile | undefined> {
+  const text = await readTextFile(paths.config, { code: "BAD_CONFIG" });
+  return text === undefined ? undefined : { path: paths.config, text };
+}
+
+/** Makes the configuration file if there is none, sets the node's name if one is given, and returns the name. */
+function ensureConfig(paths: DataDirPaths, name: string | undefined): Promise<string> {
+  return withLockFile(paths.configLock, async () => {
+    const known = await readConfigFile(paths);
+    const file = known ?? { path: paths.config, text: defaultConfigText() };
+    const text = name === undefined ? file.text : setConfigValue(file, "node.name", name);
+    const { config } = loadConfig({ file: { ...file, text }, env: process.env });
+    if (text !== known?.text) await writeFileAtomic(paths.config, text);
+    return config.node.name;
+  });
+}
+
+async function withLock<T>(dataDir: string, work: (paths: DataDirPaths) => Promise<T>): Promise<T> {
+  prepareDataDir(dataDir);
+  const lock = await acquireLock(dataDir);
+  try {
+    await removeTemporaryFiles(dataDir);
+    const paths = dataDirPaths(dataDir);
+    if (existsSync(paths.restoring)) throw partialRestoreError(dataDir);
+    if (hasRemains(paths)) await moveNode(paths);
+    return await work(paths);
+  } finally {
+    lock.release();
+  }
+}
+
+/** What lies there is of a network that this is not a node of yet, and would be taken for another's. */
+function partialRestoreError(dataDir: string): CoterieError {
+  return new CoterieError("BAD_DATA_DIR", `a restore into ${dataDir} was interrupted`, {
+    hint: "run it again: coterie restore FILE; or remove the folder",
+  });
+}
+
+function alreadyInitialisedError({ root }: DataDirPaths, { name, id }: NetworkKeys): CoterieError {
+  const network = `network ${JSON.stringify(name)} (${toHex(id).slice(0, 12)})`;
+  return new CoterieError("ALREADY_INITIALISED", `${root} already is a node of ${network}`, {
+    hint: "start it with: coterie up; to join another network, first run: coterie leave",
+  });
+}
+
+function notInitialisedError(dataDir: string): CoterieError {
+  return new CoterieError("NOT_INITIALISED", `${dataDir} is not a node yet`, {
+    hint: "run: coterie up, or with a ticket: coterie join",
+  });
+}
+
+function nodeInfoOf(
+  { root }: DataDirPaths,
+  { peer }: Identity,
+  name: string,
+  network: NetworkKeys,
+): NodeInfo {
+  return {
+    peerId: peer,
+    name,
+    network: { id: toHex(network.id), name: network.name },
+    dataDir: root,
+  };
+}

@@ -1,0 +1,85 @@
+/**
+ * What `coterie doctor` examines while no daemon answers. Each part of a start is checked for itself and by the code that `up`
+ * runs, so that the report names everything that would prevent a start.
+ */
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { createServer } from "node:net";
+import { CoterieError } from "../core/errors.ts";
+import { type DoctorCheckResult, runCheck, runDoctor } from "../features/health/doctor.ts";
+import { loadPlugins } from "../features/plugins.ts";
+import { dataDirPaths, prepareControlSocket } from "../host/data-dir/data-dir.ts";
+import { acquireLock, lockHolder } from "../host/data-dir/lock.ts";
+import { listenError } from "../host/net/network.ts";
+import { otherSchemaOf } from "../migrations/index.ts";
+import { stepFrom } from "../migrations/steps.ts";
+import { openState } from "./open-state.ts";
+import { loadNode, readConfig } from "./setup.ts";
+
+export async function offlineDoctor(dataDir: string): Promise<{ checks: DoctorCheckResult[] }> {
+  const general = await runDoctor({ dataDir });
+  const checks = general.filter(({ name }) => name !== "lock");
+  const lock = await startCheck("lock", async () => checkLock(dataDir));
+  const config = await startCheck("config", () => checkConfig(dataDir));
+  checks.push(lock, config);
+  // a daemon that does not answer uses its store and its ports
+  if (lock.verdict !== "ok") return { checks };
+  if (existsSync(dataDirPaths(dataDir).network)) {
+    checks.push(await startCheck("store", () => checkStore(dataDir)));
+  }
+  if (config.verdict === "ok") {
+    checks.push(await startCheck("ports", () => checkPorts(dataDir)));
+  }
+  return { checks };
+}
+
+/** The check resolves with what it found, and throws what a start would throw. */
+function startCheck(name: string, check: () => Promise<string>): Promise<DoctorCheckResult> {
+  return runCheck(name, async () => ({ verdict: "ok", detail: await check(), remedy: null }));
+}
+
+function checkLock(dataDir: string): string {
+  const pid = lockHolder(dataDir);
+  if (pid === undefined) return "no other process uses the data directory";
+  throw new CoterieError("ALREADY_RUNNING", `process ${pid} uses it, but does not answer`, {
+    hint: `end it with: kill ${pid}; if that does not help: kill -9 ${pid}`,
+  });
+}
+
+async function checkConfig(dataDir: string): Promise<string> {
+  const { config, warnings } = await readConfig(dataDir);
+  await loadPlugins(config.plugins, dataDir);
+  return ["valid", ...warnings].join("; ");
+}
+
+/** Also checks the files with the node's keys, and the path of its socket. */
+async function checkStore(dataDir: string): Promise<string> {
+  const schema = otherSchemaOf(dataDirPaths(dataDir));
+  if (schema !== undefined)
+    return `has schema ${stepFrom(schema).schema}; the next start migrates it`;
+  const node = await loadNode(dataDir);
+  const lock = await acquireLock(dataDir);
+  try {
+    prepareControlSocket(dataDir);
+    await openState(node).store.close();
+    return "can be opened";
+  } finally {
+    lock.release();
+  }
+}
+
+async function checkPorts(dataDir: string): Promise<string> {
+  const { listen } = (await readConfig(dataDir)).config.network;
+  for (const address of listen) {
+    const [, , host, , port] = address.split("/");
+    const server = createServer().listen({ host, port: Number(port), ipv6Only: true });
+    try {
+      await once(server, "listening");
+    } catch (error) {
+      throw listenError([address], error);
+    } finally {
+      server.close();
+    }
+  }
+  return `free: ${listen.join(", ")}`;
+}

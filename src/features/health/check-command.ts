@@ -1,0 +1,34 @@
+/**
+ * `coterie status --check`: a health check for scripts and containers. Exit code 0 means healthy, and 1 everything else, a
+ * daemon that does not answer included: Docker reserves the other codes.
+ */
+import type { CommandContext } from "../../cli/context.ts";
+import { escapeText } from "../../cli/format.ts";
+import { exitCodes, toCoterieError } from "../../core/errors.ts";
+import type { Health } from "../admin/schema.ts";
+
+export async function checkHealth(call: CommandContext): Promise<number> {
+  const { out } = call;
+  const health = await requestHealth(call);
+  if (out.json) await out.printJson(health);
+  else {
+    await out.printLine(escapeText(health.summary));
+    for (const { message, hint } of health.problems) {
+      await out.printLine(`- ${escapeText(`${message}; ${call.runnable(hint)}`)}`);
+    }
+  }
+  return health.healthy ? exitCodes.ok : exitCodes.error;
+}
+
+async function requestHealth(call: CommandContext): Promise<Health> {
+  try {
+    return await call.client.request("GET /v1/health");
+  } catch (thrown) {
+    const { message, hint = "more is shown by: coterie doctor" } = toCoterieError(thrown);
+    return {
+      healthy: false,
+      summary: "The daemon does not answer.",
+      problems: [{ message, hint }],
+    };
+  }
+}

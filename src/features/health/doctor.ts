@@ -1,0 +1,343 @@
+/**
+ * The checks of `coterie doctor`, each with a verdict and what to do about it. What lies on disk is looked at here;
+ * what only the running daemon knows it passes in, and without a daemon those checks are skipped.
+ */
+import { readdir, readFile, rm, stat, statfs } from "node:fs/promises";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { toCoterieError } from "../../core/errors.ts";
+import { clockProblem } from "../../cli/clock-problem.ts";
+import { humanDuration, isoTime } from "../../cli/format.ts";
+import { limits } from "../../core/limits.ts";
+import {
+  controlSocketPath,
+  damagedStorePrefix,
+  dataDirPaths,
+} from "../../host/data-dir/data-dir.ts";
+import { errnoOf, fileError, othersMayRead, writeFileAtomic } from "../../host/files.ts";
+import { poolFullPrefix } from "../../host/net/channels/fair-pool.ts";
+import type { HealthProblem, Status } from "../admin/schema.ts";
+
+export type DoctorCheckResult = {
+  readonly name: string;
+  readonly verdict: "ok" | "warn" | "fail" | "skip";
+  readonly detail: string;
+  readonly remedy: string | null;
+};
+
+/** What only the running daemon knows. */
+export type DaemonDiagnostics = {
+  /** Addresses at which others can dial this node. */
+  readonly addresses: readonly string[];
+  readonly connections: number;
+  /** Whether others can connect to this node, and otherwise through which members. */
+  readonly reachability: Status["reachability"];
+  /** Why no member admits this node; undefined if one does. */
+  readonly refusal: HealthProblem | undefined;
+  /** Peers besides this node that it has heard of: members, or addresses from a ticket. */
+  readonly othersKnown: number;
+  readonly routingTableSize: number;
+  /** See `ClockCorrection.offsetMs`; null if no neighbour's clock is known. */
+  readonly clockOffsetMs: number | null;
+  /** Neighbours whose clocks are known. */
+  readonly clocksCompared: number;
+  /** How far the state's stamps lead the wall clock. */
+  readonly clockLeadMs: number;
+  /** False when the last write to the store failed (disk full, read-only). */
+  readonly writable: boolean;
+  readonly quotaProblems: readonly string[];
+  /** Says which members have versions that cannot work with this node's; empty if none has. */
+  readonly incompatible: readonly HealthProblem[];
+  /** True if another process has written with this node's identity since the daemon started. */
+  readonly hasCopy: boolean;
+  /** Counters by name. */
+  readonly counters: Readonly<Record<string, number>>;
+};
+
+export type DoctorInput = {
+  readonly dataDir: string;
+  /** Absent when no daemon runs. */
+  readonly daemon?: DaemonDiagnostics;
+  /** The runtime's version; this process's own if absent. */
+  readonly nodeVersion?: string;
+  /** Bytes free for us on the disk of a path; asked of the file system if absent. */
+  readonly freeBytes?: (path: string) => Promise<number>;
+};
+
+type CheckResult = Omit<DoctorCheckResult, "name">;
+
+const MiB = 1024 * 1024;
+const nodeVersionMin = [22, 19] as const;
+const socketTimeoutMs = 2_000;
+
+function ok(detail: string, remedy: string | null = null): CheckResult {
+  return { verdict: "ok", detail, remedy };
+}
+
+function warn(detail: string, remedy: string): CheckResult {
+  return { verdict: "warn", detail, remedy };
+}
+
+function fail(detail: string, remedy: string | null): CheckResult {
+  return { verdict: "fail", detail, remedy };
+}
+
+/** Never rejects: a check that cannot be made has failed. */
+export function runDoctor(facts: DoctorInput): Promise<DoctorCheckResult[]> {
+  const { dataDir, daemon } = facts;
+  const live = (check: (daemon: DaemonDiagnostics) => CheckResult): CheckResult =>
+    daemon === undefined
+      ? { verdict: "skip", detail: "needs the daemon", remedy: null }
+      : check(daemon);
+  return Promise.all([
+    runCheck("runtime", () => checkRuntime(facts.nodeVersion ?? process.versions.node)),
+    runCheck("data-dir", () => checkWritable(dataDir)),
+    runCheck("lock", async () => {
+      const holder = daemon && (await lockHolder(dataDir));
+      return live(() => checkLock(holder));
+    }),
+    runCheck("key-files", () => checkKeyFiles(dataDir)),
+    runCheck("socket", () => checkSocket(dataDir)),
+    runCheck("addresses", () => live(checkAddresses)),
+    runCheck("reachability", () => live(checkReachability)),
+    runCheck("clock", () => live(checkClock)),
+    runCheck("identity", () => live(checkIdentity)),
+    runCheck("peers", () => live(checkPeers)),
+    runCheck("versions", () => live(checkVersions)),
+    runCheck("dht", () => live(checkDht)),
+    runCheck("capacity", () => live(checkCapacity)),
+    runCheck("state", () => live(checkState)),
+    runCheck("damage", () => checkDamage(dataDir)),
+    runCheck("disk", async () => checkFreeSpace(await (facts.freeBytes ?? freeBytesOf)(dataDir))),
+  ]);
+}
+
+export async function runCheck(
+  name: string,
+  check: () => CheckResult | Promise<CheckResult>,
+): Promise<DoctorCheckResult> {
+  try {
+    return { name, ...(await check()) };
+  } catch (error) {
+    const { message, hint } = toCoterieError(error);
+    return { name, ...fail(message, hint ?? null) };
+  }
+}
+
+function checkRuntime(version: string): CheckResult {
+  const [major = 0, minor = 0] = version.split(".").map(Number);
+  const [oldestMajor, oldestMinor] = nodeVersionMin;
+  if (major > oldestMajor || (major === oldestMajor && minor >= oldestMinor)) {
+    return ok(`Node ${version}`);
+  }
+  return fail(
+    `Node ${version} is too old`,
+    `install Node ${oldestMajor}.${oldestMinor} or later; 24 is best`,
+  );
+}
+
+async function checkWritable(dataDir: string): Promise<CheckResult> {
+  const mode = await modeOf(dataDir);
+  if (mode === undefined) return fail(`${dataDir} does not exist`, "create it with: coterie up");
+  if (othersMayRead(mode)) return fail(`${dataDir} is open to others`, `chmod 700 ${dataDir}`);
+  const probe = join(dataDir, "doctor.probe");
+  await writeFileAtomic(probe, "");
+  await rm(probe, { force: true }); // another doctor may have been there
+  return ok(`${dataDir} is writable`);
+}
+
+/** A repaired store keeps the damaged file (`repairState`). */
+async function checkDamage(dataDir: string): Promise<CheckResult> {
+  const { store } = dataDirPaths(dataDir);
+  const names = await readdir(store).catch((error: unknown): string[] => {
+    if (errnoOf(error) === "ENOENT") return [];
+    throw error;
+  });
+  const [name] = names.filter((one) => one.startsWith(damagedStorePrefix)).toSorted();
+  if (name === undefined) return ok("the store needed no repair");
+  const path = join(store, name);
+  const since = isoTime((await stat(path)).ctimeMs);
+  return warn(
+    `the store was damaged, and repaired at ${since}`,
+    `check the disk, and whether anything is missing; then: rm ${path}`,
+  );
+}
+
+async function lockHolder(dataDir: string): Promise<number> {
+  return Number.parseInt(await readFile(dataDirPaths(dataDir).lockPid, "utf8"), 10);
+}
+
+function checkLock(holder: number | undefined): CheckResult {
+  return holder === process.pid
+    ? ok(`locked by this daemon, process ${holder}`)
+    : fail(`locked by process ${holder}, not by this daemon`, "stop both, then: coterie up");
+}
+
+async function checkKeyFiles(dataDir: string): Promise<CheckResult> {
+  const paths = dataDirPaths(dataDir);
+  const missing: Readonly<Record<string, string>> = {
+    [paths.network]: "coterie init, or with a ticket: coterie join",
+    [paths.identity]: "restore it from a backup, or join again with another --data-dir",
+  };
+  for (const path of [paths.network, paths.identity, paths.rootKey]) {
+    const mode = await modeOf(path);
+    if (mode === undefined && path in missing)
+      return fail(`${path} is missing`, missing[path] ?? null);
+    if (mode !== undefined && othersMayRead(mode)) {
+      return fail(`${path} may be read by others`, `chmod 600 ${path}`);
+    }
+  }
+  return ok("only we may read the keys");
+}
+
+async function modeOf(path: string): Promise<number | undefined> {
+  try {
+    return (await stat(path)).mode;
+  } catch (error) {
+    if (errnoOf(error) === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
+async function checkSocket(dataDir: string): Promise<CheckResult> {
+  const path = controlSocketPath(dataDir);
+  const problem = await socketProblem(path);
+  return problem === undefined ? ok(path) : fail(`no daemon answers (${problem})`, "coterie up");
+}
+
+function socketProblem(path: string): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const socket = connect(path);
+    const done = (problem: string | undefined): void => {
+      socket.destroy();
+      resolve(problem);
+    };
+    socket.once("connect", () => done(undefined));
+    socket.once("error", (error) => done(errnoOf(error) ?? error.message));
+    socket.setTimeout(socketTimeoutMs, () => done("no answer in time"));
+  });
+}
+
+function checkAddresses({ addresses }: DaemonDiagnostics): CheckResult {
+  if (addresses.length === 0) {
+    return fail(
+      "nobody can dial this node",
+      "coterie config set network.listen /ip4/0.0.0.0/tcp/0",
+    );
+  }
+  const shown = addresses.slice(0, 3).join(", ");
+  const loopback = addresses.every((address) => /^\/ip4\/127\.|^\/ip6\/::1\//.test(address));
+  return loopback
+    ? warn(
+        `only this machine can dial it: ${shown}`,
+        "connect the machine, or check network.listen",
+      )
+    : ok(shown);
+}
+
+function checkReachability({ reachability }: DaemonDiagnostics): CheckResult {
+  const { reachable, relays, mapped } = reachability;
+  if (mapped !== null) return ok(`the router lets others connect to this node, at ${mapped}`);
+  if (reachable === null) {
+    return { verdict: "skip", detail: "no member has tried to connect yet", remedy: null };
+  }
+  if (reachable) return ok("other members can connect to this node");
+  const cause = "a router or firewall keeps others from connecting to this node";
+  return relays.length > 0
+    ? ok(`${cause}; they reach it through ${relays.join(", ")}, which is slower for files`)
+    : warn(
+        `${cause}: it is connected only to members that it can reach itself`,
+        "run one member where others can reach it, such as on a rented server, or forward a port of the router to this one and set network.announce",
+      );
+}
+
+function checkClock({ clockOffsetMs, clocksCompared }: DaemonDiagnostics): CheckResult {
+  if (clockOffsetMs === null) {
+    return { verdict: "skip", detail: "no peer's clock is known yet", remedy: null };
+  }
+  const problem = clockProblem(clockOffsetMs, clocksCompared);
+  if (problem === undefined) return ok("within seconds of those of the other members");
+  const { difference, remedy } = problem;
+  return Math.abs(clockOffsetMs) > limits.futureToleranceMs
+    ? fail(difference, remedy)
+    : warn(difference, remedy);
+}
+
+function checkIdentity({ hasCopy }: DaemonDiagnostics): CheckResult {
+  if (!hasCopy) return ok("no other process uses this node's identity");
+  return fail(
+    "another process has used this node's identity since this daemon started",
+    "stop the copy and restart this daemon; a second node needs an identity of its own: coterie restore FILE --new-identity",
+  );
+}
+
+const unreachableRemedy =
+  "check the network and firewalls, or get a new ticket and run: coterie down && coterie join";
+
+function checkPeers({ connections, othersKnown, refusal }: DaemonDiagnostics): CheckResult {
+  if (connections > 0) return ok(`${connections} connected`);
+  if (refusal !== undefined) return warn(`none connected: ${refusal.message}`, refusal.hint);
+  return othersKnown > 0
+    ? warn(`none connected, of ${othersKnown} known`, unreachableRemedy)
+    : ok("none yet: this node is alone in its network", "let others in: coterie invite");
+}
+
+function checkVersions({ incompatible: [problem] }: DaemonDiagnostics): CheckResult {
+  return problem === undefined
+    ? ok("all members seen since the start can work with this node")
+    : fail(problem.message, problem.hint);
+}
+
+function checkDht(daemon: DaemonDiagnostics): CheckResult {
+  const { routingTableSize, connections, othersKnown, refusal } = daemon;
+  if (routingTableSize > 0) return ok(`${routingTableSize} peers in the routing table`);
+  return connections > 0 || othersKnown > 0
+    ? warn("the routing table is empty", refusal?.hint ?? unreachableRemedy)
+    : ok("empty: this node is alone in its network", "let others in: coterie invite");
+}
+
+/** Reports limits that connections, tunnels or transfers have reached. */
+function checkCapacity({ counters }: DaemonDiagnostics): CheckResult {
+  const full = Object.entries(counters).flatMap(([name, count]) =>
+    name.startsWith(poolFullPrefix)
+      ? [`${name.slice(poolFullPrefix.length).replaceAll("_", " ")} (${count} times)`]
+      : [],
+  );
+  if (full.length === 0) return ok("there was always room for peers");
+  return warn(
+    `limits reached since the daemon started: ${full.join(", ")}`,
+    "close connections to services that are not needed; if strangers flood the ports, block them in the firewall",
+  );
+}
+
+function checkState({ writable, clockLeadMs, quotaProblems }: DaemonDiagnostics): CheckResult {
+  if (!writable)
+    return fail("the store takes no writes", "free space on the disk, or make it writable");
+  if (clockLeadMs > limits.futureToleranceMs) {
+    return warn(
+      `timestamps are ${humanDuration(clockLeadMs)} ahead of this machine's clock: members without these entries get new writes only then`,
+      "set the clock if it is behind",
+    );
+  }
+  if (quotaProblems.length > 0) {
+    return warn(
+      quotaProblems.join("; "),
+      "delete what is not needed on the nodes that wrote it, or raise state.quota on all nodes",
+    );
+  }
+  return ok("takes writes");
+}
+
+async function freeBytesOf(path: string): Promise<number> {
+  const { bavail, bsize } = await statfs(path).catch((error: unknown) => {
+    throw fileError("examine the disk of", path, error);
+  });
+  return bavail * bsize;
+}
+
+function checkFreeSpace(freeBytes: number): CheckResult {
+  const detail = `${Math.floor(freeBytes / MiB)} MiB free`;
+  const remedy = "free space on the disk of the data directory";
+  if (freeBytes < 64 * MiB) return fail(detail, remedy);
+  return freeBytes < 1024 * MiB ? warn(detail, remedy) : ok(detail);
+}

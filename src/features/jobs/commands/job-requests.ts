@@ -1,0 +1,90 @@
+/** Makes requests for jobs of the options of `coterie run`. */
+import { existsSync } from "node:fs";
+import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import type { CommandContext } from "../../../cli/context.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { pathError } from "../../../host/files.ts";
+import { stdinName } from "../protocol.ts";
+import type { JobRequest } from "../submitter/submit.ts";
+
+export type RequestOptions = {
+  readonly on?: string;
+  readonly in?: readonly string[];
+  readonly each?: string;
+  readonly cpus?: number;
+  readonly memory?: number;
+  readonly retries?: number;
+};
+
+type StdinPath = { readonly stdin: string | undefined };
+type Input = NonNullable<JobRequest["inputs"]>[number];
+
+/** Writes stdin to a temporary file if it is one of the inputs. */
+export async function saveStdin(
+  stream: NodeJS.ReadStream,
+  inputs: readonly string[],
+): Promise<AsyncDisposable & { readonly path: string | undefined }> {
+  if (!inputs.includes(stdinName)) {
+    return { path: undefined, [Symbol.asyncDispose]: async () => undefined };
+  }
+  const folder = await mkdtemp(join(tmpdir(), "coterie-stdin-"));
+  const path = join(folder, "stdin");
+  await writeFile(path, stream, { mode: 0o600 });
+  return { path, [Symbol.asyncDispose]: () => rm(folder, { recursive: true }) };
+}
+
+async function inputOf(
+  { client }: CommandContext,
+  input: string,
+  stdin: string | undefined,
+): Promise<Input> {
+  if (input === stdinName && stdin !== undefined) return { path: stdin, name: stdinName };
+  if (existsSync(input)) return { path: resolve(input) };
+  if (/^(?:Qm|ba)\w{40,}$/.test(input)) return { share: input };
+  await client.request("GET /v1/shares/{name}", { name: input }).catch((error: unknown) => {
+    if (toCoterieError(error).code !== "NOT_FOUND") throw error;
+    throw new CoterieError("NOT_FOUND", `there is no file ${JSON.stringify(input)}, and no share`);
+  });
+  return { share: input };
+}
+
+/** One job, or one for each file of a folder. Throws `USAGE`, `BAD_FILE` or `NOT_FOUND`. */
+export async function requestsOf(
+  call: CommandContext,
+  words: readonly string[],
+  { cpus, each, in: inputs = [], memory, on, retries, stdin }: RequestOptions & StdinPath,
+): Promise<JobRequest[]> {
+  const { timeout } = call.options;
+  const common = {
+    inputs: await Promise.all(inputs.map((input) => inputOf(call, input, stdin))),
+    ...(on === undefined ? {} : { on }),
+    ...(cpus === undefined ? {} : { cpus }),
+    ...(memory === undefined ? {} : { memoryBytes: memory }),
+    ...(retries === undefined ? {} : { retries }),
+    ...(timeout === undefined ? {} : { timeoutMs: timeout }),
+  };
+  if (each === undefined) return [{ ...common, command: [...words] }];
+  if (!words.some((word) => /\{\.?\}/.test(word))) {
+    throw new CoterieError("USAGE", "with --each, the command needs {} for the name of the file");
+  }
+  const entries = await readdir(each, { withFileTypes: true }).catch((error: unknown) => {
+    throw pathError("read", each, error, "BAD_FILE");
+  });
+  const names = entries.filter((entry) => entry.isFile()).map(({ name }) => name);
+  if (names.length === 0) throw new CoterieError("BAD_REQUEST", `there are no files in ${each}`);
+  return names.toSorted().map((name) => ({
+    ...common,
+    name,
+    command: words.map((word) => fillIn(word, name)),
+    inputs: [{ path: resolve(each, name) }, ...common.inputs],
+  }));
+}
+
+export function fillIn(word: string, name: string): string {
+  const stem = name.replace(/(?<=.)\.[^.]*$/, "");
+  const filled = word.replaceAll(/\{(\.?)\}/g, (_, dot: string) => (dot === "" ? name : stem));
+  // a file named -rf is not an option
+  return word.startsWith("{") && filled.startsWith("-") ? `./${filled}` : filled;
+}

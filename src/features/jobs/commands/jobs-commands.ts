@@ -1,0 +1,142 @@
+/** `coterie jobs`: the jobs that this node submitted. */
+import type { Command } from "../../../cli/command.ts";
+import type { CommandContext } from "../../../cli/context.ts";
+import { escapeText, humanAgo, humanBytes, humanDuration, isoTime } from "../../../cli/format.ts";
+import { limitOption } from "../../../cli/options.ts";
+import type { Column } from "../../../cli/table.ts";
+import { printStreams } from "./print-job.ts";
+import type { JobView } from "../submitter/routes.ts";
+
+const idShown = 8;
+const idArgument = ["<job>", "its id, or the beginning of it"] as const;
+
+export function jobsCommands(jobs: Command): void {
+  jobs.synonyms({ explain: "why", kill: "cancel", output: "logs", rm: "cancel" });
+  jobs
+    .command("ls")
+    .summary("list the latest jobs of this node")
+    .addOption(limitOption())
+    .examples("coterie jobs ls")
+    .run(ls);
+  jobs
+    .command("show")
+    .summary("show a job, its attempts and its results")
+    .argument(...idArgument)
+    .examples("coterie jobs show 3f2a")
+    .run(show);
+  jobs
+    .command("logs")
+    .summary("print what the program of a job wrote")
+    .argument(...idArgument)
+    .option("-f, --follow", "go on until the job has ended")
+    .examples("coterie jobs logs -f 3f2a")
+    .run(logs);
+  jobs
+    .command("cancel")
+    .summary("end a job")
+    .argument(...idArgument)
+    .examples("coterie jobs cancel 3f2a")
+    .run(cancel);
+  jobs
+    .command("why")
+    .summary("show for each member why a job does not run there, or how it failed")
+    .argument(...idArgument)
+    .examples("coterie jobs why 3f2a")
+    .run(why);
+}
+
+function columns(now: number): readonly Column<JobView>[] {
+  return [
+    { title: "JOB", plain: ({ id }) => id, human: ({ id }) => id.slice(0, idShown) },
+    {
+      title: "STATE",
+      plain: ({ state }) => state,
+      style: ({ state }) => (state === "failed" ? "red" : "green"),
+    },
+    { title: "ON", plain: whereText, widthMax: 24 },
+    {
+      title: "SUBMITTED",
+      plain: ({ submittedAt }) => isoTime(submittedAt),
+      human: ({ submittedAt }) => humanAgo(submittedAt, now),
+    },
+    {
+      title: "TOOK",
+      plain: ({ endedAt, submittedAt }) => String((endedAt ?? now) - submittedAt),
+      human: ({ endedAt, submittedAt }) => humanDuration((endedAt ?? now) - submittedAt),
+      right: true,
+    },
+    { title: "COMMAND", plain: ({ spec }) => spec.command.join(" "), widthMax: 48 },
+  ];
+}
+
+function whereText({ attempts }: JobView): string {
+  const last = attempts.at(-1);
+  return last === undefined ? "-" : (last.name ?? last.peerId);
+}
+
+async function ls(
+  { client, out }: CommandContext,
+  { limit }: { readonly limit?: number },
+): Promise<void> {
+  const query = limit === undefined ? {} : { limit };
+  const list = await client.request("GET /v1/jobs", { query });
+  await (out.json ? out.printJson(list) : out.printTable(columns(Date.now()), list.jobs));
+  if (list.jobs.length === 0) out.noteOnTerminal("this node has submitted no jobs");
+}
+
+async function show({ client, out }: CommandContext, id: string): Promise<void> {
+  const job = await client.request("GET /v1/jobs/{id}", { id });
+  if (out.json) return out.printJson(job);
+  const { cpus, command, inputs, memoryBytes, timeoutMs } = job.spec;
+  const { files, stderr, stdout } = job.outcome ?? {};
+  const content = (found: typeof files | typeof stdout): string => {
+    if (!found) return "-";
+    return "cid" in found ? `${found.cid}  ${humanBytes(found.bytes)}` : humanBytes(found.bytes);
+  };
+  const lines = [
+    ["job", job.id],
+    ["state", job.problem === null ? job.state : `${job.state}: ${job.problem}`],
+    ["command", command.join(" ")],
+    ["limits", `${cpus} CPUs, ${humanBytes(memoryBytes)}, ${humanDuration(timeoutMs)}`],
+    ["submitted", isoTime(job.submittedAt)],
+    ["ended", job.endedAt === null ? "-" : isoTime(job.endedAt)],
+    ...inputs.map(({ cid, name }) => ["input", `${cid}  ${name}`]),
+    ["files", content(files)],
+    ["stdout", content(stdout)],
+    ["stderr", content(stderr)],
+    ...job.attempts.map(({ name, peerId, problem, startedAt, state }) => {
+      const text = `${isoTime(startedAt)}  ${name ?? peerId}  ${state}`;
+      return ["attempt", problem === null ? text : `${text}: ${problem}`];
+    }),
+  ];
+  for (const [label = "", text = ""] of lines) {
+    await out.printLine(`${label.padEnd(11)}${escapeText(text)}`);
+  }
+}
+
+async function logs(
+  call: CommandContext,
+  id: string,
+  { follow = false }: { readonly follow?: boolean },
+): Promise<void> {
+  await printStreams(call, id, { follow });
+}
+
+async function cancel({ client, out }: CommandContext, id: string): Promise<void> {
+  const job = await client.request("DELETE /v1/jobs/{id}", { id });
+  if (out.json) await out.printJson(job);
+  else out.note(job.state === "cancelled" ? "the job is cancelled" : `the job had ${job.state}`);
+}
+
+async function why({ client, out }: CommandContext, id: string): Promise<void> {
+  const found = await client.request("GET /v1/jobs/{id}/why", { id });
+  if (out.json) return out.printJson(found);
+  out.noteOnTerminal(`the job is ${found.state}`);
+  await out.printTable(
+    [
+      { title: "MEMBER", plain: ({ name, peerId }) => name ?? peerId, widthMax: 24 },
+      { title: "REASON", plain: ({ reason }) => reason },
+    ],
+    found.members,
+  );
+}

@@ -1,0 +1,62 @@
+/** A job as the member that submitted it keeps it. */
+import { type Static, Type } from "typebox";
+import { jobLimits } from "../limits.ts";
+import { Id, JobSpec, Outcome } from "../protocol.ts";
+
+const NullableText = Type.Union([Type.String(), Type.Null()]);
+
+/** `failed` by itself; `returned` or `lost` through no fault of the job; `unneeded` because another attempt was accepted. */
+const overStates = ["accepted", "failed", "returned", "lost", "unneeded"] as const;
+const liveStates = ["starting", "preparing", "running", "paused", "ended"] as const;
+
+export const Attempt = Type.Object(
+  {
+    id: Id,
+    peerId: Type.String(),
+    state: Type.Enum([...liveStates, ...overStates], {
+      description: "an attempt that has ended is accepted once its result is here",
+    }),
+    startedAt: Type.Number({ description: "Unix ms" }),
+    problem: NullableText,
+  },
+  { title: "JobAttempt" },
+);
+export type Attempt = Static<typeof Attempt>;
+
+export function isLive({ state }: Attempt): boolean {
+  return (liveStates as readonly string[]).includes(state);
+}
+
+export const Retries = Type.Integer({
+  minimum: 0,
+  maximum: jobLimits.retriesMax,
+  description: "how often a job that fails runs again, each time on another member",
+});
+
+export const Job = Type.Object(
+  {
+    id: Id,
+    group: Type.String({ description: "shared by jobs that were submitted together" }),
+    name: Type.Union([Type.String(), Type.Null()], { description: "the file of run --each" }),
+    spec: JobSpec,
+    on: Type.String({ description: "any, tag:KEY, tag:KEY=VALUE or a peer id" }),
+    retries: Retries,
+    state: Type.Enum(["queued", "running", "succeeded", "failed", "cancelled"]),
+    submittedAt: Type.Number({ description: "Unix ms" }),
+    endedAt: Type.Union([Type.Number(), Type.Null()]),
+    attempts: Type.Array(Attempt),
+    outcome: Type.Union([Outcome, Type.Null()], {
+      description: "of the latest attempt whose result is here",
+    }),
+    problem: Type.Union([Type.String(), Type.Null()], {
+      description: "why its result could not be fetched yet",
+    }),
+  },
+  { title: "Job" },
+);
+export type Job = Static<typeof Job>;
+
+/** Why the program failed; undefined if it did not. */
+export function failureOf({ exitCode, reason }: Outcome): string | undefined {
+  return reason ?? (exitCode === 0 ? undefined : `exit code ${exitCode}`);
+}

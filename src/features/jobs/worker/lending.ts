@@ -1,0 +1,145 @@
+/** Whose jobs this node accepts, with how many CPUs and how much memory, and when. Only the control API changes that: never another member. */
+import { access, constants, mkdir, rm } from "node:fs/promises";
+import { basename } from "node:path";
+import { type Static, Type } from "typebox";
+import { validate } from "../../../api/validate.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import type { PeerId } from "../../../core/ports.ts";
+import { errnoOf, pathError, readTextFile, writeFileAtomic } from "../../../host/files.ts";
+import {
+  isAllowed,
+  isDenied,
+  parseAllowRule,
+  resolveAllowRule,
+} from "../../../membership/access.ts";
+import type { FeatureContext } from "../../feature.ts";
+import { Limits } from "../protocol.ts";
+
+const AbsolutePath = Type.String({ pattern: "^/[^\\0]*$", maxLength: 4_096 });
+const Rules = Type.Array(Type.String({ maxLength: 400 }), {
+  maxItems: 64,
+  description: "all, tag:KEY, tag:KEY=VALUE, a name or a peer id",
+});
+
+export const LendingSettings = Type.Object(
+  {
+    to: Rules,
+    cpus: Type.Optional({ ...Limits.cpus, description: "for all jobs together (all)" }),
+    memoryBytes: Type.Optional({
+      ...Limits.memoryBytes,
+      description: "for all jobs together (half of this machine, all of a cluster)",
+    }),
+    when: Type.Enum(["always", "plugged-in", "idle"]),
+    executor: Type.Enum(["process", "slurm"]),
+    folder: Type.Optional({
+      ...AbsolutePath,
+      description: "where jobs run; for a cluster, on a disk that its nodes share",
+    }),
+    programs: Type.Array(AbsolutePath, {
+      maxItems: 32,
+      description: "folders with programs that jobs can read, besides those of the system",
+    }),
+    unsandboxed: Type.Array(Type.String({ maxLength: 128 }), {
+      maxItems: 64,
+      description: "members whose jobs run without a sandbox, with all rights of this user",
+    }),
+  },
+  { title: "LendingSettings", additionalProperties: false },
+);
+export type LendingSettings = Static<typeof LendingSettings>;
+
+const LendingFile = Type.Object({
+  version: Type.Literal(1),
+  ...LendingSettings.properties,
+});
+
+type LendingContext = Pick<FeatureContext, "admission" | "log" | "members" | "net" | "paths">;
+
+export class Lending {
+  readonly #context: LendingContext;
+  #settings: LendingSettings | undefined;
+  #problem: string | undefined;
+
+  constructor(context: LendingContext) {
+    this.#context = context;
+  }
+
+  /** Undefined if this node accepts no jobs. */
+  get settings(): LendingSettings | undefined {
+    return this.#settings;
+  }
+
+  /** Why the file cannot be used, if so. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /** An invalid file does not keep the daemon from starting; then nothing is lent. */
+  async load(): Promise<void> {
+    const { log, paths } = this.#context;
+    try {
+      const text = await readTextFile(paths.lending, { code: "BAD_DATA_DIR", secret: true });
+      if (text === undefined) return;
+      const content: unknown = JSON.parse(text);
+      validate(LendingFile, content, basename(paths.lending));
+      const { version: _version, ...settings } = content as Static<typeof LendingFile>;
+      await this.#makeFolder(settings);
+      this.#settings = settings;
+    } catch (error) {
+      this.#problem = `${basename(paths.lending)} cannot be used: ${toCoterieError(error).message}`;
+      log.error("this node accepts no jobs", { reason: this.#problem });
+    }
+  }
+
+  /** Replaces names of members by their peer ids. Rejects with `BAD_REQUEST`, `NOT_FOUND` or `CONFLICT`. */
+  async change(settings: LendingSettings): Promise<LendingSettings> {
+    const { members, paths } = this.#context;
+    for (const rule of settings.to) resolveAllowRule(rule, this.#context);
+    const saved = {
+      ...settings,
+      to: settings.to.map((rule) => (parseAllowRule(rule) ? rule : members.find(rule))),
+      unsandboxed: settings.unsandboxed.map((name) => members.find(name)),
+    };
+    if (settings.executor === "slurm" && settings.folder === undefined) {
+      throw new CoterieError("BAD_REQUEST", "a cluster needs a folder that its nodes share", {
+        hint: "add --folder DIR",
+      });
+    }
+    await this.#makeFolder(saved);
+    const text = JSON.stringify({ version: 1, ...saved }, undefined, 2);
+    await writeFileAtomic(paths.lending, `${text}\n`);
+    this.#settings = saved;
+    this.#problem = undefined;
+    return saved;
+  }
+
+  /** Only the folder itself: those above it are missing if a disk is not mounted. */
+  async #makeFolder({ folder }: LendingSettings): Promise<void> {
+    if (folder === undefined) return;
+    await mkdir(folder, { mode: 0o700 }).catch((error: unknown) => {
+      if (errnoOf(error) !== "EEXIST") throw pathError("create", folder, error, "BAD_FILE");
+    });
+    await access(folder, constants.W_OK).catch((error: unknown) => {
+      throw pathError("write", folder, error, "BAD_FILE");
+    });
+  }
+
+  async end(): Promise<void> {
+    await rm(this.#context.paths.lending, { force: true });
+    this.#settings = undefined;
+    this.#problem = undefined;
+  }
+
+  /** A node that accepts jobs also runs its own. */
+  isFor(peer: PeerId): boolean {
+    if (this.#settings === undefined) return false;
+    if (peer === this.#context.net.self) return true;
+    const rules = this.#settings.to.flatMap((rule) => parseAllowRule(rule) ?? []);
+    return isAllowed(rules, peer, this.#context);
+  }
+
+  isUnsandboxedFor(peer: PeerId): boolean {
+    if (this.#settings?.unsandboxed.includes(peer) !== true) return false;
+    return peer === this.#context.net.self || !isDenied(peer, this.#context);
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * Where jobs run: gets their inputs, lets an executor run their programs, and adds what these write to the content of this node. The folder
+ * has one for each job, and one for inputs.
+ */
+import { mkdir, open, readdir, readFile, rm, stat, symlink } from "node:fs/promises";
+import { join } from "node:path";
+import { type ErrorCode, toCoterieError } from "../../../core/errors.ts";
+import type { Clock, Log, PeerId } from "../../../core/ports.ts";
+import type { Content, ContentStore } from "../../feature.ts";
+import type { Executor, ExecutorReport, JobExit, JobToRun } from "../executors/executor.ts";
+import { removeJobFolder } from "../executors/job-folder.ts";
+import { InputCache } from "./input-cache.ts";
+import { jobLimits } from "../limits.ts";
+import { followFile } from "./output-reader.ts";
+import { type JobSpec, type LogRequest, type Outcome, stdinName } from "../protocol.ts";
+
+type AttemptToRun = Pick<JobToRun, "id" | "diskBytes" | "isUnsandboxed"> & {
+  readonly spec: JobSpec;
+  readonly submitter: PeerId;
+  /** The inputs are here, and the program begins. */
+  onRunning(): void;
+};
+
+type WorkplaceDeps = {
+  readonly clock: Clock;
+  readonly content: ContentStore;
+  readonly executor: Executor;
+  readonly folder: string;
+  readonly log: Log;
+};
+
+export class Workplace {
+  readonly #deps: WorkplaceDeps;
+  readonly #inputs: InputCache;
+  readonly #stopping = new AbortController();
+
+  constructor(deps: WorkplaceDeps) {
+    this.#deps = deps;
+    this.#inputs = new InputCache({
+      content: deps.content,
+      folder: join(deps.folder, "inputs"),
+      bytesMax: jobLimits.inputCacheBytesMax,
+      signal: this.#stopping.signal,
+    });
+  }
+
+  /** Removes the inputs of earlier jobs, except for those of jobs that go on. */
+  start(resumed: readonly JobSpec[]): Promise<void> {
+    return this.#inputs.start(resumed.flatMap(({ inputs }) => inputs));
+  }
+
+  /** Ends the transfers of inputs. */
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  /** See `Executor`. */
+  get outlivesDaemon(): boolean {
+    return this.#deps.executor.outlivesDaemon;
+  }
+
+  get canPause(): boolean {
+    return this.#deps.executor.setPaused !== undefined;
+  }
+
+  setPaused(isPaused: boolean): void {
+    this.#deps.executor.setPaused?.(isPaused);
+  }
+
+  examine(): Promise<ExecutorReport> {
+    return this.#deps.executor.examine();
+  }
+
+  /** Rejects if the job could not run here, through no fault of its own, or with the signal's reason. */
+  async run(
+    { id, onRunning, spec, submitter, ...job }: AttemptToRun,
+    signal: AbortSignal,
+  ): Promise<Outcome> {
+    const { content, executor } = this.#deps;
+    const folder = this.#folderOf(id);
+    const used: string[] = [];
+    try {
+      const inputs: JobToRun["inputs"][number][] = [];
+      for (const input of spec.inputs) {
+        const path = await this.#inputs.use(input, submitter, signal);
+        used.push(input.cid);
+        inputs.push({ name: input.name, path });
+      }
+      await mkdir(join(folder, "work"), { recursive: true });
+      const stdin = inputs.findIndex(({ name }) => name === stdinName);
+      if (stdin >= 0) await symlink(inputs.splice(stdin, 1)[0]!.path, join(folder, "stdin"));
+      onRunning();
+      const exit = await executor.run({ ...job, ...spec, id, folder, inputs }, signal);
+      return await collect(content, folder, exit, signal);
+    } finally {
+      await this.#cleanUp(() => removeFolder(folder));
+      await this.#cleanUp(() => this.#inputs.release(used));
+    }
+  }
+
+  /** What the program has written; while it runs also what follows. */
+  readOutput({ id, stream }: LogRequest, isRunning: () => boolean): AsyncIterable<Uint8Array> {
+    return followFile(join(this.#folderOf(id), stream), isRunning, this.#deps.clock);
+  }
+
+  /** What cannot be removed does not cost the result. */
+  async #cleanUp(work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      const { message: reason } = toCoterieError(error);
+      this.#deps.log.warn("files of a job could not be removed", { reason });
+    }
+  }
+
+  #folderOf(id: string): string {
+    return join(this.#deps.folder, id);
+  }
+}
+
+async function removeFolder(folder: string): Promise<void> {
+  await rm(folder, { recursive: true, force: true }).catch(() => removeJobFolder(folder));
+}
+
+/** Errors that the job would meet again. */
+const resultErrors: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  "BAD_FILE",
+  "FILE_CHANGED",
+  "FILES_QUOTA",
+]);
+
+async function collect(
+  content: ContentStore,
+  folder: string,
+  { exitCode, reason }: JobExit,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  let problem =
+    reason ?? (exitCode === 0 ? null : await exitText(exitCode, join(folder, "stderr")));
+  const add = async (name: string): Promise<Content | null> => {
+    try {
+      return await content.add(join(folder, name), signal);
+    } catch (error) {
+      const { code, message } = toCoterieError(error);
+      if (!resultErrors.has(code)) throw error;
+      problem ??= `its result cannot be returned: ${message}`;
+      return null;
+    }
+  };
+  const output = async (name: "stdout" | "stderr"): Promise<Outcome["stdout"]> => {
+    const { size: bytes } = await stat(join(folder, name));
+    if (bytes > jobLimits.inlineBytesMax) return add(name);
+    return bytes === 0 ? null : { bytes, base64: await readFile(join(folder, name), "base64") };
+  };
+  const isEmpty = (await readdir(join(folder, "work"))).length === 0;
+  const files = isEmpty ? null : await add("work");
+  const [stdout, stderr] = [await output("stdout"), await output("stderr")];
+  return { exitCode, reason: problem, files, stdout, stderr };
+}
+
+/** With the last line that the program wrote to stderr, which often says why it failed. */
+async function exitText(exitCode: number, output: string): Promise<string> {
+  const file = await open(output, "r");
+  try {
+    const { size } = await file.stat();
+    const tail = Buffer.alloc(Math.min(size, 4 * jobLimits.reasonCharsMax));
+    await file.read(tail, 0, tail.length, size - tail.length);
+    const [line = ""] = tail.toString().trim().split("\n").slice(-1);
+    const text = line.trim().slice(0, jobLimits.reasonCharsMax);
+    // as the starters of jobs with and without a sandbox say it
+    const [, missing] =
+      /^prlimit: failed to execute (.*?)(?:: [^:]*)?$/.exec(text) ??
+      /^nice: ['‘]?(.*?)['’]?: [^:]*$/.exec(text) ??
+      [];
+    if (missing !== undefined) return `there is no program ${JSON.stringify(missing)}`;
+    return text === "" ? `exit code ${exitCode}` : `exit code ${exitCode}: ${text}`;
+  } finally {
+    await file.close();
+  }
+}

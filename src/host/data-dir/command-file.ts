@@ -1,0 +1,84 @@
+import { basename } from "node:path";
+import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import type { Log } from "../../core/ports.ts";
+import { Semaphore } from "../../core/semaphore.ts";
+import { readTextFile, writeFileAtomic } from "../files.ts";
+
+type CommandFileOptions = {
+  readonly path: string;
+  /** The property with the commands. */
+  readonly list: string;
+  /** Throws if the content is invalid. */
+  readonly validate: (content: unknown, name: string) => void;
+  readonly log: Log;
+};
+
+type NamedSettings<Entry> = { readonly name: string; readonly settings: Omit<Entry, "name"> };
+
+/**
+ * Commands that the owner of this machine has given to the daemon, as in `hooks.json`: `{"version":1,"hooks":[{"name",...}]}`. An invalid
+ * file does not keep the daemon from starting, but it cannot be changed.
+ */
+export class CommandFile<Entry extends { readonly name: string }> {
+  readonly #options: CommandFileOptions;
+  #problem: string | undefined;
+  #isSaved = true;
+  readonly #changes = new Semaphore(1);
+
+  constructor(options: CommandFileOptions) {
+    this.#options = options;
+  }
+
+  /** Why the file cannot be used, if so. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /** False after a failed write: the file lacks a change, which must not be taken for done when it is made again. */
+  get isSaved(): boolean {
+    return this.#isSaved;
+  }
+
+  /** Starts the commands. Never rejects. */
+  async load(start: (entry: Entry) => unknown): Promise<void> {
+    const { log, path } = this.#options;
+    try {
+      for (const entry of await this.#read()) await start(entry);
+    } catch (error) {
+      this.#problem = `${basename(path)} is invalid: ${toCoterieError(error).message}`;
+      log.error("commands do not run", { reason: this.#problem });
+    }
+  }
+
+  /** Changes are made one after the other. Rejects with `BAD_DATA_DIR` if the file is invalid. */
+  async change<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#problem !== undefined) {
+      const hint = "repair or remove the file, and restart the daemon";
+      throw new CoterieError("BAD_DATA_DIR", this.#problem, { hint });
+    }
+    return this.#changes.run(work);
+  }
+
+  /** Resolves when no change is being made. */
+  settled(): Promise<void> {
+    return this.#changes.run(async () => undefined);
+  }
+
+  async write(commands: Iterable<NamedSettings<Entry>>): Promise<void> {
+    const { list, path } = this.#options;
+    const entries = Array.from(commands, ({ name, settings }) => ({ name, ...settings }));
+    const text = JSON.stringify({ version: 1, [list]: entries }, undefined, 2);
+    this.#isSaved = false;
+    await writeFileAtomic(path, `${text}\n`);
+    this.#isSaved = true;
+  }
+
+  async #read(): Promise<readonly Entry[]> {
+    const { list, path, validate } = this.#options;
+    const text = await readTextFile(path, { code: "BAD_DATA_DIR", secret: true });
+    if (text === undefined) return [];
+    const content = JSON.parse(text) as Record<string, readonly Entry[]>;
+    validate(content, basename(path));
+    return content[list]!;
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * A queue of received bytes with one reader and back-pressure. `setFlowing(false)` is called when more than
+ * `bulkReadAheadBytesMax` wait, and `setFlowing(true)` when there is space again. Bytes that were already on their way are
+ * still accepted.
+ */
+import { concatBytes } from "../../../core/codec.ts";
+import { CoterieError } from "../../../core/errors.ts";
+import { limits } from "../../../core/limits.ts";
+
+const joinedBytesMax = 512;
+
+/** Adds a chunk, and joins small ones: a peer that sends single bytes would otherwise cost a hundred times their memory and time. */
+export function appendChunk(chunks: Uint8Array[], chunk: Uint8Array): void {
+  const last = chunks.at(-1);
+  if (last === undefined || last.length + chunk.length > joinedBytesMax) chunks.push(chunk);
+  else chunks[chunks.length - 1] = concatBytes(last, chunk);
+}
+
+export class ByteQueue implements AsyncIterable<Uint8Array> {
+  readonly #setFlowing: (flowing: boolean) => void;
+  readonly #waiting: Uint8Array[] = [];
+  #waitingBytes = 0;
+  #flowing = true;
+  #ended = false;
+  #failure: CoterieError | undefined;
+  #wake: (() => void) | undefined;
+  #received = 0;
+
+  constructor(setFlowing: (flowing: boolean) => void) {
+    this.#setFlowing = setFlowing;
+  }
+
+  get received(): number {
+    return this.#received;
+  }
+
+  /** The number of bytes that the reader has taken. */
+  get read(): number {
+    return this.#received - this.#waitingBytes;
+  }
+
+  get failure(): CoterieError | undefined {
+    return this.#failure;
+  }
+
+  push(bytes: Uint8Array): void {
+    if (bytes.length === 0 || this.#ended || this.#failure !== undefined) return;
+    this.#received += bytes.length;
+    appendChunk(this.#waiting, bytes);
+    this.#waitingBytes += bytes.length;
+    this.#regulate();
+    this.#wakeReader();
+  }
+
+  end(): void {
+    this.#ended = true;
+    this.#wakeReader();
+  }
+
+  /** Discards the waiting bytes; the reader gets this error. */
+  fail(failure: CoterieError): void {
+    this.#failure ??= failure;
+    this.#waiting.length = 0;
+    this.#waitingBytes = 0;
+    this.#wakeReader();
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+    while (await this.#available()) yield this.#shift();
+  }
+
+  /** Takes exactly `length` bytes. Throws `UNREACHABLE` if the stream ends first. */
+  async take(length: number): Promise<Uint8Array> {
+    const taken = new Uint8Array(length);
+    for (let at = 0; at < length;) {
+      if (!(await this.#available()))
+        throw new CoterieError("UNREACHABLE", "the stream ended early");
+      const bytes = this.#shift();
+      const part = bytes.subarray(0, length - at);
+      taken.set(part, at);
+      at += part.length;
+      if (part.length < bytes.length) this.#unshift(bytes.subarray(part.length));
+    }
+    return taken;
+  }
+
+  /** Waits for bytes; returns false at the end. */
+  async #available(): Promise<boolean> {
+    for (;;) {
+      if (this.#failure !== undefined) throw this.#failure;
+      if (this.#waiting.length > 0) return true;
+      if (this.#ended) return false;
+      await new Promise<void>((resolve) => (this.#wake = resolve));
+    }
+  }
+
+  #shift(): Uint8Array {
+    const bytes = this.#waiting.shift()!;
+    this.#waitingBytes -= bytes.length;
+    this.#regulate();
+    return bytes;
+  }
+
+  #unshift(bytes: Uint8Array): void {
+    this.#waiting.unshift(bytes);
+    this.#waitingBytes += bytes.length;
+    this.#regulate();
+  }
+
+  #regulate(): void {
+    const flowing = this.#waitingBytes <= limits.bulkReadAheadBytesMax;
+    if (flowing === this.#flowing) return;
+    this.#flowing = flowing;
+    this.#setFlowing(flowing);
+  }
+
+  #wakeReader(): void {
+    this.#wake?.();
+    this.#wake = undefined;
+  }
+}

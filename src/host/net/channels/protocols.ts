@@ -1,0 +1,96 @@
+/** Opens and accepts streams of frames with connected peers, for one protocol: sync, body requests or probes. */
+import type { Connection, Stream } from "@libp2p/interface";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { limits } from "../../../core/limits.ts";
+import type { Clock, FrameChannel, Metrics, PeerId } from "../../../core/ports.ts";
+import type { ConnectedPeers } from "../connections/connections.ts";
+import { StreamChannel, type StreamChannelDeps } from "./frame-stream.ts";
+import type { Libp2pNode } from "../libp2p/libp2p.ts";
+
+export const syncProtocol = "/coterie/sync/1.0.0";
+export const pullProtocol = "/coterie/pull/1.0.0";
+export const probeProtocol = "/coterie/probe/1.0.0";
+
+/**
+ * The version of the sync protocol among the protocols that a peer speaks. This node's own if the peer speaks it too;
+ * undefined if it speaks none.
+ */
+export function syncVersionOf(protocols: readonly string[]): string | undefined {
+  const versions = protocols.flatMap(
+    (id) => /^\/coterie\/sync\/([\w.-]{1,16})$/.exec(id)?.[1] ?? [],
+  );
+  return versions.find((version) => syncProtocol.endsWith(`/${version}`)) ?? versions[0];
+}
+
+const settledAfterMs = 500;
+
+type ProtocolStreamsDeps = StreamChannelDeps & {
+  readonly node: Libp2pNode;
+  readonly peers: ConnectedPeers;
+  readonly metrics: Metrics;
+  readonly protocol: string;
+  /** The limit for one peer, in each direction. */
+  readonly streamsMax: number;
+};
+
+export class ProtocolStreams {
+  readonly #deps: ProtocolStreamsDeps;
+  #handler: ((channel: FrameChannel) => void) | undefined;
+
+  constructor(deps: ProtocolStreamsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Call this before the node listens: identify sends the list of protocols. */
+  async register(): Promise<void> {
+    const { node, protocol, streamsMax } = this.#deps;
+    await node.handle(
+      protocol,
+      (stream, connection) => this.#accept(stream, connection.remotePeer.toString()),
+      { maxInboundStreams: streamsMax, maxOutboundStreams: streamsMax },
+    );
+  }
+
+  onStream(handler: (channel: FrameChannel) => void): void {
+    this.#handler = handler;
+  }
+
+  /** Throws `UNREACHABLE`, `TIMEOUT`, or `ABORTED` if the signal aborts. */
+  async open(peer: PeerId, signal: AbortSignal): Promise<FrameChannel> {
+    const connection = settledConnection(this.#deps.peers, peer, this.#deps.clock);
+    const deadline = AbortSignal.timeout(limits.dialMs);
+    try {
+      const stream = await connection.newStream([this.#deps.protocol], {
+        signal: AbortSignal.any([signal, deadline]),
+        maxOutboundStreams: this.#deps.streamsMax,
+      });
+      return new StreamChannel(stream, peer, this.#deps);
+    } catch (error) {
+      if (signal.aborted) throw new CoterieError("ABORTED", "opening the stream was cancelled");
+      if (deadline.aborted) throw new CoterieError("TIMEOUT", "the peer did not answer in time");
+      throw new CoterieError("UNREACHABLE", toCoterieError(error).message, { cause: error });
+    }
+  }
+
+  #accept(stream: Stream, peer: PeerId): void {
+    if (this.#handler === undefined) {
+      this.#deps.metrics.count("sync.refused_early");
+      stream.abort(new Error("not ready for streams yet"));
+      return;
+    }
+    this.#handler(new StreamChannel(stream, peer, this.#deps));
+  }
+}
+
+/**
+ * Returns the newest connection with the peer, since a crash can leave a dead one behind. Very new connections may only
+ * verify an address, and are used only if there is no other. Throws `UNREACHABLE`.
+ */
+export function settledConnection(peers: ConnectedPeers, peer: PeerId, clock: Clock): Connection {
+  const connections = peers.connections(peer).toReversed();
+  const settledBefore = clock.wallMs() - settledAfterMs;
+  const chosen =
+    connections.find(({ timeline }) => timeline.open <= settledBefore) ?? connections.at(-1);
+  if (chosen !== undefined) return chosen;
+  throw new CoterieError("UNREACHABLE", "there is no connection with the peer");
+}

@@ -1,0 +1,105 @@
+/**
+ * Decides which connections may be made. It refuses peers that are banned or blocked by an injected fault, in both
+ * directions and at every stage at which their id is known. It also refuses dials over the budget, connections over the
+ * limit, and connections for which too many handshakes are unfinished.
+ */
+import type {
+  ConnectionGater,
+  MultiaddrConnection,
+  PeerId as Libp2pPeerId,
+} from "@libp2p/interface";
+import { limits } from "../../../core/limits.ts";
+import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
+import { bareAddress, dialableAddress, hostOf, ipOf, peerOf, relayIn } from "../addresses.ts";
+import type { DialLimiter } from "./dialer.ts";
+import { FairPool } from "../channels/fair-pool.ts";
+
+type ConnectionGaterDeps = {
+  readonly budget: DialLimiter;
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+  isBlocked(peer: PeerId): boolean;
+  /** Called when a handshake has authenticated the peer. */
+  identified(connection: object, peer: PeerId): void;
+  /** True at the limit of connections in this direction, in all or with this peer. */
+  isFull(direction: "inbound" | "outbound", peer?: Libp2pPeerId): boolean;
+};
+
+export function connectionGater(deps: ConnectionGaterDeps): ConnectionGater {
+  /** Unfinished handshakes of inbound connections, by host. */
+  const pending = new FairPool<MultiaddrConnection>({
+    ...deps,
+    name: "handshakes",
+    itemsMax: limits.pendingUpgradesMax,
+    staleMs: limits.pendingUpgradeMs / 2,
+    close: (connection) => connection.abort(new Error("replaced by a newer connection")),
+  });
+  const settle = (connection: MultiaddrConnection): void =>
+    pending.delete(hostOfConnection(connection), connection);
+  const count = (name: string, denied: boolean): boolean => {
+    if (denied) deps.metrics.count(name);
+    return denied;
+  };
+  const isCut = (peer: { toString(): string }): boolean =>
+    count("net.blocked", deps.isBlocked(peer.toString()));
+  const identified = (peer: { toString(): string }, connection: object): boolean => {
+    deps.identified(connection, peer.toString());
+    return isCut(peer);
+  };
+  const isOver = (...of: Parameters<typeof deps.isFull>): boolean =>
+    count("net.over_connection_limit", deps.isFull(...of));
+
+  return {
+    denyDialPeer: (peer) => isCut(peer) || isOver("outbound"),
+    denyDialMultiaddr: (address) => {
+      const known = dialableAddress(address);
+      // host names come only from tickets and from the user; records with names never enter the peer store
+      return known !== undefined && !deps.budget.allows(known, peerOf(address));
+    },
+    denyInboundConnection: (connection) => {
+      connection.addEventListener("close", () => settle(connection), { once: true });
+      return isOver("inbound") || !pending.add(hostOfConnection(connection), connection);
+    },
+    denyInboundEncryptedConnection: (peer, connection) => {
+      settle(connection);
+      return identified(peer, connection);
+    },
+    denyOutboundEncryptedConnection: identified,
+    // again, since many other handshakes may have finished meanwhile
+    denyInboundUpgradedConnection: (peer) => isCut(peer) || isOver("inbound", peer),
+    denyOutboundUpgradedConnection: (peer) => isCut(peer) || isOver("outbound"),
+    filterMultiaddrForPeer: (_peer, address) => dialableAddress(address) !== undefined,
+  };
+}
+
+/** Peers that are banned for some time. If there are too many, the oldest ban ends early. */
+export class DenyList {
+  readonly #clock: Clock;
+  readonly #until = new Map<PeerId, number>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(peer: PeerId, forMs: number): void {
+    this.#until.delete(peer);
+    if (this.#until.size >= limits.penalizedPeersMax) {
+      const oldest = this.#until.keys().next();
+      if (!oldest.done) this.#until.delete(oldest.value);
+    }
+    this.#until.set(peer, this.#clock.monotonicMs() + forMs);
+  }
+
+  has(peer: PeerId): boolean {
+    const untilMs = this.#until.get(peer);
+    if (untilMs === undefined) return false;
+    if (this.#clock.monotonicMs() < untilMs) return true;
+    this.#until.delete(peer);
+    return false;
+  }
+}
+
+/** The relay of a relayed connection. */
+function hostOfConnection({ remoteAddr }: MultiaddrConnection): string {
+  return relayIn(remoteAddr) ?? hostOf(ipOf(bareAddress(remoteAddr) ?? ""));
+}

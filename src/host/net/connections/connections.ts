@@ -1,0 +1,205 @@
+/**
+ * Tracks connected peers. A peer is up once identify has completed on its first connection and has shown that the peer
+ * speaks this network's protocols, until its last connection closes.
+ */
+import type { Socket } from "node:net";
+import type { Connection, IdentifyResult, PeerId as Libp2pPeerId } from "@libp2p/interface";
+import QuickLRU from "quick-lru";
+import { raceSignal } from "../../../core/concurrency.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { limits } from "../../../core/limits.ts";
+import type { Log, PeerId } from "../../../core/ports.ts";
+import { bareAddress, ipOf } from "../addresses.ts";
+import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { syncVersionOf } from "../channels/protocols.ts";
+
+export type PeerHandler = (peer: PeerId, up: boolean) => void;
+type IdentifiedHandler = (connection: Connection) => void;
+
+export class ConnectedPeers {
+  readonly #node: Libp2pNode;
+  readonly #protocol: string;
+  readonly #log: Log;
+  readonly #up = new Map<PeerId, Libp2pPeerId>();
+  /** The bare address at which the peer sees this end; undefined for relayed connections. */
+  readonly #identified = new WeakMap<Connection, string | undefined>();
+  readonly #punched = new WeakSet<Connection>();
+  readonly #versions = new QuickLRU<PeerId, string | undefined>({ maxSize: limits.peersKnownMax });
+  readonly #handlers = new Set<PeerHandler>();
+  readonly #identifiedHandlers = new Set<IdentifiedHandler>();
+
+  /** Ignores peers that do not speak `protocol`. */
+  constructor(node: Libp2pNode, protocol: string, log: Log) {
+    this.#node = node;
+    this.#protocol = protocol;
+    this.#log = log;
+    node.addEventListener("peer:identify", (event) => this.#onIdentify(event.detail));
+    node.addEventListener("peer:disconnect", (event) => this.#onDisconnect(event.detail));
+  }
+
+  /** Calls back when a peer comes up or goes down. Returns a function that removes the handler. */
+  onChange(handler: PeerHandler): () => void {
+    this.#handlers.add(handler);
+    return () => this.#handlers.delete(handler);
+  }
+
+  /** Calls back for every connection after identify. Returns a function that removes the handler. */
+  onIdentified(handler: IdentifiedHandler): () => void {
+    this.#identifiedHandlers.add(handler);
+    return () => this.#identifiedHandlers.delete(handler);
+  }
+
+  isUp(peer: PeerId): boolean {
+    return this.#up.has(peer);
+  }
+
+  names(): PeerId[] {
+    return [...this.#up.keys()];
+  }
+
+  get size(): number {
+    return this.#up.size;
+  }
+
+  idOf(peer: PeerId): Libp2pPeerId | undefined {
+    return this.#up.get(peer);
+  }
+
+  /** The open connections with a peer that is up, the oldest first. Relayed ones only if there is no direct one. */
+  connections(peer: PeerId): Connection[] {
+    const id = this.#up.get(peer);
+    if (id === undefined) return [];
+    const open = this.#node
+      .getConnections(id)
+      .filter((connection) => connection.status === "open")
+      .toSorted((a, b) => a.timeline.open - b.timeline.open);
+    const direct = open.filter((connection) => connection.direct);
+    return direct.length > 0 ? direct : open;
+  }
+
+  /** Call this for a new connection that hole punching has made. */
+  addPunched(connection: Connection): void {
+    this.#punched.add(connection);
+  }
+
+  /** True if nothing else can be dialled at the address of the connection. */
+  isPunched(connection: Connection): boolean {
+    return this.#punched.has(connection);
+  }
+
+  /** The IP at which each directly connected peer sees this node. */
+  seenAt(): Map<PeerId, string> {
+    const seen = this.names().flatMap((peer) => {
+      const addresses = this.connections(peer).flatMap((one) => this.#identified.get(one) ?? []);
+      return addresses.slice(0, 1).map((address) => [peer, ipOf(address)] as const);
+    });
+    return new Map(seen);
+  }
+
+  /** Resolves with the bare address at which the peer sees this end of a new connection; rejects with the signal's reason. */
+  async observedAddress(connection: Connection, signal: AbortSignal): Promise<string> {
+    const identified = Promise.withResolvers<void>();
+    const forget = this.onIdentified((one) => {
+      if (one === connection) identified.resolve();
+    });
+    if (this.#identified.has(connection)) identified.resolve();
+    await raceSignal(identified.promise, signal).finally(forget);
+    const address = this.#identified.get(connection);
+    if (address !== undefined) return address;
+    throw new CoterieError("UNREACHABLE", "the peer does not say where it sees this node");
+  }
+
+  /** As in `RunningNet.protocolVersion`. */
+  versionOf(peer: PeerId): string | undefined {
+    return this.#versions.get(peer);
+  }
+
+  /** As in `Net`. */
+  roundTripMs(peer: PeerId): number {
+    return Math.max(0, ...this.connections(peer).map(({ rtt }) => rtt ?? 0));
+  }
+
+  isIdentified(connection: Connection): boolean {
+    return this.#identified.has(connection);
+  }
+
+  /** Resolves when the peer is up; rejects with the signal's reason. */
+  async untilUp(peer: PeerId, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    if (this.#up.has(peer)) return;
+    await new Promise<void>((resolve, reject) => {
+      const onAbort = (): void => finish(() => reject(signal.reason));
+      const forget = this.onChange((name, up) => {
+        if (up && name === peer) finish(resolve);
+      });
+      const finish = (settle: () => void): void => {
+        forget();
+        signal.removeEventListener("abort", onAbort);
+        settle();
+      };
+      signal.addEventListener("abort", onAbort, { once: true });
+    });
+  }
+
+  /** Resolves when the connection's peer is up; rejects `UNREACHABLE` if the connection closes before. */
+  async untilIdentified(connection: Connection, signal: AbortSignal): Promise<void> {
+    const closed = new AbortController();
+    const onClose = (): void =>
+      closed.abort(new CoterieError("UNREACHABLE", "the peer closed the connection immediately"));
+    connection.addEventListener("close", onClose, { once: true });
+    if (connection.status !== "open") onClose();
+    try {
+      const peer = connection.remotePeer.toString();
+      await this.untilUp(peer, AbortSignal.any([signal, closed.signal]));
+    } finally {
+      connection.removeEventListener("close", onClose);
+    }
+  }
+
+  #onIdentify(result: IdentifyResult): void {
+    const { connection, observedAddr, peerId, protocols } = result;
+    const name = peerId.toString();
+    this.#versions.set(name, syncVersionOf(protocols));
+    if (connection.status !== "open" || !protocols.includes(this.#protocol)) return;
+    if (this.#identified.has(connection)) return; // the peer has new addresses
+    const isNew = !this.#up.has(name);
+    this.#identified.set(connection, observedAddr && bareAddress(observedAddr));
+    this.#up.set(name, peerId);
+    if (isNew) this.#notify(name, true);
+    for (const handler of this.#identifiedHandlers) handler(connection);
+  }
+
+  #onDisconnect(id: Libp2pPeerId): void {
+    const name = id.toString();
+    if (this.#up.delete(name)) this.#notify(name, false);
+  }
+
+  /** Catches errors of handlers: inside an event of libp2p they would end the process. */
+  #notify(peer: PeerId, up: boolean): void {
+    for (const handler of this.#handlers) {
+      try {
+        handler(peer, up);
+      } catch (error) {
+        this.#log.error("a handler of peer changes failed", {
+          peer,
+          reason: toCoterieError(error).message,
+        });
+      }
+    }
+  }
+}
+
+export type Traffic = { readonly bytesIn: number; readonly bytesOut: number };
+
+/** What libp2p's connection does not declare; a test checks it. */
+type SocketConnection = Connection & {
+  readonly maConn: SocketCounters & { readonly socket?: SocketCounters };
+};
+/** A relayed connection has its own. */
+type SocketCounters = Partial<Pick<Socket, "bytesRead" | "bytesWritten">>;
+
+export function socketTraffic(connection: Connection): Traffic {
+  const { maConn } = connection as SocketConnection;
+  const { bytesRead = 0, bytesWritten = 0 } = maConn.socket ?? maConn;
+  return { bytesIn: bytesRead, bytesOut: bytesWritten };
+}

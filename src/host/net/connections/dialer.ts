@@ -1,0 +1,301 @@
+/**
+ * Dials peers, and limits dials by the source of the address, so that forged records cannot turn a node into a port
+ * scanner. Addresses from tickets, the address book and the user are permitted in advance; the loops that dial them have
+ * their own rates. Addresses from mDNS, and those that only other members claim (by the DHT or identify), each use a token
+ * bucket, with one token per distinct address.
+ *
+ * Once a node has enough connections, claimed addresses are dialled only for its own lookups. Otherwise the DHT's refresh of
+ * its routing table would connect the node to the twenty closest peers of every bucket, which in a small network are all.
+ * Peers that are no members are never dialled at claimed addresses, since a hostile member can invent any number of them.
+ */
+import type { Connection, PeerId as Libp2pPeerId } from "@libp2p/interface";
+import { peerIdFromString } from "@libp2p/peer-id";
+import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { limits } from "../../../core/limits.ts";
+import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
+import { TokenBucket } from "../../../core/token-bucket.ts";
+import { bareAddress, dialableAddress } from "../addresses.ts";
+import type { ConnectedPeers } from "./connections.ts";
+import { gateRefusedPrefix, handshakeRefusedMessage } from "../libp2p/encryption.ts";
+import type { Libp2pNode } from "../libp2p/libp2p.ts";
+
+/** Long enough for the retries of one dial. */
+const dialPermitMs = 2 * limits.dialMs;
+
+type DialLimiterDeps = {
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+  /** True if the node has as many connections as it wants. Pending dials count; `isQueued`: the one in question is among them. */
+  isEnough(isQueued: boolean): boolean;
+  /** As in `Gate`. */
+  isStranger(peer: PeerId): boolean;
+};
+
+export class DialLimiter {
+  readonly #deps: DialLimiterDeps;
+  readonly #mdns = new TokenBucket({
+    burst: limits.mdnsDialsBurstMax,
+    perSecond: limits.mdnsDialsPerSecondMax,
+  });
+  readonly #unproven = new TokenBucket({
+    burst: limits.unprovenDialsBurstMax,
+    perSecond: limits.unprovenDialsPerSecondMax,
+  });
+  /** Permitted addresses and when their permission ends, the oldest first. */
+  readonly #permitted = new Map<string, number>();
+  #lookups = 0;
+
+  constructor(deps: DialLimiterDeps) {
+    this.#deps = deps;
+  }
+
+  permit(address: string): void {
+    this.#forgetOld();
+    this.#permitted.delete(address);
+    this.#permitted.set(address, this.#deps.clock.monotonicMs() + dialPermitMs);
+  }
+
+  /** Permits an address from mDNS, within the rate limit. */
+  permitMdns(address: string): boolean {
+    return this.#isPermitted(address) || this.#draw(this.#mdns, address);
+  }
+
+  /** Permits a claimed address of a peer that should be connected, within the rate limit. */
+  permitUnproven(address: string): boolean {
+    return this.#isPermitted(address) || this.#draw(this.#unproven, address);
+  }
+
+  /** Begins a lookup, which may dial the peers that it queries. The returned function ends it. */
+  lookup(): () => void {
+    this.#lookups++;
+    return () => {
+      this.#lookups--;
+    };
+  }
+
+  /** Checked before every dial. Refuses claimed addresses of strangers, those that are not needed, or over the rate limit. */
+  allows(address: string, peer?: PeerId): boolean {
+    if (this.#isPermitted(address)) return true;
+    // libp2p also asks about bare addresses before it queues a dial
+    const isQueued = peer !== undefined;
+    const isUnwanted = this.#lookups === 0 && this.#deps.isEnough(isQueued);
+    if (isUnwanted || (peer !== undefined && this.#deps.isStranger(peer))) {
+      this.#deps.metrics.count("net.dials_unwanted");
+      return false;
+    }
+    return this.permitUnproven(address);
+  }
+
+  #isPermitted(address: string): boolean {
+    return (this.#permitted.get(address) ?? 0) > this.#deps.clock.monotonicMs();
+  }
+
+  #draw(bucket: TokenBucket, address: string): boolean {
+    if (bucket.take(this.#deps.clock.monotonicMs())) {
+      this.permit(address);
+      return true;
+    }
+    this.#deps.metrics.count("net.dials_over_budget");
+    return false;
+  }
+
+  #forgetOld(): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    for (const [address, untilMs] of this.#permitted) {
+      if (untilMs > nowMs) break;
+      this.#permitted.delete(address);
+    }
+  }
+}
+
+const noCommonHandshake =
+  "the peer does not support this network's handshake: it uses another epoch, or is not a Coterie node";
+
+/** Converts errors of libp2p, which wraps, joins and renames them and often keeps only the message. */
+export function dialError(error: unknown): CoterieError {
+  const causes = flattenErrors(error);
+  const coded = causes.find((cause) => cause instanceof CoterieError);
+  if (coded !== undefined) return coded;
+  const messages = causes.map(dialErrorMessage);
+  if (messages.some((message) => message.includes(handshakeRefusedMessage))) {
+    return new CoterieError("WRONG_NETWORK", handshakeRefusedMessage, { cause: error });
+  }
+  const refused = messages.find((message) => message.includes(gateRefusedPrefix));
+  if (refused !== undefined) {
+    const [, reason = refused] = refused.split(gateRefusedPrefix);
+    return new CoterieError("REFUSED", reason, { cause: error });
+  }
+  if (messages.some((message) => message.includes("could not negotiate"))) {
+    return new CoterieError("WRONG_NETWORK", noCommonHandshake, { cause: error });
+  }
+  if (causes.length > 0 && causes.every(isTimeout)) {
+    return new CoterieError("TIMEOUT", "the peer did not answer in time", { cause: error });
+  }
+  const reasons = [...new Set(messages)].filter((message) => message !== "Can not dial self");
+  const text = ["the peer cannot be reached", reasons.join("; ")].filter(Boolean).join(": ");
+  return new CoterieError("UNREACHABLE", text, { cause: error });
+}
+
+/** What the usual errors of a socket mean. */
+const socketErrors: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "connection refused",
+  EHOSTUNREACH: "no route",
+  ENETUNREACH: "no route",
+  ETIMEDOUT: "no answer",
+};
+
+/** Returns the most specific error: a refusal at the gate, else a refused handshake, else a refused connection, else a timeout. */
+export function mostSpecificError(errors: readonly CoterieError[]): CoterieError {
+  const ranks: readonly string[] = ["REFUSED", "WRONG_NETWORK", "UNREACHABLE", "TIMEOUT"];
+  for (const code of ranks) {
+    const found = errors.find((error) => error.code === code);
+    if (found !== undefined) return found;
+  }
+  return errors[0] ?? new CoterieError("UNREACHABLE", "no address to dial");
+}
+
+function flattenErrors(error: unknown): unknown[] {
+  return error instanceof AggregateError ? error.errors.flatMap(flattenErrors) : [error];
+}
+
+/** Of a timeout during the handshake only the message is left. */
+function isTimeout(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const byName = error.name === "TimeoutError" || error.name === "AbortError";
+  return byName || error.message.includes("aborted due to timeout");
+}
+
+/** Such as `connection refused at 192.0.2.1:4001`. */
+function dialErrorMessage(error: unknown): string {
+  const { message } = toCoterieError(error);
+  const [, code = "", address] = /connect (E[A-Z]+) (\S+)/.exec(message) ?? [];
+  const meaning = socketErrors[code];
+  if (meaning !== undefined) return `${meaning} at ${address}`;
+  return message.startsWith("connection error ")
+    ? message.slice("connection error ".length)
+    : message;
+}
+
+type DialerDeps = {
+  readonly node: Libp2pNode;
+  readonly peers: ConnectedPeers;
+  readonly budget: DialLimiter;
+  readonly metrics: Metrics;
+  /** Aborts every dial when the node stops. */
+  readonly stopping: AbortSignal;
+};
+
+/** All dials resolve once the peer is up. They throw `UNREACHABLE`, `TIMEOUT` or `WRONG_NETWORK`. */
+export class Dialer {
+  readonly #deps: DialerDeps;
+
+  constructor(deps: DialerDeps) {
+    this.#deps = deps;
+  }
+
+  /** Dials a peer at bare or relayed addresses. */
+  async dialPeer(
+    peer: PeerId,
+    addresses: readonly string[],
+    options: { readonly signal?: AbortSignal; readonly force?: boolean } = {},
+  ): Promise<Connection> {
+    const targets = addresses.map((address) => multiaddr(`${address}/p2p/${peer}`));
+    this.#permit(addresses);
+    return this.#dial(targets, options);
+  }
+
+  /** Dials a bare address and accepts any member of the network there. */
+  async dialAnyone(address: string, signal?: AbortSignal): Promise<Connection> {
+    this.#permit([address]);
+    return this.#dial([multiaddr(address)], signal === undefined ? {} : { signal });
+  }
+
+  /** Dials an address that may contain a host name or a peer id. */
+  async dialAddress(address: Multiaddr, signal: AbortSignal): Promise<Connection> {
+    const bare = bareAddress(address);
+    if (bare !== undefined) this.#permit([bare]);
+    return this.#dial([address], { signal });
+  }
+
+  /** Dials a peer at claimed addresses, within their rate limit. Queries the DHT if there are none. */
+  async dialDiscovered(peer: PeerId, signal: AbortSignal): Promise<Connection> {
+    const { node, budget } = this.#deps;
+    const id = peerIdFromString(peer);
+    const known = await node.peerStore.get(id).catch(() => undefined);
+    const claimed = dialableAddresses(known?.addresses.map((address) => address.multiaddr));
+    const addresses = claimed.length > 0 ? claimed : await this.findAddresses(peer, signal);
+    const targets = addresses.filter((address) => budget.permitUnproven(address));
+    return this.#dial(
+      targets
+        .slice(0, limits.dialAddressesMax)
+        .map((address) => multiaddr(`${address}/p2p/${peer}`)),
+      { signal },
+    );
+  }
+
+  /** Queries connected peers first. If they do not know the peer, the DHT may dial others. */
+  async findAddresses(name: PeerId, signal: AbortSignal): Promise<string[]> {
+    if (this.#deps.peers.size === 0) return []; // the DHT would wait for a first peer
+    const peer = peerIdFromString(name);
+    const near = await this.#find(peer, signal);
+    if (near.length > 0) return near;
+    const end = this.#deps.budget.lookup();
+    try {
+      return await this.#find(peer, signal);
+    } finally {
+      end();
+    }
+  }
+
+  async #find(peer: Libp2pPeerId, signal: AbortSignal): Promise<string[]> {
+    const { node, stopping } = this.#deps;
+    const until = AbortSignal.any([signal, stopping, AbortSignal.timeout(limits.dialMs)]);
+    try {
+      const found = await node.peerRouting.findPeer(peer, { signal: until, useCache: false });
+      return dialableAddresses(found.multiaddrs);
+    } catch {
+      return []; // not found; the dial reports it
+    }
+  }
+
+  /** Returns the bare and relayed addresses from the record that the peer has signed. */
+  async signedAddresses(peer: PeerId): Promise<string[]> {
+    const id: Libp2pPeerId = peerIdFromString(peer);
+    const known = await this.#deps.node.peerStore.get(id).catch(() => undefined);
+    return (known?.addresses ?? []).flatMap((address) => {
+      return address.isCertified ? (dialableAddress(address.multiaddr) ?? []) : [];
+    });
+  }
+
+  #permit(addresses: readonly string[]): void {
+    for (const address of addresses) this.#deps.budget.permit(address);
+  }
+
+  async #dial(
+    targets: Multiaddr[],
+    options: { readonly signal?: AbortSignal; readonly force?: boolean },
+  ): Promise<Connection> {
+    const { node, peers, metrics, stopping } = this.#deps;
+    if (targets.length === 0) {
+      metrics.count("net.dials_failed");
+      throw new CoterieError("UNREACHABLE", "nothing listens at the addresses of the peer");
+    }
+    const signals = [stopping, AbortSignal.timeout(limits.dialMs)];
+    if (options.signal !== undefined) signals.push(options.signal);
+    const signal = AbortSignal.any(signals);
+    try {
+      const connection = await node.dial(targets, { signal, force: options.force ?? false });
+      await peers.untilIdentified(connection, signal);
+      metrics.count("net.dials_ok");
+      return connection;
+    } catch (error) {
+      metrics.count("net.dials_failed");
+      throw dialError(error);
+    }
+  }
+}
+
+function dialableAddresses(addresses: readonly Multiaddr[] = []): string[] {
+  return addresses.flatMap((address) => dialableAddress(address) ?? []);
+}

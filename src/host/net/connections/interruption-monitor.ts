@@ -1,0 +1,72 @@
+/**
+ * Notices within a second that this machine has slept or changed networks.
+ *
+ * While a machine sleeps, the monotonic clock of Linux stands still, so no timer is late afterwards. A process that is stopped and
+ * continued has late timers. The system's uptime counts both. Unlike the wall clock, it does not change when the time is set.
+ */
+import { networkInterfaces, uptime } from "node:os";
+import type { Clock } from "../../../core/ports.ts";
+import { TokenBucket } from "../../../core/token-bucket.ts";
+
+type InterruptionMonitorDeps = {
+  readonly clock: Clock;
+  /** Called with false if only the addresses of this machine have changed. */
+  readonly onInterrupted: (hasSlept: boolean) => void;
+  readonly uptimeMs?: () => number;
+  readonly addresses?: () => string;
+};
+
+const intervalMs = 1_000;
+/** Busy machines are late too, and after less time connections are still open. */
+const sleptMsMin = 5_000;
+/**
+ * Some machines get and lose addresses all the time, with their containers or a bad cable. While each change was reported, no silent member
+ * would ever be found to have failed.
+ */
+const changesRate = { burst: 4, perSecond: 1 / 30 };
+
+export class InterruptionMonitor {
+  readonly #clock: Clock;
+  readonly #uptimeMs: () => number;
+  readonly #addresses: () => string;
+  readonly #onInterrupted: (hasSlept: boolean) => void;
+  readonly #changes = new TokenBucket(changesRate);
+  #cancel: (() => void) | undefined;
+
+  constructor({ clock, onInterrupted, ...system }: InterruptionMonitorDeps) {
+    this.#clock = clock;
+    this.#onInterrupted = onInterrupted;
+    this.#uptimeMs = system.uptimeMs ?? (() => uptime() * 1_000);
+    this.#addresses = system.addresses ?? readAddresses;
+  }
+
+  start(): void {
+    this.#watch(this.#uptimeMs(), this.#addresses());
+  }
+
+  stop(): void {
+    this.#cancel?.();
+  }
+
+  /** `reported` are the addresses of the last report. */
+  #watch(beforeMs: number, reported: string): void {
+    this.#cancel = this.#clock.after(intervalMs, () => {
+      const nowMs = this.#uptimeMs();
+      const addresses = this.#addresses();
+      const hasSlept = nowMs - beforeMs >= intervalMs + sleptMsMin;
+      const hasChanged = addresses !== reported && this.#changes.take(this.#clock.monotonicMs());
+      const isInterrupted = hasSlept || hasChanged;
+      this.#watch(nowMs, isInterrupted ? addresses : reported);
+      if (isInterrupted) this.#onInterrupted(hasSlept);
+    });
+  }
+}
+
+/** Without link-local addresses, which come and go with the containers of a machine. */
+function readAddresses(): string {
+  const all = Object.values(networkInterfaces()).flatMap((found) => found ?? []);
+  const used = all
+    .map(({ address }) => address)
+    .filter((address) => !/^(fe80:|169\.254\.)/.test(address));
+  return used.toSorted().join(" ");
+}

@@ -1,0 +1,272 @@
+/**
+ * Reconnects to lost peers, and never gives up. Every known peer that is not connected has its own exponential back-off with
+ * jitter. Peers that were connected are redialled regardless of other connections, since they may be on the other side of a
+ * partition. Peers from the address book or a ticket are dialled only while the node wants more connections. If a peer does
+ * not answer at its known addresses, the rendezvous port of its IPs is tried, once per IP. All dials share a rate limit, so
+ * that a thousand dead peers cost little.
+ */
+import { limits } from "../../../core/limits.ts";
+import type { Clock, PeerId, Random } from "../../../core/ports.ts";
+import { TokenBucket } from "../../../core/token-bucket.ts";
+
+export type ReconnectQueueDeps = {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly self: PeerId;
+  readonly connectionsWanted: number;
+  readonly connectionsMax: number;
+  connected(): number;
+  isUp(peer: PeerId): boolean;
+  isBlocked(peer: PeerId): boolean;
+  /** The known IPs of the peer. */
+  ipsOf(peer: PeerId): readonly string[];
+  /** Rejects if the peer does not come up. */
+  dialPeer(peer: PeerId, attempt: ReconnectAttempt): Promise<unknown>;
+  /** Dials the rendezvous port of the IP; undefined if the node does not use rendezvous ports. */
+  readonly dialRendezvous: ((ip: string) => Promise<unknown>) | undefined;
+  /** True if this node or a connected peer listens on the rendezvous port of the IP. */
+  isRendezvousReached(ip: string): boolean;
+};
+
+export type ReconnectAttempt = {
+  /** From 0. */
+  readonly attempt: number;
+  /** The peer is probably down: first check cheaply whether anything listens. */
+  readonly probe: boolean;
+};
+
+type ReconnectTarget = {
+  readonly kind: "peer" | "rendezvous";
+  /** For a rendezvous port: the lost peers with this IP. */
+  readonly lostPeers: Set<PeerId>;
+  /** True if the peer was connected since the daemon started. */
+  readonly wasUp: boolean;
+  /** Monotonic time of the loss. */
+  readonly lostAtMs: number;
+  failures: number;
+  dueAtMs: number;
+  busy: boolean;
+};
+
+/**
+ * After a lost connection the peer with the larger id waits this long, so that only one of the two dials. A dial can take most
+ * of this time when many peers connect at once, as after a healed partition.
+ */
+const yieldMs = 1_000;
+/** Connections that are lost so soon after `restart` were lost because of this machine, so the peers will not dial. */
+const restartMs = 5_000;
+const idleMs = 1_000;
+const tickMsMin = 20;
+
+export class ReconnectQueue {
+  readonly #deps: ReconnectQueueDeps;
+  /** By peer id, or by IP for a rendezvous port. */
+  readonly #targets = new Map<string, ReconnectTarget>();
+  readonly #bucket = new TokenBucket({
+    burst: limits.reconnectsBurstMax,
+    perSecond: limits.reconnectsPerSecondMax,
+  });
+  #restartedMs = Number.NEGATIVE_INFINITY;
+  /** Redialled regardless of the number of connections. */
+  #wanted: ReadonlySet<PeerId> = new Set();
+  #busy = 0;
+  #cancelTick: (() => void) | undefined;
+  #stopped = false;
+
+  constructor(deps: ReconnectQueueDeps) {
+    this.#deps = deps;
+  }
+
+  start(): void {
+    this.#tick();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#cancelTick?.();
+  }
+
+  /** Adds a peer from the address book or a ticket. */
+  add(peer: PeerId): void {
+    if (peer === this.#deps.self || this.#targets.has(peer) || this.#deps.isUp(peer)) return;
+    this.#addTarget(peer, this.#target("peer", false));
+  }
+
+  /** Replaces the peers to connect to regardless of the number of connections. */
+  setWanted(peers: readonly PeerId[]): void {
+    this.#wanted = new Set(peers);
+    for (const peer of peers) this.add(peer);
+    this.#tickSoon();
+  }
+
+  peerConnected(peer: PeerId): void {
+    this.#targets.delete(peer);
+  }
+
+  peerLost(peer: PeerId): void {
+    if (this.#stopped) return;
+    const target = this.#target("peer", true);
+    target.dueAtMs += this.#deps.random.float() * 100;
+    const isHere = this.#deps.clock.monotonicMs() < this.#restartedMs + restartMs;
+    if (this.#deps.self > peer && !isHere) target.dueAtMs += yieldMs;
+    this.#addTarget(peer, target);
+    this.#tickSoon();
+  }
+
+  /** Restarts the back-off of these peers, as if they had just been lost. */
+  resetBackOff(peers: readonly PeerId[]): void {
+    for (const peer of peers) {
+      if (this.#targets.has(peer)) this.peerLost(peer);
+    }
+  }
+
+  /** Dials all peers at once, since this machine slept or is in another network. */
+  restart(): void {
+    this.#restartedMs = this.#deps.clock.monotonicMs();
+    for (const [key, { kind, wasUp }] of this.#targets) {
+      if (kind === "peer") this.#targets.set(key, this.#target(kind, wasUp));
+    }
+    this.#tickSoon();
+  }
+
+  #target(kind: ReconnectTarget["kind"], wasUp: boolean): ReconnectTarget {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const lostAtMs = nowMs;
+    return {
+      kind,
+      lostPeers: new Set(),
+      wasUp,
+      lostAtMs,
+      failures: 0,
+      dueAtMs: nowMs,
+      busy: false,
+    };
+  }
+
+  /** Adds a target. Over the limit, the oldest one is removed. */
+  #addTarget(key: string, target: ReconnectTarget): void {
+    this.#targets.delete(key);
+    this.#targets.set(key, target);
+    const oldest = this.#targets.keys().next().value;
+    if (this.#targets.size > limits.reconnectTargetsMax && oldest !== undefined) {
+      this.#targets.delete(oldest);
+    }
+  }
+
+  #tickSoon(): void {
+    this.#cancelTick?.();
+    if (this.#stopped || this.#targets.size === 0) return;
+    this.#cancelTick = this.#deps.clock.after(this.#untilNextMs(), () => this.#tick());
+  }
+
+  /** Time until the first target is due. With more targets the queue is checked less often. */
+  #untilNextMs(): number {
+    const nowMs = this.#deps.clock.monotonicMs();
+    let untilMs = idleMs;
+    for (const target of this.#targets.values()) {
+      if (!target.busy) untilMs = Math.min(untilMs, target.dueAtMs - nowMs);
+    }
+    return Math.max(untilMs, tickMsMin + this.#targets.size / 10);
+  }
+
+  /** Starts due attempts within the rate limit, the most overdue first. */
+  #tick(): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const due = [...this.#targets]
+      .filter(([, target]) => !target.busy && target.dueAtMs <= nowMs)
+      .toSorted(([, a], [, b]) => a.dueAtMs - b.dueAtMs);
+    for (const [key, target] of due) {
+      if (target.kind === "rendezvous" && !this.#isWanted(key, target)) {
+        this.#targets.delete(key);
+      } else if (target.kind === "peer" && this.#isPostponed(key, target)) {
+        target.dueAtMs = nowMs + idleMs;
+      } else if (this.#mayStart()) {
+        void this.#attempt(key, target);
+      } else {
+        break;
+      }
+    }
+    this.#tickSoon();
+  }
+
+  #mayStart(): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    return this.#busy < limits.dialsAtOnceMax && this.#bucket.take(nowMs);
+  }
+
+  #isPostponed(peer: PeerId, target: ReconnectTarget): boolean {
+    const { connectionsWanted, connectionsMax } = this.#deps;
+    const connected = this.#deps.connected();
+    if (this.#deps.isBlocked(peer) || connected >= connectionsMax) return true;
+    return !target.wasUp && !this.#wanted.has(peer) && connected >= connectionsWanted;
+  }
+
+  /** True while a peer with this IP is lost and no member at its rendezvous port is connected. */
+  #isWanted(ip: string, rendezvous: ReconnectTarget): boolean {
+    if (this.#deps.isRendezvousReached(ip)) return false;
+    for (const peer of rendezvous.lostPeers) {
+      const target = this.#targets.get(peer);
+      if (target !== undefined && !this.#isPostponed(peer, target)) return true;
+      rendezvous.lostPeers.delete(peer);
+    }
+    return false;
+  }
+
+  async #attempt(key: string, target: ReconnectTarget): Promise<void> {
+    this.#busy++;
+    target.busy = true;
+    try {
+      if (target.kind === "rendezvous") await this.#deps.dialRendezvous?.(key);
+      else await this.#deps.dialPeer(key, attemptOf(target));
+    } catch {
+      // most targets are down, and the dialer has counted the failure
+      target.failures++;
+      if (target.kind === "peer") this.#addRendezvousTargets(key);
+    }
+    this.#busy--;
+    target.busy = false;
+    target.dueAtMs = this.#deps.clock.monotonicMs() + this.#backOffMs(target);
+    this.#tickSoon();
+  }
+
+  #backOffMs(target: ReconnectTarget): number {
+    const { clock, random } = this.#deps;
+    const lostForMs = clock.monotonicMs() - target.lostAtMs;
+    const alone = this.#deps.connected() === 0;
+    return backOffMs({ failures: target.failures, lostForMs, alone }, random);
+  }
+
+  #addRendezvousTargets(peer: PeerId): void {
+    if (this.#deps.dialRendezvous === undefined) return;
+    for (const ip of this.#deps.ipsOf(peer)) {
+      if (this.#deps.isRendezvousReached(ip)) continue;
+      const rendezvous = this.#targets.get(ip) ?? this.#target("rendezvous", false);
+      rendezvous.lostPeers.add(peer);
+      if (!this.#targets.has(ip)) this.#addTarget(ip, rendezvous);
+    }
+  }
+}
+
+/** The first attempt after a lost connection dials directly. */
+function attemptOf({ failures, wasUp }: ReconnectTarget): ReconnectAttempt {
+  return { attempt: failures, probe: failures > 0 || !wasUp };
+}
+
+type BackOffInput = {
+  readonly failures: number;
+  /** Time since the peer was lost. */
+  readonly lostForMs: number;
+  /** True if no peer is connected. */
+  readonly alone: boolean;
+};
+
+/** The pause before the next attempt. Its maximum is low soon after the loss and higher later. */
+export function backOffMs(input: BackOffInput, random: Random): number {
+  const grown = limits.reconnectBackoffFirstMs * 2 ** Math.min(input.failures, 20);
+  return Math.min(backOffMsMax(input), grown) * (0.5 + random.float() / 2);
+}
+
+function backOffMsMax(input: BackOffInput): number {
+  if (input.lostForMs < limits.reconnectSoonForMs) return limits.reconnectBackoffSoonMs;
+  return input.alone ? limits.reconnectBackoffAloneMs : limits.reconnectBackoffLateMs;
+}

@@ -1,0 +1,134 @@
+/**
+ * Verifies addresses for the address book. An outbound connection verifies the address that was dialled. A peer that
+ * dialled us only claims addresses, so these are dialled a little later, once and beside the existing connection. A
+ * completed handshake verifies the address, and the extra connection is closed.
+ *
+ * The address book is for finding the network again, for which a few peers suffice. A second handshake with every peer
+ * took a quarter of the CPU time of a network that forms.
+ */
+import type { Connection } from "@libp2p/interface";
+import { toCoterieError } from "../../../core/errors.ts";
+import { limits } from "../../../core/limits.ts";
+import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
+import type { AddressBook } from "./address-book.ts";
+import { bareAddress, ipOf, isRelayed, portOf } from "../addresses.ts";
+import type { ConnectedPeers } from "../connections/connections.ts";
+import type { Dialer } from "../connections/dialer.ts";
+
+type AddressVerifierDeps = {
+  readonly peers: ConnectedPeers;
+  readonly dialer: Dialer;
+  readonly book: AddressBook;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  /** Never verified: different members can listen there over time. */
+  readonly rendezvousPort: number | undefined;
+};
+
+/** By then, streams use the first connection. */
+const verifyDelayMs = 3_000;
+/** With so many connected peers at verified addresses, the node dials no more to verify those of others. */
+const verifiedPeersWanted = 5;
+
+export class AddressVerifier {
+  readonly #deps: AddressVerifierDeps;
+  readonly #waiting = new Set<PeerId>();
+  #stopped = false;
+
+  constructor(deps: AddressVerifierDeps) {
+    this.#deps = deps;
+    deps.peers.onIdentified((connection) => this.#onIdentified(connection));
+  }
+
+  /**
+   * Records a success for every connected peer. If a peer has no verified address yet, one that it signed and is connected
+   * from is recorded, so that a node that stops early can still find its network.
+   */
+  async stop(): Promise<void> {
+    const { peers, book } = this.#deps;
+    const last = peers.names().map(async (peer) => {
+      const address = book.addressesOf(peer)[0] ?? (await this.#seenAt(peer));
+      if (address !== undefined) this.#succeeded(peer, address);
+    });
+    await Promise.all(last);
+    this.#stopped = true;
+  }
+
+  /** Returns a signed address of the peer with an IP that it is connected from. */
+  async #seenAt(peer: PeerId): Promise<string | undefined> {
+    const { dialer, peers, rendezvousPort } = this.#deps;
+    const seen = remoteIps(peers.connections(peer));
+    const addresses = await dialer.signedAddresses(peer);
+    return addresses.find(
+      (address) => seen.has(ipOf(address)) && portOf(address) !== rendezvousPort,
+    );
+  }
+
+  #onIdentified(connection: Connection): void {
+    if (!connection.direct || this.#deps.peers.isPunched(connection)) return;
+    const peer = connection.remotePeer.toString();
+    const address = this.#verifiedBy(connection);
+    if (address === undefined) {
+      this.#verifyLater(peer);
+      return;
+    }
+    this.#succeeded(peer, address);
+    // the address worked until now
+    connection.addEventListener("close", () => this.#succeeded(peer, address), { once: true });
+  }
+
+  #succeeded(peer: PeerId, address: string): void {
+    if (!this.#stopped) this.#deps.book.recordSuccess(peer, address, this.#deps.clock.wallMs());
+  }
+
+  #verifiedBy(connection: Connection): string | undefined {
+    if (connection.direction !== "outbound") return undefined;
+    const address = bareAddress(connection.remoteAddr);
+    return address === undefined || portOf(address) === this.#deps.rendezvousPort
+      ? undefined
+      : address;
+  }
+
+  #verifyLater(peer: PeerId): void {
+    if (this.#waiting.has(peer)) return;
+    this.#waiting.add(peer);
+    this.#deps.clock.after(verifyDelayMs * (1 + this.#deps.random.float()), () => {
+      this.#waiting.delete(peer);
+      this.#verify(peer).catch((error: unknown) => {
+        const reason = toCoterieError(error).message;
+        this.#deps.log.debug("cannot verify any address of the peer", { peer, reason });
+      });
+    });
+  }
+
+  async #verify(peer: PeerId): Promise<void> {
+    const { peers, dialer, book } = this.#deps;
+    const verified = peers.names().filter((name) => book.addressesOf(name).length > 0);
+    if (verified.length >= verifiedPeersWanted) return;
+    const signed = await dialer.signedAddresses(peer);
+    const addresses = signed.filter((address) => !isRelayed(address));
+    if (this.#stopped || !peers.isUp(peer) || addresses.length === 0) return;
+    if (addresses.some((address) => book.has(peer, address))) return;
+    const likely = mostLikelyFirst(addresses, peers.connections(peer));
+    const connection = await dialer.dialPeer(peer, likely.slice(0, limits.dialAddressesMax), {
+      force: true,
+    });
+    const address = bareAddress(connection.remoteAddr);
+    if (address !== undefined) this.#succeeded(peer, address);
+    await connection.close();
+  }
+}
+
+/** Addresses with an IP that the peer is connected from come first. */
+function mostLikelyFirst(
+  addresses: readonly string[],
+  connections: readonly Connection[],
+): string[] {
+  const seen = remoteIps(connections);
+  return addresses.toSorted((a, b) => Number(seen.has(ipOf(b))) - Number(seen.has(ipOf(a))));
+}
+
+function remoteIps(connections: readonly Connection[]): Set<string> {
+  return new Set(connections.map(({ remoteAddr }) => ipOf(bareAddress(remoteAddr) ?? "")));
+}

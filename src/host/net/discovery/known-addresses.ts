@@ -1,0 +1,169 @@
+/**
+ * Collects everything that this node knows about reaching a peer: verified addresses from the address book, addresses from
+ * tickets, addresses that the peer has signed, and the rendezvous port of its IPs. Also selects the addresses for new tickets.
+ */
+import { connect } from "node:net";
+import { CoterieError } from "../../../core/errors.ts";
+import { limits } from "../../../core/limits.ts";
+import type { Log, PeerId } from "../../../core/ports.ts";
+import type { AddressBook } from "./address-book.ts";
+import {
+  addressAt,
+  bareAddress,
+  ipOf,
+  isLoopback,
+  isRelayed,
+  parseAddress,
+  peerIn,
+  portOf,
+  reachableIp,
+} from "../addresses.ts";
+import type { ConnectedPeers } from "../connections/connections.ts";
+import type { Dialer } from "../connections/dialer.ts";
+import type { ReconnectAttempt } from "../connections/reconnect.ts";
+import type { RendezvousPort } from "./rendezvous-port.ts";
+
+type KnownAddressesDeps = {
+  readonly book: AddressBook;
+  readonly dialer: Dialer;
+  readonly peers: ConnectedPeers;
+  readonly rendezvous: RendezvousPort | undefined;
+  /** Addresses of tickets, with peer ids. */
+  readonly bootstrap: readonly string[];
+  /** IPs of the listen addresses, including `0.0.0.0` and `::`. */
+  readonly ownIps: readonly string[];
+  readonly log: Log;
+};
+
+export class KnownAddresses {
+  readonly #deps: KnownAddressesDeps;
+  readonly #fromTickets: ReadonlyMap<PeerId, readonly string[]>;
+  /** The peer that last answered at the rendezvous port, by IP. */
+  readonly #holders = new Map<string, PeerId>();
+
+  constructor(deps: KnownAddressesDeps) {
+    this.#deps = deps;
+    this.#fromTickets = addressesByPeer(deps.bootstrap, deps.log);
+  }
+
+  /** Peers from tickets, then those from the address book with the latest success first. */
+  peers(): PeerId[] {
+    return [...new Set([...this.#fromTickets.keys(), ...this.#deps.book.peers()])];
+  }
+
+  /** The known IPs of the peer. If there are none, it may be on this machine. */
+  ipsOf(peer: PeerId): string[] {
+    const ips = new Set(this.#recorded(peer).map(ipOf));
+    return ips.size > 0 ? [...ips] : this.#deps.ownIps.map(reachableIp);
+  }
+
+  /** Dials some of the peer's addresses; the next attempt uses the next ones. Without any, it queries the DHT. */
+  async dialPeer(peer: PeerId, { attempt, probe }: ReconnectAttempt): Promise<void> {
+    const { dialer, rendezvous } = this.#deps;
+    const known = [...this.#recorded(peer), ...(await dialer.signedAddresses(peer))];
+    // the relay of a peer may be gone, and the peer have another one that its neighbours know
+    const mayHaveMoved = attempt % 2 === 1 && known.some(isRelayed);
+    const found = mayHaveMoved
+      ? await dialer.findAddresses(peer, AbortSignal.timeout(limits.dialMs))
+      : [];
+    const own = [...new Set([...found, ...known])]
+      .filter((address) => portOf(address) !== rendezvous?.port)
+      .toSorted((a, b) => Number(isRelayed(b)) - Number(isRelayed(a)));
+    if (own.length === 0) {
+      await dialer.dialDiscovered(peer, AbortSignal.timeout(limits.dialMs));
+      return;
+    }
+    const from = own.length > limits.dialAddressesMax ? attempt * limits.dialAddressesMax : 0;
+    const turned = own.map((_, index) => own[(from + index) % own.length]!);
+    const next = turned.slice(0, limits.dialAddressesMax);
+    await dialer.dialPeer(peer, probe ? await listeningAddresses(next) : next);
+  }
+
+  async dialRendezvous(ip: string): Promise<void> {
+    const { dialer, rendezvous } = this.#deps;
+    if (rendezvous === undefined) return;
+    const [address] = await listeningAddresses([addressAt(ip, rendezvous.port)]);
+    if (address === undefined)
+      throw new CoterieError("UNREACHABLE", "nothing listens at the rendezvous port");
+    const connection = await dialer.dialAnyone(address);
+    if (this.#holders.size >= limits.addressBookPeersMax) this.#holders.clear();
+    this.#holders.set(ip, connection.remotePeer.toString());
+  }
+
+  /** True if this node or a connected peer listens on the rendezvous port of the IP. */
+  isRendezvousReached(ip: string): boolean {
+    const { rendezvous, peers } = this.#deps;
+    const holder = this.#holders.get(ip);
+    return rendezvous?.holds(ip) === true || (holder !== undefined && peers.isUp(holder));
+  }
+
+  #recorded(peer: PeerId): string[] {
+    return [...this.#deps.book.addressesOf(peer), ...(this.#fromTickets.get(peer) ?? [])];
+  }
+}
+
+function addressesByPeer(addresses: readonly string[], log: Log): Map<PeerId, string[]> {
+  const peers = new Map<PeerId, string[]>();
+  for (const text of addresses) {
+    const parsed = parseAddress(text);
+    const peer = parsed === undefined ? undefined : peerIn(parsed);
+    const address = parsed === undefined ? undefined : bareAddress(parsed);
+    if (peer === undefined || address === undefined) {
+      log.warn("ignoring an invalid bootstrap address", { address: text });
+      continue;
+    }
+    peers.set(peer, [...(peers.get(peer) ?? []), address]);
+  }
+  return peers;
+}
+
+type TicketSources = {
+  /** Own bare addresses, the most useful first. */
+  readonly own: readonly string[];
+  readonly self: string;
+  /** A verified address of each connected peer, with its id. */
+  readonly others: readonly string[];
+};
+
+/** Addresses of other members in a ticket: this node may be off when it is used. */
+const othersAddressesMin = 2;
+
+/** Own addresses, loopback last, then those of connected peers. */
+export function ticketAddresses(sources: TicketSources): string[] {
+  const own = [...new Set(sources.own)].toSorted(
+    (a, b) => Number(isLoopback(ipOf(a))) - Number(isLoopback(ipOf(b))),
+  );
+  const ownMax = limits.ticketAddressesMax - Math.min(othersAddressesMin, sources.others.length);
+  const named = own.slice(0, ownMax).map((address) => `${address}/p2p/${sources.self}`);
+  return [...named, ...sources.others].slice(0, limits.ticketAddressesMax);
+}
+
+/**
+ * Returns the addresses at which something listens, by a plain TCP connection to each. That costs a tenth of the CPU time of a
+ * libp2p dial, so peers that are probably down are checked first. Relayed addresses are returned as they are.
+ */
+export async function listeningAddresses(
+  addresses: readonly string[],
+  withinMs: number = limits.dialConnectMs,
+): Promise<string[]> {
+  const answers = await Promise.all(
+    addresses.map((address) =>
+      isRelayed(address) ? Promise.resolve(true) : isListening(address, withinMs),
+    ),
+  );
+  return addresses.filter((_, index) => answers[index]);
+}
+
+function isListening(address: string, withinMs: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host: ipOf(address), port: portOf(address) });
+    const finish = (listens: boolean): void => {
+      socket.destroy();
+      resolve(listens);
+    };
+    socket.setTimeout(withinMs, () => finish(false));
+    socket.once("connect", () => finish(true));
+    socket.once("error", () => finish(false));
+    socket.unref();
+  });
+}

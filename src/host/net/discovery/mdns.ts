@@ -1,0 +1,144 @@
+/**
+ * Finds members on the local network by multicast DNS (RFC 6762), without telling others which machine is there.
+ *
+ * A node asks for the TXT record of a random name under a service name that all networks share. Each Coterie node answers
+ * with its peer id and addresses, encrypted with a key of its network. All answers have the same size and no constant
+ * part, so two answers of one machine cannot be linked by their content. The encryption also authenticates the name, so a
+ * recorded answer is refused when it is sent again later or elsewhere. Layout: docs/formats.md.
+ */
+import type { PeerInfo } from "@libp2p/interface";
+import { peerIdFromString } from "@libp2p/peer-id";
+import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
+import type { MulticastDNS, QueryPacket, ResponsePacket } from "multicast-dns";
+import { BinaryReader, BinaryWriter, concatBytes, encodeUtf8 } from "../../../core/codec.ts";
+import { toCoterieError } from "../../../core/errors.ts";
+import { toHex } from "../../../core/hex.ts";
+import { domainTag, sha256 } from "../../../core/identity.ts";
+import { authorBytes, peerIdOf, publicKeyOf } from "../../../core/ids.ts";
+import { limits } from "../../../core/limits.ts";
+import type { Clock, Log, NetworkKeys, PeerId, Random } from "../../../core/ports.ts";
+import { TokenBucket } from "../../../core/token-bucket.ts";
+import { decrypt, encrypt } from "../../aes-gcm.ts";
+import { bareAddress } from "../addresses.ts";
+
+const serviceName = "_coterie._udp.local";
+const questionName = /^[0-9a-f]{32}\._coterie\._udp\.local$/;
+/** Enough for the largest answer. Encrypted, it still fits into one string of a TXT record: 255 bytes. */
+const answerBytes = 224;
+
+export function mdnsKey(network: NetworkKeys): Uint8Array {
+  return sha256(concatBytes(domainTag("coterie/mdns"), network.id, network.secret));
+}
+
+/** Leaves out addresses that are not dialled, and those over the limit. */
+export function encodeAnswer(
+  key: Uint8Array,
+  name: string,
+  peer: PeerId,
+  addresses: readonly Multiaddr[],
+): Uint8Array {
+  const dialled = addresses.flatMap((address) => bareAddress(address) ?? []);
+  const kept = dialled.slice(0, limits.addressesPerPeerMax);
+  const writer = new BinaryWriter().bytes(publicKeyOf(peer)).u8(kept.length);
+  for (const address of kept) writer.prefixed(multiaddr(address).bytes);
+  const padded = new Uint8Array(answerBytes);
+  padded.set(writer.finish());
+  return encrypt(key, padded, encodeUtf8(name));
+}
+
+/** Returns undefined for the answer of another network, or to another question. Throws if a member sent an invalid one. */
+export function decodeAnswer(
+  key: Uint8Array,
+  name: string,
+  bytes: Uint8Array,
+): PeerInfo | undefined {
+  const content = decrypt(key, bytes, encodeUtf8(name));
+  if (content === undefined) return undefined;
+  const reader = new BinaryReader(content);
+  const id = peerIdFromString(peerIdOf(reader.bytes(authorBytes)));
+  const multiaddrs = Array.from({ length: reader.u8() }, () =>
+    multiaddr(reader.prefixed(answerBytes)),
+  );
+  return { id, multiaddrs };
+}
+
+type MdnsDeps = {
+  readonly network: NetworkKeys;
+  readonly self: PeerId;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  addresses(): readonly Multiaddr[];
+  onPeer(peer: PeerInfo): void;
+};
+
+/** Started and stopped by libp2p. */
+export class Mdns {
+  readonly #deps: MdnsDeps;
+  readonly #key: Uint8Array;
+  readonly #answers = new TokenBucket({
+    burst: limits.mdnsAnswersBurstMax,
+    perSecond: limits.mdnsAnswersPerSecondMax,
+  });
+  #socket: MulticastDNS | undefined;
+  /** The name that was asked for last. */
+  #name = "";
+  #cancelQuery = (): void => {};
+
+  constructor(deps: MdnsDeps) {
+    this.#deps = deps;
+    this.#key = mdnsKey(deps.network);
+  }
+
+  async start(): Promise<void> {
+    const { default: multicastDns } = await import("multicast-dns");
+    const socket = multicastDns();
+    this.#socket = socket;
+    socket.on("error", (error) => this.#fail(error));
+    socket.on("query", (packet) => this.#answer(packet));
+    socket.on("response", (packet) => this.#receive(packet));
+    this.#query();
+  }
+
+  stop(): void {
+    this.#cancelQuery();
+    this.#socket?.destroy();
+    this.#socket = undefined;
+  }
+
+  #fail(error: Error): void {
+    if (this.#socket === undefined) return; // each failure to bind is reported twice
+    this.#deps.log.warn("cannot look for members on the local network", { reason: error.message });
+    this.stop();
+  }
+
+  #query(): void {
+    const { clock, random } = this.#deps;
+    this.#name = `${toHex(random.bytes(16))}.${serviceName}`;
+    this.#socket?.query(this.#name, "TXT");
+    this.#cancelQuery = clock.after(limits.mdnsQueryIntervalMs, () => this.#query());
+  }
+
+  #answer({ questions = [] }: QueryPacket): void {
+    const { self, clock, addresses } = this.#deps;
+    const name = questions[0]?.name ?? "";
+    if (!questionName.test(name) || name === this.#name) return;
+    if (!this.#answers.take(clock.monotonicMs())) return;
+    const data = Buffer.from(encodeAnswer(this.#key, name, self, addresses()));
+    // nobody asks for this name again, so others need not cache the record
+    this.#socket?.respond([{ name, type: "TXT", ttl: 0, data }]);
+  }
+
+  #receive({ answers = [] }: ResponsePacket): void {
+    const [answer] = answers;
+    if (answer?.type !== "TXT" || answer.name !== this.#name) return;
+    const [data] = [answer.data].flat();
+    if (!(data instanceof Uint8Array)) return;
+    try {
+      const peer = decodeAnswer(this.#key, this.#name, data);
+      if (peer !== undefined) this.#deps.onPeer(peer);
+    } catch (error) {
+      this.#deps.log.debug("invalid mDNS answer", { reason: toCoterieError(error).message });
+    }
+  }
+}

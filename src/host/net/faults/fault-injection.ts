@@ -1,0 +1,136 @@
+/**
+ * Injected network faults, only for daemons that were started with `--enable-faults`. A blocked peer is disconnected in both
+ * directions. A link can also be shaped: delayed, slowed, stalled or reset. Only received bytes are shaped, so the two directions of
+ * a link are independent.
+ */
+import type { MultiaddrConnection, Transport, Upgrader } from "@libp2p/interface";
+import { CoterieError } from "../../../core/errors.ts";
+import { isPeerId } from "../../../core/ids.ts";
+import type { PeerId } from "../../../core/ports.ts";
+import {
+  type RawConnection,
+  type Shapeable,
+  ShapedConnection,
+  type ShapedConnectionDeps,
+} from "./shaped-connection.ts";
+import type { LinkShape } from "../types.ts";
+
+export class InjectedFaults {
+  readonly #enabled: boolean;
+  #blocked: ReadonlySet<PeerId> = new Set();
+  #shapes: ReadonlyMap<PeerId, LinkShape> = new Map();
+
+  constructor(enabled: boolean) {
+    this.#enabled = enabled;
+  }
+
+  isBlocked(peer: PeerId): boolean {
+    return this.#blocked.has(peer);
+  }
+
+  blocked(): PeerId[] {
+    return [...this.#blocked];
+  }
+
+  /** Replaces the blocked peers. Throws `FAULTS_DISABLED`, and `BAD_REQUEST` for an invalid peer id. */
+  block(peers: readonly PeerId[]): { cut: PeerId[]; healed: PeerId[] } {
+    this.#check(peers);
+    const before = this.#blocked;
+    this.#blocked = new Set(peers);
+    return {
+      cut: [...this.#blocked].filter((peer) => !before.has(peer)),
+      healed: [...before].filter((peer) => !this.#blocked.has(peer)),
+    };
+  }
+
+  shapes(): ReadonlyMap<PeerId, LinkShape> {
+    return this.#shapes;
+  }
+
+  /** Replaces the shapes of links and returns the peers whose links are no longer stalled. Throws like `block`. */
+  shape(shapes: ReadonlyMap<PeerId, LinkShape>): PeerId[] {
+    this.#check([...shapes.keys()]);
+    const before = this.#shapes;
+    this.#shapes = new Map(shapes);
+    return [...before].flatMap(([peer, { stall }]) =>
+      stall === true && shapes.get(peer)?.stall !== true ? [peer] : [],
+    );
+  }
+
+  #check(peers: readonly PeerId[]): void {
+    if (!this.#enabled) {
+      throw new CoterieError("FAULTS_DISABLED", "this daemon was started without --enable-faults");
+    }
+    const wrong = peers.find((peer) => !isPeerId(peer));
+    if (wrong !== undefined) throw new CoterieError("BAD_REQUEST", `not a peer id: ${wrong}`);
+  }
+}
+
+type ShapedEntry = { readonly shaped: ShapedConnection; peer: PeerId | undefined };
+
+export class TrafficShaper {
+  readonly #deps: ShapedConnectionDeps;
+  readonly #connections = new Map<object, ShapedEntry>();
+  #shapes: ReadonlyMap<PeerId, LinkShape> = new Map();
+
+  constructor(deps: ShapedConnectionDeps) {
+    this.#deps = deps;
+  }
+
+  /** Replaces the shapes of the links from these peers. */
+  setShapes(shapes: ReadonlyMap<PeerId, LinkShape>): void {
+    this.#shapes = shapes;
+    for (const entry of this.#connections.values()) this.#shape(entry);
+  }
+
+  adopt(connection: Shapeable): void {
+    const shaped = new ShapedConnection(connection, this.#deps);
+    this.#connections.set(connection, { shaped, peer: undefined });
+    connection.addEventListener("close", () => this.#connections.delete(connection));
+  }
+
+  /** Called when the handshake has authenticated the peer. */
+  identified(connection: object, peer: PeerId): void {
+    const entry = this.#connections.get(connection);
+    if (entry === undefined) return;
+    entry.peer = peer;
+    this.#shape(entry);
+  }
+
+  #shape({ shaped, peer }: ShapedEntry): void {
+    shaped.setShape(peer === undefined ? undefined : this.#shapes.get(peer));
+  }
+}
+
+/** A transport with every connection under the control of the shaper, if there is one. */
+export function shapedTransport<Components>(
+  makeTransport: (components: Components) => Transport,
+  shaper: TrafficShaper | undefined,
+): (components: Components) => Transport {
+  if (shaper === undefined) return makeTransport;
+  return (components) => {
+    const transport = makeTransport(components);
+    const dial = transport.dial.bind(transport);
+    const createListener = transport.createListener.bind(transport);
+    transport.dial = (address, options) =>
+      dial(address, { ...options, upgrader: shapingUpgrader(options.upgrader, shaper) });
+    transport.createListener = (options) =>
+      createListener({ ...options, upgrader: shapingUpgrader(options.upgrader, shaper) });
+    return transport;
+  };
+}
+
+function shapingUpgrader(upgrader: Upgrader, shaper: TrafficShaper): Upgrader {
+  const adopt = <Method extends "upgradeInbound" | "upgradeOutbound">(method: Method) =>
+    ((connection: MultiaddrConnection, options: never) => {
+      shaper.adopt(connection as RawConnection);
+      return upgrader[method](connection, options);
+    }) as Upgrader[Method];
+  return {
+    createInboundAbortSignal: (signal) => upgrader.createInboundAbortSignal(signal),
+    getConnectionEncrypters: () => upgrader.getConnectionEncrypters(),
+    getStreamMuxers: () => upgrader.getStreamMuxers(),
+    upgradeInbound: adopt("upgradeInbound"),
+    upgradeOutbound: adopt("upgradeOutbound"),
+  };
+}

@@ -1,0 +1,123 @@
+/**
+ * Publishes and finds provider records in the DHT. The K nodes closest to a hash keep its records in memory for 48 hours.
+ * These nodes can leave, so each record is published again at intervals, one at a time, and sooner after a failure. The
+ * DHT accepts SHA-256 multihashes.
+ */
+import { CID } from "multiformats/cid";
+import { decode as decodeMultihash } from "multiformats/hashes/digest";
+import { badFormat, bytesKey } from "../../../core/codec.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { limits } from "../../../core/limits.ts";
+import type { Clock, Log, Metrics, PeerId, Providers, Random } from "../../../core/ports.ts";
+import type { DialLimiter } from "../connections/dialer.ts";
+import type { Libp2pNode } from "./libp2p.ts";
+
+type ContentRoutingDeps = {
+  readonly node: Libp2pNode;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly budget: DialLimiter;
+};
+
+type ProvidedKey = { readonly key: CID; dueMs: number };
+
+const rawCodec = 0x55;
+
+export class ContentRouting implements Providers {
+  readonly #deps: ContentRoutingDeps;
+  readonly #entries = new Map<string, ProvidedKey>();
+  readonly #stopping = new AbortController();
+  #cancel: (() => void) | undefined;
+
+  constructor(deps: ContentRoutingDeps) {
+    this.#deps = deps;
+  }
+
+  start(): void {
+    this.#cancel = this.#deps.clock.after(limits.reprovideCheckMs, () => void this.#reprovideDue());
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#cancel?.();
+  }
+
+  /** Throws `OVERLOADED` over the limit, and `UNREACHABLE` if the DHT fails; it is retried in the background. */
+  async provide(hash: Uint8Array, signal: AbortSignal): Promise<void> {
+    const key = cidOfHash(hash);
+    const name = bytesKey(hash);
+    if (!this.#entries.has(name) && this.#entries.size >= limits.providedMax) {
+      throw new CoterieError("OVERLOADED", `at most ${limits.providedMax} roots can be provided`);
+    }
+    const entry = { key, dueMs: 0 };
+    this.#entries.set(name, entry);
+    await this.#announce(entry, signal);
+  }
+
+  withdraw(hash: Uint8Array): void {
+    this.#entries.delete(bytesKey(hash));
+  }
+
+  async *find(hash: Uint8Array, signal: AbortSignal): AsyncGenerator<PeerId> {
+    const { node, log, budget } = this.#deps;
+    const until = [signal, this.#stopping.signal, AbortSignal.timeout(limits.findProvidersMs)];
+    const key = cidOfHash(hash);
+    const found = node.contentRouting.findProviders(key, { signal: AbortSignal.any(until) });
+    const end = budget.lookup();
+    let count = 0;
+    try {
+      for await (const { id } of found) {
+        if (id.equals(node.peerId)) continue;
+        yield id.toString();
+        if (++count >= limits.providersMax) return;
+      }
+    } catch (error) {
+      if (signal.aborted) throw new CoterieError("ABORTED", "the search was cancelled");
+      log.debug("a search for providers ended early", { reason: toCoterieError(error).message });
+    } finally {
+      end();
+    }
+  }
+
+  async #announce(entry: ProvidedKey, signal: AbortSignal): Promise<void> {
+    const { node, clock, random, metrics, budget } = this.#deps;
+    const until = [signal, this.#stopping.signal, AbortSignal.timeout(limits.provideMs)];
+    entry.dueMs = clock.monotonicMs() + limits.reprovideRetryMs;
+    const end = budget.lookup();
+    try {
+      await node.contentRouting.provide(entry.key, { signal: AbortSignal.any(until) });
+    } catch (error) {
+      metrics.count("net.provides_failed");
+      throw new CoterieError("UNREACHABLE", `cannot provide: ${toCoterieError(error).message}`);
+    } finally {
+      end();
+    }
+    metrics.count("net.provides");
+    entry.dueMs = clock.monotonicMs() + limits.reprovideMs * (0.75 + random.float() / 2);
+  }
+
+  async #reprovideDue(): Promise<void> {
+    const { clock, log } = this.#deps;
+    const { signal } = this.#stopping;
+    for (const [name, entry] of this.#entries) {
+      if (entry.dueMs > clock.monotonicMs() || !this.#entries.has(name)) continue;
+      await this.#announce(entry, signal).catch((error: unknown) => {
+        log.debug("cannot publish a provider record again", {
+          reason: toCoterieError(error).message,
+        });
+      });
+      if (signal.aborted) return;
+    }
+    if (!signal.aborted) this.start();
+  }
+}
+
+function cidOfHash(hash: Uint8Array): CID {
+  try {
+    return CID.createV1(rawCodec, decodeMultihash(hash));
+  } catch {
+    return badFormat("not a multihash");
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * The configuration of gossipsub 17. Messages are not signed by gossipsub, since our batches contain the signatures of their
+ * authors, and their ids are hashes of their content. Lazy gossip (IHAVE and IWANT) is off: reconciliation repairs losses
+ * anyway, and under load the same bytes would be requested twice and sent in one message of any size.
+ *
+ * Peer scores (gossipsub v1.1 specification, "Peer scoring") suit a private network. Time in the mesh and first deliveries
+ * earn a little, invalid messages cost much. Mesh delivery rates do not count, because a quiet group has none. Peers that
+ * share a loopback or private IP are not penalized.
+ */
+import { gossipsub, type GossipSub, StrictNoSign } from "@chainsafe/libp2p-gossipsub";
+import type { RPC } from "@chainsafe/libp2p-gossipsub/message";
+import type { PeerScoreParams, TopicScoreParams } from "@chainsafe/libp2p-gossipsub/score";
+import type { PeerId } from "@libp2p/interface";
+import { isPrivateIp } from "@libp2p/utils";
+import { encodeUtf8, BinaryWriter } from "../../../core/codec.ts";
+import { sha256 } from "../../../core/identity.ts";
+import { limits } from "../../../core/limits.ts";
+
+/** Four rejected messages within a few seconds reach the default graylist threshold of -80. */
+export const topicScoreParams: TopicScoreParams = {
+  topicWeight: 1,
+  timeInMeshWeight: 0.01,
+  timeInMeshQuantum: 1_000,
+  timeInMeshCap: 600,
+  firstMessageDeliveriesWeight: 0.5,
+  firstMessageDeliveriesDecay: 0.9,
+  firstMessageDeliveriesCap: 20,
+  meshMessageDeliveriesWeight: 0,
+  meshMessageDeliveriesDecay: 0.5,
+  meshMessageDeliveriesCap: 1,
+  meshMessageDeliveriesThreshold: 1,
+  meshMessageDeliveriesWindow: 10,
+  meshMessageDeliveriesActivation: 5_000,
+  meshFailurePenaltyWeight: 0,
+  meshFailurePenaltyDecay: 0.5,
+  invalidMessageDeliveriesWeight: -6,
+  invalidMessageDeliveriesDecay: 0.95,
+};
+
+/** The set of all loopback and private IPs; gossipsub only calls `has`. */
+class PrivateIps extends Set<string> {
+  override has(ip: string): boolean {
+    return isPrivateIp(ip) === true;
+  }
+}
+
+const peerScoreParams: Partial<PeerScoreParams> = {
+  topicScoreCap: 20,
+  IPColocationFactorWhitelist: new PrivateIps(),
+  // a peer with a slow event loop may graft too early now and then
+  behaviourPenaltyThreshold: 6,
+  behaviourPenaltyDecay: 0.9,
+  retainScore: 600_000,
+};
+
+/** The router with members that its interface does not declare; a test checks them. */
+export type GossipRouter = GossipSub & {
+  readonly peers: ReadonlyMap<string, PeerId>;
+  readonly streamsOutbound: ReadonlyMap<string, unknown>;
+  readonly score: {
+    readonly params: PeerScoreParams;
+    /** Called for every copy after the first; `id` comes from `msgIdToStrFn`. */
+    duplicateMessage(from: string, id: string, topic: string): void;
+  };
+  getMeshPeers(topic: string): string[];
+  decodeRpc(bytes: Uint8Array): RPC;
+  handlePeerReadStreamError(error: Error, peer: PeerId): void;
+  handleReceivedRpc(from: PeerId, rpc: RPC): Promise<void>;
+};
+
+export const gossipsubProtocol = "/meshsub/1.2.0";
+const messageIdBytes = 20;
+
+/** The first 20 bytes of SHA-256(length-prefixed topic, data). */
+export function messageId(message: { topic: string; data: Uint8Array }): Uint8Array {
+  const named = new BinaryWriter().prefixed(encodeUtf8(message.topic)).bytes(message.data);
+  return sha256(named.view()).subarray(0, messageIdBytes);
+}
+
+/** A message id as a key in the tables of the router. */
+export function messageIdText(id: Uint8Array): string {
+  return Buffer.from(id).toString("latin1");
+}
+
+export const createGossipRouter = gossipsub({
+  globalSignaturePolicy: StrictNoSign,
+  msgIdFn: messageId,
+  msgIdToStrFn: messageIdText,
+  seenTTL: limits.gossipSeenMs,
+  emitSelf: false,
+  allowPublishToZeroTopicPeers: true,
+  ignoreDuplicatePublishError: true,
+  fallbackToFloodsub: false,
+  floodPublish: false,
+  batchPublish: true,
+  tagMeshPeers: true,
+  doPX: false,
+  // a node receives one copy of each message from every peer of its mesh, which is most of the CPU time of gossip;
+  // reconciliation repairs what a smaller mesh loses
+  D: 4,
+  Dlo: 3,
+  Dhi: 8,
+  Dscore: 2,
+  Dout: 1,
+  Dlazy: 0,
+  gossipFactor: 0,
+  // only lazy gossip reads the message cache
+  mcacheLength: 1,
+  mcacheGossip: 1,
+  // a small duplicate costs less than IDONTWANT messages to all peers
+  idontwantMinDataSize: 4_096,
+  maxInboundDataLength: limits.gossipRpcBytesMax,
+  decodeRpcLimits: {
+    maxSubscriptions: limits.gossipRpcEntriesMax,
+    maxMessages: limits.gossipRpcEntriesMax,
+    maxIhaveMessageIDs: limits.gossipRpcEntriesMax,
+    maxIwantMessageIDs: limits.gossipRpcEntriesMax,
+    maxIdontwantMessageIDs: limits.gossipRpcEntriesMax,
+    maxControlMessages: limits.gossipRpcEntriesMax,
+    maxPeerInfos: limits.gossipRpcEntriesMax,
+  },
+  maxOutboundBufferSize: limits.gossipQueueBytesMax,
+  maxInboundStreams: 4,
+  maxOutboundStreams: 4,
+  maxTopicBytesPerPeer: 512 * 1_024,
+  scoreParams: peerScoreParams,
+});

@@ -1,0 +1,364 @@
+/**
+ * Creates the libp2p node: TCP and relays, the network's Noise, yamux, identify, kad-dht under a protocol id of the network,
+ * gossipsub, and optionally mDNS.
+ */
+import { privateKeyFromRaw } from "@libp2p/crypto/keys";
+import { identify, type Identify, identifyPush, type IdentifyPush } from "@libp2p/identify";
+import {
+  type AbortOptions,
+  type AddressSorter,
+  type Connection,
+  type ConnectionGater,
+  type Libp2p,
+  type Logger,
+  type PeerId,
+  type PeerInfo,
+  serviceCapabilities,
+  type Topology,
+  type Transport,
+  type Upgrader,
+} from "@libp2p/interface";
+import { kadDHT, type QueryEvent, type SingleKadDHT } from "@libp2p/kad-dht";
+import { peerIdFromPrivateKey } from "@libp2p/peer-id";
+import { tcp } from "@libp2p/tcp";
+import { loopbackAddressLast, publicAddressesFirst } from "@libp2p/utils";
+import type { Multiaddr } from "@multiformats/multiaddr";
+import { MemoryDatastore } from "datastore-core";
+import type { Key } from "interface-datastore";
+import { createLibp2p } from "libp2p";
+import { concatBytes } from "../../../core/codec.ts";
+import { toHex } from "../../../core/hex.ts";
+import { CoterieError } from "../../../core/errors.ts";
+import type { Identity } from "../../../core/identity.ts";
+import { limits } from "../../../core/limits.ts";
+import type { Clock, Gate, Log, Metrics, NetworkKeys, Random } from "../../../core/ports.ts";
+import { bareAddress, ipOf, isLoopback, relayIn } from "../addresses.ts";
+import { networkEncrypter, patchedYamux } from "./encryption.ts";
+import { shapedTransport, type TrafficShaper } from "../faults/fault-injection.ts";
+import { createGossipRouter, type GossipRouter } from "./gossipsub.ts";
+import type { PingableConnection } from "../connections/keep-alive.ts";
+import { LibraryStreams } from "./patches/library-streams.ts";
+import { Mdns } from "../discovery/mdns.ts";
+import { relayedListenAddress, relayTransport } from "../nat/relay-transport.ts";
+
+type Libp2pNodeDeps = {
+  readonly identity: Identity;
+  readonly network: NetworkKeys;
+  readonly gate: Gate | undefined;
+  readonly listen: readonly string[];
+  /** Bare addresses, besides those on which it listens. */
+  readonly announce: readonly string[];
+  readonly connectionsMax: number;
+  readonly gater: ConnectionGater;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  /** Undefined without `--enable-faults`. */
+  readonly shaper: TrafficShaper | undefined;
+  /** Called for peers found by mDNS; undefined turns mDNS off. */
+  readonly onMdnsPeer: ((peer: PeerInfo) => void) | undefined;
+  /** Allows dials to addresses that members claim, until the returned function is called. */
+  lookup(): () => void;
+  isConnected(peer: string): boolean;
+  /** Called for a peer that sends far more requests than it may. */
+  onFlood(peer: PeerId): void;
+};
+
+/** A port of this node, and the one of its router that leads there. */
+export type MappedPorts = [
+  internalIp: string,
+  internalPort: number,
+  externalIp: string,
+  externalPort: number,
+  protocol: "tcp",
+];
+
+/** Components that libp2p only gives to services. */
+export type Libp2pComponents = {
+  readonly upgrader: Upgrader;
+  readonly registrar: { getTopologies(protocol: string): Topology[] };
+  readonly addressManager: {
+    getAddresses(): Multiaddr[];
+    confirmObservedAddr(address: Multiaddr, options?: { type: "transport"; ttl: number }): void;
+    addPublicAddressMapping(...ports: MappedPorts): void;
+    removePublicAddressMapping(...ports: MappedPorts): void;
+  };
+  readonly transportManager: { getTransports(): Transport[]; getAddrs(): Multiaddr[] };
+};
+
+type Dht = SingleKadDHT & {
+  readonly network: {
+    /** Sends one request. Errors are among the events. */
+    sendRequest(
+      to: PeerId,
+      request: { readonly type: "FIND_NODE"; readonly key: Uint8Array },
+      options: AbortOptions,
+    ): AsyncIterable<QueryEvent>;
+  };
+};
+
+export type Libp2pNode = Libp2p<{
+  identify: Identify;
+  identifyPush: IdentifyPush;
+  dht: Dht;
+  gossip: GossipRouter;
+  inner: Libp2pComponents;
+}>;
+
+/** libp2p's default of an hour is too short for a quiet network. The number of records is limited instead. */
+const peerRecordAgeMsMax = 365 * 24 * 3_600_000;
+
+const identifyRate = {
+  burst: limits.identifyFramesBurst,
+  perSecond: limits.identifyFramesPerSecond,
+};
+const dhtRate = { burst: limits.dhtFramesBurst, perSecond: limits.dhtFramesPerSecond };
+const gossipRate = { burst: limits.gossipFramesBurst, perSecond: limits.gossipFramesPerSecond };
+
+const ignore = (): void => undefined;
+/** The default one of libp2p creates a logger for each stream, which takes longer than the stream itself. */
+const silentLogger: Logger = Object.assign(() => undefined, {
+  enabled: false,
+  error: ignore,
+  trace: ignore,
+  newScope: () => silentLogger,
+});
+
+type OpenConnections = { getConnections(peer: PeerId): Connection[] };
+
+/**
+ * Lets kad-dht check its contacts by pings of yamux, without a protocol of their own. Only connected peers answer: a
+ * contact enters the routing table once it has been heard from, as in the Kademlia paper, not when others name it.
+ */
+class MuxerPing {
+  readonly [serviceCapabilities] = ["@libp2p/ping"];
+  readonly #connections: OpenConnections;
+
+  constructor(connections: OpenConnections) {
+    this.#connections = connections;
+  }
+
+  /** Returns the round-trip time in milliseconds. */
+  async ping(peer: PeerId, options: AbortOptions = {}): Promise<number> {
+    const [connection] = this.#connections.getConnections(peer);
+    if (connection === undefined)
+      throw new CoterieError("UNREACHABLE", "this contact is not connected");
+    return (connection as PingableConnection).muxer.ping(options);
+  }
+}
+
+function dhtProtocol(network: NetworkKeys): string {
+  return `/coterie/${toHex(network.id)}/kad/1.0.0`;
+}
+
+export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode> {
+  // with the public key, libp2p does not have to derive it in JavaScript
+  const { seed, publicKey } = deps.identity;
+  const privateKey = privateKeyFromRaw(concatBytes(seed, publicKey));
+  const self = peerIdFromPrivateKey(privateKey);
+  const streams = new LibraryStreams(deps);
+  const node = await createLibp2p({
+    start: false,
+    logger: { forComponent: () => silentLogger },
+    privateKey,
+    nodeInfo: { name: "coterie", userAgent: "coterie" },
+    addresses: {
+      listen: [...deps.listen, relayedListenAddress],
+      appendAnnounce: [...deps.announce],
+      announceFilter: (addresses) => announcedAddresses(addresses, deps.announce),
+    },
+    datastore: new BoundedDatastore(self, deps.metrics),
+    peerStore: { maxAddressAge: peerRecordAgeMsMax, maxPeerAge: peerRecordAgeMsMax },
+    transports: [
+      shapedTransport(tcpTransport(), deps.shaper),
+      shapedTransport(relayTransport(deps), deps.shaper),
+    ],
+    connectionEncrypters: [networkEncrypter(deps)],
+    streamMuxers: [
+      patchedYamux(
+        {
+          enableKeepAlive: false,
+          maxInboundStreams: limits.streamsInboundMax,
+          streamOptions: { maxStreamWindowSize: limits.streamWindowBytesMax },
+        },
+        deps.clock,
+      ),
+    ],
+    connectionGater: deps.gater,
+    connectionManager: {
+      ...connectionManager(deps.connectionsMax),
+      addressSorter: addressSorter(deps),
+    },
+    // `ConnectionMonitor` replaces it
+    connectionMonitor: { enabled: false },
+    services: {
+      identify: streams.limit(identifyRate, identify({ timeout: limits.identifyMs })),
+      // only for new relays; other addresses are told with the next connection
+      identifyPush: streams.limit(
+        identifyRate,
+        identifyPush({ runOnSelfUpdate: false, debounce: 0, timeout: limits.identifyMs }),
+      ),
+      ping: (components: { readonly connectionManager: OpenConnections }) =>
+        new MuxerPing(components.connectionManager),
+      dht: streams.limit(dhtRate, dht(deps.network)),
+      gossip: streams.limit(gossipRate, createGossipRouter),
+      ...mdns(deps),
+      inner: (components: Libp2pComponents): Libp2pComponents => ({
+        upgrader: components.upgrader,
+        registrar: components.registrar,
+        addressManager: components.addressManager,
+        transportManager: components.transportManager,
+      }),
+    },
+  });
+  // the interfaces declare fewer members than the classes have
+  return node as unknown as Libp2pNode;
+}
+
+/** Gives up an address where nothing answers before one with a slow handshake. */
+function tcpTransport(): ReturnType<typeof tcp> {
+  const dialOpts: object = { timeout: limits.dialConnectMs }; // an option of `net.connect` that the type lacks
+  return tcp({ dialOpts });
+}
+
+/**
+ * Addresses through a connected relay first: the peer cannot be reached from everywhere, and dials to a router that drops them take
+ * seconds. A direct connection replaces the relayed one later. Relays that are not connected may be gone, so they come last.
+ */
+function addressSorter({ isConnected }: Libp2pNodeDeps): AddressSorter {
+  const rank = ({ multiaddr }: { readonly multiaddr: Multiaddr }): number => {
+    const relay = relayIn(multiaddr);
+    if (relay === undefined) return 1;
+    return isConnected(relay) ? 0 : 2;
+  };
+  return (a, b) => {
+    const order =
+      rank(a) - rank(b) ||
+      loopbackAddressLast(a.multiaddr, b.multiaddr) ||
+      publicAddressesFirst(a.multiaddr, b.multiaddr) ||
+      Number(b.isCertified) - Number(a.isCertified);
+    return Math.sign(order) as ReturnType<AddressSorter>;
+  };
+}
+
+function connectionManager(connectionsMax: number) {
+  return {
+    maxConnections: connectionsMax,
+    maxParallelDials: limits.dialsAtOnceMax,
+    maxDialQueueLength: limits.dialsQueuedMax,
+    maxPeerAddrsToDial: limits.addressesPerPeerMax,
+    dialTimeout: limits.dialMs,
+    addressDialTimeout: limits.dialAddressMs,
+    inboundUpgradeTimeout: limits.pendingUpgradeMs,
+    inboundStreamProtocolNegotiationTimeout: limits.pendingUpgradeMs,
+    outboundStreamProtocolNegotiationTimeout: limits.pendingUpgradeMs,
+    connectionCloseTimeout: 500,
+    // the gater limits them
+    maxIncomingPendingConnections: Infinity,
+    inboundConnectionThreshold: limits.inboundPerHostPerSecondMax,
+    // `ReconnectQueue` replaces libp2p's, which would still try once
+    reconnectRetries: 0,
+    maxParallelReconnects: 0,
+    // no DNS lookups for addresses in records
+    resolvers: {},
+  };
+}
+
+function dht(network: NetworkKeys) {
+  return kadDHT({
+    protocol: dhtProtocol(network),
+    clientMode: false,
+    // keeps private and loopback addresses, unlike the default
+    peerInfoMapper: (peer) => ({
+      ...peer,
+      multiaddrs: peer.multiaddrs.slice(0, limits.addressesPerPeerMax),
+    }),
+    // the value of the Kademlia paper; each parallel query may dial
+    alpha: 3,
+    initialQuerySelfInterval: 100,
+    maxInboundStreams: limits.dhtStreamsInboundMax,
+    networkDialTimeout: { minTimeout: limits.dialConnectMs, maxTimeout: limits.dialMs },
+    routingTableUpdateQueueConcurrency: 8,
+    routingTableUpdateMaxQueueSize: 512,
+  });
+}
+
+/** The service that looks for peers on the local network, unless it is turned off. */
+function mdns({ onMdnsPeer, identity, ...deps }: Libp2pNodeDeps) {
+  if (onMdnsPeer === undefined) return {};
+  return {
+    mdns: ({ addressManager }: Libp2pComponents) =>
+      new Mdns({
+        ...deps,
+        self: identity.peer,
+        addresses: () => addressManager.getAddresses(),
+        onPeer: onMdnsPeer,
+      }),
+  };
+}
+
+/** Sorts relayed and configured addresses first and loopback addresses last, and announces no more than peers store. */
+function announcedAddresses(addresses: Multiaddr[], configured: readonly string[]): Multiaddr[] {
+  const rank = (address: Multiaddr): number => {
+    const bare = bareAddress(address) ?? "";
+    if (relayIn(address) !== undefined || configured.includes(bare)) return 0;
+    return isLoopback(ipOf(bare)) ? 2 : 1;
+  };
+  return addresses.toSorted((a, b) => rank(a) - rank(b)).slice(0, limits.addressesPerPeerMax);
+}
+
+const peerRecordBytesMax = 64 * 1024;
+
+/**
+ * The records of libp2p about peers, and those of the DHT, in memory. They are limited, since forged responses can name any
+ * number of peers. The least recently used record is removed first, this node's own never.
+ */
+class BoundedDatastore extends MemoryDatastore {
+  readonly #metrics: Metrics;
+  readonly #own: string;
+  /** Least recently used first. */
+  readonly #recent = new Map<string, Key>();
+
+  constructor(self: PeerId, metrics: Metrics) {
+    super();
+    this.#metrics = metrics;
+    this.#own = `/peers/${self.toCID().toString()}`;
+  }
+
+  override put(key: Key, value: Uint8Array): Key {
+    if (value.length > peerRecordBytesMax) {
+      this.#metrics.count("net.peer_records_dropped");
+      return key;
+    }
+    this.#touch(key);
+    void super.put(key, value);
+    this.#evict();
+    return key;
+  }
+
+  override get(key: Key): Uint8Array {
+    const value = super.get(key) as Uint8Array;
+    this.#touch(key);
+    return value;
+  }
+
+  override delete(key: Key): void {
+    this.#recent.delete(key.toString());
+    void super.delete(key);
+  }
+
+  #touch(key: Key): void {
+    const name = key.toString();
+    if (name === this.#own) return;
+    this.#recent.delete(name);
+    this.#recent.set(name, key);
+  }
+
+  #evict(): void {
+    if (this.#recent.size <= limits.peersKnownMax) return;
+    const oldest = this.#recent.values().next().value;
+    if (oldest !== undefined) this.delete(oldest);
+    this.#metrics.count("net.peer_records_dropped");
+  }
+}

@@ -1,0 +1,228 @@
+/**
+ * Replaces relayed connections by direct ones, like libp2p's DCUtR:
+ *
+ * 1. Each end dials the other where that listens. This works if only one of them is behind a router, or both behind the same.
+ * 2. Otherwise both learn at which address the relay sees a local port of theirs, tell each other over the relayed connection, and dial
+ *    at the same time from that port. Each router takes the packets of the other end for answers (RFC 5128, section 3.4).
+ *
+ * Some routers use another port for each destination; after `limits.punchTriesMax` tries the connection stays relayed. The peer with the
+ * smaller id begins, since the two may have dialled each other. Both ends of the new connection are diallers, so that one is also the
+ * initiator of the handshake, which must prove the same key as the relayed connection.
+ *
+ * A member could name the address of somebody else. Its peer then sends a few packets there, within the limit for claimed addresses.
+ */
+import type { Connection, Stream, Transport, Upgrader } from "@libp2p/interface";
+import { multiaddr } from "@multiformats/multiaddr";
+import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { limits } from "../../../core/limits.ts";
+import type { Clock, Log, Metrics, PeerId, Random } from "../../../core/ports.ts";
+import { TokenBuckets } from "../../../core/token-bucket.ts";
+import { bareAddress, ipOf, isLoopback, isRelayed, parseAddress, relayIn } from "../addresses.ts";
+import type { ConnectedPeers } from "../connections/connections.ts";
+import type { Dialer, DialLimiter } from "../connections/dialer.ts";
+import { listeningAddresses } from "../discovery/known-addresses.ts";
+import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { framesOf } from "./messages.ts";
+
+/** Each end sends its observed address. The one that began then sends an empty frame, and both dial when it arrives. */
+export const punchProtocol = "/coterie/punch/1.0.0";
+
+type HolePuncherDeps = {
+  readonly node: Libp2pNode;
+  readonly peers: ConnectedPeers;
+  readonly dialer: Dialer;
+  readonly budget: DialLimiter;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly stopping: AbortSignal;
+  readonly self: PeerId;
+};
+
+/** A local port, and the address at which others see what leaves from it. */
+type ObservedPort = { readonly port: number; readonly address: string };
+
+/** The range of ephemeral ports on Linux. */
+const portMin = 32_768;
+const portCount = 28_232;
+
+export class HolePuncher {
+  readonly #deps: HolePuncherDeps;
+  readonly #requests = new TokenBuckets({
+    burst: limits.punchesBurst,
+    perSecond: limits.punchesPerSecond,
+  });
+  /** Peers whose relayed connections are being replaced. */
+  readonly #busy = new Set<PeerId>();
+  #observed: { readonly port: Promise<ObservedPort>; readonly untilMs: number } | undefined;
+
+  constructor(deps: HolePuncherDeps) {
+    this.#deps = deps;
+    deps.peers.onIdentified((connection) => {
+      const peer = connection.remotePeer.toString();
+      if (connection.direct || this.#busy.has(peer)) return;
+      this.#busy.add(peer);
+      this.#observe(connection).catch(() => undefined); // both ends need it soon; `#punch` reports errors
+      void this.#replace(peer).finally(() => this.#busy.delete(peer));
+    });
+  }
+
+  /** Call this before the node listens: identify sends the list of protocols. */
+  async register(): Promise<void> {
+    await this.#deps.node.handle(punchProtocol, (stream, connection) => {
+      this.#answer(stream, connection).catch((error: unknown) => {
+        this.#logFailure(connection.remotePeer.toString(), error);
+        stream.abort(toCoterieError(error));
+      });
+    });
+  }
+
+  async #replace(peer: PeerId): Promise<void> {
+    const { clock, metrics, peers, self } = this.#deps;
+    if ((await this.#dialListener(peer)) || self > peer) return;
+    for (let tries = 0; tries < limits.punchTriesMax; tries++) {
+      const [connection] = peers.connections(peer);
+      if (connection === undefined || connection.direct) return;
+      try {
+        await this.#punch(connection);
+        metrics.count("net.punches_ok");
+        return;
+      } catch (error) {
+        metrics.count("net.punches_failed");
+        this.#logFailure(peer, error);
+        await clock.sleep(limits.punchPauseMs);
+      }
+    }
+  }
+
+  #logFailure(peer: PeerId, error: unknown): void {
+    const reason = toCoterieError(error).message;
+    this.#deps.log.debug("cannot replace a relayed connection", { peer, reason });
+  }
+
+  /** Returns whether that worked. */
+  async #dialListener(peer: PeerId): Promise<boolean> {
+    const { dialer, stopping } = this.#deps;
+    const signed = await dialer.signedAddresses(peer);
+    const own = signed.filter((address) => !isRelayed(address) && !isLoopback(ipOf(address)));
+    const [address] = await listeningAddresses(own, limits.punchListenerMs);
+    if (address === undefined) return false;
+    const opened = await dialer
+      .dialPeer(peer, [address], { signal: stopping, force: true })
+      .catch(() => undefined); // another node has this address in the other network
+    return opened !== undefined;
+  }
+
+  async #punch(connection: Connection): Promise<void> {
+    const { clock, peers } = this.#deps;
+    const peer = connection.remotePeer.toString();
+    const own = await this.#observe(connection);
+    const signal = this.#signal();
+    const stream = await connection.newStream([punchProtocol], { signal });
+    try {
+      const frames = framesOf(stream);
+      await frames.write(encodeUtf8(own.address), { signal });
+      const address = this.#parse((await frames.read({ signal })).subarray());
+      await frames.write(new Uint8Array(0), { signal });
+      await clock.sleep(peers.roundTripMs(peer) / 2, signal);
+      await this.#dial(`${address}/p2p/${peer}`, own.port, "initiator");
+    } finally {
+      stream.abort(new Error("no longer needed"));
+    }
+  }
+
+  async #answer(stream: Stream, connection: Connection): Promise<void> {
+    const peer = connection.remotePeer.toString();
+    if (connection.direct || !this.#requests.take(peer, this.#deps.clock.monotonicMs())) {
+      throw new CoterieError("REFUSED", "no more tries to connect directly");
+    }
+    const signal = this.#signal();
+    const frames = framesOf(stream);
+    const address = this.#parse((await frames.read({ signal })).subarray());
+    const own = await this.#observe(connection);
+    await frames.write(encodeUtf8(own.address), { signal });
+    await frames.read({ signal });
+    await this.#dial(`${address}/p2p/${peer}`, own.port, "responder");
+  }
+
+  #signal(): AbortSignal {
+    return AbortSignal.any([this.#deps.stopping, AbortSignal.timeout(limits.dialMs)]);
+  }
+
+  #parse(frame: Uint8Array): string {
+    const parsed = parseAddress(decodeUtf8(frame));
+    const address = parsed && bareAddress(parsed);
+    if (address === undefined || isLoopback(ipOf(address))) {
+      throw new CoterieError("BAD_FORMAT", "the peer sent no address that can be dialled");
+    }
+    if (this.#deps.budget.permitUnproven(address)) return address;
+    throw new CoterieError("OVERLOADED", "too many dials to addresses that members claim");
+  }
+
+  /** Uses a port for several peers that are connected at about the same time, before routers forget it. */
+  #observe(relayed: Connection): Promise<ObservedPort> {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (this.#observed === undefined || this.#observed.untilMs <= nowMs) {
+      const port = this.#observePort(relayIn(relayed.remoteAddr));
+      this.#observed = { port, untilMs: nowMs + limits.punchPortMs };
+      port.catch(() => (this.#observed = undefined)); // those who wait get the error
+    }
+    return this.#observed.port;
+  }
+
+  /** Dials the relay from a new port, and resets the connection, so that the port can be used at once. */
+  async #observePort(relay: PeerId = ""): Promise<ObservedPort> {
+    const { peers, random } = this.#deps;
+    const dialled = peers.connections(relay).find(({ direction }) => direction === "outbound");
+    const listener = dialled && bareAddress(dialled.remoteAddr);
+    if (listener === undefined) {
+      throw new CoterieError("UNREACHABLE", "the relay cannot be dialled from here");
+    }
+    const port = portMin + Math.floor(random.float() * portCount);
+    const connection = await this.#dial(`${listener}/p2p/${relay}`, port);
+    try {
+      return { port, address: await peers.observedAddress(connection, this.#signal()) };
+    } finally {
+      connection.abort(new Error("no longer needed"));
+    }
+  }
+
+  async #dial(
+    address: string,
+    localPort: number,
+    part?: "initiator" | "responder",
+  ): Promise<Connection> {
+    const { clock, node, peers, stopping } = this.#deps;
+    const { upgrader, transportManager } = node.services.inner;
+    const [tcp] = transportManager.getTransports() as [Transport];
+    // the signal also ends the connection later, so it must not time out then
+    const late = new AbortController();
+    const cancel = clock.after(limits.dialMs, () => late.abort());
+    const options = { localPort, timeout: limits.punchConnectMs }; // of `net.connect`
+    try {
+      const connection = await tcp.dial(multiaddr(address), {
+        ...options,
+        signal: AbortSignal.any([stopping, late.signal]),
+        upgrader: part === "responder" ? respondingUpgrader(upgrader) : upgrader,
+      });
+      if (part !== undefined) peers.addPunched(connection);
+      return connection;
+    } finally {
+      cancel();
+    }
+  }
+}
+
+/** Lets the end of a connection that it dialled respond to the handshake. */
+function respondingUpgrader(upgrader: Upgrader): Upgrader {
+  const upgradeOutbound: Upgrader["upgradeOutbound"] = (
+    connection: Parameters<Upgrader["upgradeOutbound"]>[0],
+    options: object,
+  ) => {
+    connection.direction = "inbound"; // yamux numbers its streams by it
+    return upgrader.upgradeOutbound(connection, { ...options, initiator: false } as never);
+  };
+  return Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } }) as Upgrader;
+}

@@ -1,0 +1,172 @@
+/**
+ * Asks the router of a home by UPnP to let others in, at the node's port and at the rendezvous port. That is tried while no member is
+ * connected that can be reached from outside, since two homes would never find each other. One such member is enough: others use it as
+ * a relay. The router is asked again at intervals, since it forgets ports and gets new addresses, and a laptop moves to other routers.
+ */
+import { isPrivateIp } from "@libp2p/utils";
+import { multiaddr } from "@multiformats/multiaddr";
+import { toCoterieError } from "../../../core/errors.ts";
+import type { Clock, Log } from "../../../core/ports.ts";
+import { addressAt, bareAddress, ipOf, isLoopback, parseAddress, portOf } from "../addresses.ts";
+import type { ConnectedPeers } from "../connections/connections.ts";
+import { findRouters, type Gateway } from "./find-routers.ts";
+import type { Libp2pNode, MappedPorts } from "../libp2p/libp2p.ts";
+
+type PortMappingDeps = {
+  readonly node: Libp2pNode;
+  readonly peers: ConnectedPeers;
+  /** Undefined if the node does not use it. */
+  readonly rendezvousPort: number | undefined;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly findGateways?: typeof findRouters;
+};
+
+/** A port that a router forwards. Addresses are bare ones. */
+type Mapping = {
+  readonly gateway: Gateway;
+  readonly internal: string;
+  readonly external: string;
+  /** At the rendezvous port; undefined if another machine of the home has it. */
+  readonly rendezvous: string | undefined;
+};
+
+const firstTryMs = 1_000;
+/** After a try without success, doubled with each further one. */
+const retryMs = 60_000;
+/** Routers keep a port open for an hour. */
+const renewMs = 1_200_000;
+const searchMs = 10_000;
+const unmapMs = 1_000;
+
+export class PortMapping {
+  readonly #deps: PortMappingDeps;
+  #mapping: Mapping | undefined;
+  #ending = new AbortController();
+  #running: Promise<void> = Promise.resolve();
+
+  constructor(deps: PortMappingDeps) {
+    this.#deps = deps;
+  }
+
+  /** Bare addresses at which the router forwards connections to this node. */
+  get addresses(): readonly string[] {
+    const { external, rendezvous } = this.#mapping ?? {};
+    return [rendezvous, external].filter((address) => address !== undefined);
+  }
+
+  /** Asks the router soon. Call this again when the machine may be in another network. */
+  start(): void {
+    this.#ending.abort();
+    this.#ending = new AbortController();
+    const { signal } = this.#ending;
+    this.#running = this.#running.then(() => this.#run(signal));
+  }
+
+  /** Closes the ports again. */
+  async stop(): Promise<void> {
+    this.#ending.abort();
+    await this.#running;
+    if (this.#mapping !== undefined) await closePorts(this.#mapping.gateway);
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps;
+    let delayMs = firstTryMs;
+    let failures = 0;
+    for (;;) {
+      await clock.sleep(delayMs, signal).catch(() => undefined); // it ends
+      if (signal.aborted) return;
+      const internal = this.#hiddenAddress();
+      const mapping = internal === undefined ? undefined : await this.#openPorts(internal, signal);
+      if (signal.aborted && mapping === undefined) return;
+      this.#announce(mapping);
+      delayMs = mapping === undefined ? Math.min(retryMs * 2 ** failures, renewMs) : renewMs;
+      failures = internal === undefined || mapping !== undefined ? 0 : failures + 1;
+    }
+  }
+
+  /** Resolves with undefined if no router opens the port. */
+  async #openPorts(internal: string, stopping: AbortSignal): Promise<Mapping | undefined> {
+    const { findGateways = findRouters, log } = this.#deps;
+    const signal = AbortSignal.any([stopping, AbortSignal.timeout(searchMs)]);
+    const report = (error: unknown): void => {
+      const reason = toCoterieError(error).message;
+      log.debug("no router opened a port for this node", { reason });
+    };
+    try {
+      for await (const gateway of findGateways(ipOf(internal), signal)) {
+        try {
+          return await this.#openPortsAt(gateway, internal, signal);
+        } catch (error) {
+          report(error); // another device may be the router
+          await closePorts(gateway);
+        }
+      }
+    } catch (error) {
+      report(error);
+    }
+    return undefined;
+  }
+
+  async #openPortsAt(gateway: Gateway, internal: string, signal: AbortSignal): Promise<Mapping> {
+    const { rendezvousPort } = this.#deps;
+    const open = async (port: number): Promise<string> => {
+      const options = { protocol: "tcp", description: "coterie", signal } as const;
+      const { externalHost, externalPort } = await gateway.map(port, ipOf(internal), options);
+      const external = addressAt(externalHost, externalPort);
+      const isValid = parseAddress(external) !== undefined && externalPort > 0;
+      if (isValid && isPrivateIp(externalHost) === false) return external;
+      throw new Error(`nobody outside can connect to ${external}`); // such as behind another router
+    };
+    const external = await open(portOf(internal));
+    const mapping = { gateway, internal, external, rendezvous: undefined };
+    if (rendezvousPort === undefined) return mapping;
+    // if another machine here has it, the router refuses, or opens another port
+    const rendezvous = await open(rendezvousPort).catch(() => undefined);
+    const isWanted = rendezvous !== undefined && portOf(rendezvous) === rendezvousPort;
+    return isWanted ? { ...mapping, rendezvous } : mapping;
+  }
+
+  /** Lets others know the address, instead of the one before. */
+  #announce(mapping: Mapping | undefined): void {
+    const { log, node } = this.#deps;
+    const { addressManager } = node.services.inner;
+    const before = this.#mapping;
+    this.#mapping = mapping;
+    if (before?.internal === mapping?.internal && before?.external === mapping?.external) return;
+    if (before !== undefined) addressManager.removePublicAddressMapping(...mappedPorts(before));
+    if (mapping === undefined) return;
+    addressManager.addPublicAddressMapping(...mappedPorts(mapping));
+    addressManager.confirmObservedAddr(multiaddr(mapping.external));
+    log.info("the router lets others connect to this node", { address: mapping.external });
+  }
+
+  /**
+   * The address to open; undefined if the node is not behind a router, or while somebody outside can be reached. Once it is open, it stays
+   * so: members that came in by it may be the only ones outside.
+   */
+  #hiddenAddress(): string | undefined {
+    const { node, peers } = this.#deps;
+    const listening = node.services.inner.transportManager.getAddrs();
+    const own = listening.flatMap((address) => bareAddress(address) ?? []);
+    const isPublic = (address: string): boolean => isPrivateIp(ipOf(address)) === false;
+    const isReached = peers.names().some((peer) =>
+      peers.connections(peer).some(({ direct, direction, remoteAddr }) => {
+        const remote = bareAddress(remoteAddr);
+        return direct && direction === "outbound" && remote !== undefined && isPublic(remote);
+      }),
+    );
+    if ((isReached && this.#mapping === undefined) || own.some(isPublic)) return undefined;
+    return own.find((address) => address.startsWith("/ip4/") && !isLoopback(ipOf(address)));
+  }
+}
+
+function mappedPorts({ internal, external }: Mapping): MappedPorts {
+  return [ipOf(internal), portOf(internal), ipOf(external), portOf(external), "tcp"];
+}
+
+/** If the router does not answer, the ports stay open for an hour. */
+async function closePorts(gateway: Gateway): Promise<void> {
+  await gateway.stop({ signal: AbortSignal.timeout(unmapMs) }).catch(() => undefined);
+}

@@ -1,0 +1,147 @@
+/** Asks members what `Reachability` wants to know, and announces the relays that it chooses. */
+import type { Connection } from "@libp2p/interface";
+import { toCoterieError } from "../../../core/errors.ts";
+import { limits } from "../../../core/limits.ts";
+import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
+import { bareAddress, portOf } from "../addresses.ts";
+import type { ConnectedPeers } from "../connections/connections.ts";
+import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { encodeRelayRequest, framesOf, relayProtocol, type RelayRequest } from "./messages.ts";
+import { Reachability, type ReachQuestion } from "./reachability.ts";
+import { RelayTransport } from "./relay-transport.ts";
+
+type ReachabilityMonitorDeps = {
+  readonly node: Libp2pNode;
+  readonly peers: ConnectedPeers;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly stopping: AbortSignal;
+  /** Called once neighbours know through which relays this node is reached now. */
+  onRelays(): void;
+};
+
+const idleMs = 1_000;
+/** Usually enough for new addresses to reach the neighbours. */
+const pushedAfterMs = 300;
+
+export class ReachabilityMonitor {
+  readonly #deps: ReachabilityMonitorDeps;
+  readonly #reachability: Reachability;
+  #announced: readonly PeerId[] = [];
+  #wake: (() => void) | undefined;
+
+  constructor(deps: ReachabilityMonitorDeps) {
+    this.#deps = deps;
+    this.#reachability = new Reachability(deps.random);
+    deps.peers.onIdentified(() => this.#wake?.());
+    deps.peers.onChange(() => this.#wake?.());
+  }
+
+  /** Undefined until it is known. */
+  get isReachable(): boolean | undefined {
+    this.#refresh();
+    return this.#reachability.isReachable;
+  }
+
+  /** The members through which others reach this node. */
+  get relays(): readonly PeerId[] {
+    return this.#announced;
+  }
+
+  /** Call this when this machine may be in another network. */
+  askAgain(): void {
+    this.#reachability.askAgain();
+    this.#wake?.();
+  }
+
+  start(): void {
+    this.#run().catch((error: unknown) => {
+      const reason = toCoterieError(error).message;
+      this.#deps.log.error("this node no longer checks whether others reach it", { reason });
+    });
+  }
+
+  async #run(): Promise<void> {
+    const { clock, stopping } = this.#deps;
+    while (!stopping.aborted) {
+      this.#update();
+      const question = this.#reachability.next(clock.monotonicMs());
+      if (question === undefined) {
+        await this.#pause();
+        continue;
+      }
+      const isYes = await this.#ask(question);
+      this.#reachability.answered(question, isYes, clock.monotonicMs());
+    }
+  }
+
+  #refresh(): void {
+    this.#reachability.update(this.#deps.peers.seenAt(), this.#ports().length > 0);
+  }
+
+  #update(): void {
+    const { clock, log, node, onRelays } = this.#deps;
+    this.#refresh();
+    const { relays } = this.#reachability;
+    const isSame = relays.length === this.#announced.length;
+    if (isSame && relays.every((relay) => this.#announced.includes(relay))) return;
+    this.#announced = relays;
+    log.debug("others reach this node through relays", { relays: relays.join(" ") });
+    for (const transport of node.services.inner.transportManager.getTransports()) {
+      if (transport instanceof RelayTransport) transport.announce(relays);
+    }
+    void node.services.identifyPush.push();
+    clock.after(pushedAfterMs, onRelays);
+  }
+
+  #ports(): number[] {
+    const listening = this.#deps.node.services.inner.transportManager.getAddrs();
+    const own = listening.flatMap((address) => bareAddress(address) ?? []);
+    return [...new Set(own.map(portOf))].slice(0, limits.dialBackPortsMax);
+  }
+
+  async #pause(): Promise<void> {
+    const { clock } = this.#deps;
+    await new Promise<void>((resolve) => {
+      const cancel = clock.after(idleMs, resolve);
+      this.#wake = () => {
+        cancel();
+        resolve();
+      };
+    });
+  }
+
+  async #ask({ kind, peer }: ReachQuestion): Promise<boolean> {
+    const { log, peers, stopping } = this.#deps;
+    const request: RelayRequest = kind === "dialBack" ? { kind, ports: this.#ports() } : { kind };
+    try {
+      const connection = peers.connections(peer).find(({ direct }) => direct);
+      if (connection === undefined) return false;
+      return await send(connection, request, stopping);
+    } catch (error) {
+      const reason = toCoterieError(error).message;
+      log.debug("a member did not say whether others reach this node", { peer, kind, reason });
+      return false;
+    }
+  }
+}
+
+async function send(
+  connection: Connection,
+  request: RelayRequest,
+  stopping: AbortSignal,
+): Promise<boolean> {
+  const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.dialMs)]);
+  const stream = await connection.newStream([relayProtocol], { signal });
+  const frames = framesOf(stream);
+  try {
+    await frames.write(encodeRelayRequest(request), { signal });
+    const answer = await frames.read({ signal });
+    await stream.close({ signal });
+    return answer.get(0) === 1;
+  } catch (error) {
+    stream.abort(error as Error);
+    throw error;
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * Identifies where a store was written. A copied or restored data directory has another origin, and its node must use a new writer
+ * nonce, or two writers would sign the same positions. Device numbers can also change at a reboot; an unnecessary new nonce does
+ * no harm.
+ */
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { concatBytes, encodeUtf8 } from "../../core/codec.ts";
+import { toHex } from "../../core/hex.ts";
+import { domainTag, sha256 } from "../../core/identity.ts";
+import { dataDirPaths } from "../data-dir/data-dir.ts";
+import { errnoOf, fileError } from "../files.ts";
+import { lmdbDataFile } from "./lmdb-file.ts";
+
+/**
+ * `machineId` is hashed, since the original is confidential (machine-id(5)). `dev` and `ino` are decimal. `made` is the birth
+ * time of the data file in decimal ns since 1970, or 0 if unknown. Programs cannot set it, so it reveals an older data file that
+ * has replaced this one, unless it was written into the same file.
+ */
+type StoreOrigin = {
+  readonly machineId: string;
+  readonly dev: string;
+  readonly ino: string;
+  readonly made: string;
+};
+
+/** Returns the origin of the store in this data directory; creates its folder (0700) if needed. */
+export function storeOrigin(root: string): StoreOrigin {
+  const { store } = dataDirPaths(root);
+  try {
+    mkdirSync(store, { recursive: true, mode: 0o700 });
+    const { dev, ino } = statSync(store, { bigint: true });
+    const data = statSync(join(store, lmdbDataFile), { bigint: true, throwIfNoEntry: false });
+    const made = String(data?.birthtimeNs ?? 0n);
+    return { machineId: machineIdHash(), dev: String(dev), ino: String(ino), made };
+  } catch (error) {
+    throw fileError("use", store, error);
+  }
+}
+
+function machineIdHash(): string {
+  return toHex(sha256(concatBytes(domainTag("coterie/machine"), encodeUtf8(readMachineId()))));
+}
+
+/** Empty if the system has no id, as in some containers. */
+function readMachineId(): string {
+  if (process.platform === "darwin") return readPlatformUuid();
+  for (const path of ["/etc/machine-id", "/var/lib/dbus/machine-id"]) {
+    try {
+      return readFileSync(path, "utf8").trim();
+    } catch (error) {
+      if (errnoOf(error) !== "ENOENT") throw error;
+    }
+  }
+  return "";
+}
+
+function readPlatformUuid(): string {
+  const args = ["-rd1", "-c", "IOPlatformExpertDevice"];
+  const listing = execFileSync("/usr/sbin/ioreg", args, { encoding: "utf8", timeout: 2_000 });
+  return /"IOPlatformUUID" = "([^"]+)"/.exec(listing)?.[1] ?? "";
+}

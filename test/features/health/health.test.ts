@@ -1,0 +1,128 @@
+import { describe, expect, test } from "vitest";
+import {
+  type HealthFacts,
+  judgeHealth,
+  type OtherMember,
+} from "../../../src/features/health/health.ts";
+import { peerA } from "../../support/canned-answers.ts";
+
+const agreeing = (name: string): OtherMember => {
+  return { peer: peerA, name, status: "alive", connected: true, outOfSyncForMs: 0 };
+};
+const names = ["ada", "ben", "cem", "dora", "emil", "finn"];
+const six = names.map(agreeing);
+const lena = agreeing("lena");
+const failed = { status: "failed", connected: false, outOfSyncForMs: undefined } as const;
+
+function judge(others: readonly OtherMember[], facts: Partial<HealthFacts> = {}) {
+  return judgeHealth({
+    refusal: undefined,
+    writable: true,
+    clock: { offsetMs: 0, neighbours: others.length },
+    quotaProblems: [],
+    others,
+    offline: 0,
+    unsyncedForMs: 0,
+    ...facts,
+  });
+}
+
+describe("the summary of a healthy node", () => {
+  test.each<[string, readonly OtherMember[]]>([
+    ["This node is the only member of its network.", []],
+    ["Both members agree.", [lena]],
+    ["All 8 members agree.", [...six, lena]],
+    ["7 of 8 members agree; lena has failed.", [...six, { ...lena, ...failed }]],
+    [
+      "7 of 8 members agree; lena has been out of sync for 40 s.",
+      [...six, { ...lena, outOfSyncForMs: 40_000 }],
+    ],
+    [
+      "1 of 7 members agree; ada, ben and 4 others do not answer.",
+      six.map((one) => ({ ...one, status: "suspect" })),
+    ],
+    [
+      "6 of 7 members agree; lena runs a version that cannot work with this node's.",
+      [...six.slice(1), { ...lena, ...failed, isIncompatible: true }],
+    ],
+  ])("%s", (summary, others) => {
+    expect(judge(others)).toMatchObject({ healthy: true, summary });
+  });
+
+  test("tells a network whose other members are stopped from one that has none", () => {
+    expect(judge([], { offline: 1 }).summary).toBe(
+      "This node is the only one online; the other member is offline.",
+    );
+    expect(judge([], { offline: 2 }).summary).toContain("2 other members are offline");
+  });
+
+  test("claims no agreement with members that were not compared", () => {
+    const distant = { ...lena, connected: false, outOfSyncForMs: undefined };
+    expect(judge([...six, distant]).summary).toBe("All 8 members are alive, 7 are known to agree.");
+    expect(judge([{ ...distant, connected: true }]).summary).toBe(
+      "Both members are alive, not compared yet.",
+    );
+  });
+
+  test("does not report a single session that failed", () => {
+    expect(judge([{ ...lena, outOfSyncForMs: 2_000 }])).toMatchObject({ problems: [] });
+  });
+
+  test("shows the end of the peer id of a member without a name", () => {
+    expect(judge([...six, { ...lena, ...failed, name: "" }]).summary).toContain(
+      "…bbDJMSbk has failed",
+    );
+  });
+});
+
+describe("a node is not healthy", () => {
+  const refusal = { message: "this node was removed", hint: "ask for a new ticket" };
+  test.each<[string, readonly OtherMember[], Partial<HealthFacts>]>([
+    ["This node was removed.", six, { refusal }],
+    ["Writes are refused: the disk is full or read-only.", six, { writable: false }],
+    [
+      "This node is alone: none of 6 others is connected.",
+      six.map((one) => ({ ...one, ...failed })),
+      {},
+    ],
+    ["This node is alone: the other member is not connected.", [{ ...lena, ...failed }], {}],
+    [
+      "Lena runs a version that cannot work with this node's.",
+      [{ ...lena, ...failed, isIncompatible: true }],
+      {},
+    ],
+    [
+      "This node has been out of sync with all neighbours for 3 min.",
+      six,
+      { unsyncedForMs: 180_000 },
+    ],
+    [
+      "This machine's clock is 2 h ahead of those of the other members.",
+      six,
+      { clock: { offsetMs: 7_200_000, neighbours: 6 } },
+    ],
+  ])("%s", (summary, others, facts) => {
+    const health = judge(others, facts);
+    expect(health).toMatchObject({ healthy: false, summary });
+    expect(health.problems).toHaveLength(1);
+    expect(health.problems[0]!.hint).not.toBe("");
+  });
+});
+
+test("a clock that is right within seconds is no problem", () => {
+  const clock = { offsetMs: -3_000, neighbours: 6 };
+  expect(judge(six, { clock }).problems).toEqual([]);
+});
+
+test("problems of others and small ones are listed, and leave the node healthy", () => {
+  const health = judge([...six, { ...lena, ...failed }], {
+    clock: { offsetMs: 6_000, neighbours: 6 },
+    quotaProblems: ["this node's values take 9 GiB of a quota of 10 GiB"],
+  });
+  expect(health.healthy).toBe(true);
+  expect(health.problems.map(({ message }) => message)).toEqual([
+    "this machine's clock is 6.0 s ahead of those of the other members",
+    "lena has failed",
+    "this node's values take 9 GiB of a quota of 10 GiB",
+  ]);
+});

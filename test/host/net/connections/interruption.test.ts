@@ -1,0 +1,56 @@
+import { expect, test } from "vitest";
+import { InterruptionMonitor } from "../../../../src/host/net/connections/interruption-monitor.ts";
+import { virtualClock } from "../fixture.ts";
+
+/** A machine whose uptime goes on while its monotonic clock stands still. */
+function machine() {
+  const clock = virtualClock();
+  const state = { sleptMs: 0, addresses: "192.168.1.5", reports: [] as boolean[] };
+  const monitor = new InterruptionMonitor({
+    clock,
+    onInterrupted: (hasSlept) => void state.reports.push(hasSlept),
+    uptimeMs: () => clock.monotonicMs() + state.sleptMs,
+    addresses: () => state.addresses,
+  });
+  monitor.start();
+  return { clock, state, monitor };
+}
+
+test("a sleep of the machine is noticed within a second of its monotonic clock, and once", async () => {
+  const { clock, state } = machine();
+  await clock.pass(60_500);
+  expect(state.reports).toEqual([]);
+  state.sleptMs += 600_000;
+  await clock.pass(1_000);
+  expect(state.reports).toEqual([true]);
+  await clock.pass(60_000);
+  expect(state.reports).toEqual([true]);
+});
+
+test("new addresses are noticed within a second, and a short delay is no sleep", async () => {
+  const { clock, state, monitor } = machine();
+  state.sleptMs += 3_000;
+  await clock.pass(2_000);
+  expect(state.reports).toEqual([]);
+  state.addresses = "10.0.0.7";
+  await clock.pass(1_000);
+  expect(state.reports).toEqual([false]);
+  monitor.stop();
+  state.addresses = "";
+  await clock.pass(5_000);
+  expect(state.reports).toEqual([false]);
+});
+
+test("an interface that flaps is reported a few times, and its last address always", async () => {
+  const { clock, state } = machine();
+  for (let second = 0; second < 600; second++) {
+    state.addresses = `192.168.1.${second % 2}`;
+    await clock.pass(1_000);
+  }
+  expect(state.reports.length).toBeLessThan(30);
+  await clock.pass(120_000);
+  const before = state.reports.length;
+  state.addresses = "10.0.0.7";
+  await clock.pass(1_000);
+  expect(state.reports).toHaveLength(before + 1);
+});

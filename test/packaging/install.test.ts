@@ -1,0 +1,53 @@
+/** Each way of installing ends in a working command. Git installs the last commit. `COTERIE_INSTALL_ALL=1` tries all combinations. */
+import { execFile } from "node:child_process";
+import { existsSync, writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import { root } from "../support/daemon-process.ts";
+import { expectFirstStepsToWork } from "../support/first-steps.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+
+const [node20, node22, node24] = ["20.20.2", "22.19.0", process.versions.node];
+const all = [node20, node22, node24].flatMap((node) =>
+  ["a tarball", "git"].flatMap((source) => [
+    [node, source, "locally"],
+    [node, source, "globally"],
+  ]),
+);
+const some = [
+  [node20, "a tarball", "locally"],
+  [node20, "git", "globally"],
+  [node22, "a tarball", "globally"],
+  [node24, "git", "locally"],
+];
+
+test.each(process.env["COTERIE_INSTALL_ALL"] === "1" ? all : some)(
+  "on Node %s from %s, %s",
+  { timeout: 600_000 },
+  async (node, source, scope) => {
+    const [tools, home] = [temporaryFolder(), temporaryFolder()];
+    const outside = process.env["PATH"]!.split(delimiter).filter((path) => !path.startsWith(root));
+    const PATH = [join(tools, "node_modules/.bin"), ...outside].join(delimiter);
+    const ofUser = Object.entries(process.env).filter(([name]) => !name.startsWith("npm_"));
+    const env = { ...Object.fromEntries(ofUser), PATH };
+    const run = async (cwd: string, program: string, ...words: string[]): Promise<string> =>
+      (await promisify(execFile)(program, words, { cwd, env })).stdout.trim();
+    const install = ["install", "--no-audit", "--prefer-offline"];
+    for (const folder of [tools, home]) writeFileSync(join(folder, "package.json"), "{}");
+    // Node 20 and 22 come with npm 10
+    await run(tools, "npm", ...install, `node@${node}`, node === node24 ? "npm@11" : "npm@10");
+    expect(await run(home, "node", "--version")).toBe(`v${node}`);
+
+    let from = `git+${pathToFileURL(join(tools, "repository")).href}`;
+    if (source === "git") await run(tools, "git", "clone", root, "repository");
+    else from = join(tools, await run(tools, "npm", "pack", "--silent", "--ignore-scripts", root));
+    const isGlobal = scope === "globally";
+    await run(home, "npm", ...install, ...(isGlobal ? ["--global", "--prefix", home] : []), from);
+
+    const commands = join(home, isGlobal ? "bin" : "node_modules/.bin");
+    expect(existsSync(join(commands, "node")), "the user's own Node stays in use").toBe(false);
+    await expectFirstStepsToWork(join(commands, "coterie"), PATH);
+  },
+);

@@ -1,0 +1,140 @@
+/** The package as a user gets it: packed, installed into an empty folder without what only developers need, and run. */
+import { execFile } from "node:child_process";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { root } from "../support/daemon-process.ts";
+
+const run = promisify(execFile);
+const commandMs = 90_000;
+const noRegistry = /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ETIMEDOUT|ENETUNREACH|ENOTCACHED/;
+
+type Packed = { readonly filename: string; readonly files: readonly { readonly path: string }[] };
+type Failure = Error & { readonly stdout?: string; readonly stderr?: string };
+
+/** The runtime of this test first, as npm does it for scripts; nothing else of the checkout. */
+const env = {
+  ...process.env,
+  PATH: [dirname(process.execPath), process.env["PATH"] ?? ""].join(delimiter),
+  NODE_OPTIONS: "",
+};
+
+async function pack(into: string): Promise<Packed> {
+  const words = ["pack", "--ignore-scripts", "--json", "--pack-destination", into];
+  const { stdout } = await run("npm", words, { cwd: root, env, timeout: commandMs });
+  const [packed] = JSON.parse(stdout) as Packed[];
+  if (packed === undefined) throw new Error("npm packed nothing");
+  return packed;
+}
+
+/** False when the registry cannot be reached. */
+async function install(tarball: string, folder: string): Promise<boolean> {
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, "package.json"), '{"private": true}');
+  const calm = ["--no-audit", "--no-fund", "--prefer-offline", "--fetch-retries=0"];
+  try {
+    await run("npm", ["install", ...calm, tarball], { cwd: folder, env, timeout: commandMs });
+    return true;
+  } catch (error) {
+    const { message, stderr = "" } = error as Failure;
+    if (noRegistry.test(`${message} ${stderr}`)) return false;
+    throw error;
+  }
+}
+
+/** Compiles a program that uses the package, with one mistake that its types must find. */
+async function checkTypes(home: string): Promise<void> {
+  const program = `import { connect, createClient, openNode } from "coterie";
+    import { defineRoute, type Plugin } from "coterie/plugin";
+    import { testnet } from "coterie/testnet";
+    await using net = await testnet({ nodes: 3 });
+    await net.link(0, [1, 2], { latency: "50ms" });
+    const client = createClient("/tmp/control.sock");
+    export const version: string = (await client.request("GET /v1/status")).version;
+    // @ts-expect-error -- there is no such route
+    await client.request("GET /v1/nothing");
+    const node = await openNode({ dataDir: "/tmp/node", log: process.stderr });
+    await node.client.request("GET /v1/members");
+    for await (const event of (await connect()).follow("a")) {
+      if (event.kind === "put") await node.put("b", event.key, event.value);
+    }
+    await node.stop();
+    export type { Plugin };
+    export { defineRoute };`;
+  writeFileSync(join(home, "program.mts"), program);
+  const options = ["--strict", "--noEmit", "--skipLibCheck", "--module", "nodenext"];
+  const types = ["--types", "node", "--typeRoots", join(root, "node_modules/@types")];
+  const tsc = join(root, "node_modules/.bin/tsc");
+  await run(tsc, [...options, ...types, "--ignoreConfig", "program.mts"], { cwd: home, env });
+}
+
+const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
+let packed: Packed;
+
+beforeAll(async () => {
+  packed = await pack(folder);
+}, commandMs);
+
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+test("the tarball holds the program, its texts and licences, and nothing of this machine", async () => {
+  const paths = packed.files.map(({ path }) => path);
+  const needed = ["bin/coterie.js", "dist/index.js", "dist/types/src/index.d.ts", "package.json"];
+  const texts = [
+    "LICENSE-APACHE",
+    "LICENSE-MIT",
+    "dist/licences.txt",
+    "dist/sbom.cdx.json",
+    "README.md",
+    "CHANGELOG.md",
+  ];
+  expect(paths).toEqual(expect.arrayContaining([...needed, ...texts]));
+  const ours = /^(?:src|test|scripts|node_modules)\/|\.map$|\.test\.|\bfixture\b/;
+  expect(paths.filter((path) => ours.test(path))).toEqual([]);
+
+  await run("tar", ["-xzf", packed.filename], { cwd: folder, timeout: commandMs });
+  const telling = paths.filter((path) => {
+    const text = readFileSync(join(folder, "package", path), "utf8");
+    return text.includes(`${root}/`) || text.includes("sourceMappingURL");
+  });
+  expect(telling).toEqual([]);
+
+  const pages = paths.filter((path) => path.endsWith(".md"));
+  const links = pages.flatMap((page) => {
+    const text = readFileSync(join(folder, "package", page), "utf8");
+    const found = text.matchAll(/\]\(([^)#:]+)(?:#[^)]*)?\)/g);
+    return Array.from(found, ([, path = ""]) => join(dirname(page), path));
+  });
+  expect(links.length).toBeGreaterThan(20);
+  expect(links.filter((path) => !existsSync(join(folder, "package", path)))).toEqual([]);
+});
+
+test("installed into an empty folder, it runs without what only developers need", async (context) => {
+  const home = join(folder, "empty");
+  if (!(await install(join(folder, packed.filename), home))) {
+    context.skip("the npm registry cannot be reached");
+  }
+  for (const tool of ["typescript", "vitest", "oxlint", "fast-check", "node"]) {
+    expect(existsSync(join(home, "node_modules", tool)), tool).toBe(false);
+  }
+  const dataDir = join(folder, "data");
+  const coterie = async (...words: string[]): Promise<string> => {
+    const env24 = { ...env, COTERIE_DATA_DIR: dataDir };
+    const options = { cwd: home, env: env24, timeout: commandMs };
+    return (await run("npx", ["--offline", "coterie", ...words], options)).stdout;
+  };
+  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+    version: string;
+  };
+  expect(await coterie("version")).toContain(version);
+
+  await checkTypes(home);
+
+  const script =
+    'const { createClient } = await import("coterie"); console.log(typeof createClient);';
+  const words = ["--input-type=module", "-e", script];
+  const { stdout } = await run(process.execPath, words, { cwd: home, timeout: commandMs });
+  expect(stdout).toBe("function\n");
+}, 150_000);

@@ -1,0 +1,140 @@
+/** The commands of `coterie testnet` that scenarios and other commands can run too. */
+import type { Command, Invocation } from "../../src/cli/command.ts";
+import type { CommandContext } from "../../src/cli/context.ts";
+import { createRoot } from "../../src/cli/main.ts";
+import { parseDurationOption } from "../../src/cli/options.ts";
+import { currentWords } from "../../src/compat/words.ts";
+import { exitCodes } from "../../src/core/errors.ts";
+import { clock } from "./clock.ts";
+import { heal } from "./heal.ts";
+import { converge, link, partition, status } from "./inspect.ts";
+import { roam, sleep } from "./mobility.ts";
+import { kill, pause, resume, start } from "./start-stop.ts";
+import { parseClockOffset } from "../faults/clock.ts";
+import { parseProbability, parseRate } from "../faults/faults.ts";
+import { silent } from "./silent.ts";
+import { defaultDir } from "../record/testnet.ts";
+
+export function stepCommands(testnet: Command): void {
+  testnet.option("--dir <dir>", "folder of the testnet", defaultDir);
+  testnet.command("status").summary("show what the nodes are doing").run(status);
+  testnet
+    .command("partition")
+    .summary("cut groups of nodes from each other, or one way")
+    .description(
+      "A single set is cut from all other nodes. A node in two groups is a bridge between them. 'A>B' cuts only what the nodes of set A send to those of set B.",
+    )
+    .argument("<set...>", "sets of nodes such as 0-4 5-9, or '0-4>5-9'")
+    .examples(
+      "coterie testnet partition 0",
+      "coterie testnet partition 0-4 5-9",
+      "coterie testnet partition '0-4>5-9'",
+    )
+    .run(partition);
+  testnet
+    .command("heal")
+    .summary("end the partition")
+    .option("--all", "end all faults: also start and resume nodes, and clear links")
+    .run(heal);
+  testnet
+    .command("link")
+    .summary("slow down or break what two nodes send each other, or one way")
+    .description("The options replace those that the link had before.")
+    .argument("[nodes...]", "two nodes such as 0 1, or '0>1'; without nodes, --clear clears all")
+    .option("--latency <time>", "delay each way, such as 50ms", parseDurationOption)
+    .option("--jitter <time>", "random change of the delay, up or down", parseDurationOption)
+    .option(
+      "--loss <p>",
+      "share of packets that are lost, such as 0.1 or 10% (on loopback: that are late)",
+      parseProbability,
+    )
+    .option("--rate <rate>", "bits a second, such as 512kbit or 1mbit", parseRate)
+    .option("--stall", "keep connections open but transfer nothing")
+    .option(
+      "--reset <p>",
+      "probability that a connection is reset in each second",
+      parseProbability,
+    )
+    .option("--clear", "remove all faults of the link")
+    .examples("coterie testnet link 0 1 --latency 50ms --rate 1mbit")
+    .run(link);
+  testnet
+    .command("clock")
+    .summary("make the wall clock of a program wrong (needs up --clocks)")
+    .description(
+      "Clocks that measure durations stay right. Programs that do not read the time through libc are refused.",
+    )
+    .argument("[set]", `${setHelp}; without nodes, --clear corrects all`)
+    .argument("[offset]", "such as +10s or -2m", parseClockOffset)
+    .allowUnknownOption() // -2m
+    .option("--clear", "correct the clock")
+    .examples("coterie testnet clock 1 +10s", "coterie testnet clock 0,2 -2m")
+    .run(clock);
+  testnet
+    .command("kill")
+    .summary("kill -9 all that runs on these nodes")
+    .argument("<set>", setHelp)
+    .run(kill);
+  testnet
+    .command("start")
+    .summary("start stopped nodes again")
+    .argument("<set>", setHelp)
+    .run(start);
+  testnet
+    .command("pause")
+    .summary("suspend all that runs on these nodes (SIGSTOP)")
+    .argument("<set>", setHelp)
+    .run(pause);
+  testnet
+    .command("resume")
+    .summary("resume suspended nodes (SIGCONT)")
+    .argument("<set>", setHelp)
+    .run(resume);
+  testnet
+    .command("sleep")
+    .summary("let nodes sleep like laptops: processes stop, and packets are dropped (--net netns)")
+    .description(
+      "The nodes first tell the others that they go offline. Without --for they sleep until testnet wake.",
+    )
+    .argument("<set>", setHelp)
+    .option("--for <time>", "wake them after this time, such as 10m", parseDurationOption)
+    .option("--unannounced", "as when a battery is empty: the others are not told")
+    .examples("coterie testnet sleep 3 --for 10m", "coterie testnet sleep 3 --unannounced")
+    .run(sleep);
+  testnet
+    .command("wake")
+    .summary("wake nodes that sleep, as testnet resume does")
+    .argument("<set>", setHelp)
+    .run(resume);
+  testnet
+    .command("roam")
+    .summary("give nodes new addresses, as in another network (--net netns)")
+    .argument("<set>", setHelp)
+    .run(roam);
+  testnet
+    .command("converge")
+    .summary("wait until the daemons of all running nodes have the same state")
+    .run(converge);
+}
+
+const setHelp = "nodes, such as 3, 0-4 or 0,2,4";
+
+/** Parses the words after `coterie testnet`. Throws `USAGE`. */
+export function parseStep(words: readonly string[], declare = stepCommands): Invocation {
+  const root = createRoot();
+  declare(root.command("testnet"));
+  root.parse(currentWords(["testnet", ...words]), { from: "user" });
+  if (root.invocation === undefined) throw new Error(`no command in ${words.join(" ")}`);
+  return root.invocation;
+}
+
+/** Runs the command in the testnet of `dir` without its output; resolves with the exit code. */
+export async function runStep(
+  call: CommandContext,
+  dir: string,
+  words: readonly string[],
+  declare = stepCommands,
+): Promise<number> {
+  const invocation = parseStep([...words, "--dir", dir], declare);
+  return (await invocation.run(silent(call))) ?? exitCodes.ok;
+}

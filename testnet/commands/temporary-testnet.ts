@@ -1,0 +1,79 @@
+/** A testnet in a temporary folder, which another command or a script starts, drives and removes. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, realpathSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { CommandContext } from "../../src/cli/context.ts";
+import { down } from "./start-stop.ts";
+import { up, type UpOptions } from "./up.ts";
+import { raceSignal } from "../processes/interruptible.ts";
+import { silent } from "./silent.ts";
+import { runStep } from "./steps.ts";
+import { LiveTestnet } from "../record/testnet.ts";
+
+/** Starts a testnet, and stops it when `work` is done, has failed or is interrupted. */
+export async function withTemporaryTestnet<T>(
+  call: CommandContext,
+  nodes: number,
+  signal: AbortSignal,
+  work: (testnet: TemporaryTestnet) => Promise<T>,
+): Promise<T> {
+  const testnet = new TemporaryTestnet(call);
+  await testnet.up(nodes);
+  try {
+    return await raceSignal(work(testnet), signal);
+  } finally {
+    await testnet.down();
+  }
+}
+
+export class TemporaryTestnet extends LiveTestnet {
+  readonly #call: CommandContext;
+  readonly #steps = new Set<Promise<unknown>>();
+  #isEnding = false;
+
+  constructor(
+    call: CommandContext,
+    dir = mkdtempSync(join(realpathSync(tmpdir()), "coterie-testnet-")),
+  ) {
+    super(dir);
+    this.#call = call;
+  }
+
+  async up(
+    nodes: number,
+    parts: Pick<UpOptions, "program" | "daemon" | "clocks" | "net" | "nat"> = {},
+  ): Promise<void> {
+    const code = await up(silent(this.#call), { dir: this.dir, n: nodes, wait: true, ...parts });
+    checkExitCode(code, ["up"]);
+  }
+
+  /** Runs `coterie testnet WORDS` in this process. Throws as it does, and when its exit code is not 0. */
+  async run(...words: readonly string[]): Promise<void> {
+    if (this.#isEnding) throw new Error("the testnet is being stopped");
+    const step = runStep(this.#call, this.dir, words);
+    this.#steps.add(step);
+    const code = await step.finally(() => this.#steps.delete(step));
+    checkExitCode(code, words);
+  }
+
+  /** Runs the command in a process of its own, as a person would. */
+  async runProcess(verb: string, ...words: readonly string[]): Promise<void> {
+    const line = [this.#call.io.script, "testnet", verb, "--dir", this.dir, ...words];
+    const child = spawn(process.execPath, line, { stdio: ["ignore", "ignore", "inherit"] });
+    const [code] = (await once(child, "exit")) as [number | null];
+    checkExitCode(code, [verb, ...words]);
+  }
+
+  /** Waits for steps that are under way, so that none of them starts a daemon afterwards. */
+  async down(): Promise<void> {
+    this.#isEnding = true;
+    await Promise.allSettled(this.#steps);
+    await down(silent(this.#call), { dir: this.dir });
+  }
+}
+
+function checkExitCode(code: number | null, words: readonly string[]): void {
+  if (code !== 0) throw new Error(`testnet ${words.join(" ")} ended with ${code}`);
+}

@@ -1,0 +1,300 @@
+/**
+ * Sets of nodes, partitions and link faults as people write them (`0-4`, `'0-4>5-9'`, `--latency 50ms`), and how the
+ * daemons are told of them. Groups of a partition may overlap: a node in two groups is a bridge between them.
+ */
+import type { InjectedFaults, LinkFaults } from "../../src/client/client.ts";
+import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
+import { applyForwardedFaults } from "../loopback/forwarder-control.ts";
+import { applyPartition } from "../netns/firewall.ts";
+import {
+  changeRecord,
+  type Link,
+  type LinkShape,
+  type LiveNode,
+  liveNodes,
+  type OneWayCut,
+  type TestnetRecord,
+} from "../record/testnet.ts";
+
+function nodeSetUsageError(message: string): never {
+  throw new CoterieError("USAGE", message, {
+    hint: "a set of nodes is written 3, 0-4, 0,2,4 or 0-2,7",
+  });
+}
+
+/** Ascending, each once. Throws `USAGE` for what is no set, and for nodes that a testnet of `count` has not. */
+export function parseNodeSet(text: string, count: number): number[] {
+  const nodes = text.split(",").flatMap((part) => parseRange(part, text, count));
+  return [...new Set(nodes)].toSorted((a, b) => a - b);
+}
+
+function parseRange(part: string, text: string, count: number): number[] {
+  const match = /^(\d{1,6})(?:-(\d{1,6}))?$/.exec(part);
+  if (match === null) return nodeSetUsageError(`"${text}" is no set of nodes`);
+  const first = Number(match[1]);
+  const last = Number(match[2] ?? match[1]);
+  if (last < first) nodeSetUsageError(`"${part}" runs backwards`);
+  if (last >= count) nodeSetUsageError(`there is no node ${last}: the last one is ${count - 1}`);
+  return Array.from({ length: last - first + 1 }, (_, index) => first + index);
+}
+
+/** The two sides of `0-4>5-9`, or undefined for what has no arrow. Throws `USAGE`. */
+export function parseOneWay(
+  word: string,
+  count: number,
+): { from: number[]; to: number[] } | undefined {
+  const sides = word.split(">");
+  if (sides.length === 1) return undefined;
+  if (sides.length > 2) nodeSetUsageError(`"${word}" has more than one arrow`);
+  const [from = [], to = []] = sides.map((side) => parseNodeSet(side, count));
+  return { from, to };
+}
+
+/** The shortest spelling of an ascending list: `0-4,7`; `none` for an empty one. */
+export function formatNodeSet(nodes: readonly number[]): string {
+  const ranges: [number, number][] = [];
+  for (const node of nodes) {
+    const range = ranges.at(-1);
+    if (range !== undefined && range[1] === node - 1) range[1] = node;
+    else ranges.push([node, node]);
+  }
+  const parts = ranges.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`));
+  return parts.length === 0 ? "none" : parts.join(",");
+}
+
+export type Partition = Pick<TestnetRecord, "partition" | "oneWay">;
+
+/** Indexes of the nodes that `index` cannot reach: those that share no group with it. Empty for a node in no group. */
+export function partitionedFrom(partition: Partition["partition"], index: number): number[] {
+  const own = partition?.filter((group) => group.includes(index)) ?? [];
+  if (partition === null || own.length === 0) return [];
+  const reached = new Set(own.flat());
+  return [...new Set(partition.flat())].filter((other) => !reached.has(other));
+}
+
+/** Indexes of the nodes whose packets do not reach `index`. */
+export function blockedSenders(oneWay: Partition["oneWay"], index: number): number[] {
+  const unheard = oneWay.filter(({ to }) => to.includes(index)).flatMap(({ from }) => from);
+  return [...new Set(unheard)].filter((other) => other !== index);
+}
+
+/**
+ * Of `0-4 5-9` (apart), `0-5 5-9` (node 5 is a bridge), `0-4>5-9` (one way), or both kinds. A single set is apart from all other nodes.
+ * Throws `USAGE`.
+ */
+export function parsePartition(words: readonly string[], count: number): Partition {
+  const groups: number[][] = [];
+  const oneWay: OneWayCut[] = [];
+  for (const word of words) {
+    const arrow = parseOneWay(word, count);
+    if (arrow === undefined) groups.push(parseNodeSet(word, count));
+    else oneWay.push(arrow);
+  }
+  const [only = []] = groups;
+  if (groups.length === 1) {
+    const others = Array.from({ length: count }, (_, index) => index);
+    groups.push(others.filter((index) => !only.includes(index)));
+  }
+  const partition = groups.length === 0 ? null : groups;
+  const apart = groups.flat().some((index) => partitionedFrom(partition, index).length > 0);
+  if (groups.length > 0 && !apart) partitionUsageError("these groups separate no nodes");
+  for (const { from, to } of oneWay) {
+    if (to.every((index) => blockedSenders([{ from, to }], index).length === 0)) {
+      partitionUsageError(`${formatNodeSet(from)} always hears itself`);
+    }
+  }
+  return { partition, oneWay };
+}
+
+function partitionUsageError(message: string): never {
+  throw new CoterieError("USAGE", message, {
+    hint: "a partition is written 0-4 5-9, with a bridge 0-5 5-9, or one way '0-4>5-9'",
+  });
+}
+
+/** As a person writes it: `0-4 | 5-9, 3 > 4`. */
+export function formatPartition({ partition, oneWay }: Partition): string {
+  const groups = partition === null ? [] : [partition.map(formatNodeSet).join(" | ")];
+  const arrows = oneWay.map(({ from, to }) => `${formatNodeSet(from)} > ${formatNodeSet(to)}`);
+  return [...groups, ...arrows].join(", ");
+}
+
+const faultsTimeoutMs = 5_000;
+
+type FaultPlan = Pick<TestnetRecord, "nodes" | "partition" | "oneWay" | "links" | "netns">;
+
+const noFaults: Omit<FaultPlan, "nodes" | "netns"> = { partition: null, oneWay: [], links: [] };
+
+export type FaultFailure = { readonly index: number; readonly reason: string };
+
+/**
+ * The faults that one daemon injects. Between namespaces the network itself makes them all. On loopback both sides of a partition
+ * get it; one-way partitions and link faults go to the receiver only.
+ */
+export function faultsForNode(plan: FaultPlan, index: number): InjectedFaults {
+  const { partition, oneWay, links } = plan.netns === undefined ? plan : noFaults;
+  const peerOf = (other: number): string[] => [plan.nodes[other]?.peerId ?? []].flat();
+  const deaf = new Set(blockedSenders(oneWay, index));
+  const shaped = links.filter(({ from, to }) => to === index && !deaf.has(from));
+  return {
+    blockedPeers: partitionedFrom(partition, index).flatMap(peerOf),
+    links: [
+      ...[...deaf].flatMap(peerOf).map((peerId): LinkFaults => ({ peerId, stall: true })),
+      ...shaped.flatMap(({ from, shape }) =>
+        peerOf(from).map((peerId): LinkFaults => ({ peerId, ...shape })),
+      ),
+    ],
+  };
+}
+
+/** Makes the nodes keep to the faults on record. */
+export async function applyFaults(
+  nodes: readonly LiveNode[],
+  record: TestnetRecord,
+): Promise<FaultFailure[]> {
+  const results = await Promise.all(
+    nodes.map(async ({ node, client }): Promise<FaultFailure[]> => {
+      try {
+        await client.request("PUT /v1/faults", {
+          json: faultsForNode(record, node.index),
+          timeoutMs: faultsTimeoutMs,
+        });
+        return [];
+      } catch (error) {
+        return [{ index: node.index, reason: toCoterieError(error).message }];
+      }
+    }),
+  );
+  return results.flat();
+}
+
+export function faultFailuresText(failures: readonly FaultFailure[]): string {
+  return failures.map(({ index, reason }) => `node ${index}: ${reason}`).join("; ");
+}
+
+/**
+ * Puts a change of faults on record, and then tells the running nodes: one that is started or resumed from now on
+ * keeps to it. Throws `PARTIAL` with who did not take it.
+ */
+export async function changeFaults(
+  dir: string,
+  change: (record: TestnetRecord) => Partial<Omit<FaultPlan, "nodes">>,
+): Promise<void> {
+  const record = changeRecord(dir, (before) => ({ ...before, ...change(before) }));
+  await applyPartition(record, process.env);
+  if (record.forwarder !== undefined) await applyForwardedFaults(record.forwarder);
+  const nodes = liveNodes(record.nodes);
+  const failures = await applyFaults(nodes, record);
+  if (failures.length === 0) return;
+  throw new CoterieError(
+    "PARTIAL",
+    `${failures.length} of ${nodes.length} running nodes did not take it (${faultFailuresText(failures)})`,
+    { hint: "run the same command again" },
+  );
+}
+
+export type LinkDirection = Pick<Link, "from" | "to">;
+
+function linkUsageError(message: string): never {
+  throw new CoterieError("USAGE", message, {
+    hint: "a link is written 0 1 (both ways) or '0>1' (what 0 sends to 1); sets of nodes will do",
+  });
+}
+
+/** `0-1 4` both ways, `0-1>4` one way. Throws `USAGE`. */
+export function parseDirections(words: readonly string[], count: number): LinkDirection[] {
+  const [first = "", second] = words;
+  const arrow = parseOneWay(first, count);
+  if (arrow !== undefined && second === undefined) return directionsBetween(arrow.from, arrow.to);
+  if (arrow !== undefined || second === undefined) return linkUsageError("a link has two ends");
+  const [a, b] = [parseNodeSet(first, count), parseNodeSet(second, count)];
+  const both = [...directionsBetween(a, b), ...directionsBetween(b, a)];
+  return [...new Map(both.map((each) => [`${each.from}>${each.to}`, each])).values()];
+}
+
+function directionsBetween(from: readonly number[], to: readonly number[]): LinkDirection[] {
+  const all = from.flatMap((a) => to.flatMap((b) => (a === b ? [] : [{ from: a, to: b }])));
+  return all.length > 0 ? all : linkUsageError("a node has no link to itself");
+}
+
+const rateUnitBits: Readonly<Record<string, number>> = { kbit: 1e3, mbit: 1e6, gbit: 1e9 };
+
+/** Bits a second of `512kbit`, `1Mbit` or `2.5mbit`. Throws `USAGE`. */
+export function parseRate(text: string): number {
+  const match = /^(\d{1,6}(?:\.\d{1,3})?)(kbit|mbit|gbit)$/.exec(text.toLowerCase());
+  const bits = match === null ? 0 : Number(match[1]) * (rateUnitBits[match[2] ?? ""] ?? 0);
+  if (bits >= 1_000 && bits <= 1e12) return bits;
+  return linkUsageError(`--rate wants bits a second such as 512kbit or 1mbit, not "${text}"`);
+}
+
+/** Of `0.1` or `10%`. Throws `USAGE` for 0 and for more than 1. */
+export function parseProbability(text: string): number {
+  const [, number = "", percent] = /^(\d{0,3}(?:\.\d{1,6})?)(%?)$/.exec(text) ?? [];
+  const value = Number(number) / (percent === "%" ? 100 : 1);
+  if (value > 0 && value <= 1) return value;
+  throw new CoterieError("USAGE", `a probability is written 0.1 or 10%, not "${text}"`);
+}
+
+/** Options of `testnet link`: milliseconds, bits a second, and a probability. */
+export type ShapeOptions = {
+  readonly latency?: number;
+  readonly jitter?: number;
+  readonly loss?: number;
+  readonly rate?: number;
+  readonly stall?: boolean;
+  readonly reset?: number;
+};
+
+/** Throws `USAGE` for a link without any option. */
+export function toShape({ latency, jitter, loss, rate, stall, reset }: ShapeOptions): LinkShape {
+  const shape: LinkShape = {
+    ...(latency !== undefined && { latencyMs: latency }),
+    ...(jitter !== undefined && { jitterMs: jitter }),
+    ...(loss !== undefined && { loss }),
+    ...(rate !== undefined && { bitsPerSecond: rate }),
+    ...(stall && { stall }),
+    ...(reset !== undefined && { resetPerSecond: reset }),
+  };
+  if (Object.keys(shape).length > 0) return shape;
+  return linkUsageError(
+    "the link needs one of --latency, --jitter, --loss, --rate, --stall, --reset and --clear",
+  );
+}
+
+export function isAmong(directions: readonly LinkDirection[], link: LinkDirection): boolean {
+  return directions.some(({ from, to }) => from === link.from && to === link.to);
+}
+
+/** The links with these directions given the shape, or cleared when there is none. */
+export function withShape(
+  links: TestnetRecord["links"],
+  directions: readonly LinkDirection[],
+  shape: LinkShape | undefined,
+): Link[] {
+  const others = links.filter((link) => !isAmong(directions, link));
+  return shape === undefined
+    ? others
+    : [...others, ...directions.map((direction) => ({ ...direction, shape }))];
+}
+
+export function formatShape({
+  latencyMs,
+  jitterMs,
+  loss,
+  bitsPerSecond,
+  stall,
+  resetPerSecond,
+}: LinkShape): string {
+  return [
+    ...(latencyMs === undefined ? [] : [`latency ${latencyMs} ms`]),
+    ...(jitterMs === undefined ? [] : [`jitter ${jitterMs} ms`]),
+    ...(loss === undefined ? [] : [`loss ${100 * loss} %`]),
+    ...(bitsPerSecond === undefined ? [] : [`rate ${bitsPerSecond / 1_000} kbit/s`]),
+    ...(stall === true ? ["stalled"] : []),
+    ...(resetPerSecond === undefined ? [] : [`reset ${resetPerSecond} a second`]),
+  ].join(", ");
+}
+
+export function formatLink({ from, to, shape }: Link): string {
+  return `${from} > ${to}: ${formatShape(shape)}`;
+}

@@ -1,0 +1,190 @@
+/**
+ * The program under test: a command of the user that runs on each node, next to its daemon or instead of it. It shares the network
+ * of the node, and is killed, paused and started with it. What it prints is in the log of the node.
+ */
+import { type ChildProcess, spawn } from "node:child_process";
+import {
+  appendFileSync,
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmSync,
+} from "node:fs";
+import { constants } from "node:os";
+import { join } from "node:path";
+import { quote } from "../../src/cli/next-steps.ts";
+import { CoterieError } from "../../src/core/errors.ts";
+import { suggest } from "../../src/core/names.ts";
+import { preloadClock, prepareClock } from "../faults/clock.ts";
+import { waitUntil } from "../checkers/convergence.ts";
+import { historyPath } from "../record/history-file.ts";
+import { cleanEnvironment, logPath, sharedAddress } from "./launch.ts";
+import { addressOf, enterNamespaceWords, type Env, withoutRoot } from "../netns/namespaces.ts";
+import { lastLogLine } from "./log-end.ts";
+import { identify } from "./process.ts";
+import { changeNodes, type NodeRecord, readRecord, type TestnetRecord } from "../record/testnet.ts";
+
+/** A program that cannot start, as after a typing error, has ended by then. */
+const startMs = 300;
+
+/** Of the program's own files on a node. They remain when it is killed. */
+function programFolder({ dataDir }: NodeRecord): string {
+  return join(dataDir, "program");
+}
+
+function exitPath({ dataDir }: NodeRecord): string {
+  return join(dataDir, "program-exit");
+}
+
+/** How the program on a node ended by itself, such as `exit code 1` or `SIGSEGV`; undefined if nobody knows. */
+export function programExit(node: NodeRecord): string | undefined {
+  if (!existsSync(exitPath(node))) return undefined;
+  return exitText(Number(readFileSync(exitPath(node), "utf8")));
+}
+
+/** Shells report a signal as 128 and its number. */
+function exitText(code: number): string {
+  const signal = Object.entries(constants.signals).find(([, number]) => number === code - 128);
+  return signal?.[0] ?? `exit code ${code}`;
+}
+
+/** Tells the history which clients have been killed. */
+export function recordKilled(dir: string, nodes: readonly NodeRecord[]): void {
+  const events = nodes.map(({ index }) => ({ process: index, type: "info", f: "killed" }));
+  appendFileSync(historyPath(dir), events.map((event) => `${JSON.stringify(event)}\n`).join(""));
+}
+
+/** On which every program listens that has an address of its own. */
+const programPort = 8080;
+
+/** `HOST:PORT` by which a node reaches the program of each; without a node, as they are reached also in a partition. */
+export function peersOf({ nodes, forwarder }: TestnetRecord, from?: number): string[] {
+  return nodes.map((node, to) => {
+    return forwarder === undefined
+      ? `${addressOf(node)}:${programPort}`
+      : `${sharedAddress}:${forwarder.ports[from ?? to]![to]!}`;
+  });
+}
+
+/** What a command can refer to, as `{index}` and as the variable `COTERIE_INDEX`. */
+function valuesFor(dir: string, record: TestnetRecord, node: NodeRecord | undefined) {
+  const { nodes, forwarder } = record;
+  return {
+    peers: peersOf(record, node?.index).join(","),
+    history: historyPath(dir),
+    ...(forwarder === undefined && { addresses: nodes.map(addressOf).join(",") }),
+    ...(node !== undefined && {
+      index: String(node.index),
+      address: forwarder === undefined ? addressOf(node) : sharedAddress,
+      port: String(forwarder?.ports[node.index]![node.index] ?? programPort),
+      folder: programFolder(node),
+    }),
+  };
+}
+
+const placeholders = ["index", "address", "port", "peers", "addresses", "folder", "history"];
+
+/** Throws `USAGE` for what is nearly a placeholder, such as `{prot}`. Other words in braces are for the shell. */
+export function checkPlaceholders(command: string): void {
+  for (const [written, word = ""] of command.matchAll(/(?<!\$)\{([a-z]+)\}/g)) {
+    const meant = placeholders.includes(word) ? undefined : suggest(word, placeholders);
+    if (meant === undefined) continue;
+    throw new CoterieError("USAGE", `${written} means nothing in "${command}"`, {
+      hint: `did you mean {${meant}}?`,
+    });
+  }
+}
+
+/** Throws `USAGE` for a command that tells nodes apart by their addresses: on loopback they have the same. */
+export function checkLoopbackCommand(command: string): void {
+  const usesPorts = /\{(?:port|peers)\}/.test(command);
+  if (!command.includes("{addresses}") && (usesPorts || !command.includes("{address}"))) return;
+  throw new CoterieError("USAGE", "on loopback all nodes have the same address", {
+    hint: "instead of {address} and {addresses}, use {port}, on which the program listens, and {peers}, a list of HOST:PORT of all nodes",
+  });
+}
+
+/** The words that run a shell command on a node, or where all nodes can be reached, and its environment. */
+export function programCommand(
+  dir: string,
+  node: NodeRecord | undefined,
+  command: string,
+  env: Env,
+): { words: string[]; env: Env } {
+  const { record } = readRecord(dir);
+  if (record.forwarder !== undefined) checkLoopbackCommand(command);
+  const values = Object.entries(valuesFor(dir, record, node));
+  const variables = values.map(([name, value]) => [`COTERIE_${name.toUpperCase()}`, value]);
+  const filled = values.reduce(
+    (text, [name, value]) => text.replaceAll(`{${name}}`, value),
+    command,
+  );
+  const { netns, program } = record;
+  const within = netns === undefined ? [] : enterNamespaceWords(netns.holder.pid, node?.index);
+  const clock = preloadClock(node, program?.clockLibrary !== undefined);
+  return {
+    words: [...within, ...clock.words, "sh", "-c", filled],
+    env: { ...cleanEnvironment(env), ...Object.fromEntries(variables), ...clock.env },
+  };
+}
+
+/** Throws `USAGE` if the nodes run only a program. */
+export function checkHasDaemons({ program }: TestnetRecord, verb: string, hint: string): void {
+  if (program?.isAlone !== true) return;
+  throw new CoterieError("USAGE", `${verb} needs daemons, and this testnet has none`, { hint });
+}
+
+/** Starts the program on these nodes. If it `waits`, it throws `INTERNAL` for a program that ends at once. */
+export async function startPrograms(
+  dir: string,
+  nodes: readonly NodeRecord[],
+  { env, waits = true }: { readonly env: Env; readonly waits?: boolean },
+): Promise<void> {
+  const { program, netns } = readRecord(dir).record;
+  if (program === undefined) return;
+  const command = netns === undefined ? program.command : withoutRoot(program.command);
+  const children = nodes.map((node) => {
+    mkdirSync(programFolder(node), { recursive: true, mode: 0o700 });
+    if (program.clockLibrary !== undefined) prepareClock(node, program.clockLibrary);
+    rmSync(exitPath(node), { force: true });
+    const log = openSync(logPath(node.dataDir), "a", 0o600);
+    const { words, env: variables } = programCommand(dir, node, recordExit(command, node), env);
+    const [file = "", ...line] = words;
+    const child = spawn(file, line, {
+      cwd: program.folder,
+      detached: true, // a process group of its own
+      env: variables,
+      stdio: ["ignore", log, log],
+    });
+    closeSync(log);
+    if (child.pid !== undefined) {
+      const identity = identify(child.pid) ?? { pid: child.pid, startedAt: "ended already" };
+      changeNodes(dir, [node.index], { program: { ...identity, leadsGroup: true } });
+    }
+    return { node, child };
+  });
+  const findEnded = () => children.find(({ child }) => hasEnded(child));
+  if (waits) await waitUntil(() => findEnded() !== undefined, { timeoutMs: startMs });
+  const ended = waits ? findEnded() : undefined;
+  if (ended !== undefined) throw endedAtOnce(ended.node, ended.child);
+  for (const { child } of children) child.unref();
+}
+
+/** The command, and then its exit code in a file: this process will not be there to learn it. */
+function recordExit(command: string, node: NodeRecord): string {
+  return `(\n${command}\n)\ncode=$?\necho $code >${quote(exitPath(node))}\nexit $code`;
+}
+
+function hasEnded({ exitCode, signalCode }: ChildProcess): boolean {
+  return exitCode !== null || signalCode !== null;
+}
+
+function endedAtOnce(node: NodeRecord, child: ChildProcess): CoterieError {
+  const exit = child.signalCode ?? exitText(child.exitCode ?? 0);
+  const reason = [exit, lastLogLine(node)].filter(Boolean).join(": ");
+  return new CoterieError("INTERNAL", `the program on ${node.name} ended at once: ${reason}`, {
+    hint: `all that it printed is in ${logPath(node.dataDir)}`,
+  });
+}

@@ -1,0 +1,39 @@
+/** Where the clients of a program under test write their operations; see `checkers/history.ts`. */
+import { existsSync, readFileSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { CoterieError } from "../../src/core/errors.ts";
+
+export const historyFileName = "history.jsonl";
+/** Histories of testnets that were in the folder before. */
+export const keptHistory = /^history-.*\.jsonl$/;
+
+export function historyPath(dir: string): string {
+  return join(dir, historyFileName);
+}
+
+export function hasHistory(dir: string): boolean {
+  return existsSync(historyPath(dir));
+}
+
+/** The whole lines of the history: clients may be writing another one. Throws `NOT_FOUND`. */
+export function readHistory(dir: string): string {
+  if (!hasHistory(dir)) {
+    throw new CoterieError("NOT_FOUND", "no client has written to the file COTERIE_HISTORY");
+  }
+  const text = readFileSync(historyPath(dir), "utf8");
+  return text.slice(0, text.lastIndexOf("\n") + 1);
+}
+
+/** Puts the history where it survives `down` and the next `up`. Returns its path, or undefined if no client wrote to it. */
+export function keepHistory(dir: string): string | undefined {
+  const path = historyPath(dir);
+  if (!existsSync(path) || !readFileSync(path, "utf8").includes('"invoke"')) return undefined;
+  const kept = join(dir, `history-${timeInName(new Date())}.jsonl`);
+  renameSync(path, kept);
+  return kept;
+}
+
+/** Such as `2026-03-01T12-30-00`. */
+export function timeInName(time: Date): string {
+  return time.toISOString().slice(0, 19).replaceAll(":", "-");
+}

@@ -1,0 +1,211 @@
+/** Tests a program under random faults, and reduces a failure to the fewest faults that still cause it. */
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  realpathSync,
+  rmdirSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import type { CommandContext } from "../../src/cli/context.ts";
+import { humanDuration } from "../../src/cli/format.ts";
+import { toCoterieError } from "../../src/core/errors.ts";
+import { findInBatches } from "../faults/batches.ts";
+import { faultCommandText, type ScheduledFault } from "../faults/random-faults.ts";
+import { type ReductionPhase, reduceFaults, type Schedule } from "../faults/reduce-faults.ts";
+import { parseScenario } from "./parse.ts";
+import { type ProgramTest, randomScenario } from "./random-scenario.ts";
+import { findFailure, type ScenarioReport, type StepResult } from "./recorder.ts";
+import { runScenario, type ScenarioOptions } from "./run-scenario.ts";
+import { keepFailure, writeReport } from "./write-report.ts";
+
+/** With fewer faults, the failure may appear later. */
+const laterMs = 2_000;
+
+export type ProgramTestOptions = Schedule & {
+  readonly test: ProgramTest;
+  /** Runs of the reduced test. */
+  readonly repeat: number;
+  /** How many testnets of the reduction run at the same time. */
+  readonly jobs: number;
+  /** Of the scenario; the report is written beside it. */
+  readonly file: string;
+  /** Ends the reduction early, too. */
+  readonly signal: AbortSignal;
+  /** Of the first run. */
+  readonly onStep: (result: StepResult) => Promise<void>;
+  /** Of the first run, too; see `ScenarioOptions`. */
+  readonly onNotYet?: (check: string, seen: string) => Promise<void>;
+  readonly onProgress: (text: string) => Promise<void>;
+};
+
+export type Failure = {
+  readonly check: string;
+  readonly seen: string;
+  /** The fewest found, as commands. */
+  readonly faults: readonly string[];
+  /** How many of `runs` failed with these faults: a failure may depend on timing. */
+  readonly failed: number;
+  /** Fewer than wanted, or none, if the reduction was interrupted. */
+  readonly runs: number;
+};
+
+/** Runs the test once, and writes its scenario and report. Resolves with undefined if all checks held. */
+export async function testProgram(
+  call: CommandContext,
+  options: ProgramTestOptions,
+): Promise<FailedTest | undefined> {
+  const startedAt = performance.now();
+  const { onStep: onDone, onNotYet } = options;
+  const report = await runSchedule(call, options, options, { onDone, onNotYet });
+  const kept = keepFailure(dirname(options.file), options.file);
+  if (kept !== undefined) {
+    await options.onProgress(`the previous failure is kept as ${kept}.toml`);
+  }
+  save(options, options, report);
+  const failure = findFailure(report.steps);
+  if (failure === undefined) return undefined;
+
+  const begunMs = report.steps.find(({ kind }) => kind === "wait")?.fromMs ?? failure.toMs;
+  const lastedMs = Math.min(options.forMs, failure.toMs - begunMs);
+  const schedule = {
+    faults: injectedFaults(options.faults, report),
+    forMs: Math.min(options.forMs, lastedMs + laterMs),
+  };
+  const otherMs = performance.now() - startedAt - lastedMs;
+  return new FailedTest(call, options, { failure, schedule, otherMs });
+}
+
+/** Those that had begun when the test ended: a wait precedes each. */
+function injectedFaults(
+  faults: readonly ScheduledFault[],
+  { steps }: ScenarioReport,
+): readonly ScheduledFault[] {
+  return faults.slice(0, steps.filter(({ kind }) => kind === "wait").length);
+}
+
+type FirstRun = {
+  readonly failure: StepResult;
+  /** Until the failure. */
+  readonly schedule: Schedule;
+  /** How long it took besides its faults. */
+  readonly otherMs: number;
+};
+
+export class FailedTest {
+  /** Of the first run. */
+  readonly failure: StepResult;
+  readonly #call: CommandContext;
+  readonly #options: ProgramTestOptions;
+  readonly #otherMs: number;
+  #fewest: Schedule;
+  #seen: string;
+  /** Of the repetitions. */
+  #runs = 0;
+  #failed = 0;
+
+  constructor(call: CommandContext, options: ProgramTestOptions, first: FirstRun) {
+    this.#call = call;
+    this.#options = options;
+    this.failure = first.failure;
+    this.#otherMs = first.otherMs;
+    this.#fewest = first.schedule;
+    this.#seen = first.failure.seen;
+  }
+
+  /** Looks for the fewest faults. The last failure remains as scenario and report. */
+  async reduce(): Promise<Failure> {
+    const { signal, file, onProgress } = this.#options;
+    try {
+      if (this.#fewest.faults.length > 0) await this.#search();
+      if (this.#fewest.faults.length > 0) await this.#repeat();
+    } catch (error) {
+      // the failure is known all the same
+      if (!signal.aborted) await onProgress(`the search ended: ${toCoterieError(error).message}`);
+    }
+    const [runs, failed] = [this.#runs, this.#failed];
+    const repeated = runs === 0 ? "" : `\n# ${failed} of ${runs} runs failed\n`;
+    writeFileSync(file, scenarioText(this.#options, this.#fewest) + repeated);
+    const faults = this.#fewest.faults.map(({ command }) => faultCommandText(command));
+    return { check: this.failure.text, seen: this.#seen, faults, failed, runs };
+  }
+
+  async #search(): Promise<void> {
+    const { jobs, onProgress } = this.#options;
+    await onProgress("looking for the fewest faults that cause it; Ctrl-C keeps the best result");
+    await reduceFaults(this.#fewest, {
+      fails: (schedule) => this.#fails(schedule),
+      jobs,
+      onPhase: (phase) => this.#announce(phase),
+    });
+  }
+
+  async #repeat(): Promise<void> {
+    const { repeat, jobs } = this.#options;
+    const schedule = this.#fewest;
+    await this.#announce({ what: "repeating it", runsMax: repeat, jobs, forMs: schedule.forMs });
+    await findInBatches(Array.from({ length: repeat }), jobs, async () => {
+      if (await this.#fails(schedule)) this.#failed++;
+      this.#runs++;
+    });
+  }
+
+  /** Runs the test with this schedule, and keeps it if the same check fails. */
+  async #fails(schedule: Schedule): Promise<boolean> {
+    const startedAt = performance.now();
+    const report = await runSchedule(this.#call, this.#options, schedule);
+    const failure = report.steps.find(({ ok, text }) => !ok && text === this.failure.text);
+    if (failure !== undefined) {
+      save(this.#options, schedule, report);
+      this.#fewest = schedule;
+      this.#seen = failure.seen;
+    }
+    const took = humanDuration(performance.now() - startedAt);
+    const verdict = failure === undefined ? "holds" : "fails";
+    await this.#options.onProgress(`  ${verdict} after ${took}: ${faultsText(schedule)}`);
+    return failure !== undefined;
+  }
+
+  #announce({ what, runsMax, jobs, forMs }: ReductionPhase): Promise<void> {
+    const runs = runsMax === 1 ? "1 run" : `up to ${runsMax} runs`;
+    const takesMs = Math.ceil(runsMax / jobs) * (forMs + this.#otherMs);
+    return this.#options.onProgress(`${what}: ${runs}, about ${humanDuration(takesMs)} at most`);
+  }
+}
+
+const namedFaultsMax = 3;
+
+function faultsText({ faults }: Schedule): string {
+  if (faults.length === 0) return "no faults";
+  if (faults.length > namedFaultsMax) return `${faults.length} faults`;
+  return faults.map(({ command }) => faultCommandText(command)).join(", ");
+}
+
+function scenarioText({ test }: ProgramTestOptions, { faults, forMs }: Schedule): string {
+  return randomScenario(test, faults, forMs);
+}
+
+async function runSchedule(
+  call: CommandContext,
+  options: ProgramTestOptions,
+  schedule: Schedule,
+  listeners: Pick<ScenarioOptions, "onDone" | "onNotYet"> = {},
+): Promise<ScenarioReport> {
+  const { file, signal } = options;
+  signal.throwIfAborted();
+  const scenario = parseScenario(file, scenarioText(options, schedule));
+  const dir = mkdtempSync(join(realpathSync(tmpdir()), "coterie-testnet-"));
+  try {
+    return await runScenario(call, scenario, { dir, signal, ...listeners });
+  } finally {
+    // one that was refused before it began
+    if (existsSync(dir) && readdirSync(dir).length === 0) rmdirSync(dir);
+  }
+}
+
+function save(options: ProgramTestOptions, schedule: Schedule, report: ScenarioReport): void {
+  writeReport(dirname(options.file), report);
+  writeFileSync(options.file, scenarioText(options, schedule));
+}
