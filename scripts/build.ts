@@ -68,7 +68,7 @@ await build({
   optimization: { inlineConst: false }, // tests of upgrades change versions in the bundle
   input: {
     cli: "src/cli/main.ts",
-    features: "src/features/index.ts",
+    features: "src/features/commands.ts",
     index: "src/index.ts",
     plugin: "src/plugin.ts",
     testnet: "testnet/index.ts",

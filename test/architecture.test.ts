@@ -1,5 +1,5 @@
 /**
- * The import table of the source tree and its other rules (docs/architecture.md). Every rule is one function of
+ * The import table of the source tree and its other rules (docs/internals/architecture.md). Every rule is one function of
  * a file's path and text, and is shown below to find what is planted for it.
  */
 import { globSync, readFileSync } from "node:fs";

@@ -97,7 +97,7 @@ export function testnetCommands(testnet: Command): void {
   testnet
     .command("run")
     .summary("run a scenario file in a new testnet, and write a report with a picture")
-    .argument("<file>", "a scenario (docs/scenarios.md)")
+    .argument("<file>", "a scenario (docs/reference/scenarios.md)")
     .option("--report <dir>", "folder of the report, JSON and SVG", "./coterie-report")
     .option("--keep", "leave the testnet running")
     .run(run);

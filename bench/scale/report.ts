@@ -1,4 +1,4 @@
-/** docs/scale.json holds the figures; docs/scale.md shows them between two marks, docs/scale.svg draws them. */
+/** docs/internals/scale.json holds the figures; docs/internals/scale.md shows them between two marks, docs/internals/scale.svg draws them. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { compare } from "./calibration.ts";
@@ -14,7 +14,7 @@ export type Figures = {
   readonly runs: readonly ScaleRow[];
 };
 
-const docs = join(import.meta.dirname, "../../docs");
+const docs = join(import.meta.dirname, "../../docs/internals");
 const file = (name: string): string => join(docs, name);
 const [begin, end] = ["<!-- written by npm run bench -- scale -->", "<!-- to here -->"];
 
@@ -27,7 +27,7 @@ export function writeFigures(figures: Figures): void {
   writeFileSync(file("scale.json"), `${JSON.stringify(figures, undefined, 2)}\n`);
 }
 
-/** The part of docs/scale.md that is made of the figures. */
+/** The part of docs/internals/scale.md that is made of the figures. */
 export function markdownOf({ seed, measured, runs }: Figures): string {
   const compared = measured.map((one) => compare(one, seed));
   return [
@@ -48,7 +48,7 @@ export function markdownOf({ seed, measured, runs }: Figures): string {
 export function writeReport(figures: Figures): void {
   const text = readFileSync(file("scale.md"), "utf8");
   const [from, to] = [text.indexOf(begin), text.indexOf(end)];
-  if (from < 0 || to < from) throw new Error("docs/scale.md has lost its marks");
+  if (from < 0 || to < from) throw new Error("docs/internals/scale.md has lost its marks");
   const made = `${begin}\n\n${markdownOf(figures)}\n\n`;
   writeFileSync(file("scale.md"), text.slice(0, from) + made + text.slice(to));
   const panels = panelsOf(figures.runs, figures.measured);

@@ -1,8 +1,8 @@
 /**
  * Simulated groups of up to 10,000 nodes against theory and against real daemons:
- * `npm run bench -- scale [--nodes 10,100,1000,10000 --seed 1 --json --write]`; method and limits are in docs/scale.md.
+ * `npm run bench -- scale [--nodes 10,100,1000,10000 --seed 1 --json --write]`; method and limits are in docs/internals/scale.md.
  * `--write` puts tables and curves into docs/. `--calibrate [--daemons 10,50]` first measures groups of real daemons on this
- * machine, a minute or two each, and keeps what it measured in docs/scale.json.
+ * machine, a minute or two each, and keeps what it measured in docs/internals/scale.json.
  */
 import { parseArgs } from "node:util";
 import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";

@@ -1,7 +1,7 @@
 import type { Command } from "../../src/cli/command.ts";
 import { createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
-import { commands } from "../../src/features/index.ts";
+import { commands } from "../../src/features/commands.ts";
 import { code, sentence, table } from "./markdown.ts";
 
 /** What `coterie help --json COMMAND` prints. Commands for programs have no summary. */

@@ -4,7 +4,7 @@ import type { CallOptions, Client, Input, Named, Output } from "../api/client/cl
 import { type UntypedClient, valueBody } from "../api/client/request.ts";
 import type { OpenapiRoute } from "../api/openapi.ts";
 import { valueTypes } from "../api/value-types.ts";
-import type { Routes } from "../features/index.ts";
+import type { Routes } from "../features/routes.ts";
 import type { WithDeprecated } from "./routes.ts";
 
 export type ServedRoutes = WithDeprecated<Routes> | OpenapiRoute;

@@ -5,7 +5,7 @@ import type { Command } from "../../src/cli/command.ts";
 import { createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { commands } from "../../src/features/index.ts";
+import { commands } from "../../src/features/commands.ts";
 import { runPiped } from "../support/cli-terminal.ts";
 
 async function accepted(...words: string[]) {

@@ -42,7 +42,7 @@ test("the alerts fire in trouble, and only then", ({ skip }) => {
 });
 
 test.each(["alerts.yml", "dashboard.json"])("%s uses only metrics that exist", (name) => {
-  const known = new Set(read("docs/metrics.md").match(/\bcoterie_\w+/g));
+  const known = new Set(read("docs/reference/metrics.md").match(/\bcoterie_\w+/g));
   const used = read(join("packaging/prometheus", name)).match(/\bcoterie_\w+/g) ?? [];
   expect(used.length).toBeGreaterThan(5);
   expect(used.filter((metric) => !known.has(metric.replace(/_bucket$/, "")))).toEqual([]);

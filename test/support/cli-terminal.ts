@@ -2,7 +2,7 @@
 import { Readable, Writable } from "node:stream";
 import { main } from "../../src/cli/main.ts";
 import type { Io } from "../../src/cli/output.ts";
-import { commands } from "../../src/features/index.ts";
+import { commands } from "../../src/features/commands.ts";
 
 class Screen extends Writable {
   readonly isTTY: boolean;

@@ -49,7 +49,7 @@ function readScenario(file: string): Scenario {
   } catch (error) {
     const reason = `cannot read ${file}: ${toCoterieError(error).message}`;
     throw new CoterieError("NOT_FOUND", reason, {
-      hint: "name a scenario file (docs/scenarios.md)",
+      hint: "name a scenario file (docs/reference/scenarios.md)",
     });
   }
   return parseScenario(file, text);

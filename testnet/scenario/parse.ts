@@ -1,4 +1,4 @@
-/** Parses scenario files (docs/scenarios.md), and finds every mistake in them before the first daemon starts. */
+/** Parses scenario files (docs/reference/scenarios.md), and finds every mistake in them before the first daemon starts. */
 import { basename } from "node:path";
 import type { Command } from "../../src/cli/command.ts";
 import { currentDuration, currentStatus } from "../../src/compat/words.ts";

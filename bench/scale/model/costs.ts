@@ -1,6 +1,6 @@
 /**
  * What a message costs the processor of a node and the wire. The processor's times are of real daemons, measured by
- * `npm run bench -- scale --calibrate` (docs/scale.json): the CPU that all processes used for a write, less what they use at
+ * `npm run bench -- scale --calibrate` (docs/internals/scale.json): the CPU that all processes used for a write, less what they use at
  * rest, is one commit and one watch event, and for the rest the copies received and sent.
  */
 export type Costs = {

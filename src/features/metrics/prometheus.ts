@@ -88,7 +88,7 @@ export function counterFamilies(counters: Readonly<Record<string, number>>): Met
   }
   return [...families].map(([name, reasons]) => ({
     name,
-    help: "Events since the daemon started; docs/metrics.md says which.",
+    help: "Events since the daemon started; docs/reference/metrics.md says which.",
     type: "counter",
     samples: [...reasons].map(([reason, value]) => {
       return reason === "" ? { value } : { labels: { reason }, value };

@@ -109,7 +109,7 @@ test("the commands of the guide work", async () => {
   const script = `#!/bin/sh\nexec '${process.execPath}' '${program}' "$@"\n`;
   writeFileSync(join(programs, "coterie"), script, { mode: 0o755 });
   writeFileSync(join(folder.path, "migrate.sh"), "#!/bin/sh\n", { mode: 0o755 });
-  const guide = readFileSync(join(root, "docs/guides/decisions.md"), "utf8");
+  const guide = readFileSync(join(root, "docs/guides/councils.md"), "utf8");
   const blocks = [...guide.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block = ""]) => block);
   const env = {
     ...plainEnvironment(),

@@ -1,4 +1,4 @@
-/** Compares docs/metrics.md with the metrics that a node serves, and with the counters in the source. */
+/** Compares docs/reference/metrics.md with the metrics that a node serves, and with the counters in the source. */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -6,7 +6,7 @@ import { poolFullPrefix } from "../../../src/host/net/channels/fair-pool.ts";
 import { startFixture } from "../../support/api-server.ts";
 
 const root = join(import.meta.dirname, "../../..");
-const page = readFileSync(join(root, "docs/metrics.md"), "utf8");
+const page = readFileSync(join(root, "docs/reference/metrics.md"), "utf8");
 
 test("the table of gauges and histograms is what a node serves", async () => {
   const fixture = await startFixture();

@@ -1,4 +1,4 @@
-/** The laws of the state as properties, for `npm test` (few cases) and bench/scenarios/laws.ts (many). See docs/laws.md. */
+/** The laws of the state as properties, for `npm test` (few cases) and bench/scenarios/laws.ts (many). See docs/internals/testing.md. */
 import type { IRawProperty } from "fast-check";
 import type { MergeClass } from "../../../src/state/entry.ts";
 import { docLaws } from "./document-laws.ts";

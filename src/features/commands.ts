@@ -1,0 +1,309 @@
+import type { CommandList } from "../cli/main.ts";
+
+/** The first words of the command line. Their code is loaded when they are used. */
+export const commands: CommandList = {
+  plugins: async (dataDir) => (await import("./plugins.ts")).pluginCommands(dataDir),
+  groups: [
+    {
+      title: "The daemon",
+      commands: [
+        {
+          name: "init",
+          summary: "create an identity and a private network",
+          load: async () => (await import("./admin/networks.ts")).initCommand,
+        },
+        {
+          name: "up",
+          summary: "start the daemon",
+          load: async () => (await import("./admin/lifecycle.ts")).upCommand,
+        },
+        {
+          name: "down",
+          summary: "stop the daemon and wait until it has exited",
+          load: async () => (await import("./admin/stop-commands.ts")).downCommand,
+        },
+        {
+          name: "restart",
+          summary: "start the daemon again, such as after an upgrade",
+          load: async () => (await import("./admin/stop-commands.ts")).restartCommand,
+        },
+        {
+          name: "status",
+          summary: "show what the daemon is doing, on one page",
+          load: async () => (await import("./health/status.ts")).statusCommand,
+        },
+        {
+          name: "top",
+          summary: "watch the members and the node's load in the terminal",
+          load: async () => (await import("./top/commands.ts")).topCommand,
+        },
+        {
+          name: "ui",
+          summary: "show the network in the browser",
+          load: async () => (await import("./ui/commands.ts")).uiCommand,
+        },
+        {
+          name: "doctor",
+          summary: "check the node and say how to fix it",
+          load: async () => (await import("./admin/commands.ts")).doctorCommand,
+        },
+        {
+          name: "logs",
+          summary: "read the daemon's log, or set its level",
+          load: async () => (await import("./admin/commands.ts")).logsCommand,
+        },
+        {
+          name: "autostart",
+          summary: "start the daemon when you log in",
+          load: async () => (await import("./admin/autostart.ts")).autostartCommands,
+        },
+        {
+          name: "config",
+          summary: "show and change settings",
+          load: async () => (await import("./admin/config.ts")).configCommands,
+        },
+        {
+          name: "passphrase",
+          summary: "encrypt the node's keys with a passphrase",
+          load: async () => (await import("./admin/passphrase.ts")).passphraseCommands,
+        },
+        {
+          name: "repair",
+          summary: "repair a damaged store",
+          load: async () => (await import("./admin/commands.ts")).repairCommand,
+        },
+        {
+          name: "backup",
+          summary: "write the node and its state to a file",
+          load: async () => (await import("./backup/commands.ts")).backupCommand,
+        },
+        {
+          name: "restore",
+          summary: "create a node from a backup",
+          load: async () => (await import("./backup/commands.ts")).restoreCommand,
+        },
+      ],
+    },
+    {
+      title: "The network",
+      commands: [
+        {
+          name: "id",
+          summary: "show who this node is",
+          load: async () => (await import("./members/commands.ts")).idCommand,
+        },
+        {
+          name: "invite",
+          summary: "print a ticket that lets another machine join",
+          load: async () => (await import("./members/invite-command.ts")).inviteCommand,
+        },
+        {
+          name: "join",
+          summary: "join the network of a ticket",
+          load: async () => (await import("./admin/networks.ts")).joinCommand,
+        },
+        {
+          name: "leave",
+          summary: "leave the network, so that this node can join another",
+          load: async () => (await import("./admin/networks.ts")).leaveCommand,
+        },
+        {
+          name: "members",
+          summary: "list the members of the network; remove, promote and tag them",
+          load: async () => (await import("./members/commands.ts")).membersCommand,
+        },
+        {
+          name: "network",
+          summary: "keep or use the root key, which makes owners",
+          load: async () => (await import("./members/recovery-commands.ts")).networkCommands,
+        },
+        {
+          name: "peers",
+          summary: "list open connections",
+          load: async () => (await import("./members/commands.ts")).peersCommand,
+        },
+        {
+          name: "ping",
+          summary: "measure the way to a member, and show whether it is relayed",
+          load: async () => (await import("./members/ping-command.ts")).pingCommand,
+        },
+      ],
+    },
+    {
+      title: "Shared state",
+      commands: [
+        {
+          name: "kv",
+          summary: "read and write keys",
+          load: async () => (await import("./kv/commands.ts")).kvCommands,
+        },
+        {
+          name: "record",
+          summary: "keep objects whose fields merge",
+          load: async () => (await import("./records/commands.ts")).recordCommands,
+        },
+        {
+          name: "counter",
+          summary: "count on several nodes at once",
+          load: async () => (await import("./counters/commands.ts")).counterCommands,
+        },
+        {
+          name: "set",
+          summary: "keep sets of text elements",
+          load: async () => (await import("./sets/commands.ts")).setCommands,
+        },
+        {
+          name: "log",
+          summary: "append to shared logs and read them",
+          load: async () => (await import("./logs/commands.ts")).logCommands,
+        },
+        {
+          name: "doc",
+          summary: "edit text documents together",
+          load: async () => (await import("./documents/commands.ts")).docCommands,
+        },
+        {
+          name: "explain",
+          summary: "show why a key has its value",
+          load: async () => (await import("./kv/explain-command.ts")).explainCommand,
+        },
+        {
+          name: "trace",
+          summary: "show when and how a write reached each member",
+          load: async () => (await import("./trace/commands.ts")).traceCommand,
+        },
+      ],
+    },
+    {
+      title: "Decisions by majority",
+      commands: [
+        {
+          name: "council",
+          summary: "choose the members that decide by majority",
+          load: async () => (await import("./council/commands.ts")).councilCommands,
+        },
+        {
+          name: "cas",
+          summary: "read and change values that all agree on, or refuse the change",
+          load: async () => (await import("./council/commands.ts")).casCommands,
+        },
+        {
+          name: "lease",
+          summary: "run a command on one machine at a time",
+          load: async () => (await import("./council/lease-commands.ts")).leaseCommands,
+        },
+      ],
+    },
+    {
+      title: "Services, files and messages",
+      commands: [
+        {
+          name: "service",
+          summary: "make local programs reachable for other members",
+          load: async () => (await import("./services/commands.ts")).serviceCommands,
+        },
+        {
+          name: "share",
+          summary: "share files and folders",
+          load: async () => (await import("./files/commands.ts")).shareCommands,
+        },
+        {
+          name: "event",
+          summary: "send and receive messages that are not stored",
+          load: async () => (await import("./events/commands.ts")).eventCommands,
+        },
+        {
+          name: "on",
+          summary: "run a command when a key or a member changes",
+          load: async () => (await import("./hooks/commands.ts")).hookCommands,
+        },
+        {
+          name: "schedule",
+          summary: "run a command at certain times",
+          load: async () => (await import("./schedules/commands.ts")).scheduleCommands,
+        },
+        {
+          name: "token",
+          summary: "let web applications use a namespace",
+          load: async () => (await import("./web-apps/commands.ts")).tokenCommands,
+        },
+      ],
+    },
+    {
+      title: "Jobs",
+      commands: [
+        {
+          name: "run",
+          summary: "run a program on a member that allows it",
+          load: async () => (await import("./jobs/commands/run-command.ts")).runCommand,
+        },
+        {
+          name: "jobs",
+          summary: "see what became of the programs that you ran",
+          load: async () => (await import("./jobs/commands/jobs-commands.ts")).jobsCommands,
+        },
+        {
+          name: "lend",
+          summary: "let members run programs on this machine",
+          load: async () => (await import("./jobs/commands/lend-command.ts")).lendCommand,
+        },
+      ],
+    },
+    {
+      title: "More",
+      commands: [
+        {
+          name: "testnet",
+          summary: "run a network of real daemons on this machine, with faults",
+          load: async () => (await import("../../testnet/main.ts")).testnetCommands,
+        },
+        {
+          name: "version",
+          summary: "print the version",
+          load: async () => (await import("./admin/commands.ts")).versionCommand,
+        },
+      ],
+    },
+  ],
+  synonyms: {
+    add: "kv put",
+    check: "doctor",
+    cluster: "testnet",
+    connections: "peers",
+    dashboard: "ui",
+    create: "init",
+    cron: "schedule",
+    daemon: "up",
+    del: "kv del",
+    diagnose: "doctor",
+    export: "kv export",
+    get: "kv get",
+    hook: "on",
+    hooks: "on ls",
+    identity: "id",
+    import: "kv import",
+    info: "status",
+    inspect: "explain",
+    kick: "members remove",
+    revoke: "invite revoke",
+    kill: "down",
+    ls: "kv ls",
+    new: "init",
+    nodes: "members",
+    put: "kv put",
+    quit: "down",
+    recover: "restore",
+    remove: "members remove",
+    reload: "restart",
+    reset: "leave",
+    schedules: "schedule ls",
+    snapshot: "backup",
+    start: "up",
+    stop: "down",
+    ticket: "invite",
+    upgrade: "restart",
+    watch: "kv watch",
+    whoami: "id",
+    why: "explain",
+  },
+};
