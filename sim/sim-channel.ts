@@ -2,10 +2,11 @@
 import { CoterieError, toCoterieError } from "../src/core/errors.ts";
 import { limits } from "../src/core/limits.ts";
 import type { FrameChannel, PeerId } from "../src/core/ports.ts";
+import { netLimits } from "../src/host/net/limits.ts";
 import type { Connection } from "./sim-connection.ts";
 
 /** Bytes on their way or unread after which a sender waits. */
-const windowBytes = limits.syncReadAheadBytesMax + 256 * 1_024;
+const windowBytes = netLimits.syncReadAheadBytesMax + 256 * 1_024;
 const lingerMs = 5_000;
 
 export type ChannelKind = "sync" | "pull" | "probe";

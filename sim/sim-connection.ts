@@ -1,7 +1,7 @@
 /** One end of a connection between two processes, as the one at this end has it. */
 import { CoterieError } from "../src/core/errors.ts";
-import { limits } from "../src/core/limits.ts";
 import type { PeerId } from "../src/core/ports.ts";
+import { netLimits } from "../src/host/net/limits.ts";
 import { type ChannelKind, SimChannel } from "./sim-channel.ts";
 import type { SimNet } from "./sim-net.ts";
 import { checksum } from "./trace.ts";
@@ -9,9 +9,9 @@ import type { ProcessClock } from "./virtual-clock.ts";
 import type { Pipe, Wires } from "./wires.ts";
 
 const streamsMax: Readonly<Record<ChannelKind, number>> = {
-  sync: limits.syncStreamsMax,
-  pull: limits.bodyRequestStreamsMax,
-  probe: limits.probeStreamsMax,
+  sync: netLimits.syncStreamsMax,
+  pull: netLimits.bodyRequestStreamsMax,
+  probe: netLimits.probeStreamsMax,
 };
 
 export class Connection {
@@ -111,7 +111,7 @@ export class Connection {
         fail(reason);
       };
       const abort = (): void => giveUp(new CoterieError("ABORTED", "opening was cancelled"));
-      const cancel = this.clock.after(limits.dialMs, () =>
+      const cancel = this.clock.after(netLimits.dialMs, () =>
         giveUp(new CoterieError("TIMEOUT", "the peer did not answer in time")),
       );
       this.#opening.add(fail);
@@ -153,7 +153,7 @@ export class Connection {
     }
     this.isOpen = true;
     this.owner.opened(this);
-    this.#pulse(limits.pingIntervalMs);
+    this.#pulse(netLimits.pingIntervalMs);
   }
 
   /** Ends it here, and there when word of it arrives. */
@@ -186,10 +186,10 @@ export class Connection {
   /** As src/host/net/pulse.ts: who gives no sign of life for long is dropped. */
   #pulse(delayMs: number): void {
     this.#cancelPulse = this.clock.after(delayMs * this.#wires.prng.between(0.9, 1.1), () => {
-      if (this.#answers()) this.#pulse(limits.pingIntervalMs);
+      if (this.#answers()) this.#pulse(netLimits.pingIntervalMs);
       else {
-        this.#cancelPulse = this.clock.after(limits.pingTimeoutMs, () => {
-          if (this.#answers()) this.#pulse(limits.pingIntervalMs);
+        this.#cancelPulse = this.clock.after(netLimits.pingTimeoutMs, () => {
+          if (this.#answers()) this.#pulse(netLimits.pingIntervalMs);
           else this.close("no sign of life");
         });
       }

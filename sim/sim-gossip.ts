@@ -8,6 +8,7 @@ import { CoterieError } from "../src/core/errors.ts";
 import { sha256 } from "../src/core/identity.ts";
 import { limits } from "../src/core/limits.ts";
 import type { MessageValidator, PeerId, PubSub, ValidationResult } from "../src/core/ports.ts";
+import { netLimits } from "../src/host/net/limits.ts";
 import type { Prng } from "./prng.ts";
 import type { SimNet } from "./sim-net.ts";
 
@@ -110,7 +111,7 @@ export class SimGossip implements PubSub {
     this.#net.clock.after(delayMs, () => {
       if (!this.#net.isRunning) return;
       for (const [topic, peers] of this.#meshes) this.#tend(topic, peers);
-      const forgottenMs = this.#net.clock.monotonicMs() - limits.gossipSeenMs;
+      const forgottenMs = this.#net.clock.monotonicMs() - netLimits.gossipSeenMs;
       for (const [id, { atMs }] of this.#seen) {
         if (atMs > forgottenMs) break;
         this.#seen.delete(id);

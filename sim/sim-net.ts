@@ -3,11 +3,12 @@
  * src/host/net/redial.ts, and who is kept out by its bans.ts; the peers that a node may find (in the daemon by the DHT,
  * its book and its ticket) are given.
  */
+import { configLimits } from "../src/config/limits.ts";
 import { CoterieError } from "../src/core/errors.ts";
-import { limits } from "../src/core/limits.ts";
 import type { FrameChannel, Gate, Net, PeerId } from "../src/core/ports.ts";
 import { DenyList } from "../src/host/net/connections/connection-gater.ts";
 import { ReconnectQueue } from "../src/host/net/connections/reconnect.ts";
+import { netLimits } from "../src/host/net/limits.ts";
 import type { Prng } from "./prng.ts";
 import type { ChannelKind, SimChannel } from "./sim-channel.ts";
 import { Connection } from "./sim-connection.ts";
@@ -65,7 +66,7 @@ export class SimNet implements Net {
       random: prng,
       self,
       connectionsWanted,
-      connectionsMax: limits.connectionsMax,
+      connectionsMax: configLimits.connectionsMax,
       connected: () => this.#connections.size,
       isUp: (peer) => this.#connections.has(peer),
       isBlocked: (peer) => this.#bans.has(peer),
@@ -208,7 +209,8 @@ export class SimNet implements Net {
       throw new CoterieError("UNREACHABLE", "nobody listens");
     }
     if (!wasOpen || !isOpen() || other === undefined || other.clock.isPaused) {
-      const waitMs = other?.clock.isPaused === true ? limits.dialAddressMs : limits.dialConnectMs;
+      const waitMs =
+        other?.clock.isPaused === true ? netLimits.dialAddressMs : netLimits.dialConnectMs;
       await this.clock.sleep(Math.max(0, waitMs - 3 * roundTripMs), signal);
       throw new CoterieError("TIMEOUT", "the peer did not answer in time");
     }

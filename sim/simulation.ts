@@ -5,6 +5,7 @@
 import { toCoterieError } from "../src/core/errors.ts";
 import { limits } from "../src/core/limits.ts";
 import { timestampAt } from "../src/state/hybrid-clock.ts";
+import { syncLimits } from "../src/sync/limits.ts";
 import { testWriter } from "../test/state/fixture.ts";
 import { disagreement, outsiders } from "./agreement.ts";
 import { checkListed, decide } from "./decisions.ts";
@@ -325,7 +326,8 @@ class Simulation {
         const { name, process } = node;
         if (process === undefined) continue;
         const { active } = process.node.syncStatus();
-        if (active > limits.syncSessionsMax) this.#model.violation(`${name}: ${active} sessions`);
+        if (active > syncLimits.syncSessionsMax)
+          this.#model.violation(`${name}: ${active} sessions`);
         this.#clocks.checkOffset(node);
       }
       if (!this.#isHealed) this.#watchLimits();

@@ -3,6 +3,7 @@ import { encodeUtf8 } from "../src/core/codec.ts";
 import { limits } from "../src/core/limits.ts";
 import { encodeBundleMessage, stateTopic } from "../src/gossip/messages.ts";
 import { getRegister } from "../src/crdt/register.ts";
+import { stateLimits } from "../src/state/limits.ts";
 import { makeBatch, register, stampOf, testWriter } from "./state/fixture.ts";
 import { codedError } from "./support/coded-error.ts";
 import { digestOf, meet, network, startNode, type TestNode, until } from "./support/memory-node.ts";
@@ -233,7 +234,7 @@ describe("a write", () => {
     await until(() => valueAt(a, "first") === "1");
     const value = "x".repeat(limits.valueBytesMax - 300);
     const waiting: Promise<unknown>[] = [];
-    for (let index = 0; index < limits.writeQueueBytesMax / limits.valueBytesMax; index++) {
+    for (let index = 0; index < stateLimits.writeQueueBytesMax / limits.valueBytesMax; index++) {
       waiting.push(put(a, `k ${index}`, value).catch((error: unknown) => error));
     }
     await codedError(() => put(a, "one more", value), "OVERLOADED");

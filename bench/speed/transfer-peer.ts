@@ -17,8 +17,8 @@ import { CID } from "multiformats/cid";
 import { create as multihash } from "multiformats/hashes/digest";
 import { fromHex } from "../../src/core/hex.ts";
 import { identityFromSeed, sha256 } from "../../src/core/identity.ts";
-import { limits } from "../../src/core/limits.ts";
 import { type Blocks, orderedLinks } from "../../src/features/files/blocks/cid.ts";
+import { fileLimits } from "../../src/features/files/limits.ts";
 import { Fetcher } from "../../src/features/files/transfer/fetcher.ts";
 import { blocksProtocol } from "../../src/features/files/transfer/frames.ts";
 import { BlockServer } from "../../src/features/files/transfer/server.ts";
@@ -36,7 +36,7 @@ import { silentLog } from "../../test/support/silent-log.ts";
 const MiB = 1024 * 1024;
 const plain = "/coterie-bench/plain/1.0.0";
 /** Bytes that are written before they begin to be flushed: a pack of the daemon's own store. */
-const unflushedBytesMax = limits.packBytesMax;
+const unflushedBytesMax = fileLimits.packBytesMax;
 
 /** One file, blocks one after the other, and where each lies: the least that a store can do. */
 class FileBlocks implements Blocks {

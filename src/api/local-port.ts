@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import type { Server } from "node:net";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import type { Clock, Log } from "../core/ports.ts";
+import { apiLimits } from "./limits.ts";
 
 /** `host` is an IP address. */
 type Endpoint = { readonly host: string; readonly port: number };
@@ -59,7 +59,7 @@ export class LocalPort {
       const { message } = toCoterieError(error);
       if (this.#problem === undefined) log.warn("cannot listen; retrying", { reason: message });
       this.#problem = message;
-      this.#cancelRetry = clock.after(limits.listenRetryMs, () => void this.listenWhenFree());
+      this.#cancelRetry = clock.after(apiLimits.listenRetryMs, () => void this.listenWhenFree());
     }
   }
 

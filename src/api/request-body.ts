@@ -8,8 +8,8 @@ import type { TSchema } from "typebox";
 import { decodeUtf8 } from "../core/codec.ts";
 import { abortable } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import { parseJson } from "../core/value.ts";
+import { apiLimits } from "./limits.ts";
 import type { BodySpec } from "./route.ts";
 import { validate } from "./validate.ts";
 
@@ -50,7 +50,7 @@ export async function readBody(
   if (spec === undefined) return requireNoBody(request);
   const type = checkType(request, spec.as === "json" ? ["application/json"] : spec.types);
   if (spec.as === "stream") return chunksOf(request, signal);
-  const bytesMax = spec.as === "json" ? limits.requestBodyBytesMax : spec.bytesMax;
+  const bytesMax = spec.as === "json" ? apiLimits.requestBodyBytesMax : spec.bytesMax;
   const bytes = await readBytes(request, bytesMax, lease, signal);
   return spec.as === "json" ? parseBody(bytes, spec.schema) : { type, bytes };
 }

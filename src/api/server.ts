@@ -8,6 +8,7 @@ import { raceSignal } from "../core/concurrency.ts";
 import { CoterieError, errorCodes } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Log, Metrics } from "../core/ports.ts";
+import { apiLimits } from "./limits.ts";
 import { enableLingeringClose } from "./lingering-close.ts";
 import { openapiRoute } from "./openapi.ts";
 import { createBodyMemoryLimiter } from "./request-body.ts";
@@ -31,7 +32,7 @@ export type ApiServerDeps = {
 export type ApiServer = {
   /** Refuses requests that are work, and returns how many are open. */
   drain(): number;
-  /** Ends streams, lets other requests finish for `limits.controlStopMs`, then cuts what is left. */
+  /** Ends streams, lets other requests finish for `apiLimits.controlStopMs`, then cuts what is left. */
   stop(): Promise<void>;
 };
 
@@ -50,7 +51,7 @@ export async function startApiServer(options: ApiServerDeps): Promise<ApiServer>
     stopping: stopping.signal,
     isDraining: false,
     working: 0,
-    streamsMax: limits.streamsMax,
+    streamsMax: apiLimits.streamsMax,
     streams: 0,
   };
   const active = new Set<Promise<void>>();
@@ -80,13 +81,13 @@ export function createHttpServer(
   onRequest: (request: IncomingMessage, response: ServerResponse) => void,
 ): Server {
   const server = createServer({
-    headersTimeout: limits.controlHeadersMs,
+    headersTimeout: apiLimits.controlHeadersMs,
     // of the whole request: `exchange.ts` has deadlines by route, since uploads may last
     requestTimeout: 0,
-    connectionsCheckingInterval: limits.controlHeadersMs / 4,
+    connectionsCheckingInterval: apiLimits.controlHeadersMs / 4,
     requireHostHeader: false, // the guard refuses with a readable error
   });
-  server.maxConnections = limits.controlSocketsMax;
+  server.maxConnections = apiLimits.controlSocketsMax;
   server.on("request", onRequest);
   server.on("drop", () => metrics.count("control.sockets_dropped"));
   server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
@@ -127,7 +128,7 @@ async function stopServer(
     server.close(() => resolve());
   });
   const late = new AbortController();
-  const cancel = clock.after(limits.controlStopMs, () => late.abort());
+  const cancel = clock.after(apiLimits.controlStopMs, () => late.abort());
   await raceSignal(Promise.all(active), late.signal).catch(() => undefined); // late: they are cut
   cancel();
   server.closeAllConnections();

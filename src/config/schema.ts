@@ -12,6 +12,7 @@ import { nameProblem, parseTag, type Tags, tagsProblem } from "../core/names.ts"
 import { parseByteSize } from "../core/units.ts";
 import type { TomlPath, TomlValue } from "./file.ts";
 import { parseIpEndpoint } from "./ip-endpoint.ts";
+import { configLimits } from "./limits.ts";
 
 /** Takes effect on a reload; other keys need a restart. */
 const reloadable = { reload: "live" } as const;
@@ -70,13 +71,13 @@ const configSchema = Type.Object({
         "Ask the router by UPnP to let members from outside connect, while none of them can be reached otherwise",
     }),
     connectionsWanted: Type.Integer({
-      default: limits.connectionsWanted,
+      default: configLimits.connectionsWanted,
       minimum: 1,
       maximum: 10_000,
       description: "Number of connections to maintain",
     }),
     connectionsMax: Type.Integer({
-      default: limits.connectionsMax,
+      default: configLimits.connectionsMax,
       minimum: 1,
       maximum: 10_000,
       description: "Largest number of connections",
@@ -113,7 +114,7 @@ const configSchema = Type.Object({
         "Loopback address of the HTTP gateway to services, such as 127.0.0.1:8780; or off",
     }),
     answerMs: Type.Integer({
-      default: limits.gatewayAnswerMs,
+      default: configLimits.gatewayAnswerMs,
       minimum: 100,
       maximum: 3_600_000,
       description: "Milliseconds that the gateway waits for a service to begin its response",
@@ -147,7 +148,7 @@ const configSchema = Type.Object({
       ...reloadable,
     }),
     concurrent: Type.Integer({
-      default: limits.shareFetchesAtOnceMax,
+      default: configLimits.shareFetchesAtOnceMax,
       minimum: 1,
       maximum: 64,
       description: "How many shares to replicate to this node at once",
@@ -218,7 +219,8 @@ function sizeProblem(text: string): string | undefined {
 }
 
 function stateQuotaProblem(text: string): string | undefined {
-  const isTooSmall = (parseByteSize(text) ?? limits.stateQuotaBytesMin) < limits.stateQuotaBytesMin;
+  const isTooSmall =
+    (parseByteSize(text) ?? configLimits.stateQuotaBytesMin) < configLimits.stateQuotaBytesMin;
   return isTooSmall ? "the smallest quota is 1MiB" : sizeProblem(text);
 }
 

@@ -1,9 +1,9 @@
-import { limits } from "../core/limits.ts";
 import { mergeClasses, type MergeClass, recordType } from "../state/entry.ts";
 import { liveTypes } from "../state/list-keys.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/tables.ts";
 import { counterType } from "./counter.ts";
+import { crdtLimits } from "./limits.ts";
 import { logType } from "./log.ts";
 import { multiValueType } from "./multi-value.ts";
 import { registerType } from "./register.ts";
@@ -20,7 +20,7 @@ const knownTypes: Readonly<Record<MergeClass, readonly string[]>> = {
 /** The known types of a class, and a limited number of others that have live entries. */
 export function typesOfClass(state: State, namespace: string, entryClass: MergeClass): Set<string> {
   const types = new Set(knownTypes[entryClass]);
-  let left = limits.otherTypesMax;
+  let left = crdtLimits.otherTypesMax;
   for (const type of liveTypes(state.store, namespace, entryClass)) {
     if (left-- === 0) break;
     types.add(type);

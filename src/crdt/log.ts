@@ -26,6 +26,7 @@ import {
   epochField,
   epochOf,
 } from "../state/write.ts";
+import { crdtLimits } from "./limits.ts";
 
 export const logType = "log";
 
@@ -154,7 +155,7 @@ export function logCompact(
   after = 0n,
   onStep: (doneTo: bigint | undefined) => void = () => undefined,
 ): DeferredWrite {
-  const bytes = limits.logCheckpointBytesMax + encodeUtf8(key).length + entryOverheadBytesMax;
+  const bytes = crdtLimits.logCheckpointBytesMax + encodeUtf8(key).length + entryOverheadBytesMax;
   const make: DeferredWrite["make"] = (live, { writer, stamp }) => {
     const [last] = live.select({ rows: "checkpoints", writer, reverse: true, limit: 1 });
     const end = last?.range?.to ?? 0n;
@@ -187,12 +188,12 @@ function nextRun(rows: Iterable<LiveEntry>): {
   let run: CheckpointItem[] = [];
   let [bytes, passedBytes] = [0, 0];
   const isWorthwhile = (): boolean =>
-    run.length >= limits.logCheckpointItemsMin && bytes <= limits.logCheckpointBytesMax;
+    run.length >= crdtLimits.logCheckpointItemsMin && bytes <= crdtLimits.logCheckpointBytesMax;
   for (const group of groupsOf(rows)) {
     const size = group.reduce((sum, item) => sum + checkpointItemBytes(item), 0);
     const fits =
-      run.length + group.length <= limits.logCheckpointItemsMax &&
-      bytes + size <= limits.logCheckpointBytesMax;
+      run.length + group.length <= crdtLimits.logCheckpointItemsMax &&
+      bytes + size <= crdtLimits.logCheckpointBytesMax;
     if (!fits) {
       const doneTo = run.at(-1)?.stamp;
       if (isWorthwhile()) return { items: run, doneTo };

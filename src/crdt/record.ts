@@ -16,7 +16,6 @@ import {
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../core/errors.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
 import { decodeValue, encodeValue, type Value } from "../core/value.ts";
 import { readHorizon } from "../state/deletions.ts";
@@ -35,6 +34,7 @@ import {
   type WriterStamp,
 } from "../state/write.ts";
 import { firstValues } from "./first-values.ts";
+import { crdtLimits } from "./limits.ts";
 import { recordProperties } from "./register.ts";
 
 /** Without a value, the field is removed. */
@@ -95,7 +95,7 @@ export function fieldsOf(row: Pick<LiveEntry, "encoded" | "writer" | "stamp">): 
   }
 }
 
-const fieldBytesMax = limits.fieldNameBytesMax + 1 + limits.recordBytesMax;
+const fieldBytesMax = crdtLimits.fieldNameBytesMax + 1 + crdtLimits.recordBytesMax;
 
 function decodeFields(
   body: Uint8Array,
@@ -108,7 +108,7 @@ function decodeFields(
     const [stamp, nameLength] = [reader.u64(), reader.u16()];
     const content = reader.prefixed(fieldBytesMax);
     const [name, value] = [content.subarray(0, nameLength), content.slice(nameLength)];
-    if (nameLength > Math.min(content.length, limits.fieldNameBytesMax)) badFormat("bad name");
+    if (nameLength > Math.min(content.length, crdtLimits.fieldNameBytesMax)) badFormat("bad name");
     if (compareBytes(name, previous) <= 0) badFormat("fields out of order");
     if (stamp > stampMax) badFormat("field after its entry");
     previous = name;
@@ -132,7 +132,7 @@ function latestFields(live: Iterable<LiveEntry>): Map<string, LatestField> {
       const last = known === undefined || isLaterField(field, known) ? field : known;
       latest.set(field.name, { ...last, hidesOthers: known !== undefined });
     }
-    if (latest.size >= 2 * limits.recordFieldsReadMax) latest = firstFields(latest);
+    if (latest.size >= 2 * crdtLimits.recordFieldsReadMax) latest = firstFields(latest);
   }
   return firstFields(latest);
 }
@@ -144,7 +144,7 @@ function isLaterField(a: WrittenField, b: WrittenField): boolean {
 
 function firstFields(fields: ReadonlyMap<string, LatestField>): Map<string, LatestField> {
   const sorted = [...fields.values()].toSorted(byName);
-  const first = firstValues(sorted, limits.recordFieldsReadMax, ({ value }) => value.length);
+  const first = firstValues(sorted, crdtLimits.recordFieldsReadMax, ({ value }) => value.length);
   return new Map(first.map((field) => [field.name, field]));
 }
 
@@ -161,8 +161,8 @@ export function fieldNameProblem(name: string): string | undefined {
   if (name === "") return "the name of a field cannot be empty";
   if (!name.isWellFormed()) return "the name of a field must be well-formed Unicode";
   const length = encodeUtf8(name).length;
-  if (length <= limits.fieldNameBytesMax) return undefined;
-  return `the name of a field is at most ${limits.fieldNameBytesMax} bytes; this one has ${length}`;
+  if (length <= crdtLimits.fieldNameBytesMax) return undefined;
+  return `the name of a field is at most ${crdtLimits.fieldNameBytesMax} bytes; this one has ${length}`;
 }
 
 /**
@@ -230,19 +230,19 @@ function changedBody(
     return encodeFields(kept.toSorted(byName));
   };
   const body = encodeSince(horizon);
-  return body.length <= limits.recordBytesMax ? body : encodeSince(stamp);
+  return body.length <= crdtLimits.recordBytesMax ? body : encodeSince(stamp);
 }
 
 /** Throws `TOO_LARGE`. */
 function requireRoom(fields: readonly LatestField[]): void {
   const hint = "remove fields, or use several records";
-  if (fields.length > limits.recordFieldsMax) {
-    const most = `a record has at most ${limits.recordFieldsMax} fields`;
+  if (fields.length > crdtLimits.recordFieldsMax) {
+    const most = `a record has at most ${crdtLimits.recordFieldsMax} fields`;
     throw new CoterieError("TOO_LARGE", `${most}, with those removed lately`, { hint });
   }
   const bytes = encodeFields(fields).length;
-  if (bytes > limits.recordBytesMax) {
-    const most = `the fields of a record have at most ${limits.recordBytesMax} bytes together`;
+  if (bytes > crdtLimits.recordBytesMax) {
+    const most = `the fields of a record have at most ${crdtLimits.recordBytesMax} bytes together`;
     throw new CoterieError("TOO_LARGE", `${most}; they would have ${bytes}`, { hint });
   }
 }

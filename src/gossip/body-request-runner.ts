@@ -1,11 +1,11 @@
 /** Fetches batch bodies from peers as `BodyRequests` decides, and serves the bodies in the message cache to others. */
 import { bytesKey } from "../core/codec.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import type { PenaltyReason } from "../core/peer-penalties.ts";
 import type { Clock, FrameChannel, Log, Metrics, Net, PeerId } from "../core/ports.ts";
 import { OutboundStreams } from "../core/stream-pool.ts";
 import { type BodyRequestEffect, BodyRequests, type WantedBody } from "./body-requests.ts";
+import { gossipLimits } from "./limits.ts";
 import { MessageCache } from "./message-cache.ts";
 import { decodeBodyRequest, encodeBodyResponse } from "./messages.ts";
 
@@ -71,7 +71,7 @@ export class BodyRequestRunner {
     if (this.#stopped) return;
     const nowMs = this.#deps.clock.monotonicMs();
     this.#cache.put(bytesKey(hash), body, nowMs);
-    this.#scheduleTick(nowMs + limits.messageCacheMs);
+    this.#scheduleTick(nowMs + gossipLimits.messageCacheMs);
   }
 
   request(wanted: WantedBody): Promise<Uint8Array | MissingBody> {
@@ -160,7 +160,7 @@ export class BodyRequestRunner {
     const nextMs = Math.min(
       this.#requests.tick(nowMs),
       this.#cache.expire(nowMs) ?? Number.POSITIVE_INFINITY,
-      this.#outboundStreams.closeIdle(limits.bodyRequestIdleMs),
+      this.#outboundStreams.closeIdle(gossipLimits.bodyRequestIdleMs),
     );
     this.#cancelTick?.();
     this.#cancelTick = undefined;

@@ -15,6 +15,7 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { sha256 } from "../core/identity.ts";
 import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
+import { gossipLimits } from "./limits.ts";
 import { decodeBodyResponse } from "./messages.ts";
 
 export type WantedBody = {
@@ -95,10 +96,10 @@ export class BodyRequests {
     const request: BodyRequest = {
       ...wanted,
       key,
-      deadlineMs: nowMs + limits.bodyRequestMsMax + wanted.size / slowestBytesPerMs,
+      deadlineMs: nowMs + gossipLimits.bodyRequestMsMax + wanted.size / slowestBytesPerMs,
       triedPeers: new Set(),
       peer: undefined,
-      sourceDeadlineMs: nowMs + limits.bodyResponseMs,
+      sourceDeadlineMs: nowMs + gossipLimits.bodyResponseMs,
     };
     this.#requests.set(key, request);
     this.#bytes += wanted.size;
@@ -179,8 +180,8 @@ export class BodyRequests {
 
   /** Requests the body from the first peer that announced it, was not tried yet, and has few pending requests. */
   #assign(request: BodyRequest, nowMs: number): void {
-    if (this.#activeRequests() >= limits.bodyRequestsActiveMax) {
-      request.sourceDeadlineMs = nowMs + limits.bodyResponseMs;
+    if (this.#activeRequests() >= gossipLimits.bodyRequestsActiveMax) {
+      request.sourceDeadlineMs = nowMs + gossipLimits.bodyResponseMs;
       return;
     }
     const untried = request
@@ -188,10 +189,10 @@ export class BodyRequests {
       .filter((peer) => !request.triedPeers.has(peer) && !this.#isBackedOff(peer, nowMs));
     const peer = untried.find((each) => {
       const active = this.#peers.get(each)?.requests.length ?? 0;
-      return active < limits.bodyRequestsActivePerPeerMax;
+      return active < gossipLimits.bodyRequestsActivePerPeerMax;
     });
     if (peer === undefined) {
-      if (untried.length > 0) request.sourceDeadlineMs = nowMs + limits.bodyResponseMs;
+      if (untried.length > 0) request.sourceDeadlineMs = nowMs + gossipLimits.bodyResponseMs;
       return;
     }
     request.triedPeers.add(peer);
@@ -212,7 +213,7 @@ export class BodyRequests {
   #unassign(request: BodyRequest, peer: PeerId, nowMs: number): void {
     if (this.#requests.get(request.key) !== request || request.peer !== peer) return;
     request.peer = undefined;
-    request.sourceDeadlineMs = nowMs + limits.bodyResponseMs;
+    request.sourceDeadlineMs = nowMs + gossipLimits.bodyResponseMs;
   }
 
   #reset(peer: PeerId, reason: string, nowMs: number): void {
@@ -229,12 +230,13 @@ export class BodyRequests {
   }
 
   #isWithinLimits({ from, size }: WantedBody): boolean {
-    if (this.#requests.size >= limits.bodyRequestsMax) return false;
-    if (this.#bytes + size > limits.bodyRequestsBytesMax) return false;
+    if (this.#requests.size >= gossipLimits.bodyRequestsMax) return false;
+    if (this.#bytes + size > gossipLimits.bodyRequestsBytesMax) return false;
     const fromSame = [...this.#requests.values()].filter((request) => request.from === from);
     const bytes = fromSame.reduce((sum, request) => sum + request.size, size);
     return (
-      fromSame.length < limits.bodyRequestsPerPeerMax && bytes <= limits.bodyRequestsPerPeerBytesMax
+      fromSame.length < gossipLimits.bodyRequestsPerPeerMax &&
+      bytes <= gossipLimits.bodyRequestsPerPeerBytesMax
     );
   }
 
@@ -245,7 +247,7 @@ export class BodyRequests {
   }
 
   #backOff(peer: PeerId, nowMs: number): void {
-    this.#backoffs.set(peer, nowMs + limits.bodyRequestBackoffMs);
+    this.#backoffs.set(peer, nowMs + gossipLimits.bodyRequestBackoffMs);
   }
 
   #isBackedOff(peer: PeerId, nowMs: number): boolean {
@@ -278,5 +280,5 @@ function responseDeadlineMs({ requests, sinceMs, roundTripMs }: PeerRequests): n
   const first = requests[0];
   if (first === undefined) return never;
   const distanceMs = roundTripsPerBody * roundTripMs;
-  return sinceMs + limits.bodyResponseMs + distanceMs + first.size / slowestBytesPerMs;
+  return sinceMs + gossipLimits.bodyResponseMs + distanceMs + first.size / slowestBytesPerMs;
 }

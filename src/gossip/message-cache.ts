@@ -2,8 +2,8 @@
  * Bodies of recent batches, kept for peers that request them while the IHAVE message spreads. Bounded in bytes and number;
  * the oldest go first. Each peer gets a body once, which bounds what a peer can make this node send.
  */
-import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
+import { gossipLimits } from "./limits.ts";
 
 type CachedBody = {
   readonly body: Uint8Array;
@@ -21,13 +21,14 @@ export class MessageCache {
 
   put(key: string, body: Uint8Array, nowMs: number): void {
     this.expire(nowMs);
-    if (this.#bodies.has(key) || body.length > limits.messageCacheBytesMax) return;
-    const expiresMs = nowMs + limits.messageCacheMs;
+    if (this.#bodies.has(key) || body.length > gossipLimits.messageCacheBytesMax) return;
+    const expiresMs = nowMs + gossipLimits.messageCacheMs;
     this.#bodies.set(key, { body, expiresMs, sentTo: new Set() });
     this.#bytes += body.length;
     for (const oldest of this.#bodies.keys()) {
       const fits =
-        this.#bytes <= limits.messageCacheBytesMax && this.#bodies.size <= limits.messageCacheMax;
+        this.#bytes <= gossipLimits.messageCacheBytesMax &&
+        this.#bodies.size <= gossipLimits.messageCacheMax;
       if (fits) return;
       this.#delete(oldest);
     }

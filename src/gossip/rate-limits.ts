@@ -5,24 +5,24 @@
  */
 import QuickLRU from "quick-lru";
 import { bytesKey } from "../core/codec.ts";
-import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
 import { TokenBuckets } from "../core/token-bucket.ts";
 import type { SignedHeader } from "../state/bundle.ts";
+import { gossipLimits } from "./limits.ts";
 
 /** A batch costs one token for its signature, and one for this many entries. */
 const entriesPerToken = 16;
 
 export class GossipRateLimiter {
   /** Hashes of the headers that were charged last. */
-  readonly #charged = new QuickLRU<string, true>({ maxSize: limits.gossipChargedMax });
+  readonly #charged = new QuickLRU<string, true>({ maxSize: gossipLimits.gossipChargedMax });
   readonly #authors = new TokenBuckets({
-    burst: limits.authorGossipBurst,
-    perSecond: limits.authorGossipPerSecond,
+    burst: gossipLimits.authorGossipBurst,
+    perSecond: gossipLimits.authorGossipPerSecond,
   });
   readonly #peers = new TokenBuckets({
-    burst: limits.peerGossipBurst,
-    perSecond: limits.peerGossipPerSecond,
+    burst: gossipLimits.peerGossipBurst,
+    perSecond: gossipLimits.peerGossipPerSecond,
   });
 
   admitFrom(from: PeerId, entries: number, nowMs: number): boolean {
@@ -31,7 +31,7 @@ export class GossipRateLimiter {
 
   /** Charges a peer for announcing a body that neither it nor another peer sent. */
   chargeUnsentBody(from: PeerId, nowMs: number): void {
-    this.#peers.borrow(from, nowMs, limits.unsentBodyTokens);
+    this.#peers.borrow(from, nowMs, gossipLimits.unsentBodyTokens);
   }
 
   /** A batch is charged to its author once, since others can send it again and again. */

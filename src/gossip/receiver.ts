@@ -12,6 +12,7 @@ import { timestampMs } from "../state/hybrid-clock.ts";
 import type { ApplyResult } from "../state/live-entries-writer.ts";
 import type { RecentBatches } from "../state/recent-batches.ts";
 import type { State } from "../state/state.ts";
+import { gossipLimits } from "./limits.ts";
 import type { GossipRateLimiter } from "./rate-limits.ts";
 
 export type GossipReceiverDeps = {
@@ -82,7 +83,7 @@ export class GossipReceiver {
     if (!isQueued) return "ignore";
     if (accepted === undefined)
       return this.#ignore(result.quarantined > 0 ? "quarantined" : "refused");
-    const isFresh = wallMs - timestampMs(accepted.header.stamp) <= limits.freshMs;
+    const isFresh = wallMs - timestampMs(accepted.header.stamp) <= gossipLimits.freshMs;
     return isFresh || state.hasNewEntries(accepted) ? "accept" : this.#ignore("stale");
   }
 
@@ -107,7 +108,7 @@ export class GossipReceiver {
   /** Returns false if too much is pending; reconciliation brings the batch later. */
   #enqueue(pending: PendingBundle): boolean {
     const { bytes } = pending;
-    if (this.#pendingBytes + bytes > limits.receivedGossipBytesMax) {
+    if (this.#pendingBytes + bytes > gossipLimits.receivedGossipBytesMax) {
       this.#deps.metrics.count("gossip.receive_queue_full");
       return false;
     }
@@ -131,13 +132,13 @@ export class GossipReceiver {
     });
   }
 
-  /** The next pending bundles, up to `limits.gossipEntriesPerTransaction` entries but at least one bundle. */
+  /** The next pending bundles, up to `gossipLimits.gossipEntriesPerTransaction` entries but at least one bundle. */
   #takeTransaction(): PendingBundle[] {
     let entries = 0;
     let count = 0;
     for (const { accepted, bytes } of this.#pending) {
       entries += accepted.entries.length;
-      if (count > 0 && entries > limits.gossipEntriesPerTransaction) break;
+      if (count > 0 && entries > gossipLimits.gossipEntriesPerTransaction) break;
       this.#pendingBytes -= bytes;
       count++;
     }

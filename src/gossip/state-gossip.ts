@@ -16,6 +16,7 @@ import { headerHash, verifyHeader } from "../state/header.ts";
 import { timestampLimit, timestampMs } from "../state/hybrid-clock.ts";
 import type { LocalBatch } from "../state/state.ts";
 import { BodyRequestRunner, type BodyRequestRunnerDeps } from "./body-request-runner.ts";
+import { gossipLimits } from "./limits.ts";
 import {
   decodeBundleMessage,
   decodeBatchAnnouncement,
@@ -71,7 +72,7 @@ export class StateGossip {
     const { pubsub } = this.#deps;
     const { head, body } = splitBatch(bundle);
     const message = encodeBundleMessage(bundle);
-    if (message !== undefined && bundle.length - head.length <= limits.gossipInlineBytesMax) {
+    if (message !== undefined && bundle.length - head.length <= gossipLimits.gossipInlineBytesMax) {
       return pubsub.publish(this.#topic, message);
     }
     const hash = sha256(body);
@@ -140,7 +141,7 @@ export class StateGossip {
     const { rateLimiter, clock, state } = this.#deps;
     const wallMs = clock.wallMs();
     if (stamp > timestampLimit(state.clock.timeMs(wallMs))) return "future";
-    if (wallMs - timestampMs(stamp) > limits.freshMs) return "stale";
+    if (wallMs - timestampMs(stamp) > gossipLimits.freshMs) return "stale";
     const batch = { header, hash: headerHash(encoded) };
     return rateLimiter.admitAuthor(batch, clock.monotonicMs()) ? undefined : "author_over_rate";
   }

@@ -5,6 +5,7 @@
  */
 import { limits } from "../core/limits.ts";
 import type { Clock, Log, LogFields, LogLevel } from "../core/ports.ts";
+import { hostLimits } from "./limits.ts";
 
 export type LogRecord = {
   /** Unix ms. */
@@ -124,7 +125,7 @@ export function createLog(options: DaemonLogDeps): DaemonLog {
 
 /** Texts can come from other members, so they are limited in length. */
 function clipText(text: string): string {
-  const max = limits.logTextCharsMax;
+  const max = hostLimits.logTextCharsMax;
   return text.length <= max ? text : `${text.slice(0, max)}...`;
 }
 
@@ -151,7 +152,7 @@ class LogFollower {
   }
 
   push(record: LogRecord): void {
-    if (this.#queue.length < limits.logFollowerRecordsMax) this.#queue.push(record);
+    if (this.#queue.length < hostLimits.logFollowerRecordsMax) this.#queue.push(record);
     else this.#dropped++;
     this.#wake();
   }

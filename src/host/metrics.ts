@@ -1,14 +1,14 @@
 /** Metrics: named counters, histograms of durations, and the resource usage of this process. */
 import { getHeapStatistics } from "node:v8";
 import { Histogram } from "../core/histogram.ts";
-import { limits } from "../core/limits.ts";
 import type { Metrics } from "../core/ports.ts";
+import { hostLimits } from "./limits.ts";
 import { takeTimerDelayMs, timerDelays } from "./system.ts";
 
 /** Counts for names over the limit. Above zero it shows that names are built from data, which is a bug. */
 const overflowCounter = "metrics.names_over_limit";
 
-export function createMetrics(namesMax: number = limits.metricNamesMax): Metrics {
+export function createMetrics(namesMax: number = hostLimits.metricNamesMax): Metrics {
   const counters = new Map<string, number>();
   const histograms = {
     "write.durable": new Histogram(),

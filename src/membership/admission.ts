@@ -10,7 +10,6 @@ import { bytesKey } from "../core/codec.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
 import { authorBytes, isPeerId, publicKeyOf } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import type { Clock, Gate, GateExchange, Log, Metrics, Net, PeerId } from "../core/ports.ts";
 import type { Replication } from "../state/local-writes.ts";
 import type { State } from "../state/state.ts";
@@ -29,6 +28,7 @@ import type { Roster } from "../trust/roster.ts";
 import type { Standing } from "../trust/standing.ts";
 import { type Grant, type Rank, ranks, type Statement } from "../trust/statement.ts";
 import { getRegister, registerEntry, registerKeys } from "../crdt/register.ts";
+import { membershipLimits } from "./limits.ts";
 
 const namespace = "sys";
 /** By then, statements that others signed have arrived in the replicated state, unless their issuer could not write them. */
@@ -238,8 +238,8 @@ export class Admission implements Gate {
   #keepRequest(newcomer: PeerId, request: JoinRequest): void {
     if (this.#isVoid(newcomer)) this.#kept.delete(newcomer); // it has another ticket now
     if (this.#kept.has(newcomer)) return;
-    if (this.#kept.size >= limits.joinRequestsKeptMax) this.#dropVoidRequests();
-    if (this.#kept.size >= limits.joinRequestsKeptMax) return;
+    if (this.#kept.size >= membershipLimits.joinRequestsKeptMax) this.#dropVoidRequests();
+    if (this.#kept.size >= membershipLimits.joinRequestsKeptMax) return;
     this.#kept.set(newcomer, request);
     const value = { kind: "bytes", bytes: encodeJoinRequest(request) } as const;
     const entry = registerEntry(this.#requestKey(newcomer), value);

@@ -12,7 +12,6 @@
  */
 import { equals } from "uint8arrays/equals";
 import { peerIdOf } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import type { PeerId, Random, ValidationResult } from "../core/ports.ts";
 import { randomSample } from "../core/random-sample.ts";
 import { TokenBuckets } from "../core/token-bucket.ts";
@@ -23,6 +22,7 @@ import {
   EffectList,
   type FailureDetectorDeps,
 } from "./effects.ts";
+import { membershipLimits } from "./limits.ts";
 import { LocalMember } from "./local-member.ts";
 import { type MemberState, MemberTable } from "./member-table.ts";
 import {
@@ -54,12 +54,12 @@ export class FailureDetector {
   readonly #members: MemberTable;
   readonly #prober: Prober;
   readonly #frameBuckets = new TokenBuckets({
-    burst: limits.probeFramesBurst,
-    perSecond: limits.probeFramesPerSecond,
+    burst: membershipLimits.probeFramesBurst,
+    perSecond: membershipLimits.probeFramesPerSecond,
   });
   readonly #updateBuckets = new TokenBuckets({
-    burst: limits.memberUpdatesBurst,
-    perSecond: limits.memberUpdatesPerSecond,
+    burst: membershipLimits.memberUpdatesBurst,
+    perSecond: membershipLimits.memberUpdatesPerSecond,
   });
   readonly #pushPull: PushPull;
   readonly #rebroadcasts: RebroadcastQueue;
@@ -147,14 +147,14 @@ export class FailureDetector {
     if (lateMs < lateTimerMsMin) return;
     this.#awareness.timerWasLate(lateMs);
     this.#members.extendSuspicions(lateMs);
-    this.#prober.restart(this.#nowMs + limits.lostProbedMs, this.#reconnectingUntilMs);
+    this.#prober.restart(this.#nowMs + membershipLimits.lostProbedMs, this.#reconnectingUntilMs);
     this.#effects.count("membership.late_timers");
   }
 
   #onInterrupted(): void {
-    this.#reconnectingUntilMs = this.#nowMs + limits.unheardMs;
+    this.#reconnectingUntilMs = this.#nowMs + membershipLimits.unheardMs;
     this.#members.holdSuspicions(this.#reconnectingUntilMs);
-    this.#prober.restart(this.#nowMs + limits.probeConnectMs, this.#reconnectingUntilMs);
+    this.#prober.restart(this.#nowMs + membershipLimits.probeConnectMs, this.#reconnectingUntilMs);
   }
 
   #setOffline(isOffline: boolean): void {
@@ -204,7 +204,9 @@ export class FailureDetector {
     this.#pushPull.disconnected(peer);
     this.#requestConnections();
     if (this.#members.get(peer)?.status !== "alive" || !this.#members.isMember(peer)) return;
-    const reconnectMs = this.#prober.isTarget(peer) ? limits.lostProbedMs : limits.lostMs;
+    const reconnectMs = this.#prober.isTarget(peer)
+      ? membershipLimits.lostProbedMs
+      : membershipLimits.lostMs;
     const atMs = this.#nowMs + reconnectMs * this.#awareness.suspicionMultiplier;
     this.#prober.probeAt(peer, Math.max(atMs, this.#reconnectingUntilMs));
   }
@@ -309,7 +311,7 @@ export class FailureDetector {
   }
 
   #suspicionEndMs(): number {
-    const endMs = this.#nowMs + limits.suspicionMs * this.#awareness.suspicionMultiplier;
+    const endMs = this.#nowMs + membershipLimits.suspicionMs * this.#awareness.suspicionMultiplier;
     return Math.max(endMs, this.#reconnectingUntilMs);
   }
 
@@ -363,7 +365,10 @@ export class FailureDetector {
   }
 
   #scheduleNotifySuspects(): void {
-    this.#notifySuspectsMs = Math.min(this.#notifySuspectsMs, this.#nowMs + limits.suspectNotifyMs);
+    this.#notifySuspectsMs = Math.min(
+      this.#notifySuspectsMs,
+      this.#nowMs + membershipLimits.suspectNotifyMs,
+    );
   }
 
   /** Notifies connected suspects, and asks a few neighbours about the others. */
@@ -374,14 +379,18 @@ export class FailureDetector {
     if (isOpen) this.#scheduleNotifySuspects();
     for (const update of connected) this.#sendUpdates(update.record.peer, [update], false);
     if (unreachable.length === 0 && !hasUnknown) return;
-    const asked = randomSample(this.#aliveNeighbours(), limits.indirectProbePeers, this.#random);
+    const asked = randomSample(
+      this.#aliveNeighbours(),
+      membershipLimits.indirectProbePeers,
+      this.#random,
+    );
     for (const [index, { peer }] of asked.entries()) {
       this.#sendUpdates(peer, unreachable, hasUnknown && index === 0);
     }
   }
 
   #sendPushPull(peer: PeerId, isRequest: boolean): void {
-    const others = this.#members.updates(limits.pushPullUpdatesMax - 1, this.#random);
+    const others = this.#members.updates(membershipLimits.pushPullUpdatesMax - 1, this.#random);
     this.#sendUpdates(peer, [this.#local.update, ...others], isRequest);
   }
 

@@ -5,9 +5,9 @@
  */
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import type { Identity } from "../core/identity.ts";
-import { limits } from "../core/limits.ts";
 import type { Store } from "../core/ports.ts";
 import { metaKey } from "../state/tables.ts";
+import { membershipLimits } from "./limits.ts";
 import { type MemberRecord, type MemberUpdate, signRecord, verifyRecord } from "./messages.ts";
 
 export class LocalMember {
@@ -59,7 +59,7 @@ export class LocalMember {
     if (this.#contested === undefined || nowMs < this.#refuteNotBeforeMs) return false;
     const highest = Math.max(this.#contested, this.#record.incarnation);
     this.#contested = undefined;
-    this.#refuteNotBeforeMs = nowMs + limits.refuteMs;
+    this.#refuteNotBeforeMs = nowMs + membershipLimits.refuteMs;
     this.#record = this.#sign(highest + 1, false);
     return true;
   }

@@ -4,9 +4,9 @@
  * local monotonic clock decides that, so a changed wall clock has no effect.
  */
 import { publicKeyOf } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import type { PeerId, Random } from "../core/ports.ts";
 import type { MemberStatus } from "./effects.ts";
+import { membershipLimits } from "./limits.ts";
 import type { MemberRecord, MemberUpdate } from "./messages.ts";
 
 export type MemberState = {
@@ -86,7 +86,7 @@ export class MemberTable {
         publicKey: publicKeyOf(peer),
         record: undefined,
         status: "suspect",
-        suspicionEndMs: nowMs + limits.unheardMs,
+        suspicionEndMs: nowMs + membershipLimits.unheardMs,
         ...noRecheck,
       });
     }
@@ -118,7 +118,7 @@ export class MemberTable {
   expire(nowMs: number): void {
     for (const state of this.#suspects) {
       if (nowMs < (state.suspicionEndMs ?? Number.POSITIVE_INFINITY)) continue;
-      state.recheckIntervalMs = limits.suspectNotifyMs;
+      state.recheckIntervalMs = membershipLimits.suspectNotifyMs;
       state.recheckMs = nowMs + state.recheckIntervalMs;
       this.#setStatus(state, "failed", undefined);
     }
@@ -166,7 +166,7 @@ export class MemberTable {
 
   /** Anyone can sign records under new keys, so only a limited number of non-members is kept. */
   #evictNonMembers(): void {
-    let excess = this.#states.size - this.#members.size - limits.unlistedMembersMax;
+    let excess = this.#states.size - this.#members.size - membershipLimits.unlistedMembersMax;
     for (const [peer, state] of this.#states) {
       if (excess <= 0) return;
       if (this.#members.has(peer)) continue;

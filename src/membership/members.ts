@@ -13,6 +13,7 @@ import { metaKey } from "../state/tables.ts";
 import type { Roster } from "../trust/roster.ts";
 import { type RankName, rankName } from "../trust/statement.ts";
 import type { MemberStatus } from "./effects.ts";
+import { membershipLimits } from "./limits.ts";
 import type { MemberMetadata } from "./metadata.ts";
 
 export type MemberView = MemberMetadata & {
@@ -185,7 +186,7 @@ export class MemberList {
 
   setStatus(peer: PeerId, status: MemberStatus): void {
     this.#statuses.set(peer, status);
-    if (this.#statuses.size > this.#metadata.size + limits.unlistedMembersMax) {
+    if (this.#statuses.size > this.#metadata.size + membershipLimits.unlistedMembersMax) {
       this.#evictStatuses();
     }
     this.notifyChanged([peer]);
@@ -207,19 +208,19 @@ export class MemberList {
 
   /** A neighbour heard from the member `ageMs` ago. */
   recordHeard(peer: PeerId, ageMs: number, wallMs: number): void {
-    if (!this.#metadata.has(peer) || ageMs < 0 || ageMs > limits.heardWithinMs) return;
+    if (!this.#metadata.has(peer) || ageMs < 0 || ageMs > membershipLimits.heardWithinMs) return;
     const heardAt = wallMs - ageMs;
     const known = this.#heardAt.get(peer) ?? 0;
     const isFromBeforeClockChange = known > wallMs;
     if (heardAt > known || isFromBeforeClockChange) this.#heardAt.set(peer, heardAt);
   }
 
-  /** Members heard from within `limits.heardWithinMs`, the latest first; sent to neighbours. */
+  /** Members heard from within `membershipLimits.heardWithinMs`, the latest first; sent to neighbours. */
   recentlyHeard(wallMs: number): { peer: PeerId; ageMs: number }[] {
     const heard: { peer: PeerId; ageMs: number }[] = [];
     for (const [peer, heardAt] of this.#heardAt) {
       const ageMs = this.#connected.has(peer) ? 0 : wallMs - heardAt;
-      if (ageMs >= 0 && ageMs <= limits.heardWithinMs) heard.push({ peer, ageMs });
+      if (ageMs >= 0 && ageMs <= membershipLimits.heardWithinMs) heard.push({ peer, ageMs });
     }
     return heard.toSorted((a, b) => a.ageMs - b.ageMs).slice(0, limits.heardMembersMax);
   }
@@ -253,7 +254,7 @@ export class HiddenMembers {
     members.setHidden(this.#peers);
   }
 
-  /** Throws the store's errors. Beyond `limits.hiddenMembersMax` the oldest are shown again after a restart. */
+  /** Throws the store's errors. Beyond `membershipLimits.hiddenMembersMax` the oldest are shown again after a restart. */
   add(peer: PeerId): void {
     this.#peers.delete(peer);
     this.#peers.add(peer);
@@ -266,7 +267,7 @@ export class HiddenMembers {
   }
 
   #save(): void {
-    const saved = [...this.#peers].slice(-limits.hiddenMembersMax);
+    const saved = [...this.#peers].slice(-membershipLimits.hiddenMembersMax);
     this.#store.transaction((tx) => tx.put(hiddenMembersKey, encodeUtf8(saved.join(" "))));
     this.#members.setHidden(this.#peers);
   }

@@ -9,8 +9,8 @@
 import { badFormat, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { domainTag, type Identity, verifySignature } from "../core/identity.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
+import { membershipLimits } from "./limits.ts";
 
 export type MemberRecord = {
   readonly publicKey: Uint8Array;
@@ -143,7 +143,7 @@ export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
 
 /** Splits updates into frames. A request has at least one frame, even without updates. */
 export function pushPullFrames(updates: readonly MemberUpdate[], isRequest: boolean): ProbeFrame[] {
-  const perFrame = limits.memberUpdatesPerFrameMax;
+  const perFrame = membershipLimits.memberUpdatesPerFrameMax;
   const count = Math.max(Number(isRequest), Math.ceil(updates.length / perFrame));
   return Array.from({ length: count }, (_, index) => ({
     kind: "pushPull",
@@ -184,7 +184,7 @@ function readPushPull(reader: BinaryReader): ProbeFrame {
   if (flags > 1) badFormat("unknown flags");
   const updates: MemberUpdate[] = [];
   while (reader.remaining > 0) {
-    if (updates.length === limits.memberUpdatesPerFrameMax) badFormat("too many updates");
+    if (updates.length === membershipLimits.memberUpdatesPerFrameMax) badFormat("too many updates");
     updates.push(readMemberUpdate(reader));
   }
   return { kind: "pushPull", isRequest: flags === 1, updates };

@@ -5,9 +5,9 @@
  */
 import { decodeUtf8, encodeUtf8 } from "../core/codec.ts";
 import { toCoterieError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import { type Tags, validTags } from "../core/names.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
+import { membershipLimits } from "./limits.ts";
 
 export type MemberMetadata = {
   readonly name: string;
@@ -128,7 +128,7 @@ function unknownFields(metadata: Uint8Array | undefined): JsonFields {
     Object.entries(fields).filter(([name]) => !knownFields.has(name)),
   );
   const bytes = encodeUtf8(JSON.stringify(unknown)).length;
-  return bytes > limits.metadataUnknownBytesMax ? {} : unknown;
+  return bytes > membershipLimits.metadataUnknownBytesMax ? {} : unknown;
 }
 
 /** Returns undefined if name or version is missing. Drops invalid optional fields and truncates long texts. */

@@ -8,6 +8,7 @@ import { limits } from "../core/limits.ts";
 import type { PeerId, Random } from "../core/ports.ts";
 import { randomSample } from "../core/random-sample.ts";
 import type { LocalAwareness } from "./awareness.ts";
+import { membershipLimits } from "./limits.ts";
 import type { ProbeFrame } from "./messages.ts";
 
 export type ProberDeps = {
@@ -70,7 +71,7 @@ export class Prober {
       const probe = this.#probes.get(peer);
       if (probe !== undefined) probe.isOneShot = false;
       else {
-        const connectMs = this.#deps.isConnected(peer) ? 0 : limits.probeConnectMs;
+        const connectMs = this.#deps.isConnected(peer) ? 0 : membershipLimits.probeConnectMs;
         this.#add(peer, false, nowMs + connectMs + random.float() * limits.probeIntervalMs);
       }
     }
@@ -117,12 +118,12 @@ export class Prober {
   /** Pings `target` on behalf of `from`. */
   pingFor(from: PeerId, number: number, target: PeerId, nowMs: number): void {
     const { send, isConnected } = this.#deps;
-    if (!isConnected(target) || this.#indirectPings.size >= limits.indirectPingsMax) {
+    if (!isConnected(target) || this.#indirectPings.size >= membershipLimits.indirectPingsMax) {
       send(from, { kind: "nack", number });
       return;
     }
     const ownNumber = this.#nextSequenceNumber();
-    const dueMs = nowMs + limits.indirectPingMs + this.#deps.roundTripMs(target);
+    const dueMs = nowMs + membershipLimits.indirectPingMs + this.#deps.roundTripMs(target);
     this.#indirectPings.set(ownNumber, { target, from, number, dueMs });
     send(target, { kind: "ping", number: ownNumber });
   }
@@ -190,7 +191,7 @@ export class Prober {
     probe.phase = "direct";
     probe.sentMs = nowMs;
     probe.directNumber = this.#nextSequenceNumber();
-    const answerMs = limits.probeAnswerMs * awareness.probeTimeoutMultiplier;
+    const answerMs = membershipLimits.probeAnswerMs * awareness.probeTimeoutMultiplier;
     probe.dueMs = nowMs + answerMs + roundTripMs(probe.peer);
     send(probe.peer, { kind: "ping", number: probe.directNumber });
   }
@@ -199,7 +200,7 @@ export class Prober {
     const { awareness, publicKeyOf, roundTripMs, send } = this.#deps;
     const target = publicKeyOf(probe.peer);
     const found = target === undefined ? [] : this.#deps.indirectProbePeers(probe.peer);
-    const helpers = found.slice(0, limits.indirectProbePeers);
+    const helpers = found.slice(0, membershipLimits.indirectProbePeers);
     if (target === undefined || helpers.length === 0) {
       this.#failed(probe, nowMs, { helpersWereSilent: false });
       return;
@@ -207,7 +208,7 @@ export class Prober {
     if (probe.phase === "idle") probe.sentMs = nowMs;
     probe.phase = "indirect";
     probe.indirectNumber = this.#nextSequenceNumber();
-    const answerMs = limits.indirectProbeMs * awareness.probeTimeoutMultiplier;
+    const answerMs = membershipLimits.indirectProbeMs * awareness.probeTimeoutMultiplier;
     // to the helper, and from there to the member
     probe.dueMs = nowMs + answerMs + 2 * Math.max(...[probe.peer, ...helpers].map(roundTripMs));
     probe.helpers.clear();
@@ -268,7 +269,7 @@ export class Prober {
     if (helpersWereSilent) awareness.degrade();
     this.#finish(probe, nowMs + probe.intervalMs);
     if (!isConnected(probe.peer)) {
-      probe.intervalMs = Math.min(limits.probeBackoffMsMax, 2 * probe.intervalMs);
+      probe.intervalMs = Math.min(membershipLimits.probeBackoffMsMax, 2 * probe.intervalMs);
     }
     onUnreachable(probe.peer);
   }
@@ -283,7 +284,7 @@ export class Prober {
 type WithPublicKey = { readonly publicKey: Uint8Array };
 
 /**
- * The members that `self` probes: those to which it is among the `limits.probersPerMember` closest live members. `live`
+ * The members that `self` probes: those to which it is among the `membershipLimits.probersPerMember` closest live members. `live`
  * does not contain `self`. Makes about 25 comparisons per member.
  */
 export function probeTargetsOf<Member extends WithPublicKey>(
@@ -295,7 +296,7 @@ export function probeTargetsOf<Member extends WithPublicKey>(
     for (const other of live) {
       if (other === target) continue;
       if (compareDistance(other.publicKey, self, target.publicKey) > 0) continue;
-      if (++closer === limits.probersPerMember) return false;
+      if (++closer === membershipLimits.probersPerMember) return false;
     }
     return true;
   });

@@ -7,8 +7,8 @@
  * - `suspectsAmong`: suspects are told that they are suspected, and others are asked about those out of reach, in case this
  *   node missed the refutation.
  */
-import { limits } from "../core/limits.ts";
 import type { PeerId, Random } from "../core/ports.ts";
+import { membershipLimits } from "./limits.ts";
 import type { MemberState } from "./member-table.ts";
 import type { MemberUpdate } from "./messages.ts";
 
@@ -78,7 +78,7 @@ export class RebroadcastQueue {
   /** Schedules the update about a member. */
   add(peer: PeerId, nowMs: number): void {
     if (this.#dueMs.has(peer)) return;
-    this.#dueMs.set(peer, nowMs + this.#random.float() * limits.rebroadcastDelayMs);
+    this.#dueMs.set(peer, nowMs + this.#random.float() * membershipLimits.rebroadcastDelayMs);
   }
 
   /** Another node published the same update. */
@@ -104,7 +104,7 @@ export type Suspects = {
   readonly unreachable: readonly MemberUpdate[];
   /** True if there are members without a record. */
   readonly hasUnknown: boolean;
-  /** True if this has to be repeated after `limits.suspectNotifyMs`. */
+  /** True if this has to be repeated after `membershipLimits.suspectNotifyMs`. */
   readonly isOpen: boolean;
 };
 
@@ -139,7 +139,7 @@ export function suspectsAmong(
 function takeRecheck(member: MemberState, nowMs: number): boolean {
   if (nowMs < member.recheckMs) return false;
   member.recheckIntervalMs *= 2;
-  const isLast = member.recheckIntervalMs > limits.failedProbeBackoffMsMax;
+  const isLast = member.recheckIntervalMs > membershipLimits.failedProbeBackoffMsMax;
   member.recheckMs = isLast ? Number.POSITIVE_INFINITY : nowMs + member.recheckIntervalMs;
   return true;
 }

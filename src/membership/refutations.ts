@@ -5,6 +5,7 @@
 import QuickLRU from "quick-lru";
 import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
+import { membershipLimits } from "./limits.ts";
 import type { Prober } from "./probe.ts";
 import type { PushPull } from "./rebroadcast.ts";
 
@@ -13,7 +14,9 @@ type Refutation = { readonly atMs: number; probedMs: number };
 export class Refutations {
   readonly #pushPull: PushPull;
   readonly #prober: Prober;
-  readonly #latest = new QuickLRU<PeerId, Refutation>({ maxSize: limits.unlistedMembersMax });
+  readonly #latest = new QuickLRU<PeerId, Refutation>({
+    maxSize: membershipLimits.unlistedMembersMax,
+  });
 
   constructor(pushPull: PushPull, prober: Prober) {
     this.#pushPull = pushPull;
@@ -27,7 +30,8 @@ export class Refutations {
   /** Returns true if a new suspicion of the member is not to be believed. Then the member is probed. */
   checks(peer: PeerId, nowMs: number): boolean {
     const refutation = this.#latest.get(peer);
-    if (refutation === undefined || nowMs - refutation.atMs > limits.refutedMs) return false;
+    if (refutation === undefined || nowMs - refutation.atMs > membershipLimits.refutedMs)
+      return false;
     if (!this.#pushPull.isConnected(peer)) return false;
     if (nowMs - refutation.probedMs > limits.probeIntervalMs) {
       refutation.probedMs = nowMs;

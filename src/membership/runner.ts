@@ -22,6 +22,7 @@ import type {
 import { OutboundStreams } from "../core/stream-pool.ts";
 import { FailureDetector } from "./detector.ts";
 import type { DetectorEffect, DetectorInput, MemberStatus } from "./effects.ts";
+import { membershipLimits } from "./limits.ts";
 import { readIncarnation, writeIncarnation } from "./local-member.ts";
 
 export type DetectorRunnerDeps = {
@@ -185,8 +186,8 @@ export class DetectorRunner {
   }
 
   #closeIdleStreams(): void {
-    this.#outboundStreams.closeIdle(limits.probeIdleMs);
+    this.#outboundStreams.closeIdle(membershipLimits.probeIdleMs);
     const closeIdle = (): void => this.#closeIdleStreams();
-    this.#cancelCloseIdle = this.#deps.clock.after(limits.probeIdleMs, closeIdle);
+    this.#cancelCloseIdle = this.#deps.clock.after(membershipLimits.probeIdleMs, closeIdle);
   }
 }

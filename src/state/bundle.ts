@@ -24,6 +24,7 @@ import {
   verifyHeader,
   writerOf,
 } from "./header.ts";
+import { stateLimits } from "./limits.ts";
 import { LeafSet, PrunedTree } from "./merkle.ts";
 import { rosterNamespace, statementProblem } from "./statements.ts";
 
@@ -78,9 +79,9 @@ export function joinBatch(head: Uint8Array, body: Uint8Array): Uint8Array {
   for (let index = 0; index < count; index++) {
     const shared = reader.varint();
     if (shared > before.length) badFormat("more is shared than there is");
-    const rest = reader.prefixed(limits.entryBytesMax);
+    const rest = reader.prefixed(stateLimits.entryBytesMax);
     const length = shared + rest.length;
-    if (length > limits.entryBytesMax || out.length + length > limits.syncBundleBytesMax) {
+    if (length > stateLimits.entryBytesMax || out.length + length > limits.syncBundleBytesMax) {
       badFormat("a batch over the limit");
     }
     const entry: Uint8Array = concatBytes(before.subarray(0, shared), rest);

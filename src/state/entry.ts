@@ -5,6 +5,7 @@
 import { badFormat, compareBytes, decodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { isTypeLabel, writerBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
+import { stateLimits } from "./limits.ts";
 
 /**
  * Rules for merging the entries of a key, see merge.ts. `multiValue` keeps concurrent values, `perWriter` keeps the last entry of
@@ -80,7 +81,7 @@ type Draft = { -readonly [Name in keyof Entry]: Entry[Name] };
 
 /** Throws `BAD_FORMAT`. The rules that depend on the timestamp are in `entryProblem`. */
 export function decodeEntry(bytes: Uint8Array): Entry {
-  if (bytes.length > limits.entryBytesMax) badFormat("entry too large");
+  if (bytes.length > stateLimits.entryBytesMax) badFormat("entry too large");
   const reader = new BinaryReader(bytes);
   const draft: Partial<Draft> = {};
   let previous = 0;
@@ -90,15 +91,15 @@ export function decodeEntry(bytes: Uint8Array): Entry {
     if (number <= previous) badFormat("fields out of order");
     previous = number;
     if (number > field.range) {
-      reader.prefixed(limits.unknownFieldsBytesMax);
+      reader.prefixed(stateLimits.unknownFieldsBytesMax);
       while (reader.remaining > 0) {
         const next = reader.varint();
         if (next <= previous) badFormat("fields out of order");
         previous = next;
-        reader.prefixed(limits.unknownFieldsBytesMax);
+        reader.prefixed(stateLimits.unknownFieldsBytesMax);
       }
       draft.unknownFields = bytes.subarray(start);
-      if (draft.unknownFields.length > limits.unknownFieldsBytesMax)
+      if (draft.unknownFields.length > stateLimits.unknownFieldsBytesMax)
         badFormat("unknown fields too large");
       break;
     }

@@ -10,7 +10,6 @@
  */
 import { bytesKey, concatBytes, decodeUtf8, encodeUtf8 } from "../core/codec.ts";
 import { equals } from "uint8arrays/equals";
-import { limits } from "../core/limits.ts";
 import type { StoreReader } from "../core/ports.ts";
 import { readBatchRecord } from "./batch-log.ts";
 import { decodeBundle, type VerifiedBundle } from "./bundle.ts";
@@ -32,6 +31,7 @@ import {
   hasConflictingHeaders,
 } from "./header-index.ts";
 import { headerHash } from "./header.ts";
+import { stateLimits } from "./limits.ts";
 import { liveEntries } from "./live-entries.ts";
 import { type ApplyResult } from "./live-entries-writer.ts";
 import { itemsWithin } from "./range-index.ts";
@@ -134,7 +134,7 @@ class ProofSearch {
     const { writer } = signed;
     if (this.searched.has(bytesKey(writer)) || !hasConflictingHeaders(this.#tx, signed)) return;
     if (!isWritten(this.#tx, forkProofKey(writer))) {
-      if (this.#proofsAgainst(authorOfWriter(writer)) >= limits.forkProofsPerAuthorMax) return;
+      if (this.#proofsAgainst(authorOfWriter(writer)) >= stateLimits.forkProofsPerAuthorMax) return;
       const other = this.#conflictingHeader(signed);
       if (other !== undefined) this.proofs.push(forkProofEntry(writer, [signed, other]));
     }
@@ -164,7 +164,7 @@ class ProofSearch {
     const seen = new Set<number>();
     let items = 0;
     for (const { batchNumber } of itemsWithin(this.#tx, shardOf(namespace), from!, to!)) {
-      if (++items > limits.forkSearchMax) return undefined;
+      if (++items > stateLimits.forkSearchMax) return undefined;
       const record = seen.has(batchNumber) ? undefined : readBatchRecord(this.#tx, batchNumber);
       seen.add(batchNumber);
       if (record === undefined) continue;

@@ -1,17 +1,17 @@
 /**
  * Finds headers by writer and sequence number, and by writer and timestamp. A correct writer uses each of these once, so
  * two headers under one key prove a fork. A row has the header's hash and the number of stored batches that have it; it
- * is removed with the last live entry. Of this node's current writer, the last `limits.ownHeadersKept` headers of each
+ * is removed with the last live entry. Of this node's current writer, the last `stateLimits.ownHeadersKept` headers of each
  * namespace are kept longer: a node recognises by them what another copy of its store signed.
  */
 import { bytesKey, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { equals } from "uint8arrays/equals";
 import { hashBytes } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import type { StoreReader, StoreWriter } from "../core/ports.ts";
 import type { SignedHeader } from "./bundle.ts";
 import { decodeHeader, type Header, headerHash, writerOf } from "./header.ts";
 import { timestampMax } from "./hybrid-clock.ts";
+import { stateLimits } from "./limits.ts";
 import { tables, writerIndexKey } from "./tables.ts";
 
 /** The hash of a header, and the number of stored batches that have it. */
@@ -65,7 +65,7 @@ export function hasConflictingHeaders(store: StoreReader, signed: SignedHeader):
 
 /**
  * Returns these headers. One with the same sequence number can have any timestamp; it is searched only among the
- * `limits.forkSearchMax` headers before and after.
+ * `stateLimits.forkSearchMax` headers before and after.
  */
 export function conflictingHeaders(store: StoreReader, signed: SignedHeader): ConflictingHeader[] {
   const { header, writer } = signed;
@@ -94,7 +94,7 @@ function* findByHash(
 ): Generator<ConflictingHeader> {
   const keyOf = (number: bigint): Uint8Array =>
     writerIndexKey(tables.headersByStamp, namespace, writer, number);
-  const limit = limits.forkSearchMax;
+  const limit = stateLimits.forkSearchMax;
   const earlier = { from: keyOf(0n), to: keyOf(stamp), reverse: true, limit };
   const later = { from: keyOf(stamp), to: keyOf(timestampMax), limit };
   for (const range of [earlier, later]) {
@@ -114,7 +114,7 @@ export function keepHeader(tx: StoreWriter, { header, hash, writer }: SignedHead
     tx.put(bySeq, encodeHeaderRefs([...known, { hash, count: 0 }]));
   }
   const { namespace, seq } = header;
-  const oldest = seq - BigInt(limits.ownHeadersKept);
+  const oldest = seq - BigInt(stateLimits.ownHeadersKept);
   if (oldest > 0n) removeKept(tx, writerIndexKey(tables.headersBySeq, namespace, writer, oldest));
 }
 
@@ -125,7 +125,7 @@ export function removeKeptHeaders(
   writer: Uint8Array,
   last: bigint,
 ): void {
-  for (let kept = 0; kept < limits.ownHeadersKept && BigInt(kept) < last; kept++) {
+  for (let kept = 0; kept < stateLimits.ownHeadersKept && BigInt(kept) < last; kept++) {
     const seq = last - BigInt(kept);
     removeKept(tx, writerIndexKey(tables.headersBySeq, namespace, writer, seq));
   }

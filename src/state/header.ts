@@ -17,6 +17,7 @@ import { authorBytes, hashBytes, isNamespace, nonceBytes } from "../core/ids.ts"
 import { limits } from "../core/limits.ts";
 import { encodeEntry, type Entry } from "./entry.ts";
 import { timestampMax } from "./hybrid-clock.ts";
+import { stateLimits } from "./limits.ts";
 
 const formatVersion = 1;
 export const signatureBytes = 64;
@@ -72,7 +73,7 @@ export function decodeHeader(bytes: Uint8Array): Header {
     stamp: reader.u64(),
     count: reader.u16(),
     root: reader.bytes(hashBytes),
-    capability: reader.prefixed(limits.capabilityBytesMax),
+    capability: reader.prefixed(stateLimits.capabilityBytesMax),
   };
   reader.end();
   if (!isNamespace(header.namespace)) badFormat("bad namespace");
@@ -86,7 +87,7 @@ export function decodeHeader(bytes: Uint8Array): Header {
 }
 
 /** Size of the largest encoded header. */
-export const headerBytesMax = 320 + limits.capabilityBytesMax;
+export const headerBytesMax = 320 + stateLimits.capabilityBytesMax;
 
 function signedMessage(encoded: Uint8Array): Uint8Array {
   return new BinaryWriter().bytes(headerTag).bytes(encoded).finish();

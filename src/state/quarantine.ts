@@ -4,10 +4,10 @@
  * entries again once they are no longer in the future.
  */
 import { bytesKey } from "../core/codec.ts";
-import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { VerifiedBundle } from "./bundle.ts";
 import type { MergeClass } from "./entry.ts";
+import { stateLimits } from "./limits.ts";
 
 type HeldBundle = {
   readonly name: string;
@@ -59,9 +59,9 @@ export class Quarantine {
     const author = bytesKey(accepted.header.author);
     const size = Math.max(bundle.length, heldBytesMin);
     const fits =
-      this.#bytes + size <= limits.quarantineBytesMax &&
-      (this.#perAuthor.get(author) ?? 0) + size <= limits.quarantinePerAuthorBytesMax &&
-      (this.#perPeer.get(from) ?? 0) + size <= limits.quarantinePerPeerBytesMax;
+      this.#bytes + size <= stateLimits.quarantineBytesMax &&
+      (this.#perAuthor.get(author) ?? 0) + size <= stateLimits.quarantinePerAuthorBytesMax &&
+      (this.#perPeer.get(from) ?? 0) + size <= stateLimits.quarantinePerPeerBytesMax;
     if (!fits) return false;
     const held = {
       name,

@@ -4,10 +4,10 @@
  */
 import QuickLRU from "quick-lru";
 import { bytesKey } from "../core/codec.ts";
-import { limits } from "../core/limits.ts";
 import type { Clock, PeerId, Store } from "../core/ports.ts";
 import { encodedHeaderOf } from "./bundle.ts";
 import { headerHash } from "./header.ts";
+import { stateLimits } from "./limits.ts";
 
 /** All times are Unix milliseconds of this node's clock. */
 export type BatchArrival = {
@@ -23,7 +23,7 @@ export type BatchArrival = {
 export class RecentBatches {
   readonly #deps: { readonly clock: Clock; readonly store: Store };
   /** By the hash of the header. */
-  readonly #arrivals = new QuickLRU<string, BatchArrival>({ maxSize: limits.recentBatches });
+  readonly #arrivals = new QuickLRU<string, BatchArrival>({ maxSize: stateLimits.recentBatches });
 
   constructor(deps: { readonly clock: Clock; readonly store: Store }) {
     this.#deps = deps;
@@ -44,7 +44,7 @@ export class RecentBatches {
     );
   }
 
-  /** Undefined if the batch never arrived, or before this process started or `limits.recentBatches` others. */
+  /** Undefined if the batch never arrived, or before this process started or `stateLimits.recentBatches` others. */
   find(encodedHeader: Uint8Array): BatchArrival | undefined {
     return this.#arrivals.get(nameOf(encodedHeader));
   }

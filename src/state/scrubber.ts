@@ -3,8 +3,8 @@
  * row that is read, and fails if one is damaged.
  */
 import { toCoterieError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import type { Clock, Log, Store } from "../core/ports.ts";
+import { stateLimits } from "./limits.ts";
 import { keyAfter } from "./tables.ts";
 
 const firstKey = new Uint8Array(1);
@@ -22,7 +22,7 @@ export class Scrubber {
   }
 
   start(): void {
-    this.#after(limits.scrubIntervalMs); // the store was checked when it was opened
+    this.#after(stateLimits.scrubIntervalMs); // the store was checked when it was opened
   }
 
   stop(): void {
@@ -39,13 +39,13 @@ export class Scrubber {
       for (const { key, value } of this.#deps.store.range({ from: this.#next, to: lastKey })) {
         this.#next = keyAfter(key);
         bytes += key.length + value.length;
-        if (bytes > limits.scrubBytes) return this.#after(limits.scrubPauseMs);
+        if (bytes > stateLimits.scrubBytes) return this.#after(stateLimits.scrubPauseMs);
       }
     } catch (error) {
       const { code, message: reason } = toCoterieError(error);
       this.#deps.log.error("could not check the store", { code, reason });
     }
     this.#next = firstKey;
-    this.#after(limits.scrubIntervalMs);
+    this.#after(stateLimits.scrubIntervalMs);
   }
 }

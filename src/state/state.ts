@@ -32,6 +32,7 @@ import { removeEntries, saveCollected } from "./deletions.ts";
 import type { Entry } from "./entry.ts";
 import { detectForks, missingRetirements } from "./fork-detector.ts";
 import { HybridClock, nextTimestamp, timestampLimit, timestampMs } from "./hybrid-clock.ts";
+import { stateLimits } from "./limits.ts";
 import {
   type EntryFilter,
   entriesSupersededBy,
@@ -108,7 +109,7 @@ export class State {
   readonly clock: HybridClock;
   readonly #own: LocalWriter;
   /** Writers for which proofs were searched. */
-  readonly #provenForks = new QuickLRU<string, true>({ maxSize: limits.forkMemoryMax });
+  readonly #provenForks = new QuickLRU<string, true>({ maxSize: stateLimits.forkMemoryMax });
   readonly unshared: UnsharedWrites;
   readonly quota: Quota;
   readonly #skipped: SkippedNumbers;

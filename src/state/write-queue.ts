@@ -5,6 +5,7 @@
  * atomic request is always one batch of its own.
  */
 import { limits } from "../core/limits.ts";
+import { stateLimits } from "./limits.ts";
 
 export type QueuedEntry<Entry> = {
   readonly entry: Entry;
@@ -64,7 +65,7 @@ export class WriteBatcher<Entry> {
     { atomic = false } = {},
   ): boolean {
     const bytes = entries.reduce((sum, queued) => sum + queued.bytes, 0);
-    if (this.#bytes > 0 && this.#bytes + bytes > limits.writeQueueBytesMax) return false;
+    if (this.#bytes > 0 && this.#bytes + bytes > stateLimits.writeQueueBytesMax) return false;
     this.#requests.push({ id, namespace, entries, atomic, next: 0 });
     this.#bytes += bytes;
     return true;

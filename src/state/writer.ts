@@ -9,7 +9,6 @@ import type { Identity } from "../core/identity.ts";
 import { authorBytes, hashBytes } from "../core/ids.ts";
 import type { Store, StoreReader, StoreWriter } from "../core/ports.ts";
 import { encodeBundle, type SignedHeader, type VerifiedBundle } from "./bundle.ts";
-import { limits } from "../core/limits.ts";
 import type { Entry } from "./entry.ts";
 import { headersAtSeq, keepHeader, removeKeptHeaders } from "./header-index.ts";
 import {
@@ -22,6 +21,7 @@ import {
   writerOf,
   zeroHash,
 } from "./header.ts";
+import { stateLimits } from "./limits.ts";
 import type { ApplyResult, LiveEntriesWriter } from "./live-entries-writer.ts";
 import { LeafSet, PrunedTree } from "./merkle.ts";
 import { metaKeys, readNumber } from "./metadata.ts";
@@ -63,7 +63,7 @@ export class LocalWriter {
   /** True for the last headers of the current writer, see header-index.ts. */
   keeps(store: StoreReader, { namespace, nonce, seq }: Header, writer: Uint8Array): boolean {
     if (!this.isCurrent(writer)) return false;
-    return seq + BigInt(limits.ownHeadersKept) > readChain(store, namespace, nonce).seq;
+    return seq + BigInt(stateLimits.ownHeadersKept) > readChain(store, namespace, nonce).seq;
   }
 
   /** Returns true if a header of the current writer is unknown here, so that another copy of the store must have signed it. */

@@ -9,10 +9,10 @@ import { equals } from "uint8arrays/equals";
 import { BinaryWriter } from "../core/codec.ts";
 import { protocolError } from "../core/errors.ts";
 import { domainTag, sha256 } from "../core/identity.ts";
-import { limits } from "../core/limits.ts";
 import type { Bound, PeerId, Random, Replica, SyncItem } from "../core/ports.ts";
 import type { Now } from "./effects.ts";
 import { type Frame, rangeHashBytes, saltBytes } from "./frames.ts";
+import { syncLimits } from "./limits.ts";
 import type { ShardTask, ShardTaskResult } from "./shard-task.ts";
 import { compareBounds, laterBound, minimalBound } from "./negentropy.ts";
 import { endBound } from "../state/tables.ts";
@@ -35,7 +35,7 @@ export class CorruptionChecker {
     const isFirst = this.#nextCheckMs === undefined;
     if (shards.length === 0 || nowMs < (this.#nextCheckMs ?? nowMs)) return undefined;
     const jitter = 0.75 + this.#random.float() / 2;
-    this.#nextCheckMs = nowMs + limits.syncHashCheckIntervalMs * jitter;
+    this.#nextCheckMs = nowMs + syncLimits.syncHashCheckIntervalMs * jitter;
     return isFirst ? undefined : shards[this.#checks++ % shards.length];
   }
 
@@ -85,7 +85,8 @@ export class HashCheck implements ShardTask {
     const range = { from: this.#from, to: this.#to };
     this.#from = this.#to;
     const isEnd = compareBounds(this.#to, endBound) >= 0;
-    const isDone = isEnd || this.#ranges >= limits.syncHashCheckRanges || this.#session.isLate(now);
+    const isDone =
+      isEnd || this.#ranges >= syncLimits.syncHashCheckRanges || this.#session.isLate(now);
     if (frame.same && !isDone) return this.#checkNextRange();
     const { peer } = this.#session;
     const position = isEnd ? undefined : this.#to;
@@ -95,7 +96,7 @@ export class HashCheck implements ShardTask {
   }
 
   #checkNextRange(): void {
-    const itemsMax = limits.syncHashCheckEntries;
+    const itemsMax = syncLimits.syncHashCheckEntries;
     const shard = this.#shard;
     const found = this.#context.replica.items(shard, this.#from, endBound, itemsMax + 1);
     const items = found.slice(0, itemsMax);

@@ -20,6 +20,7 @@ import {
   writeDigest,
   writeDigests,
 } from "./digests.ts";
+import { syncLimits } from "./limits.ts";
 import { fingerprintBytes } from "./negentropy.ts";
 import type { StateRecency } from "./recency.ts";
 
@@ -217,7 +218,7 @@ function readFrame(reader: BinaryReader, kind: number): Frame {
     case kinds.stream: {
       const shard = readShard(reader);
       const from = readBound(reader);
-      const windowBytes = readNumber(reader, limits.syncWindowBytes);
+      const windowBytes = readNumber(reader, syncLimits.syncWindowBytes);
       if (windowBytes === 0) badFormat("an empty window");
       return { kind: "stream", shard, from, windowBytes };
     }
@@ -226,7 +227,7 @@ function readFrame(reader: BinaryReader, kind: number): Frame {
     case kinds.end: {
       const shard = readShard(reader);
       const digest = readDigest(reader);
-      const handled = readNumber(reader, limits.syncIdsPerFrameMax);
+      const handled = readNumber(reader, syncLimits.syncIdsPerFrameMax);
       const next = readFlag(reader) ? readBound(reader) : undefined;
       return { kind: "end", shard, digest, handled, next };
     }
@@ -260,7 +261,7 @@ function readFrame(reader: BinaryReader, kind: number): Frame {
 function readHello(reader: BinaryReader): Frame {
   if (reader.varint() !== sessionVersion) badFormat("unsupported session version");
   const wallMs = readNumber(reader, wallMsMax);
-  const digests = readList(reader, limits.syncShardsMax, () => {
+  const digests = readList(reader, syncLimits.syncShardsMax, () => {
     const shard = readShard(reader);
     return { shard, ...readDigest(reader) };
   });
@@ -271,7 +272,7 @@ function readHello(reader: BinaryReader): Frame {
   }));
   checkAscending(heard.map(({ key }) => key));
   const recency = readRecency(reader);
-  const refusals = readList(reader, limits.syncRefusalsMax, () => ({
+  const refusals = readList(reader, syncLimits.syncRefusalsMax, () => ({
     author: reader.bytes(authorBytes),
     deletions: readFlag(reader),
   }));
@@ -290,7 +291,7 @@ function readRecency(reader: BinaryReader): StateRecency {
   const equalMs = readNumber(reader, wallMsMax);
   const outdated = readFlag(reader);
   const horizon = reader.u64();
-  const versions = readList(reader, limits.syncVersionsMax, () => ({
+  const versions = readList(reader, syncLimits.syncVersionsMax, () => ({
     writer: reader.bytes(writerBytes),
     stamp: reader.u64(),
   }));
@@ -306,7 +307,7 @@ function readData(reader: BinaryReader): Frame {
     if (part.length === 0) badFormat("an empty part of a bundle");
     parts.push(part);
   }
-  if (parts.length === 0 || parts.length > limits.syncBundlesPerFrameMax) {
+  if (parts.length === 0 || parts.length > syncLimits.syncBundlesPerFrameMax) {
     badFormat("number of bundles out of range");
   }
   return { kind: "data", parts, more };
@@ -316,7 +317,7 @@ function readHashCheck(reader: BinaryReader): Frame {
   const shard = readShard(reader);
   const salt = reader.bytes(saltBytes);
   const [from, to] = [readBound(reader), readBound(reader)];
-  const count = readNumber(reader, limits.syncHashCheckEntries);
+  const count = readNumber(reader, syncLimits.syncHashCheckEntries);
   return {
     kind: "hashCheck",
     shard,
@@ -360,7 +361,7 @@ function writeIndexes(out: BinaryWriter, indexes: readonly number[]): void {
 
 function readIndexes(reader: BinaryReader): number[] {
   let next = 0;
-  return readList(reader, limits.syncIdsPerFrameMax, () => {
+  return readList(reader, syncLimits.syncIdsPerFrameMax, () => {
     const index = next + readNumber(reader, limits.syncFrameBytesMax);
     next = index + 1;
     return index;

@@ -10,6 +10,7 @@ import { refusalName } from "../state/quota.ts";
 import { fromDescendingTimestamp } from "../state/tables.ts";
 import type { ShardDigest } from "./digests.ts";
 import type { Frame, HeardMember } from "./frames.ts";
+import { syncLimits } from "./limits.ts";
 import { boundOfTime } from "./negentropy.ts";
 import { unknownRecency } from "./recency.ts";
 import type { Session, SessionContext } from "./session.ts";
@@ -31,7 +32,7 @@ export function createHello(
   answered?: HelloFrame,
 ): HelloFrame {
   const recency = context.recency?.describe(wallMs, answered?.recency) ?? unknownRecency;
-  const refusals = context.replica.refusals().slice(0, limits.syncRefusalsMax);
+  const refusals = context.replica.refusals().slice(0, syncLimits.syncRefusalsMax);
   return { kind: "hello", wallMs, digests, heard: heardMembers(context), recency, refusals };
 }
 

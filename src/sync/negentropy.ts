@@ -19,9 +19,9 @@
 import { badFormat, compareBytes, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { sha256 } from "../core/identity.ts";
 import { hashBytes } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import type { Bound, SyncItem } from "../core/ports.ts";
 import { endBound, startBound } from "../state/tables.ts";
+import { syncLimits } from "./limits.ts";
 
 const noId = new Uint8Array(0);
 const newestTimestamp = 2n ** 64n - 2n;
@@ -98,7 +98,7 @@ export function decodeMessage(bytes: Uint8Array): NegentropyRange[] {
   let from = startBound;
   while (reader.remaining > 0) {
     const to = readBound(reader, from);
-    if (ranges.length === limits.syncRangesMax) badFormat("too many ranges");
+    if (ranges.length === syncLimits.syncRangesMax) badFormat("too many ranges");
     ranges.push({ from, to, ...readPayload(reader) });
     from = to;
   }

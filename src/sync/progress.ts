@@ -3,8 +3,8 @@
  * entries a peer could not provide, and which session may transfer entries of a shard. All of it is bounded.
  */
 import QuickLRU from "quick-lru";
-import { limits } from "../core/limits.ts";
 import type { Bound, PeerId } from "../core/ports.ts";
+import { syncLimits } from "./limits.ts";
 import { idKey } from "./negentropy.ts";
 
 /**
@@ -12,8 +12,8 @@ import { idKey } from "./negentropy.ts";
  * keeps the position; the sender only keeps that there is one, so that either side can resume.
  */
 export class SyncCursors {
-  readonly #positions = new QuickLRU<string, Bound>({ maxSize: limits.syncCursorsMax });
-  readonly #serving = new QuickLRU<string, true>({ maxSize: limits.syncCursorsMax });
+  readonly #positions = new QuickLRU<string, Bound>({ maxSize: syncLimits.syncCursorsMax });
+  readonly #serving = new QuickLRU<string, true>({ maxSize: syncLimits.syncCursorsMax });
 
   /** Undefined if no transfer from the peer is unfinished. */
   position(peer: PeerId, shard: string): Bound | undefined {
@@ -53,7 +53,7 @@ const unavailableRetryMsMax = 3_600_000;
  */
 export class UnavailableIds {
   readonly #ids = new QuickLRU<string, { failures: number; retryMs: number }>({
-    maxSize: limits.unavailableIdsMax,
+    maxSize: syncLimits.unavailableIdsMax,
   });
   /** How many requests failed for an id that had failed before. */
   repeatedFailures = 0;

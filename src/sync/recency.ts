@@ -20,7 +20,6 @@ import { bytesKey, compareBytes, BinaryReader, BinaryWriter } from "../core/code
 import type { SlicedWork } from "../core/concurrency.ts";
 import { authorBytes, writerBytes } from "../core/ids.ts";
 import { type CoterieError, toCoterieError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import type { Log, Store, SyncItem } from "../core/ports.ts";
 import { BatchLogReader } from "../state/batch-log.ts";
 import { decodeEntry, type Entry, entryBytesUpperBound, mergeClasses } from "../state/entry.ts";
@@ -39,6 +38,7 @@ import type { State } from "../state/state.ts";
 import { type EntryLocator, fromDescendingTimestamp } from "../state/tables.ts";
 import { VersionVector } from "../state/version-vector.ts";
 import type { DeferredWrite, WriterStamp } from "../state/write.ts";
+import { syncLimits } from "./limits.ts";
 
 /** What a node says about its state in the hello of a session. */
 export type StateRecency = {
@@ -112,7 +112,7 @@ export class Recency {
     const outdated = this.isOutdated(wallMs);
     const isWhole = outdated || to?.outdated === true || this.#hellos++ % hellosPerVector === 0;
     const versions = this.#versions
-      .list(isWhole ? limits.syncVersionsMax : latestVersions)
+      .list(isWhole ? syncLimits.syncVersionsMax : latestVersions)
       .toSorted((a, b) => compareBytes(a.writer, b.writer));
     const horizon = readHorizon(this.#deps.store);
     return { equalMs: this.#equalMs, outdated, horizon, versions };

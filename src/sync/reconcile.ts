@@ -12,8 +12,8 @@
  */
 import { equals } from "uint8arrays/equals";
 import type { SlicedWork } from "../core/concurrency.ts";
-import { limits } from "../core/limits.ts";
 import type { Bound, Replica, SyncItem } from "../core/ports.ts";
+import { syncLimits } from "./limits.ts";
 import type { Range } from "./shard-task.ts";
 import {
   compareBounds,
@@ -111,7 +111,7 @@ export function* readResponse(scope: ReconcileScope, message: Uint8Array): Slice
   const haveItems: SyncItem[] = [];
   const open: OpenRange[] = [];
   let listedIds = 0;
-  let itemsLeft = limits.syncListedItemsMax;
+  let itemsLeft = syncLimits.syncListedItemsMax;
   for (const range of decodeMessage(message)) {
     yield* reader.pause();
     const firstIndex = listedIds;

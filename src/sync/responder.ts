@@ -5,13 +5,13 @@
 import { equals } from "uint8arrays/equals";
 import type { SlicedWork } from "../core/concurrency.ts";
 import { protocolError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import type { SyncItem } from "../core/ports.ts";
 import { type HashCheckFrame, isRangeEqual } from "./corruption-checker.ts";
 import { digestOf, digestsOf, emptyDigest, type ShardDigest, rootHashOf } from "./digests.ts";
 import type { Now } from "./effects.ts";
 import { type Frame, negentropyBytesMax } from "./frames.ts";
 import { applyHello, createHello, type HelloFrame, onStatesEqual, sessionBound } from "./hello.ts";
+import { syncLimits } from "./limits.ts";
 import { respond } from "./reconcile.ts";
 import type { Session, SessionContext, SessionHandler, SessionOutcome } from "./session.ts";
 import { isSnapshotWorthPulling, SnapshotPull } from "./snapshot.ts";
@@ -94,7 +94,7 @@ export class Responder implements SessionHandler {
   #onRequest(frame: Frame, now: Now): void {
     this.#isEqualAtHello = false;
     if (!this.#context.isReady()) return this.#refuse();
-    if (++this.#requests > limits.syncQuestionsMax) protocolError("too many requests");
+    if (++this.#requests > syncLimits.syncQuestionsMax) protocolError("too many requests");
     switch (frame.kind) {
       case "neg":
         return this.#onNegentropyMessage(frame, now);
@@ -146,7 +146,7 @@ export class Responder implements SessionHandler {
 
   /** For the entries that the initiator may send next. */
   #openWindow(): void {
-    this.#session.receivedEntries.openWindow(this.#maySendEntries ? limits.syncWindowBytes : 0);
+    this.#session.receivedEntries.openWindow(this.#maySendEntries ? syncLimits.syncWindowBytes : 0);
   }
 
   #onOffer({ shard }: FrameOf<"offer">, now: Now): void {

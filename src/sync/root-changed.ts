@@ -5,9 +5,9 @@
  * Batches on their way by gossip make any two nodes differ at any moment, so the root covers only entries that are older than
  * `rootSettleMs`. Younger changes are announced again once they have settled.
  */
-import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { SessionId, SyncEffect } from "./effects.ts";
+import { syncLimits } from "./limits.ts";
 
 export const rootSettleMs = 1_000;
 const settledMs = rootSettleMs + 100;
@@ -27,7 +27,7 @@ export class RootChangedTimer {
   onChange(nowMs: number): void {
     this.lastChangeMs = nowMs;
     const earliestMs = this.#lastAnnouncedMs + this.#intervalMs;
-    const atMs = Math.max(nowMs + limits.rootAnnounceDelayMs / 2, earliestMs);
+    const atMs = Math.max(nowMs + syncLimits.rootAnnounceDelayMs / 2, earliestMs);
     this.nextMs = Math.min(this.nextMs ?? atMs, atMs);
   }
 
@@ -61,7 +61,7 @@ export class RootChangedStreams {
   }
 
   open(session: SessionId, peer: PeerId, frame: Uint8Array, nowMs: number): void {
-    this.#opening.set(session, { peer, frame, deadlineMs: nowMs + limits.syncAnswerMs });
+    this.#opening.set(session, { peer, frame, deadlineMs: nowMs + syncLimits.syncAnswerMs });
     this.#emit({ kind: "open", session, peer });
   }
 

@@ -2,14 +2,14 @@
  * The current sessions: enforces their limits, and lets them work in turn, one slice per input. A stream that a peer opened
  * counts as a session from its hello on.
  */
-import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { Now, SessionId } from "./effects.ts";
 import { Initiator } from "./initiator.ts";
+import { syncLimits } from "./limits.ts";
 import { Responder } from "./responder.ts";
 import { Session, type SessionContext } from "./session.ts";
 
-const openedSessionsMax = limits.syncSessionsMax / 2;
+const openedSessionsMax = syncLimits.syncSessionsMax / 2;
 /** A session whose peer is silent for this long is evicted if another one needs its place. A distant peer needs a second. */
 const idleMsMax = 2_000;
 
@@ -48,7 +48,7 @@ export class SessionTable {
   get canOpen(): boolean {
     const active = this.active();
     const opened = active.filter(({ initiator }) => initiator !== undefined);
-    return opened.length < openedSessionsMax && active.length < limits.syncSessionsMax;
+    return opened.length < openedSessionsMax && active.length < syncLimits.syncSessionsMax;
   }
 
   /** Adds a session; the caller opens its stream. */
@@ -79,7 +79,7 @@ export class SessionTable {
     const inactive = [...this.#slots.values()].filter(
       (other) => !other.isActive && other.session.peer === peer,
     );
-    if (inactive.length > limits.syncSessionsPerPeerMax) {
+    if (inactive.length > syncLimits.syncSessionsPerPeerMax) {
       session.fail("OVERLOADED", "too many streams at once");
     }
   }
@@ -135,7 +135,8 @@ export class SessionTable {
     const active = this.active();
     const withPeer = active.filter(({ session }) => session.peer === peer);
     return (
-      active.length < limits.syncSessionsMax && withPeer.length < limits.syncSessionsPerPeerMax
+      active.length < syncLimits.syncSessionsMax &&
+      withPeer.length < syncLimits.syncSessionsPerPeerMax
     );
   }
 

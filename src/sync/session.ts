@@ -14,12 +14,12 @@ import {
   protocolError,
   toCoterieError,
 } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import type { Bound, PeerId, RefusalNames, Replica, SyncItem } from "../core/ports.ts";
 import type { CorruptionChecker } from "./corruption-checker.ts";
 import type { Now, SessionId, SyncEffect } from "./effects.ts";
 import { decodeFrame, encodeFrame, type Frame } from "./frames.ts";
 import { startBound } from "../state/tables.ts";
+import { syncLimits } from "./limits.ts";
 import type { SyncCursors, ShardLeases, UnavailableIds } from "./progress.ts";
 import type { Recency } from "./recency.ts";
 import { ReceivedEntries } from "./transfer.ts";
@@ -63,7 +63,7 @@ export interface SessionHandler {
 }
 
 /** After this time a session starts nothing new, so that it ends before its deadline. */
-const newWorkMsMax = limits.syncSessionMsMax * 0.75;
+const newWorkMsMax = syncLimits.syncSessionMsMax * 0.75;
 /** Sent frames may wait in the transport's queue, so a response may take longer by their size at this rate. */
 const slowestBytesPerMs = 8;
 
@@ -99,7 +99,7 @@ export class Session {
     this.peer = peer;
     this.receivedEntries = new ReceivedEntries(context.replica, context.countEntries, peer);
     this.startedMs = now.monotonicMs;
-    this.#answerDeadlineMs = now.monotonicMs + limits.syncAnswerMs;
+    this.#answerDeadlineMs = now.monotonicMs + syncLimits.syncAnswerMs;
   }
 
   setHandler(handler: SessionHandler): void {
@@ -117,14 +117,14 @@ export class Session {
   }
 
   get deadlineMs(): number {
-    const endMs = this.startedMs + limits.syncSessionMsMax;
+    const endMs = this.startedMs + syncLimits.syncSessionMsMax;
     const answerMs = this.#answerDeadlineMs + this.#unansweredBytes / slowestBytesPerMs;
     return this.hasWork ? endMs : Math.min(endMs, answerMs);
   }
 
   /** How long the peer has been silent although it is its turn. */
   idleMs(now: Now): number {
-    return this.hasWork ? 0 : now.monotonicMs - (this.#answerDeadlineMs - limits.syncAnswerMs);
+    return this.hasWork ? 0 : now.monotonicMs - (this.#answerDeadlineMs - syncLimits.syncAnswerMs);
   }
 
   /** True if the session should start nothing new. */
@@ -208,7 +208,7 @@ export class Session {
   }
 
   #restartAnswerTimer(now: Now): void {
-    this.#answerDeadlineMs = now.monotonicMs + limits.syncAnswerMs;
+    this.#answerDeadlineMs = now.monotonicMs + syncLimits.syncAnswerMs;
   }
 
   /** Ends the session and closes the stream. */

@@ -8,11 +8,11 @@
  */
 import type { SlicedWork } from "../core/concurrency.ts";
 import { protocolError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import type { SyncItem } from "../core/ports.ts";
 import { type Digest, digestOf, sameDigest } from "./digests.ts";
 import type { Now } from "./effects.ts";
 import { type Frame, negentropyBytesMax } from "./frames.ts";
+import { syncLimits } from "./limits.ts";
 import type { ShardTask, ShardTaskResult, Range } from "./shard-task.ts";
 import {
   deferOlder,
@@ -76,7 +76,7 @@ export class ShardReconciler implements ShardTask {
     this.#firstMessage =
       range === undefined
         ? yield* firstMessage(this.#scope)
-        : listingMessage(this.#scope, range, limits.syncHashCheckEntries);
+        : listingMessage(this.#scope, range, syncLimits.syncHashCheckEntries);
     this.#sendMessage(this.#firstMessage);
   }
 
@@ -120,8 +120,8 @@ export class ShardReconciler implements ShardTask {
   #isOutOfTime(now: Now): boolean {
     return (
       this.#session.isLate(now) ||
-      this.#rounds >= limits.syncRoundsMax ||
-      this.#unproductiveRounds >= limits.syncUnproductiveRoundsMax
+      this.#rounds >= syncLimits.syncRoundsMax ||
+      this.#unproductiveRounds >= syncLimits.syncUnproductiveRoundsMax
     );
   }
 
@@ -150,8 +150,8 @@ export class ShardReconciler implements ShardTask {
     const handled = yield* sendEntries(this.#context, this.#session, shard, this.#haveItems);
     if (this.#session.sent > sentBefore) this.#unproductiveRounds = 0;
     this.#haveItems = handled === 0 ? [] : this.#haveItems.slice(handled);
-    this.#requestedIds = this.#needIds.slice(0, limits.syncIdsPerFrameMax);
-    const windowBytes = this.#requestedIds.length > 0 ? limits.syncWindowBytes : 0;
+    this.#requestedIds = this.#needIds.slice(0, syncLimits.syncIdsPerFrameMax);
+    const windowBytes = this.#requestedIds.length > 0 ? syncLimits.syncWindowBytes : 0;
     this.#session.receivedEntries.openWindow(windowBytes);
     const indexes = this.#requestedIds.map(({ index }) => index);
     this.#session.send({ kind: "want", shard, indexes });

@@ -4,11 +4,11 @@
  * written behind its position meanwhile are found by the rounds that follow (shard-reconciler.ts).
  */
 import { protocolError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import type { Bound } from "../core/ports.ts";
 import type { Digest } from "./digests.ts";
 import type { Now } from "./effects.ts";
 import type { Frame } from "./frames.ts";
+import { syncLimits } from "./limits.ts";
 import type { ShardTask, ShardTaskResult } from "./shard-task.ts";
 import { compareBounds, laterBound } from "./negentropy.ts";
 import { endBound } from "../state/tables.ts";
@@ -39,8 +39,8 @@ export function isSnapshotWorthPulling(
 /** Window sizes adapt so that a window takes between these times. */
 const windowMsMin = 1_000;
 const windowMsMax = 5_000;
-const firstWindowBytes = limits.syncWindowBytes / 4;
-const windowBytesMin = limits.syncWindowBytes / 16;
+const firstWindowBytes = syncLimits.syncWindowBytes / 4;
+const windowBytesMin = syncLimits.syncWindowBytes / 16;
 
 export class SnapshotPull implements ShardTask {
   readonly #context: SessionContext;
@@ -95,7 +95,7 @@ export class SnapshotPull implements ShardTask {
 
   #adaptWindow(tookMs: number): void {
     if (tookMs < windowMsMin) {
-      this.#windowBytes = Math.min(limits.syncWindowBytes, this.#windowBytes * 2);
+      this.#windowBytes = Math.min(syncLimits.syncWindowBytes, this.#windowBytes * 2);
     }
     if (tookMs > windowMsMax) this.#windowBytes = Math.max(windowBytesMin, this.#windowBytes / 2);
   }

@@ -5,8 +5,8 @@
  * nothing cannot shorten them by announcing changes.
  */
 import { isProtocolError } from "../core/errors.ts";
-import { limits } from "../core/limits.ts";
 import type { PeerId, Random } from "../core/ports.ts";
+import { syncLimits } from "./limits.ts";
 import type { SessionOutcome } from "./session.ts";
 
 const fallbackDelayMs = 2_000;
@@ -144,7 +144,7 @@ export class SyncPeers {
   }
 
   #evictOldest(): void {
-    if (this.#peers.size <= limits.syncPeersRemembered) return;
+    if (this.#peers.size <= syncLimits.syncPeersRemembered) return;
     for (const [peer, { connected }] of this.#peers) {
       if (connected) continue;
       this.#peers.delete(peer);

@@ -4,7 +4,7 @@
  * (session.ts). What gossip did not deliver is announced to neighbours (root-changed.ts).
  *
  * Invariants:
- *  1. There are at most `limits.syncSessionsMax` sessions, half of them opened here, and `syncSessionsPerPeerMax` per peer.
+ *  1. There are at most `syncLimits.syncSessionsMax` sessions, half of them opened here, and `syncSessionsPerPeerMax` per peer.
  *  2. Every session ends by its deadline, and then frees what it held.
  *  3. No input takes long: it does at most one slice of one session's work and compares at most one announced root hash, and
  *     asks for a wakeup for the rest.

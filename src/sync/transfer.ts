@@ -13,6 +13,7 @@ import { limits } from "../core/limits.ts";
 import type { Bound, IngestResult, PeerId, Replica, SyncItem } from "../core/ports.ts";
 import { digestOf } from "./digests.ts";
 import type { Frame } from "./frames.ts";
+import { syncLimits } from "./limits.ts";
 import { laterBound } from "./negentropy.ts";
 import { endBound } from "../state/tables.ts";
 import type { Session, SessionContext } from "./session.ts";
@@ -32,7 +33,7 @@ export function* sendEntries(
   items: readonly SyncItem[],
 ): SlicedWork<number> {
   let handled = 0;
-  let remainingBytes = limits.syncWindowBytes;
+  let remainingBytes = syncLimits.syncWindowBytes;
   while (handled < items.length && remainingBytes > 0) {
     if (handled > 0) yield;
     const slice = items.slice(handled, handled + sendSliceItems);
@@ -103,7 +104,7 @@ export function bundlesToFrames(bundles: readonly Uint8Array[]): DataFrame[] {
   };
   for (const bundle of bundles) {
     const fits = bundle.length + lengthBytesMax <= freeBytes;
-    if (!fits || parts.length === limits.syncBundlesPerFrameMax) flush(false);
+    if (!fits || parts.length === syncLimits.syncBundlesPerFrameMax) flush(false);
     let rest = bundle;
     while (rest.length + lengthBytesMax > freeBytes) {
       parts.push(rest.subarray(0, freeBytes - lengthBytesMax));

@@ -11,7 +11,7 @@
  * Layout: docs/formats.md, "Gate".
  */
 import { badFormat, BinaryReader, BinaryWriter, bytesKey } from "../core/codec.ts";
-import { limits } from "../core/limits.ts";
+import { trustLimits } from "./limits.ts";
 import type { Standing } from "./standing.ts";
 import {
   answerJoinRequest,
@@ -176,7 +176,7 @@ export class GateSession {
     for (const statement of statements) {
       if (this.#exchanged.has(bytesKey(statement.hash))) continue;
       bytes += statement.encoded.length;
-      if (bytes > limits.gateStatementsBytesMax) break;
+      if (bytes > trustLimits.gateStatementsBytesMax) break;
       sent.push(statement.encoded);
       this.#remember(statement);
     }
@@ -233,8 +233,8 @@ function decodeFrame(bytes: Uint8Array): Frame {
       : code === verdicts.accepted
         ? "accepted"
         : (reasons[code - verdicts.refused] ?? badFormat("unknown verdict"));
-  const request = reader.prefixed(limits.grantBytesMax);
+  const request = reader.prefixed(trustLimits.grantBytesMax);
   const statements: Uint8Array[] = [];
-  while (reader.remaining > 0) statements.push(reader.prefixed(limits.gateStatementsBytesMax));
+  while (reader.remaining > 0) statements.push(reader.prefixed(trustLimits.gateStatementsBytesMax));
   return { verdict, request, statements };
 }

@@ -24,6 +24,7 @@ import { limits } from "../core/limits.ts";
 import { type Tags, validTags } from "../core/names.ts";
 import { networkIdOf, networkNonceBytes, type NetworkOrigin } from "../core/network.ts";
 import QuickLRU from "quick-lru";
+import { trustLimits } from "./limits.ts";
 
 /** A statement affects only ranks below its issuer's. The root key is no member. */
 export const ranks = { member: 1, admin: 2, owner: 3, root: 4 } as const;
@@ -149,7 +150,7 @@ export function originOf(statement: Statement): NetworkOrigin {
 }
 
 /** Issuers' grants recur in all of their statements. */
-const verifiedGrants = new QuickLRU<string, Grant>({ maxSize: limits.grantsCached });
+const verifiedGrants = new QuickLRU<string, Grant>({ maxSize: trustLimits.grantsCached });
 
 /**
  * Verifies all signatures up to the root key of the network. Throws `BAD_FORMAT`. `isVerified` skips the signature of the
@@ -163,7 +164,7 @@ export function decodeStatement(
   const reader = new BinaryReader(bytes);
   if (reader.u8() !== version) badFormat("a statement of another version");
   const kind = reader.u8();
-  const issuer = readIssuer(reader.prefixed(limits.grantBytesMax), network);
+  const issuer = readIssuer(reader.prefixed(trustLimits.grantBytesMax), network);
   const signedAtMs = reader.u48();
   const subject = reader.bytes(authorBytes).slice();
   const read = readers[kind] ?? badFormat("a statement of unknown kind");
@@ -203,7 +204,7 @@ export function decodeGrant(bytes: Uint8Array, network: Uint8Array): Grant {
   const name = bytesKey(network) + bytesKey(statementHash(bytes));
   const known = verifiedGrants.get(name);
   if (known !== undefined) return known;
-  if (bytes.length > limits.grantBytesMax) badFormat("a grant over the limit");
+  if (bytes.length > trustLimits.grantBytesMax) badFormat("a grant over the limit");
   const statement = decodeStatement(bytes, network);
   if (statement.kind !== "grant") badFormat("not a grant");
   verifiedGrants.set(name, statement);
@@ -273,7 +274,7 @@ function writeTags(out: BinaryWriter, tags: Tags): void {
 }
 
 function readTags(reader: BinaryReader): Tags {
-  const list = new BinaryReader(reader.prefixed(limits.grantTagsBytesMax));
+  const list = new BinaryReader(reader.prefixed(trustLimits.grantTagsBytesMax));
   const tags: Record<string, string> = {};
   const names: string[] = [];
   while (list.remaining > 0) {

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { apiLimits } from "../../src/api/limits.ts";
 import { limits } from "../../src/core/limits.ts";
 import {
   ask,
@@ -138,7 +139,7 @@ test("an offer to upgrade and an expectation are answered like any request", asy
 });
 
 test("large bodies cannot take more than their share of memory together", async () => {
-  const bytes = limits.requestBodyBytesMax - 1;
+  const bytes = apiLimits.requestBodyBytesMax - 1;
   const begin = head(
     "POST /v1/kv/n HTTP/1.1",
     host,
@@ -170,7 +171,7 @@ test("large bodies cannot take more than their share of memory together", async 
 test("more sockets than the limit are dropped, and there is room again when they close", async () => {
   const sockets: Socket[] = [];
   const dropped = (): number => fixture.metrics.read()["control.sockets_dropped"] ?? 0;
-  for (let index = 0; index < limits.controlSocketsMax + 50; index++) {
+  for (let index = 0; index < apiLimits.controlSocketsMax + 50; index++) {
     const socket = connect(fixture.socketPath);
     socket.on("error", () => undefined);
     sockets.push(socket);

@@ -1,8 +1,8 @@
 import { get, type IncomingMessage } from "node:http";
 import { Compile } from "typebox/schema";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { apiLimits } from "../../src/api/limits.ts";
 import { LogRecord } from "../../src/features/admin/schema.ts";
-import { limits } from "../../src/core/limits.ts";
 import { ask, collect, type Fixture, startFixture } from "../support/api-server.ts";
 
 let fixture: Fixture;
@@ -65,7 +65,7 @@ test("streams over the limit are refused, and a place is free again when one end
     new Promise<IncomingMessage>((resolve, reject) => {
       get({ socketPath, path: "/v1/events/t", agent: false }, resolve).on("error", reject);
     });
-  const streams = await Promise.all(Array.from({ length: limits.streamsMax }, open));
+  const streams = await Promise.all(Array.from({ length: apiLimits.streamsMax }, open));
   expect(new Set(streams.map(({ statusCode }) => statusCode))).toEqual(new Set([200]));
   const oneMore = collect(client.stream("GET /v1/events/{topic}", { topic: "t" }));
   await expect(oneMore).rejects.toMatchObject({ code: "OVERLOADED" });

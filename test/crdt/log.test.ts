@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toHex } from "../../src/core/hex.ts";
-import { limits } from "../../src/core/limits.ts";
+import { crdtLimits } from "../../src/crdt/limits.ts";
 import { mergeClasses } from "../../src/state/entry.ts";
 import { liveKeys } from "../../src/state/list-keys.ts";
 import type { Write } from "../../src/state/write.ts";
@@ -69,7 +69,7 @@ describe("a log", () => {
         const at = nodes[node]!;
         if (what === "one") at.write(item());
         if (what === "some") at.writeBatch(...Array.from({ length: 20 }, () => item(700)));
-        if (what === "large") at.write(item(limits.logCheckpointBytesMax + 1));
+        if (what === "large") at.write(item(crdtLimits.logCheckpointBytesMax + 1));
         if (what === "compact") at.write(logCompact("k"));
         if (what === "take") at.take(nodes[1 - node]!);
       }
@@ -90,7 +90,7 @@ describe("a log", () => {
     a.write(logCompact("k"));
     const [entry, ...others] = a.live(logKeyRef(ns, "k"));
     expect(others).toEqual([]);
-    expect(entry!.body!.length).toBeLessThanOrEqual(limits.logCheckpointBytesMax);
+    expect(entry!.body!.length).toBeLessThanOrEqual(crdtLimits.logCheckpointBytesMax);
     expect(a.log()).toEqual(before);
     for (const bundle of a.bundles.toReversed()) b.state.ingest(bundle, somePeer, wallMs);
     expect(b.log()).toEqual(before);

@@ -5,6 +5,7 @@ import { describe, expect, test } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
 import { toHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
+import { crdtLimits } from "../../src/crdt/limits.ts";
 import { horizonAt, moveHorizon } from "../../src/state/deletions.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import {
@@ -163,7 +164,7 @@ describe("a record", () => {
 
   test("has a largest size, over which fields can only be removed", async () => {
     const [a, b] = twoNodes();
-    const large = "x".repeat(limits.recordBytesMax / 2);
+    const large = "x".repeat(crdtLimits.recordBytesMax / 2);
     change(a, { a1: large });
     change(b, { b1: large });
     await codedError(() => change(a, { a2: large }), "TOO_LARGE");
@@ -172,7 +173,7 @@ describe("a record", () => {
     await codedError(() => change(a, { a2: "" }), "TOO_LARGE");
     change(a, { b1: undefined });
     change(a, { a2: "" });
-    const many = Array.from({ length: limits.recordFieldsMax }, (_, n) => [`f${n}`, ""]);
+    const many = Array.from({ length: crdtLimits.recordFieldsMax }, (_, n) => [`f${n}`, ""]);
     change(a, Object.fromEntries(many) as Fields, "many");
     await codedError(() => change(a, { more: "" }, "many"), "TOO_LARGE");
   });

@@ -128,7 +128,7 @@ describe("init", () => {
     let interrupted = 0;
     for (let round = 0; round < 5; round++) {
       const dataDir = newDir();
-      const child = startChild("setup-child.ts", [dataDir]);
+      const child = startChild("daemon/setup-child.ts", [dataDir]);
       await child.line((line) => line === "ready");
       child.say("go");
       await new Promise((resolve) => setTimeout(resolve, round * 4));

@@ -4,6 +4,7 @@ import { bytesKey } from "../../src/core/codec.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { PeerId } from "../../src/core/ports.ts";
+import { gossipLimits } from "../../src/gossip/limits.ts";
 import {
   decodeBodyRequest,
   decodeBodyResponse,
@@ -80,7 +81,7 @@ describe("a body", () => {
     const harness = new Harness();
     const body = bodyOf(1);
     harness.want(body, ["a", "b"]);
-    harness.pass(limits.bodyResponseMs - 1);
+    harness.pass(gossipLimits.bodyResponseMs - 1);
     expect(harness.asked).toEqual(["a"]);
     harness.pass(10);
     expect(harness.asked).toEqual(["a", "b"]);
@@ -88,7 +89,7 @@ describe("a body", () => {
     harness.answer("b", body);
     harness.want(bodyOf(2), ["a", "b"]);
     expect(harness.asked.at(-1)).toBe("b");
-    harness.pass(limits.bodyRequestBackoffMs);
+    harness.pass(gossipLimits.bodyRequestBackoffMs);
     harness.want(bodyOf(3), ["a", "b"]);
     expect(harness.asked.at(-1)).toBe("a");
   });
@@ -120,7 +121,7 @@ describe("a body", () => {
     harness.want(bodyOf(1), ["a", "b"]);
     harness.answer("a", undefined);
     harness.answer("b", undefined);
-    harness.pass(limits.bodyResponseMs + 10);
+    harness.pass(gossipLimits.bodyResponseMs + 10);
     expect(harness.seen("done")).toMatchObject([{ body: undefined }]);
     expect(harness.seen("penalize")).toEqual([]);
   });
@@ -131,7 +132,7 @@ describe("a body", () => {
     harness.want(bodyOf(1, size), ["a"]);
     const [first] = encodeBodyResponse(bodyOf(1, size));
     harness.requests.onFrame("a", first!, harness.nowMs);
-    harness.pass(limits.bodyRequestMsMax + size / 256 + 10);
+    harness.pass(gossipLimits.bodyRequestMsMax + size / 256 + 10);
     expect(harness.seen("done")).toMatchObject([{ body: undefined }]);
     expect(harness.seen("reset").length).toBe(1);
   });
@@ -177,11 +178,13 @@ describe("room", () => {
     const harness = new Harness();
     let index = 0;
     while (harness.want(bodyOf(index), ["a"])) index++;
-    expect(index).toBe(limits.bodyRequestsPerPeerMax);
+    expect(index).toBe(gossipLimits.bodyRequestsPerPeerMax);
     while (harness.want(bodyOf(index, 1 << 20), ["b"])) index++;
-    expect(index - limits.bodyRequestsPerPeerMax).toBe(limits.bodyRequestsPerPeerBytesMax >> 20);
+    expect(index - gossipLimits.bodyRequestsPerPeerMax).toBe(
+      gossipLimits.bodyRequestsPerPeerBytesMax >> 20,
+    );
     for (let peer = 0; peer < 1_000; peer++) harness.want(bodyOf(++index, 1_000), [`p${peer}`]);
-    expect(harness.requests.size).toBe(limits.bodyRequestsMax);
+    expect(harness.requests.size).toBe(gossipLimits.bodyRequestsMax);
     harness.pass(60_000);
     expect(harness.requests.size).toBe(0);
     expect(harness.want(bodyOf(++index), ["c"])).toBe(true);
@@ -190,11 +193,11 @@ describe("room", () => {
   test("on the way is bounded to one peer and to all; what waits follows as answers come", () => {
     const harness = new Harness();
     for (let index = 0; index < 20; index++) harness.want(bodyOf(index), ["a"]);
-    expect(harness.asked.length).toBe(limits.bodyRequestsActivePerPeerMax);
+    expect(harness.asked.length).toBe(gossipLimits.bodyRequestsActivePerPeerMax);
     for (let peer = 0; peer < 50; peer++) harness.want(bodyOf(100 + peer), [`p${peer}`]);
-    expect(harness.asked.length).toBe(limits.bodyRequestsActiveMax);
+    expect(harness.asked.length).toBe(gossipLimits.bodyRequestsActiveMax);
     harness.answer("a", bodyOf(0));
-    expect(harness.asked.length).toBe(limits.bodyRequestsActiveMax + 1);
+    expect(harness.asked.length).toBe(gossipLimits.bodyRequestsActiveMax + 1);
   });
 });
 
@@ -205,19 +208,19 @@ describe("a kept body", () => {
     const given = (peer: PeerId, nowMs: number): boolean =>
       bodies.takeFor(peer, "x", nowMs) !== undefined;
     expect([given("a", 1), given("a", 2), given("b", 3)]).toEqual([true, false, true]);
-    expect(given("c", limits.messageCacheMs)).toBe(false);
+    expect(given("c", gossipLimits.messageCacheMs)).toBe(false);
     expect(bodies.bytes).toBe(0);
   });
 
   test("makes room for later ones", () => {
     const bodies = new MessageCache();
     for (let index = 0; index < 20; index++) bodies.put(`${index}`, bodyOf(index, 1 << 20), 0);
-    expect(bodies.bytes).toBe(limits.messageCacheBytesMax);
+    expect(bodies.bytes).toBe(gossipLimits.messageCacheBytesMax);
     expect(bodies.takeFor("a", "0", 1)).toBe(undefined);
     expect(bodies.takeFor("a", "19", 1)).toBeDefined();
-    for (let index = 0; index < limits.messageCacheMax + 9; index++)
+    for (let index = 0; index < gossipLimits.messageCacheMax + 9; index++)
       bodies.put(`s${index}`, bodyOf(1), 1);
-    expect(bodies.bytes).toBe(limits.messageCacheMax * 100);
+    expect(bodies.bytes).toBe(gossipLimits.messageCacheMax * 100);
   });
 });
 

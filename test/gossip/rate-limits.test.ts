@@ -1,6 +1,6 @@
 /** Rate limits per author and per sending peer. */
 import { expect, test } from "vitest";
-import { limits } from "../../src/core/limits.ts";
+import { gossipLimits } from "../../src/gossip/limits.ts";
 import { GossipRateLimiter } from "../../src/gossip/rate-limits.ts";
 import { makeBatch, register, testWriter } from "../state/fixture.ts";
 
@@ -16,9 +16,9 @@ test("gossip of one author has a rate, and so has a peer with all its authors", 
   const costly = 1 + 1 / 16;
   for (const nowMs of [0, 600_000]) {
     const ofAuthor = count((index) => limiter.admitAuthor(batch(index, nowMs), nowMs));
-    expect(ofAuthor).toBe(Math.floor(limits.authorGossipBurst / costly));
+    expect(ofAuthor).toBe(Math.floor(gossipLimits.authorGossipBurst / costly));
     const ofPeer = count(() => limiter.admitFrom("peer", 1, nowMs));
-    expect(ofPeer).toBe(Math.floor(limits.peerGossipBurst / costly));
+    expect(ofPeer).toBe(Math.floor(gossipLimits.peerGossipBurst / costly));
   }
   expect(limiter.admitFrom("another", 1, 600_000)).toBe(true);
 });

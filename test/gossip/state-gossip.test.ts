@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { sha256 } from "../../src/core/identity.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { ValidationResult } from "../../src/core/ports.ts";
+import { gossipLimits } from "../../src/gossip/limits.ts";
 import {
   decodeBatchAnnouncement,
   encodeBodyResponse,
@@ -168,7 +169,7 @@ describe("an announcement", () => {
     const a = startNode("a");
     const empty = peerOf(a, "empty", () => encodeBodyResponse(undefined));
     const other = peerOf(a, "other", () => encodeBodyResponse(undefined));
-    const count = (2 * limits.peerGossipBurst) / limits.unsentBodyTokens;
+    const count = (2 * gossipLimits.peerGossipBurst) / gossipLimits.unsentBodyTokens;
     const batches = Array.from({ length: count }, (_, index) =>
       announced(batchNow(a, 50, { value: `${index}` })),
     );

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import { limits } from "../../src/core/limits.ts";
 import type { LogLevel } from "../../src/core/ports.ts";
+import { hostLimits } from "../../src/host/limits.ts";
 import {
   createLog,
   type DaemonLog,
@@ -122,7 +122,7 @@ describe("what is kept", () => {
   test("limits the length of texts", async () => {
     const logs = create();
     logs.log.info("m".repeat(10_000_000), { text: "f".repeat(10_000_000) });
-    expect(lines[0]?.length).toBeLessThan(3 * limits.logTextCharsMax);
+    expect(lines[0]?.length).toBeLessThan(3 * hostLimits.logTextCharsMax);
   });
 });
 
@@ -184,12 +184,12 @@ describe("followers", () => {
     const first = iterator.next();
     logs.log.info("first");
     await first;
-    for (let index = 0; index < limits.logFollowerRecordsMax + 7; index++)
+    for (let index = 0; index < hostLimits.logFollowerRecordsMax + 7; index++)
       logs.log.info(`${index}`);
     const records: LogRecord[] = [];
     while (records.at(-1)?.level !== "warn")
       records.push((await iterator.next()).value as LogRecord);
-    expect(records).toHaveLength(limits.logFollowerRecordsMax + 1);
+    expect(records).toHaveLength(hostLimits.logFollowerRecordsMax + 1);
     expect(records.at(-1)).toMatchObject({ component: "log", fields: { dropped: 7 } });
     logs.log.info("again");
     expect((await iterator.next()).value).toMatchObject({ message: "again" });

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { limits } from "../../src/core/limits.ts";
 import { getRegister } from "../../src/crdt/register.ts";
+import { stateLimits } from "../../src/state/limits.ts";
 import { honestNodes, siege, type SiegeReport } from "./hostile-majority.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-siege-"));
@@ -71,7 +71,7 @@ describe("honest nodes under siege", () => {
   test("show nothing of the future, and hold little of it", () => {
     for (const [index, { state }] of report.arena.honest.entries()) {
       expect(state.quarantined).toBeGreaterThan(0);
-      expect(state.quarantined * 4_096).toBeLessThan(limits.quarantinePerPeerBytesMax);
+      expect(state.quarantined * 4_096).toBeLessThan(stateLimits.quarantinePerPeerBytesMax);
       expect(values(index).get("contested")).toBe("1");
       expect(values(index).get("far future and far past 0/at 1")).toBe("v");
     }

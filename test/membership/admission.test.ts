@@ -2,8 +2,8 @@ import { equals } from "uint8arrays/equals";
 import { expect, onTestFinished, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { type Identity, identityFromSeed, sha256 } from "../../src/core/identity.ts";
-import { limits } from "../../src/core/limits.ts";
 import { systemClock } from "../../src/host/system.ts";
+import { membershipLimits } from "../../src/membership/limits.ts";
 import { GateSession } from "../../src/trust/gate.ts";
 import {
   encodeJoinRequest,
@@ -92,7 +92,7 @@ test("requests with expired tickets make room for others", async () => {
   const expired = ticket(network.id, -1);
   const valid = ticket(network.id, 60_000);
   admission.roster.add([expired.invitation, valid.invitation]);
-  for (let n = 0; n < limits.joinRequestsKeptMax; n++) {
+  for (let n = 0; n < membershipLimits.joinRequestsKeptMax; n++) {
     const newcomer = keyOf(`late ${n}`);
     const value = { kind: "bytes", bytes: encodeJoinRequest(expired.request(newcomer)) } as const;
     await node.write("sys", [registerEntry(keyFor(newcomer), value)]);

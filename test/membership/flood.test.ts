@@ -1,6 +1,6 @@
 /** Limits on what a neighbour can make a node do. They are small here, since each record of the test costs a signature. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { limits } from "../../src/core/limits.ts";
+import { membershipLimits } from "../../src/membership/limits.ts";
 import {
   decodeProbeFrame,
   encodeMemberUpdate,
@@ -11,12 +11,12 @@ import {
 import { identityOf, network, sees, Cluster, type ClusterNode } from "./memory-cluster.ts";
 
 const updatesBurst = 60;
-const realLimits = { ...limits };
+const realLimits = { ...membershipLimits };
 beforeAll(() => {
-  Object.assign(limits, { memberUpdatesBurst: updatesBurst, unlistedMembersMax: 20 });
+  Object.assign(membershipLimits, { memberUpdatesBurst: updatesBurst, unlistedMembersMax: 20 });
 });
 afterAll(() => {
-  Object.assign(limits, realLimits);
+  Object.assign(membershipLimits, realLimits);
 });
 
 const recordOf = (who: ClusterNode, incarnation: number): MemberRecord =>

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
 import { limits } from "../../src/core/limits.ts";
+import { membershipLimits } from "../../src/membership/limits.ts";
 import { MemberList } from "../../src/membership/members.ts";
 import {
   decodeMetadata,
@@ -71,7 +72,7 @@ describe("member metadata", () => {
     const bytes = (value: object): Uint8Array => encodeUtf8(JSON.stringify(value));
     const written = JSON.parse(decodeUtf8(encodeMetadata(metadata, bytes(before))));
     expect(written).toEqual({ ...stored, region: { a: [1] } });
-    const much = { ...before, region: "x".repeat(limits.metadataUnknownBytesMax) };
+    const much = { ...before, region: "x".repeat(membershipLimits.metadataUnknownBytesMax) };
     expect(encodeMetadata(metadata, bytes(much))).toEqual(encodeMetadata(metadata));
     expect(encodeMetadata(metadata, encodeUtf8("no card"))).toEqual(encodeMetadata(metadata));
   });

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CoterieError } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
+import { membershipLimits } from "../../src/membership/limits.ts";
 import {
   decodeMemberUpdate,
   decodeProbeFrame,
@@ -103,7 +104,7 @@ describe("member updates and probe frames", () => {
     const full = {
       kind: "pushPull",
       isRequest: true,
-      updates: Array.from({ length: limits.memberUpdatesPerFrameMax }, () => item),
+      updates: Array.from({ length: membershipLimits.memberUpdatesPerFrameMax }, () => item),
     } as const;
     expect(encodeProbeFrame(full).length).toBeLessThanOrEqual(limits.syncFrameBytesMax);
     const over = encodeProbeFrame({ ...full, updates: [...full.updates, item] });

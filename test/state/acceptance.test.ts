@@ -1,9 +1,9 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { CoterieError } from "../../src/core/errors.ts";
 import { peerIdOf } from "../../src/core/ids.ts";
-import { limits } from "../../src/core/limits.ts";
 import type { Store } from "../../src/core/ports.ts";
 import { openLmdbStore } from "../../src/host/store/lmdb-store.ts";
+import { stateLimits } from "../../src/state/limits.ts";
 import { Quarantine } from "../../src/state/quarantine.ts";
 import { verifyBundle } from "../../src/state/bundle.ts";
 import { mergeClasses } from "../../src/state/entry.ts";
@@ -180,9 +180,9 @@ describe("the quarantine", () => {
   const bodyBytes = 200_000;
   const [sample] = bundles("author", bodyBytes);
   const fits = (limit: number): number => Math.floor(limit / sample!.bundle().length);
-  const perAuthor = fits(limits.quarantinePerAuthorBytesMax);
-  const perPeer = fits(limits.quarantinePerPeerBytesMax);
-  const inAll = fits(limits.quarantineBytesMax);
+  const perAuthor = fits(stateLimits.quarantinePerAuthorBytesMax);
+  const perPeer = fits(stateLimits.quarantinePerPeerBytesMax);
+  const inAll = fits(stateLimits.quarantineBytesMax);
 
   /** What many authors can bring in through one peer. */
   function fillFrom(quarantine: Quarantine, peer: string): number {
@@ -228,7 +228,7 @@ describe("the quarantine", () => {
   test("holds few of even the smallest bundles, since each is looked at when time passes", () => {
     const quarantine = new Quarantine();
     const count = fill(quarantine, bundles("author", 1), "peer");
-    expect(count).toBe(limits.quarantinePerAuthorBytesMax / 4096);
+    expect(count).toBe(stateLimits.quarantinePerAuthorBytesMax / 4096);
   });
 
   test("says when it is full, and blames nobody", () => {

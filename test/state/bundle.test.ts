@@ -4,10 +4,10 @@ import { concatBytes, encodeUtf8, BinaryWriter } from "../../src/core/codec.ts";
 import { toHex } from "../../src/core/hex.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import { peerIdOf } from "../../src/core/ids.ts";
-import { limits } from "../../src/core/limits.ts";
 import { encodeBundle, verifyBundle } from "../../src/state/bundle.ts";
 import { encodeEntry, type Entry } from "../../src/state/entry.ts";
 import { headerHash, zeroHash } from "../../src/state/header.ts";
+import { stateLimits } from "../../src/state/limits.ts";
 import { codedError } from "../support/coded-error.ts";
 import { leafSet, makeBatch, network, register, stampOf, testWriter, wallMs } from "./fixture.ts";
 import { batchOf, somePlan } from "./hostile-entries.ts";
@@ -157,7 +157,7 @@ describe("a header is refused", () => {
       { stamp: 2n ** 64n - 2n },
       { seq: 2n ** 64n - 1n, prev: anyPrev },
       { namespace: "n".repeat(63) },
-      { capability: new Uint8Array(limits.capabilityBytesMax) },
+      { capability: new Uint8Array(stateLimits.capabilityBytesMax) },
     ]) {
       const batch = makeBatch({ writer: alice, entries: numbered(1), ...patch });
       expect(verifyBundle(batch.bundle(), network).entries).toHaveLength(1);
@@ -170,7 +170,7 @@ describe("an entry is judged alone:", () => {
     ["bytes that are no entry", encodeUtf8("no entry")],
     ["an entry against the rules of its class", encodeEntry({ ...register("k"), context: [] })],
     ["an entry of nothing", new Uint8Array(0)],
-    ["an oversize entry", new Uint8Array(limits.entryBytesMax + 1)],
+    ["an oversize entry", new Uint8Array(stateLimits.entryBytesMax + 1)],
   ])("%s", (_name, bad) => {
     const batch = makeBatch({
       writer: alice,

@@ -4,6 +4,7 @@ import { encodeUtf8, BinaryWriter } from "../../src/core/codec.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
 import { decodeEntry, encodeEntry, type Entry, entryProblem } from "../../src/state/entry.ts";
+import { stateLimits } from "../../src/state/limits.ts";
 import { codedError } from "../support/coded-error.ts";
 import { stampOf, testWriter, wallMs, writerBytesOf } from "./fixture.ts";
 
@@ -152,10 +153,10 @@ test("the largest entry of the rules is accepted, and is within the limit of an 
     epoch: stamp,
     context: decodeEntry(contextOf([...Array(limits.contextWritersMax).keys()])).context,
     range: { from: 1n, to: 2n },
-    unknownFields: fieldsOf([2 ** 53 - 1, new Uint8Array(limits.unknownFieldsBytesMax - 10)]),
+    unknownFields: fieldsOf([2 ** 53 - 1, new Uint8Array(stateLimits.unknownFieldsBytesMax - 10)]),
   };
   const bytes = encodeEntry(entry);
-  expect(entry.unknownFields!.length).toBe(limits.unknownFieldsBytesMax);
-  expect(bytes.length).toBeLessThanOrEqual(limits.entryBytesMax);
+  expect(entry.unknownFields!.length).toBe(stateLimits.unknownFieldsBytesMax);
+  expect(bytes.length).toBeLessThanOrEqual(stateLimits.entryBytesMax);
   expect(decodeEntry(bytes)).toEqual(entry);
 });

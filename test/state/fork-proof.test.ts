@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
-import { limits } from "../../src/core/limits.ts";
 import { verifyBundle } from "../../src/state/bundle.ts";
 import type { Entry } from "../../src/state/entry.ts";
 import { forkProofEntry, forkProofKey } from "../../src/state/fork-proof.ts";
+import { stateLimits } from "../../src/state/limits.ts";
 import { makeBatch, network, register, stampOf, testWriter, wallMs } from "./fixture.ts";
 import { ForkingNode, settle } from "./forking-node.ts";
 
@@ -58,7 +58,7 @@ describe("an equivocator", () => {
 
   test("costs a node one proof a writer, and some an author at most", () => {
     const node = new ForkingNode("a");
-    for (let nonce = 1; nonce <= 2 * limits.forkProofsPerAuthorMax; nonce++) {
+    for (let nonce = 1; nonce <= 2 * stateLimits.forkProofsPerAuthorMax; nonce++) {
       const writer = testWriter("mallory", nonce);
       for (let round = 0; round < 3; round++) {
         const keys = [`${nonce} ${round} x`, `${nonce} ${round} y`];
@@ -66,7 +66,7 @@ describe("an equivocator", () => {
         node.recordForks();
       }
     }
-    expect(node.proofs()).toHaveLength(limits.forkProofsPerAuthorMax);
+    expect(node.proofs()).toHaveLength(stateLimits.forkProofsPerAuthorMax);
     expect(node.fork("mallory")).toBe("equivocator");
   });
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { limits } from "../../src/core/limits.ts";
 import type { Store } from "../../src/core/ports.ts";
+import { stateLimits } from "../../src/state/limits.ts";
 import { Scrubber } from "../../src/state/scrubber.ts";
 import { virtualClock } from "../host/net/fixture.ts";
 import { memoryStore } from "../support/memory-store.ts";
@@ -8,7 +8,7 @@ import { silentLog } from "../support/silent-log.ts";
 
 test("the whole store is read once a day, a little at a time, also after an error", async () => {
   const store = memoryStore();
-  const rowBytes = limits.scrubBytes / 4;
+  const rowBytes = stateLimits.scrubBytes / 4;
   store.transaction((tx) => {
     for (let row = 1; row <= 100; row++) tx.put(Uint8Array.of(row), new Uint8Array(rowBytes));
   });
@@ -31,7 +31,7 @@ test("the whole store is read once a day, a little at a time, also after an erro
   const scrubber = new Scrubber({ store: watched, clock, log });
   scrubber.start();
   const rowsRead = (): number => reads.reduce((sum, rows) => sum + rows, 0);
-  const nextDay = () => clock.pass(limits.scrubIntervalMs + 100 * limits.scrubPauseMs);
+  const nextDay = () => clock.pass(stateLimits.scrubIntervalMs + 100 * stateLimits.scrubPauseMs);
 
   await nextDay();
   expect(rowsRead()).toBe(100);

@@ -1,7 +1,7 @@
 /** The size of the store follows what lives in it, not what was ever written. */
 import { describe, expect, test } from "vitest";
-import { limits } from "../../src/core/limits.ts";
 import type { Store } from "../../src/core/ports.ts";
+import { stateLimits } from "../../src/state/limits.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { seededRandom } from "../support/seeded-random.ts";
 import { openState, register, wallMs } from "./fixture.ts";
@@ -17,11 +17,11 @@ describe("history leaves nothing behind", () => {
   test("after thousands of writes to one key", () => {
     const store = memoryStore();
     const state = openState(store);
-    const rows = Array.from({ length: 3 * limits.ownHeadersKept }, (_, count) => {
+    const rows = Array.from({ length: 3 * stateLimits.ownHeadersKept }, (_, count) => {
       state.write([{ namespace: "default", entries: [register("k", `${count}`)] }], wallMs + count);
       return sizeOf(store).rows;
     });
-    expect(rows.at(-1)).toBe(rows[limits.ownHeadersKept]);
+    expect(rows.at(-1)).toBe(rows[stateLimits.ownHeadersKept]);
   });
 
   test("but one row for each writer, when the store was moved", () => {

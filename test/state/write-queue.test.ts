@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { limits } from "../../src/core/limits.ts";
+import { stateLimits } from "../../src/state/limits.ts";
 import { type FlushResult, type QueuedEntry, WriteBatcher } from "../../src/state/write-queue.ts";
 
 const KiB = 1024;
@@ -222,10 +223,10 @@ describe("the queue of writes", () => {
     const one = (bytes: number): QueuedEntry<Named>[] => [
       { entry: { request: 0, part: 0 }, keyId: "k", allowsDuplicates: false, bytes },
     ];
-    expect(queue.add(0, "a", one(limits.writeQueueBytesMax * 2))).toBe(true);
+    expect(queue.add(0, "a", one(stateLimits.writeQueueBytesMax * 2))).toBe(true);
     expect(queue.add(1, "a", one(1))).toBe(false);
     flushAll(queue);
-    expect(queue.add(2, "a", one(limits.writeQueueBytesMax - 1))).toBe(true);
+    expect(queue.add(2, "a", one(stateLimits.writeQueueBytesMax - 1))).toBe(true);
     expect(queue.add(3, "a", one(1))).toBe(true);
     expect(queue.add(4, "a", one(1))).toBe(false);
   });

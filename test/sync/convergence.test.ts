@@ -1,6 +1,6 @@
 /** The law of the room: whatever the states, the interleaving and the losses, nodes that can talk end up equal. */
 import { describe, expect, test as plain } from "vitest";
-import { limits } from "../../src/core/limits.ts";
+import { syncLimits } from "../../src/sync/limits.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";
 import { fc, test } from "./property.ts";
 import { stampOf } from "./reference-replica.ts";
@@ -66,7 +66,7 @@ test(
     world.breaks = 0;
     world.connectAll();
     expect(world.runUntil(() => world.equal(), 120_000)).toBe(true);
-    expect(world.runUntil(() => quiet(world), 2 * limits.syncSessionMsMax)).toBe(true);
+    expect(world.runUntil(() => quiet(world), 2 * syncLimits.syncSessionMsMax)).toBe(true);
     for (const node of world.nodes) expect(node.seen("penalize")).toEqual([]);
   },
 );

@@ -1,9 +1,9 @@
 /** An attacker can craft entries with colliding fingerprints; hash checks find and repair the difference. */
 import { describe, expect, test } from "vitest";
-import { limits } from "../../src/core/limits.ts";
 import type { Bound } from "../../src/core/ports.ts";
 import { rangeHash } from "../../src/sync/corruption-checker.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
+import { syncLimits } from "../../src/sync/limits.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";
 import { stampOf } from "./reference-replica.ts";
 import { digest, others, ScriptedPeer } from "./scripted-peer.ts";
@@ -57,8 +57,8 @@ describe("a hash check", () => {
   });
 
   test("continues where the last one stopped, in bounded ranges", () => {
-    const slices = limits.syncHashCheckRanges;
-    const entries = limits.syncHashCheckEntries * (slices + 1);
+    const slices = syncLimits.syncHashCheckRanges;
+    const entries = syncLimits.syncHashCheckEntries * (slices + 1);
     const world = collided(entries, []);
     world.run(4 * minute);
     const asked = world.sent.flatMap(({ frame, from, session }) =>
@@ -68,7 +68,7 @@ describe("a hash check", () => {
     const [first = [], second = []] = [...bySession.values()];
     expect(first.length).toBe(slices);
     expect(second[0]?.from).toEqual(first.at(-1)?.to);
-    expect(asked.every(({ count }) => count <= limits.syncHashCheckEntries)).toBe(true);
+    expect(asked.every(({ count }) => count <= syncLimits.syncHashCheckEntries)).toBe(true);
     expect(new Set(asked.map(({ salt }) => salt.join())).size).toBe(bySession.size);
   });
 

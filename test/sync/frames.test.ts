@@ -4,6 +4,7 @@ import { fromHex, toHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
 import { rootHashOf } from "../../src/sync/digests.ts";
 import { decodeFrame, encodeFrame, type Frame, negentropyBytesMax } from "../../src/sync/frames.ts";
+import { syncLimits } from "../../src/sync/limits.ts";
 import { BundleAssembler, bundlesToFrames } from "../../src/sync/transfer.ts";
 import { codedError } from "../support/coded-error.ts";
 import { bytes, frames } from "./arbitraries.ts";
@@ -77,7 +78,7 @@ plain("the largest of each frame fits", () => {
     {
       kind: "hello",
       wallMs: 2 ** 48 - 1,
-      digests: Array.from({ length: limits.syncShardsMax }, (_, index) => ({
+      digests: Array.from({ length: syncLimits.syncShardsMax }, (_, index) => ({
         shard: `${"n".repeat(limits.namespaceBytesMax - 3)}${100 + index}`,
         count: Number.MAX_SAFE_INTEGER,
         fingerprint,
@@ -90,12 +91,12 @@ plain("the largest of each frame fits", () => {
         equalMs: 2 ** 48 - 1,
         outdated: true,
         horizon: 2n ** 64n - 1n,
-        versions: Array.from({ length: limits.syncVersionsMax }, (_, index) => ({
+        versions: Array.from({ length: syncLimits.syncVersionsMax }, (_, index) => ({
           writer: new Uint8Array(40).with(0, index >> 8).with(1, index & 0xff),
           stamp: 2n ** 64n - 1n,
         })),
       },
-      refusals: Array.from({ length: limits.syncRefusalsMax }, () => {
+      refusals: Array.from({ length: syncLimits.syncRefusalsMax }, () => {
         return { author: new Uint8Array(32), deletions: true };
       }),
     },
@@ -103,7 +104,7 @@ plain("the largest of each frame fits", () => {
     {
       kind: "want",
       shard,
-      indexes: Array.from({ length: limits.syncIdsPerFrameMax }, (_, index) => index),
+      indexes: Array.from({ length: syncLimits.syncIdsPerFrameMax }, (_, index) => index),
     },
   ];
   for (const frame of full) {

@@ -3,6 +3,7 @@ import { describe, expect, test as plain } from "vitest";
 import { errorCodes } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
 import { encodeFrame } from "../../src/sync/frames.ts";
+import { syncLimits } from "../../src/sync/limits.ts";
 import { decodeMessage, MessageWriter } from "../../src/sync/negentropy.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 import { frames } from "./arbitraries.ts";
@@ -142,7 +143,7 @@ describe("faults are charged and end the session", () => {
       scripted.frame(-1, { kind: "data", parts, more: false });
     }
     expect(scripted.aborted(-1)).toBe("REFUSED");
-    const most = limits.syncWindowBytes + limits.syncBundleBytesMax;
+    const most = syncLimits.syncWindowBytes + limits.syncBundleBytesMax;
     expect(count * 64 * bundle.length).toBeLessThan(most + 65 * bundle.length);
   });
 
@@ -185,7 +186,7 @@ describe("peers that give nothing", () => {
       scripted.frame(1, { ...frame, message: message.finish() });
     }
     expect(scripted.lastSent(1)).toMatchObject({ kind: "close", reason: "different" });
-    expect(scripted.sent(1).length).toBeLessThan(limits.syncUnproductiveRoundsMax + 4);
+    expect(scripted.sent(1).length).toBeLessThan(syncLimits.syncUnproductiveRoundsMax + 4);
     expect(scripted.seen("sessionEnded")[0]?.report.equal).toBe(false);
   });
 
@@ -235,7 +236,7 @@ describe("peers that give nothing", () => {
     const scripted = new ScriptedPeer();
     for (let session = -1; session >= -5; session--) scripted.accept(session, peer);
     expect(scripted.seen("abort").map(({ session }) => session)).toEqual([-3, -4, -5]);
-    scripted.pass(limits.syncAnswerMs);
+    scripted.pass(syncLimits.syncAnswerMs);
     expect(scripted.seen("abort").length).toBe(5);
     expect(scripted.sync.status()).toMatchObject({ sessions: 0, active: 0 });
   });
@@ -272,7 +273,7 @@ describe("peers that give nothing", () => {
     scripted.accept(-100, last);
     scripted.hello(-100, { main: digest(7) });
     expect(scripted.lastSent(-100).kind).toBe("hello");
-    expect(scripted.sync.status().active).toBeLessThanOrEqual(limits.syncSessionsMax);
+    expect(scripted.sync.status().active).toBeLessThanOrEqual(syncLimits.syncSessionsMax);
     expect(scripted.seen("penalize")).toEqual([]);
   });
 

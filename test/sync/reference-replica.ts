@@ -12,6 +12,7 @@ import {
 import { sha256 } from "../../src/core/identity.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { Bound, IngestResult, PeerId, Replica, SyncItem } from "../../src/core/ports.ts";
+import { stateLimits } from "../../src/state/limits.ts";
 
 export type ReferenceEntry = {
   readonly shard: string;
@@ -229,7 +230,7 @@ function decodeBundle(bundle: Uint8Array): Stored[] | undefined {
     reader.bytes(headerFiller);
     const count = reader.varint();
     const entries: Stored[] = [];
-    while (entries.length < count) entries.push(stored(reader.prefixed(limits.entryBytesMax)));
+    while (entries.length < count) entries.push(stored(reader.prefixed(stateLimits.entryBytesMax)));
     reader.end();
     return entries;
   } catch {

@@ -1,9 +1,9 @@
 /** What a session between two honest nodes does, and what it costs. */
 import { describe, expect, test } from "vitest";
-import { limits } from "../../src/core/limits.ts";
 import type { Frame } from "../../src/sync/frames.ts";
 import { endBound } from "../../src/state/tables.ts";
 import { sessionBound } from "../../src/sync/hello.ts";
+import { syncLimits } from "../../src/sync/limits.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";
 import { encodeEntry, stampOf } from "./reference-replica.ts";
 import { digest, others, ScriptedPeer } from "./scripted-peer.ts";
@@ -197,7 +197,7 @@ describe("limits", () => {
         return world.equal();
       }, 60_000),
     ).toBe(true);
-    expect(most).toBe(limits.syncSessionsMax);
+    expect(most).toBe(syncLimits.syncSessionsMax);
     const busy = world.sent.filter(
       ({ frame }) => frame.kind === "close" && frame.reason === "busy",
     );
@@ -212,7 +212,7 @@ describe("limits", () => {
       world.bytesPerMs = 8;
       world.connect(a, b);
       expect(world.runUntil(() => world.equal(), 5 * 60_000)).toBe(true);
-      expect(world.nowMs).toBeGreaterThan(limits.syncSessionMsMax);
+      expect(world.nowMs).toBeGreaterThan(syncLimits.syncSessionMsMax);
       const codes = a.seen("sessionEnded").map(({ report }) => report.code);
       expect(codes.every((code) => code === undefined)).toBe(true);
     }

@@ -134,7 +134,7 @@ export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals)
   return members.length > 0;
 }
 
-/** A daemon first finishes its work, see `limits.shutdownDrainMs`. */
+/** A daemon first finishes its work, see `adminLimits.shutdownDrainMs`. */
 const exitTimeoutMs = 11_000;
 const killTimeoutMs = 5_000;
 const pauseTimeoutMs = 5_000;

@@ -5,8 +5,10 @@
  * at last every node stands still now and then, and nobody is dead.
  */
 import { limits } from "../../../src/core/limits.ts";
+import { netLimits } from "../../../src/host/net/limits.ts";
 import type { MemberStatus } from "../../../src/membership/effects.ts";
 import { Prng } from "../../../sim/prng.ts";
+import { membershipLimits } from "../../../src/membership/limits.ts";
 import { costs } from "./costs.ts";
 import { Lives } from "./detectors.ts";
 import { join } from "./join.ts";
@@ -59,7 +61,10 @@ export type DetectResult = {
 
 /** Whatever the size: a probe's interval, its answer, the help of others, and the time to refute. */
 export const boundMs =
-  limits.probeIntervalMs + limits.probeAnswerMs + limits.indirectProbeMs + limits.suspicionMs;
+  limits.probeIntervalMs +
+  membershipLimits.probeAnswerMs +
+  membershipLimits.indirectProbeMs +
+  membershipLimits.suspicionMs;
 
 const settleMs = 5_000;
 const betweenMs = 9_000;
@@ -124,7 +129,7 @@ class Detection {
     const vanished = this.#noticed(this.#victims.slice(victims), (victim) => {
       this.#world.kill(victim);
       for (const other of this.#world.neighbours(victim)) {
-        const pingMs = this.#prng.float() * limits.pingIntervalMs + limits.pingTimeoutMs;
+        const pingMs = this.#prng.float() * netLimits.pingIntervalMs + netLimits.pingTimeoutMs;
         this.#lose(victim, other, pingMs);
       }
     });

@@ -11,6 +11,7 @@ import type {
   DetectorInput,
   MemberStatus,
 } from "../../../src/membership/effects.ts";
+import { membershipLimits } from "../../../src/membership/limits.ts";
 import {
   encodeProbeFrame,
   type MemberRecord,
@@ -91,8 +92,8 @@ export class Lives {
         this.#tell(node, other, [statements[other]!]);
       }
       const [teller = node] = world.neighbours(node);
-      for (let at = 0; at < others.length; at += limits.memberUpdatesPerFrameMax) {
-        const part = others.slice(at, at + limits.memberUpdatesPerFrameMax);
+      for (let at = 0; at < others.length; at += membershipLimits.memberUpdatesPerFrameMax) {
+        const part = others.slice(at, at + membershipLimits.memberUpdatesPerFrameMax);
         this.#tell(
           node,
           teller,

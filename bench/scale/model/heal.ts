@@ -2,7 +2,7 @@
  * How long a group that was split in two halves takes to become one again: real states and the real reconciliation, no
  * gossip. Both halves have written; the connections between them come back as lost ones are redialled.
  */
-import { limits } from "../../../src/core/limits.ts";
+import { netLimits } from "../../../src/host/net/limits.ts";
 import { stateHash, stateFingerprint } from "../../../src/state/fingerprints.ts";
 import { makeBatch, openState, register, testWriter, wallMs } from "../../../test/state/fixture.ts";
 import { memoryStore } from "../../../test/support/memory-store.ts";
@@ -88,7 +88,7 @@ export function runHeal(options: HealOptions): HealResult {
   const healedMs = world.nowMs;
   const before = world.traffic("sync").bytes;
   for (const [dialler, other] of cut) {
-    const redialMs = prng.float() * limits.reconnectBackoffSoonMs;
+    const redialMs = prng.float() * netLimits.reconnectBackoffSoonMs;
     world.agenda.after(redialMs, () => world.connect(dialler, other));
   }
   world.agenda.run(healMs);

@@ -1,4 +1,4 @@
-import { limits } from "../../../src/core/limits.ts";
+import { configLimits } from "../../../src/config/limits.ts";
 import type { Prng } from "../../../sim/prng.ts";
 import { randomGraph } from "./graph.ts";
 import type { World } from "./world.ts";
@@ -13,7 +13,7 @@ export function join(
   prng: Prng,
   isMade: (dialler: number, other: number) => boolean = () => true,
 ): void {
-  const options = { wanted: limits.connectionsWanted, max: limits.connectionsMax };
+  const options = { wanted: configLimits.connectionsWanted, max: configLimits.connectionsMax };
   const allMs = Math.min(world.size * joinMs, joinMsMax);
   for (const [dialler, other] of randomGraph(world.size, options, prng)) {
     const atMs = ((dialler + prng.float()) / world.size) * allMs;

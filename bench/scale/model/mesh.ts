@@ -4,6 +4,7 @@
  * gossip. A message is judged before it is relayed. All nodes subscribe, and scores are left out: nobody misbehaves.
  */
 import { limits } from "../../../src/core/limits.ts";
+import { netLimits } from "../../../src/host/net/limits.ts";
 import { type Costs, rpcBytes, wire } from "./costs.ts";
 import type { World } from "./world.ts";
 
@@ -69,7 +70,7 @@ export class Mesh {
     if (known !== undefined) return known;
     const message = { data, seenMs: new Float64Array(size).fill(Number.NaN), copies: 0 };
     this.#messages.set(id, message);
-    this.#deps.world.agenda.at(nowMs + limits.gossipSeenMs, () => this.#messages.delete(id));
+    this.#deps.world.agenda.at(nowMs + netLimits.gossipSeenMs, () => this.#messages.delete(id));
     return message;
   }
 

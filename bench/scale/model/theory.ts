@@ -1,5 +1,6 @@
 /** What the literature lets one expect of a group of `nodes`. */
 import { limits } from "../../../src/core/limits.ts";
+import { membershipLimits } from "../../../src/membership/limits.ts";
 import { costs, waits } from "./costs.ts";
 
 /**
@@ -39,6 +40,9 @@ export function hopMs(linkMs: number, peers: number): number {
  */
 export function swimMs(): number {
   const period = limits.probeIntervalMs;
-  const sure = limits.probeAnswerMs + limits.indirectProbeMs + limits.suspicionMs;
+  const sure =
+    membershipLimits.probeAnswerMs +
+    membershipLimits.indirectProbeMs +
+    membershipLimits.suspicionMs;
   return (Math.E / (Math.E - 1)) * period + sure;
 }

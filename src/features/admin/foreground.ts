@@ -1,6 +1,5 @@
 /** The process of `coterie up`: a node with what belongs to a process, namely signals, exception handlers, V8's flags and stderr. */
 import { exitCodes, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { NodeOptions, OpenNode, ReadyInfo } from "../../daemon/node-options.ts";
 import { collectBuffersEarly, collectGarbage } from "../../host/process/heap.ts";
 import {
@@ -10,6 +9,7 @@ import {
 import { watchParentProcess, watchSignals } from "../../host/process/signals.ts";
 import { SleepWatcher } from "../../host/sleep-watcher.ts";
 import { systemClock } from "../../host/system.ts";
+import { adminLimits } from "./limits.ts";
 
 type ProcessOptions = Omit<NodeOptions, "log" | "onShutdown" | "onRestart" | "onFailure"> & {
   /** Stop when standard input ends before it said `release`. */
@@ -45,7 +45,7 @@ export async function runUntilStopped(
   let sleepWatcher: SleepWatcher | undefined;
   try {
     const { openNode } = await import("../../daemon/daemon.ts");
-    let drainMs: number = limits.shutdownDrainMs;
+    let drainMs: number = adminLimits.shutdownDrainMs;
     let restarts = false;
     const onShutdown = (withinMs: number, isRestart = false): void => {
       drainMs = withinMs;
@@ -86,7 +86,7 @@ export async function runUntilStopped(
         // systemd counts from here, and expects the process to end
         if (!restarts) void notify(node, "STOPPING=1");
       }
-      const cancelForce = systemClock.after(limits.shutdownMs, () => force("the deadline"));
+      const cancelForce = systemClock.after(adminLimits.shutdownMs, () => force("the deadline"));
       await node.stop();
       cancelForce();
       if (typeof end === "string") return restarts ? "restart" : exitCodes.ok;

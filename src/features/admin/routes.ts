@@ -18,6 +18,7 @@ import { type DoctorCheckResult, runDoctor } from "../health/doctor.ts";
 import { healthFacts, memberFacts, refusalOf } from "../health/health-facts.ts";
 import { incompatibleMembers, judgeHealth } from "../health/health.ts";
 import { quotaProblems } from "../health/quota.ts";
+import { adminLimits } from "./limits.ts";
 import {
   ConfigReload,
   ConfigView,
@@ -64,7 +65,7 @@ export function adminRoutes(context: FeatureContext) {
       query: ShutdownQuery,
       response: { as: "json", schema: Ok },
       whileDraining: true,
-      handle: async ({ query: { drainMs = limits.shutdownDrainMs, restart = false } }) => {
+      handle: async ({ query: { drainMs = adminLimits.shutdownDrainMs, restart = false } }) => {
         if (restart) await daemon.restart(drainMs);
         else daemon.shutdown(drainMs);
         return jsonReply({ ok: true });

@@ -8,6 +8,7 @@ import {
   ServicesSummary,
 } from "../../api/schema.ts";
 import { limits } from "../../core/limits.ts";
+import { adminLimits } from "./limits.ts";
 
 const Ms = Type.Number({ minimum: 0 });
 const NullableMs = Type.Union([Type.Number(), Type.Null()]);
@@ -142,8 +143,8 @@ export const ShutdownQuery = Type.Object(
     drainMs: Type.Optional(
       Type.Integer({
         minimum: 0,
-        maximum: limits.shutdownDrainMsMax,
-        description: `time for work that is under way, ${limits.shutdownDrainMs} by default`,
+        maximum: adminLimits.shutdownDrainMsMax,
+        description: `time for work that is under way, ${adminLimits.shutdownDrainMs} by default`,
       }),
     ),
     restart: Type.Optional(Type.Boolean({ description: "start the program again" })),

@@ -4,9 +4,9 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanDuration } from "../../cli/format.ts";
 import { cannotRestartError, stopsOnlyAtOnce } from "../../compat/older-daemon.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import { lockHolder } from "../../host/data-dir/lock.ts";
 import { waitForExit } from "../../host/process/process-exit.ts";
+import { adminLimits } from "./limits.ts";
 import type { Health, Status } from "./schema.ts";
 import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
 
@@ -77,7 +77,7 @@ async function requestStop(
 }
 
 function drainMsOf({ now }: StopOptions, timeoutMs: number): number {
-  const drainMs = Math.min(Math.max(0, timeoutMs - exitMs), limits.shutdownDrainMsMax);
+  const drainMs = Math.min(Math.max(0, timeoutMs - exitMs), adminLimits.shutdownDrainMsMax);
   return now ? 0 : Math.round(drainMs);
 }
 

@@ -5,7 +5,6 @@
  */
 import { toHex } from "../../core/hex.ts";
 import { CoterieError, isErrorCode, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { WorkerThread } from "../../host/process/worker-thread.ts";
 import {
   docAppend,
@@ -16,6 +15,7 @@ import {
   isClientOf,
 } from "../../crdt/text.ts";
 import type { FeatureContext } from "../feature.ts";
+import { documentLimits } from "./limits.ts";
 import { type DocUpdates, planCheckpoints, readDocUpdates } from "./updates.ts";
 import type { DocChanges } from "./yjs-text.ts";
 import {
@@ -118,7 +118,7 @@ export class OpenDocument {
   }
 
   edit(edit: DocEdit, signal: AbortSignal | undefined): Promise<EditResult> {
-    if (this.#waiting.length >= limits.docEditsWaitingMax) {
+    if (this.#waiting.length >= documentLimits.docEditsWaitingMax) {
       const message = "too many edits of this document are waiting";
       return Promise.reject(new CoterieError("OVERLOADED", message, { hint: "try again" }));
     }
@@ -154,7 +154,7 @@ export class OpenDocument {
     const { code } = toCoterieError(error);
     if (code !== "TIMEOUT" && code !== "TOO_LARGE") return;
     this.#deps.metrics.count("doc.too_costly");
-    this.#pausedUntilMs = this.#deps.clock.monotonicMs() + limits.docRestMs;
+    this.#pausedUntilMs = this.#deps.clock.monotonicMs() + documentLimits.docRestMs;
   }
 
   async #synced(): Promise<DocUpdates> {

@@ -1,4 +1,3 @@
-import { limits } from "../../core/limits.ts";
 import type { ListPage, ListOptions } from "../../api/route.ts";
 import { mergeClasses } from "../../state/entry.ts";
 import { liveKeys } from "../../state/list-keys.ts";
@@ -11,6 +10,7 @@ import {
   type EditResult,
   OpenDocument,
 } from "./document.ts";
+import { documentLimits } from "./limits.ts";
 import { readDocSize } from "./updates.ts";
 import type { DocEdit } from "./worker-client.ts";
 
@@ -141,7 +141,9 @@ export class Documents {
   #evictUnused(): void {
     let bytes = [...this.#open.values()].reduce((sum, document) => sum + document.bytes, 0);
     for (const [name, document] of this.#open) {
-      const fits = this.#open.size < limits.docsInMemoryMax && bytes <= limits.docsInMemoryBytesMax;
+      const fits =
+        this.#open.size < documentLimits.docsInMemoryMax &&
+        bytes <= documentLimits.docsInMemoryBytesMax;
       if (fits) return;
       if (!document.isIdle) continue;
       bytes -= document.bytes;

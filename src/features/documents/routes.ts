@@ -10,6 +10,7 @@ import { checkWritable } from "../../state/local-writes.ts";
 import type { State } from "../../state/state.ts";
 import type { DocumentState, EditResult } from "./document.ts";
 import type { Documents } from "./documents.ts";
+import { documentLimits } from "./limits.ts";
 
 const Count = Type.Integer({ minimum: 0 });
 
@@ -84,7 +85,7 @@ const DocEdits = Type.Object(
   {
     edits: Type.Array(Type.Tuple([Count, Count, Type.String()]), {
       minItems: 1,
-      maxItems: limits.docSplicesMax,
+      maxItems: documentLimits.docSplicesMax,
       description:
         "[position, units to delete, text to insert]; positions count UTF-16 units in the text as the edits before left it",
     }),

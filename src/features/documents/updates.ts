@@ -9,7 +9,6 @@
 import { equals } from "uint8arrays/equals";
 import { bytesKey } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { Clock } from "../../core/ports.ts";
 import { decodeEntry, type TimestampRange } from "../../state/entry.ts";
 import type { LiveEntry } from "../../state/live-entries.ts";
@@ -22,6 +21,7 @@ import {
   type DocPiece,
   piecesOf,
 } from "../../crdt/text.ts";
+import { documentLimits } from "./limits.ts";
 
 export type DocUpdates = {
   /** In the order in which they are applied. */
@@ -149,7 +149,7 @@ class UpdatesReader implements RowReader<DocUpdates> {
     sums.epoch = epoch;
     sums.entries++;
     sums.bytes += row.encoded.length;
-    if (sums.bytes > limits.docBytesMax) throw documentTooLarge();
+    if (sums.bytes > documentLimits.docBytesMax) throw documentTooLarge();
     if (row.stamp > sums.stamp) sums.stamp = row.stamp;
     if (found === undefined) {
       sums.refused++;
@@ -183,7 +183,7 @@ function readUpdateRow(row: LiveEntry): {
 function documentTooLarge(): CoterieError {
   return new CoterieError(
     "TOO_LARGE",
-    `the updates of this document take more than ${limits.docBytesMax / 2 ** 20} MiB`,
+    `the updates of this document take more than ${documentLimits.docBytesMax / 2 ** 20} MiB`,
     { hint: "see who wrote to it: coterie explain KEY" },
   );
 }
@@ -210,7 +210,7 @@ export function planCheckpoints(
   writer: Uint8Array,
 ): CheckpointPlan[] {
   const items = own.filter(({ range, pieces: { length } }) => range === undefined && length > 0);
-  if (items.length < limits.docItemsKept) return [];
+  if (items.length < documentLimits.docItemsKept) return [];
   const taken = [...checkpointsToMerge(own, items), ...items];
   const stamps = new Set(taken.flatMap((row) => row.pieces.map(({ stamp }) => stamp)));
   const last = items.reduce((most, { stamp }) => (stamp > most ? stamp : most), 0n);

@@ -4,10 +4,10 @@
  */
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { Metrics } from "../../core/ports.ts";
 import { WorkerThread } from "../../host/process/worker-thread.ts";
 import { docClientId, type DocPiece } from "../../crdt/text.ts";
+import { documentLimits } from "./limits.ts";
 import type { DocUpdates } from "./updates.ts";
 import type { Splice } from "../../crdt/splices.ts";
 import type { DocApplyResult, DocChanges } from "./yjs-text.ts";
@@ -17,10 +17,10 @@ export function createDocWorker(): WorkerThread {
   const entry = import.meta.url.endsWith(".ts") ? "./worker.ts" : "./worker.js";
   return new WorkerThread({
     entry: new URL(entry, import.meta.url),
-    heapMiBMax: limits.docHeapMiBMax,
-    youngMiBMax: limits.docYoungMiBMax,
-    requestMsMax: limits.docStepMsMax,
-    waitingMax: limits.docStepsWaitingMax,
+    heapMiBMax: documentLimits.docHeapMiBMax,
+    youngMiBMax: documentLimits.docYoungMiBMax,
+    requestMsMax: documentLimits.docStepMsMax,
+    waitingMax: documentLimits.docStepsWaitingMax,
   });
 }
 
@@ -162,7 +162,7 @@ function* applyBatches(pieces: readonly DocPiece[], from: number): Generator<Doc
   let page: DocPiece[] = [];
   let bytes = 0;
   for (const piece of pieces.slice(from)) {
-    if (page.length > 0 && bytes + piece.update.length > limits.docStepBytesMax) {
+    if (page.length > 0 && bytes + piece.update.length > documentLimits.docStepBytesMax) {
       yield page;
       page = [];
       bytes = 0;

@@ -5,7 +5,6 @@
  */
 import * as Y from "yjs";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import {
   clientOfUpdate,
   decodeDocUpdate,
@@ -21,6 +20,7 @@ import {
   splitLargeSplices,
   splitsSurrogatePair,
 } from "../../crdt/splices.ts";
+import { documentLimits } from "./limits.ts";
 
 /** `refused`: invalid, or an edit of another writer's text. `partly`: some of it refers to text that is missing. */
 export type DocApplyResult = "applied" | "partly" | "refused";
@@ -189,10 +189,10 @@ export class YjsText {
       length += insert.length - remove;
     }
     if (this.#splitsCharacter(cuts)) throw badSplice("splits a surrogate pair");
-    if (length > limits.docUnitsMax) {
+    if (length > documentLimits.docUnitsMax) {
       throw new CoterieError(
         "TOO_LARGE",
-        `a document is at most ${limits.docUnitsMax} UTF-16 units; this one would have ${length}`,
+        `a document is at most ${documentLimits.docUnitsMax} UTF-16 units; this one would have ${length}`,
       );
     }
   }

@@ -9,11 +9,11 @@ import { basename, join, resolve } from "node:path";
 import PQueue from "p-queue";
 import { decodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { Hasher } from "../../core/ports.ts";
 import { pathError } from "../../host/files.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
 import { discardingBlocks } from "./blocks/cid.ts";
+import { fileLimits } from "./limits.ts";
 import type { OutsideLinks } from "./schemas.ts";
 import {
   buildFile,
@@ -76,7 +76,7 @@ export async function fileBytesUnder(path: string, signal: AbortSignal): Promise
 class PathImporter {
   readonly #writer: BlockWriter;
   readonly #options: AddPathOptions;
-  readonly #files = new PQueue({ concurrency: limits.filesAtOnce });
+  readonly #files = new PQueue({ concurrency: fileLimits.filesAtOnce });
 
   constructor(writer: BlockWriter, options: AddPathOptions) {
     this.#writer = writer;
@@ -84,7 +84,7 @@ class PathImporter {
   }
 
   async folder(path: string, depth: number): Promise<BuiltNode> {
-    if (depth >= limits.dagDepthMax / 2) throw badFile(path, "folders are nested too deep");
+    if (depth >= fileLimits.dagDepthMax / 2) throw badFile(path, "folders are nested too deep");
     const files: Promise<BuiltEntry>[] = [];
     const entries: BuiltEntry[] = [];
     try {
@@ -137,7 +137,7 @@ class PathImporter {
       this.#options.onRead(bytes);
     };
     const built =
-      size <= limits.fileChunkBytes
+      size <= fileLimits.fileChunkBytes
         ? await buildSmallFile(this.#writer, await readSmallFile(file, size, onRead))
         : await buildFile(this.#writer, this.#pieces(file, onRead));
     const after = await file.stat({ bigint: true });
@@ -153,7 +153,7 @@ class PathImporter {
   async *#pieces(file: FileHandle, onRead: (bytes: number) => void): AsyncGenerator<Uint8Array> {
     for (let at = 0; ;) {
       this.#options.signal.throwIfAborted();
-      const buffer = Buffer.allocUnsafeSlow(limits.fileChunkBytes);
+      const buffer = Buffer.allocUnsafeSlow(fileLimits.fileChunkBytes);
       const { bytesRead } = await file.read(buffer, 0, buffer.length, at);
       if (bytesRead === 0) return;
       at += bytesRead;

@@ -6,9 +6,9 @@ import { CarWriter } from "@ipld/car";
 import { bytesReader, readHeader } from "@ipld/car/decoder";
 import { CID } from "multiformats/cid";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import { isValidBlock, keyFromCid } from "./blocks/cid.ts";
 import { walkDag } from "./dag.ts";
+import { fileLimits } from "./limits.ts";
 import type { ReadBlock } from "./unixfs.ts";
 
 const carHeaderBytesMax = 64 * 1024;
@@ -54,7 +54,7 @@ async function* readSections(reader: SectionReader): AsyncGenerator<CarItem> {
   if (header === undefined) throw badCar("it is empty");
   yield { kind: "roots", roots: await rootsInHeader(header) };
   for (;;) {
-    const section = await reader.next(limits.blockBytesMax + cidBytesMax);
+    const section = await reader.next(fileLimits.blockBytesMax + cidBytesMax);
     if (section === undefined) return;
     const [cid, bytes] = decodeOrThrow(() => CID.decodeFirst(section));
     keyFromCid(cid);

@@ -11,6 +11,7 @@ import { toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../core/ports.ts";
 import { parseRootCid } from "./blocks/cid.ts";
+import { fileLimits } from "./limits.ts";
 import type { DagFetcher, ProbeResult } from "./transfer/transfer.ts";
 
 export type CopyChecksDeps = {
@@ -34,7 +35,7 @@ type ProbedPeer = {
 
 export class CopyChecks {
   readonly #deps: CopyChecksDeps;
-  readonly #results = new QuickLRU<string, CopyResult>({ maxSize: limits.copyResultsMax });
+  readonly #results = new QuickLRU<string, CopyResult>({ maxSize: fileLimits.copyResultsMax });
   readonly #peers = new QuickLRU<PeerId, ProbedPeer>({ maxSize: limits.authorsRemembered });
   readonly #running = new Map<PeerId, Promise<void>>();
   readonly #stopped = new AbortController();
@@ -51,12 +52,12 @@ export class CopyChecks {
 
   /** True if the member was found to lack the copy, or has not shown that it has it and does not answer. */
   isMissing(root: string, peer: PeerId): boolean {
-    if (this.isVerified(root, peer, limits.copyVerifiedMs)) return false;
+    if (this.isVerified(root, peer, fileLimits.copyVerifiedMs)) return false;
     const result = this.#results.get(keyOf(root, peer));
     const isLacking = result?.isPresent === false;
-    if (isLacking && this.#isWithin(limits.copyMissingMs, result.atMs)) return true;
+    if (isLacking && this.#isWithin(fileLimits.copyMissingMs, result.atMs)) return true;
     const { unanswered = 0, atMs = 0 } = this.#peers.get(peer) ?? {};
-    return unanswered >= limits.probeTriesMax && this.#isWithin(limits.copyMissingMs, atMs);
+    return unanswered >= fileLimits.probeTriesMax && this.#isWithin(fileLimits.copyMissingMs, atMs);
   }
 
   /** Checks a copy in the background, or does nothing if the member has to wait. */
@@ -75,11 +76,11 @@ export class CopyChecks {
   }
 
   #mayProbe(peer: PeerId): boolean {
-    if (this.#running.has(peer) || this.#running.size >= limits.probesAtOnceMax) return false;
+    if (this.#running.has(peer) || this.#running.size >= fileLimits.probesAtOnceMax) return false;
     const last = this.#peers.get(peer);
     if (last === undefined) return true;
-    if (last.unanswered > 0 && this.#isWithin(limits.probeRetryMs, last.atMs)) return false;
-    return last.sentUntilMs <= this.#deps.clock.monotonicMs() + limits.probeBurstMs;
+    if (last.unanswered > 0 && this.#isWithin(fileLimits.probeRetryMs, last.atMs)) return false;
+    return last.sentUntilMs <= this.#deps.clock.monotonicMs() + fileLimits.probeBurstMs;
   }
 
   async #check(root: string, peer: PeerId): Promise<void> {
@@ -89,7 +90,7 @@ export class CopyChecks {
     const atMs = clock.monotonicMs();
     const { sentUntilMs = 0, unanswered = 0 } = this.#peers.get(peer) ?? {};
     this.#peers.set(peer, {
-      sentUntilMs: Math.max(sentUntilMs, atMs) + (bytes * 1_000) / limits.probeBytesPerSecond,
+      sentUntilMs: Math.max(sentUntilMs, atMs) + (bytes * 1_000) / fileLimits.probeBytesPerSecond,
       unanswered: copy === "unknown" ? unanswered + 1 : 0,
       atMs,
     });
@@ -109,14 +110,14 @@ export class CopyChecks {
   async #probe(root: string, peer: PeerId): Promise<ProbeResult> {
     const { fetcher, clock } = this.#deps;
     const late = new AbortController();
-    const cancel = clock.after(limits.probeMs, () => late.abort());
+    const cancel = clock.after(fileLimits.probeMs, () => late.abort());
     try {
       const signal = AbortSignal.any([this.#stopped.signal, late.signal]);
       return await fetcher.probe(parseRootCid(root), peer, signal);
     } catch (error) {
       // what it has sent is unknown then, and a member may send slowly and without an end
-      const seconds = late.signal.aborted ? limits.probeMs / 1_000 : 0;
-      const bytes = seconds * limits.probeBytesPerSecond;
+      const seconds = late.signal.aborted ? fileLimits.probeMs / 1_000 : 0;
+      const bytes = seconds * fileLimits.probeBytesPerSecond;
       return { copy: "unknown", detail: toCoterieError(error).message, bytes };
     } finally {
       cancel();

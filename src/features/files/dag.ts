@@ -1,9 +1,9 @@
 /** Walks DAGs and reads them from the blocks on this node. */
 import { CID } from "multiformats/cid";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
 import { isLeaf, keyFromString, keyString, orderedLinks } from "./blocks/cid.ts";
+import { fileLimits } from "./limits.ts";
 import { type ReadBlock, tooDeep } from "./unixfs.ts";
 
 export type DagBlock = { readonly cid: CID; readonly bytes: Uint8Array };
@@ -36,18 +36,19 @@ export async function* walkDag(
     const cid = CID.decode(keyFromString(link));
     const known = isLeaf(cid) ? leaves : seen;
     if (known.has(link)) continue;
-    if (isLeaf(cid) && leaves.size >= limits.walkLeavesRemembered) leaves.clear();
+    if (isLeaf(cid) && leaves.size >= fileLimits.walkLeavesRemembered) leaves.clear();
     known.add(link);
-    if (seen.size > limits.dagNodesMax) throw tooMany(limits.dagNodesMax, "inner blocks");
+    if (seen.size > fileLimits.dagNodesMax) throw tooMany(fileLimits.dagNodesMax, "inner blocks");
     if (isLeaf(cid) && !wantsLeaf(cid)) continue;
     const bytes = await read(cid, signal);
     yield { cid, bytes };
     if (isLeaf(cid)) continue;
     const links = new Set(orderedLinks(cid, bytes).map((linked) => keyString(linked.bytes)));
     stack.push({ links: [...links], next: 0 });
-    if (stack.length > limits.dagDepthMax) throw tooDeep(limits.dagDepthMax);
+    if (stack.length > fileLimits.dagDepthMax) throw tooDeep(fileLimits.dagDepthMax);
     const held = stack.reduce((sum, level) => sum + level.links.length, 0);
-    if (held > limits.walkLinksHeld) throw tooMany(limits.walkLinksHeld, "links on one path");
+    if (held > fileLimits.walkLinksHeld)
+      throw tooMany(fileLimits.walkLinksHeld, "links on one path");
   }
 }
 

@@ -14,10 +14,10 @@ import PQueue from "p-queue";
 import { decodeUtf8 } from "../../core/codec.ts";
 import { toHex } from "../../core/hex.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { Random } from "../../core/ports.ts";
 import { errnoOf, pathError } from "../../host/files.ts";
 import { linkStaysInside } from "./add.ts";
+import { fileLimits } from "./limits.ts";
 import type { OutsideLinks } from "./schemas.ts";
 import {
   badDag,
@@ -84,11 +84,11 @@ export async function extract(read: ReadBlock, root: CID, path: string, options:
 class Extractor {
   readonly #read: ReadBlock;
   readonly #options: ExtractOptions;
-  readonly #files = new PQueue({ concurrency: limits.filesAtOnce });
+  readonly #files = new PQueue({ concurrency: fileLimits.filesAtOnce });
   readonly #unsynced: string[] = [];
   readonly #links: { readonly path: string; readonly target: string }[] = [];
   #bytesLeft: number;
-  #entriesLeft: number = limits.extractEntriesMax;
+  #entriesLeft: number = fileLimits.extractEntriesMax;
 
   constructor(read: ReadBlock, options: ExtractOptions, bytesMax: number) {
     this.#read = read;
@@ -97,7 +97,7 @@ class Extractor {
   }
 
   async folder(node: UnixfsNode, path: string, depth: number): Promise<void> {
-    if (depth >= limits.dagDepthMax / 2) throw tooDeep(limits.dagDepthMax / 2);
+    if (depth >= fileLimits.dagDepthMax / 2) throw tooDeep(fileLimits.dagDepthMax / 2);
     const { signal } = this.#options;
     await mkdir(path);
     const files: Promise<void>[] = [];
@@ -105,7 +105,7 @@ class Extractor {
       for await (const { cid, name } of readFolder(this.#read, node, signal)) {
         const inner = join(path, checkedName(cid, name));
         if (--this.#entriesLeft < 0) {
-          throw badDag(cid, `it has more than ${limits.extractEntriesMax} entries`);
+          throw badDag(cid, `it has more than ${fileLimits.extractEntriesMax} entries`);
         }
         const child = await readNode(this.#read, cid, signal);
         if (child.kind === "symlink") {
@@ -115,7 +115,7 @@ class Extractor {
           file.catch(() => undefined); // awaited below
           files.push(file);
           await this.#files.onSizeLessThan(1);
-          if (files.length >= limits.filesAtOnce * 4) {
+          if (files.length >= fileLimits.filesAtOnce * 4) {
             await Promise.all(files);
             files.length = 0;
           }
@@ -176,7 +176,7 @@ class Extractor {
 
   async #onWritten(path: string): Promise<void> {
     this.#unsynced.push(path);
-    if (this.#unsynced.length >= limits.extractFlushPaths) await this.settle();
+    if (this.#unsynced.length >= fileLimits.extractFlushPaths) await this.settle();
   }
 
   #link(cid: CID, bytes: Uint8Array, path: string, depth: number): void {
@@ -193,8 +193,8 @@ class Extractor {
         },
       );
     }
-    if (this.#links.push({ path, target }) > limits.extractLinksMax) {
-      throw badDag(cid, `it has more than ${limits.extractLinksMax} symbolic links`);
+    if (this.#links.push({ path, target }) > fileLimits.extractLinksMax) {
+      throw badDag(cid, `it has more than ${fileLimits.extractLinksMax} symbolic links`);
     }
   }
 }

@@ -5,7 +5,6 @@
 import { CID } from "multiformats/cid";
 import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { Clock, Hasher, Log, Random } from "../../core/ports.ts";
 import { addPath, fileBytesUnder } from "./add.ts";
@@ -17,6 +16,7 @@ import { readCar, writeCar } from "./car.ts";
 import { OfflineDag } from "./dag.ts";
 import { diagnose } from "./diagnose.ts";
 import { checkPathFree, extract } from "./extract.ts";
+import { fileLimits } from "./limits.ts";
 import { OnlineDag } from "./online-dag.ts";
 import { countBytes, type ProgressCount, reportProgress } from "./progress.ts";
 import type {
@@ -350,7 +350,7 @@ export class Files {
   async #provide(root: CID, signal: AbortSignal): Promise<void> {
     const { providers, clock, log } = this.#deps;
     const late = new AbortController();
-    const cancel = clock.after(limits.announceMs, () => late.abort());
+    const cancel = clock.after(fileLimits.announceMs, () => late.abort());
     try {
       await providers.provide(root, AbortSignal.any([signal, late.signal]));
     } catch (error) {

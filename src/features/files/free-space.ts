@@ -4,13 +4,13 @@
  */
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { memberKey } from "../../membership/metadata.ts";
 import type { State } from "../../state/state.ts";
 import { getRegister, registerEntry } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 import { weightOf } from "./allocation.ts";
+import { fileLimits } from "./limits.ts";
 import type { FilesUsage } from "./schemas.ts";
 
 /** In bytes. `free` includes what is only cached. */
@@ -35,7 +35,7 @@ export async function publishFreeSpace(
   let cancel = (): void => undefined;
   const check = async (): Promise<void> => {
     const next = current();
-    const isDue = clock.monotonicMs() - publishedMs >= limits.freeSpaceIntervalMs;
+    const isDue = clock.monotonicMs() - publishedMs >= fileLimits.freeSpaceIntervalMs;
     if (isLargeChange(published, next) || (isDue && !isSame(published, next))) {
       const value = { kind: "json", bytes: encodeUtf8(JSON.stringify(next)) } as const;
       try {
@@ -119,6 +119,6 @@ function isSame(one: FreeSpace | undefined, other: FreeSpace): boolean {
 
 function isLargeChange(from: FreeSpace | undefined, to: FreeSpace): boolean {
   if (from === undefined) return true;
-  const least = Math.max(from.quota, to.quota) * limits.freeSpaceChangeMin;
+  const least = Math.max(from.quota, to.quota) * fileLimits.freeSpaceChangeMin;
   return Math.abs(to.free - from.free) > least || Math.abs(to.quota - from.quota) > least;
 }

@@ -1,5 +1,5 @@
-import { limits } from "../../core/limits.ts";
 import type { Clock } from "../../core/ports.ts";
+import { fileLimits } from "./limits.ts";
 import type { FilesProgress } from "./schemas.ts";
 
 /** Updated by the operation while it runs. */
@@ -22,7 +22,7 @@ export async function* reportProgress<Result>(
     () => true,
   );
   try {
-    const { filesProgressMs } = limits;
+    const { filesProgressMs } = fileLimits;
     while (!(await Promise.race([settled, clock.sleep(filesProgressMs)]))) yield { ...progress };
     yield { ...progress, result: await running };
   } finally {

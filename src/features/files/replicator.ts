@@ -10,7 +10,6 @@
  */
 import type { CID } from "multiformats/cid";
 import { toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import { createYielder } from "../../core/concurrency.ts";
 import type { Clock, Log, Metrics, PeerId, Random } from "../../core/ports.ts";
 import {
@@ -24,6 +23,7 @@ import {
 import type { BlockStore } from "./blocks/block-store.ts";
 import { parseRootCid } from "./blocks/cid.ts";
 import { CopyChecks } from "./copy-checks.ts";
+import { fileLimits } from "./limits.ts";
 import type { ShareView } from "./schemas.ts";
 import type { ShareState } from "./shares.ts";
 import type { ContentProviders, DagFetcher } from "./transfer/transfer.ts";
@@ -113,7 +113,7 @@ export class Replicator {
   #scanSoon(): void {
     if (this.#stopped.signal.aborted) return;
     const { clock, random } = this.#deps;
-    const pauseMs = Math.max(limits.replicatorDelayMs, scanPauseFactor * this.#scanMs);
+    const pauseMs = Math.max(fileLimits.replicatorDelayMs, scanPauseFactor * this.#scanMs);
     const delayMs = pauseMs * (0.5 + random.float());
     if (this.#nextScanAtMs > clock.monotonicMs() + delayMs) this.#scanAfter(delayMs);
   }
@@ -125,7 +125,7 @@ export class Replicator {
     this.#cancelScan = clock.after(delayMs, () => {
       this.#nextScanAtMs = Number.POSITIVE_INFINITY;
       if (this.#scanning !== undefined) {
-        this.#scanAfter(limits.replicatorDelayMs);
+        this.#scanAfter(fileLimits.replicatorDelayMs);
         return;
       }
       this.#scanning = this.#scan().finally(() => {
@@ -133,7 +133,7 @@ export class Replicator {
         // a change during the scan has scheduled an earlier one
         const isScheduled = this.#nextScanAtMs < Number.POSITIVE_INFINITY;
         if (!isScheduled && !this.#stopped.signal.aborted)
-          this.#scanAfter(limits.replicatorIntervalMs);
+          this.#scanAfter(fileLimits.replicatorIntervalMs);
       });
     });
   }
@@ -147,7 +147,7 @@ export class Replicator {
     const { signal } = this.#stopped;
     const breathe = createYielder(clock);
     const isVerifyingAll = startedMs >= this.#verifyAtMs;
-    if (isVerifyingAll) this.#verifyAtMs = startedMs + limits.copyChecksIntervalMs;
+    if (isVerifyingAll) this.#verifyAtMs = startedMs + fileLimits.copyChecksIntervalMs;
     const changed = this.#changed;
     this.#changed = new Set();
     try {
@@ -218,7 +218,7 @@ export class Replicator {
     if (allocation === "fetch") return allocation;
 
     if (!isHolder && !isVerifying) return undefined;
-    const withinMs = isHolder ? limits.copyVerifiedForDropMs : limits.copyVerifiedMs;
+    const withinMs = isHolder ? fileLimits.copyVerifiedForDropMs : fileLimits.copyVerifiedMs;
     // the only owner is believed, since it may remove the share anyway; but nobody drops a copy because of that
     const isBelieved = (peer: PeerId): boolean =>
       !isHolder && share.owners.every((owner) => owner === peer);
@@ -244,7 +244,7 @@ export class Replicator {
     const nowMs = this.#deps.clock.monotonicMs();
     const sinceMs = this.#missingSinceMs.get(root) ?? nowMs;
     this.#missingSinceMs.set(root, sinceMs);
-    const fetchMs = limits.copyFetchMs + (bytes * 1_000) / limits.copyFetchBytesPerSecond;
+    const fetchMs = fileLimits.copyFetchMs + (bytes * 1_000) / fileLimits.copyFetchBytesPerSecond;
     return Math.floor((nowMs - sinceMs) / fetchMs);
   }
 
@@ -302,7 +302,7 @@ export class Replicator {
   #backOff(root: string, error: unknown): void {
     const { clock, log, metrics } = this.#deps;
     const attempts = (this.#backoffs.get(root)?.attempts ?? 0) + 1;
-    const { replicatorBackoffMs, replicatorBackoffMsMax } = limits;
+    const { replicatorBackoffMs, replicatorBackoffMsMax } = fileLimits;
     const retryMs = Math.min(replicatorBackoffMsMax, replicatorBackoffMs * 2 ** (attempts - 1));
     this.#backoffs.set(root, { ms: clock.monotonicMs() + retryMs, attempts });
     const { code, message } = toCoterieError(error);
@@ -338,7 +338,7 @@ export class Replicator {
     const { blocks, shares, clock, candidates } = this.#deps;
     for (const root of this.#missingSinceMs.keys())
       if (!shared.has(root)) this.#missingSinceMs.delete(root);
-    const settledMs = clock.wallMs() - limits.shareSettleMs;
+    const settledMs = clock.wallMs() - fileLimits.shareSettleMs;
     for (const { cid, reasons, usedAt } of Array.from(blocks.roots())) {
       const root = cid.toString();
       const isSettled = usedAt < settledMs;

@@ -5,8 +5,8 @@ import { defineRoute, type Reply } from "../../api/route.ts";
 import { jsonReply } from "../../api/reply.ts";
 import { Ok } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { AddOptions, Files } from "./files.ts";
+import { fileLimits } from "./limits.ts";
 import {
   CollectResult,
   DiagnosisStep,
@@ -22,7 +22,7 @@ import {
   VerifyResult,
 } from "./schemas.ts";
 
-const CopyCount = Type.Integer({ minimum: 1, maximum: limits.copiesMax });
+const CopyCount = Type.Integer({ minimum: 1, maximum: fileLimits.copiesMax });
 const shareProperties = {
   name: Type.Optional(Type.String({ description: "by default the name of the file or folder" })),
   copiesMin: Type.Optional(CopyCount),
@@ -37,7 +37,7 @@ const shareProperties = {
 };
 const pathProperties = {
   path: Type.String({
-    maxLength: limits.pathBytesMax,
+    maxLength: fileLimits.pathBytesMax,
     description: "absolute path on the host of the daemon",
   }),
   links: Type.Optional(OutsideLinks),
@@ -205,5 +205,5 @@ function progressReply(items: AsyncIterable<unknown>): Reply {
 
 /** Waits for the first chunk, so that a failed fetch is reported as an error and not as a broken stream. */
 function bytesReply(type: string, chunks: AsyncIterable<Uint8Array>): Reply {
-  return { kind: "stream", type, chunks, firstWithinMs: limits.firstChunkMs };
+  return { kind: "stream", type, chunks, firstWithinMs: fileLimits.firstChunkMs };
 }

@@ -6,11 +6,11 @@
 import { lstat } from "node:fs/promises";
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { Hasher, Log, PeerId, Store } from "../../core/ports.ts";
 import { metaKey } from "../../state/tables.ts";
 import { rootOfPath } from "./add.ts";
 import { checkPathFree } from "./extract.ts";
+import { fileLimits } from "./limits.ts";
 import type { Share } from "./schemas.ts";
 
 export type ShareProtectionDeps = {
@@ -41,7 +41,7 @@ export class ShareProtection {
   setKnown(name: string, root: string): void {
     const { store, log } = this.#deps;
     const known = [root, ...this.#known(name).filter((other) => other !== root)];
-    const row = encodeUtf8(known.slice(0, limits.knownVersionsMax).join(" "));
+    const row = encodeUtf8(known.slice(0, fileLimits.knownVersionsMax).join(" "));
     try {
       store.transaction((tx) => tx.put(knownKey(name), row));
     } catch (error) {

@@ -9,7 +9,6 @@
  */
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { State } from "../../state/state.ts";
 import {
@@ -22,6 +21,7 @@ import {
 import { getRegister, listRegisters, registerEntry } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 import { isCid, parseRootCid } from "./blocks/cid.ts";
+import { fileLimits } from "./limits.ts";
 import type { Share } from "./schemas.ts";
 
 /** Writes resolve when they are on this node's disk. */
@@ -153,7 +153,7 @@ function decodeShareRecord(value: Uint8Array): ShareRecord | undefined {
     const { v, root, kind, bytes, min, max } = fields;
     const isKnown = v === recordVersion && (kind === "file" || kind === "folder");
     if (!isKnown || typeof root !== "string" || !isCount(bytes)) return undefined;
-    if (!isCount(min) || !isCount(max) || min < 1 || max < min || max > limits.copiesMax) {
+    if (!isCount(min) || !isCount(max) || min < 1 || max < min || max > fileLimits.copiesMax) {
       return undefined;
     }
     return { root: parseRootCid(root).toString(), kind, bytes, copiesMin: min, copiesMax: max };
@@ -173,7 +173,7 @@ export function checkShareName(name: string): void {
 }
 
 function shareNameProblem(name: string): string | undefined {
-  const { shareNameBytesMax } = limits;
+  const { shareNameBytesMax } = fileLimits;
   const bytes = encodeUtf8(name).length;
   if (bytes === 0) return "the name of a share must not be empty";
   if (bytes > shareNameBytesMax)

@@ -19,9 +19,9 @@ import {
 import type { CID } from "multiformats/cid";
 import { BinaryReader } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { BlockWriter } from "./blocks/block-writer.ts";
 import { blockCodecs } from "./blocks/cid.ts";
+import { fileLimits } from "./limits.ts";
 
 /** `tsize`: size of all blocks in bytes, each counted once per link. */
 export type BuiltNode = { readonly cid: CID; readonly tsize: number };
@@ -246,7 +246,7 @@ type FilePiece = {
 
 /** Only large leaves: smaller ones may be in the cache of the block store. */
 function releaseBuffer({ buffer }: Uint8Array): void {
-  if (buffer instanceof ArrayBuffer && buffer.byteLength > limits.cachedBlockBytesMax) {
+  if (buffer instanceof ArrayBuffer && buffer.byteLength > fileLimits.cachedBlockBytesMax) {
     buffer.transfer(0);
   }
 }
@@ -265,7 +265,7 @@ async function* filePieces(
       yield { piece: Promise.resolve(node.data), at, isLeaf: false };
     }
     stack.push({ parts: node.parts, next: 0, at: at + node.data.length });
-    if (stack.length > limits.fileDepthMax) throw tooDeep(limits.fileDepthMax);
+    if (stack.length > fileLimits.fileDepthMax) throw tooDeep(fileLimits.fileDepthMax);
   };
   yield* open(file, 0);
   for (let top = stack.at(-1); top !== undefined; top = stack.at(-1)) {
@@ -317,7 +317,7 @@ export async function* readFolder(
       const shard = await readNode(read, link.cid, signal);
       if (shard.kind !== "shard") throw badDag(link.cid, "it is not a shard of a folder");
       stack.push({ node: shard, next: 0 });
-      if (stack.length > limits.shardDepthMax) throw tooDeep(limits.shardDepthMax);
+      if (stack.length > fileLimits.shardDepthMax) throw tooDeep(fileLimits.shardDepthMax);
     }
   }
 }

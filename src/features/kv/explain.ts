@@ -28,6 +28,7 @@ import { itemsOf, logType } from "../../crdt/log.ts";
 import { fieldsOf } from "../../crdt/record.ts";
 import { setKey } from "../../crdt/set.ts";
 import { docEntryProblem, docType, piecesOf } from "../../crdt/text.ts";
+import { kvLimits } from "./limits.ts";
 
 const TimestampProperties = {
   stamp: Timestamp,
@@ -157,7 +158,7 @@ async function explainType(
   for (const row of state.live(keyRef)) {
     count++;
     entries.push(explainEntry(keyRef, row, wallMs));
-    if (entries.length >= 2 * limits.explainEntriesMax) entries = newestEntries(entries);
+    if (entries.length >= 2 * kvLimits.explainEntriesMax) entries = newestEntries(entries);
     await breathe();
     signal.throwIfAborted();
   }
@@ -171,7 +172,7 @@ async function explainType(
 function newestEntries(entries: readonly ExplainedEntry[]): ExplainedEntry[] {
   const rank = ({ stamp, hash }: ExplainedEntry): string => stamp + hash;
   const sorted = entries.toSorted((a, b) => (rank(a) < rank(b) ? 1 : -1));
-  return sorted.slice(0, limits.explainEntriesMax);
+  return sorted.slice(0, kvLimits.explainEntriesMax);
 }
 
 function explainEntry({ type }: KeyRef, row: LiveEntry, wallMs: number): ExplainedEntry {

@@ -3,6 +3,7 @@ import { limits } from "../../core/limits.ts";
 import type { Clock } from "../../core/ports.ts";
 import type { Entry } from "../../state/entry.ts";
 import type { ImportStats } from "./import-progress.ts";
+import { kvLimits } from "./limits.ts";
 
 export type WriteEntries = (entries: readonly Entry[]) => Promise<void>;
 
@@ -39,7 +40,9 @@ export class ImportBatcher {
   add(write: ImportedWrite): boolean {
     this.#group.push(write);
     this.#bytes += write.bytes;
-    return this.#group.length >= limits.importGroupOps || this.#bytes >= limits.importGroupBytes;
+    return (
+      this.#group.length >= kvLimits.importGroupOps || this.#bytes >= kvLimits.importGroupBytes
+    );
   }
 
   /** Resolves when the group is in flight, which it is not while there are too many others, or one with the same key. */
@@ -51,7 +54,7 @@ export class ImportBatcher {
   /** An earlier write that is retried would overwrite a later one to the same key. */
   #mustWait(): boolean {
     const inFlight = [...this.#inFlight.values()];
-    if (inFlight.length >= limits.importGroupsInFlight) return true;
+    if (inFlight.length >= kvLimits.importGroupsInFlight) return true;
     return this.#group.some(({ entry }) => inFlight.some((keys) => keys.has(entry.key)));
   }
 

@@ -1,7 +1,7 @@
 import { type Static, Type } from "typebox";
 import { Count } from "../../api/schema.ts";
 import { toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
+import { kvLimits } from "./limits.ts";
 
 /** Progress of an import; `done` in the last line of the response. */
 export const ImportProgress = Type.Object(
@@ -44,7 +44,7 @@ export class ImportStats {
     this.#failed += lines;
     if (error === this.#lastError) return;
     this.#lastError = error;
-    if (this.#errors.length < limits.importErrorsReported) {
+    if (this.#errors.length < kvLimits.importErrorsReported) {
       this.#errors.push({ line, code, message });
     }
   }

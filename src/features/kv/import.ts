@@ -19,6 +19,7 @@ import { listRegisters, type RegisterRecord } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
 import { ImportBatcher, type ImportedWrite, type WriteEntries } from "./group-writer.ts";
 import { ImportProgress, ImportStats } from "./import-progress.ts";
+import { kvLimits } from "./limits.ts";
 import { KvOp, parseImportLine } from "./write-operations.ts";
 
 const ndjson = "application/x-ndjson";
@@ -106,7 +107,7 @@ async function* importLines(
   const finished = pipe(chunks, splitLines, parseLines(stats), writeGroups(writer)).then(
     () => true,
   );
-  const waited = (): Promise<boolean> => clock.sleep(limits.importProgressMs).then(() => false);
+  const waited = (): Promise<boolean> => clock.sleep(kvLimits.importProgressMs).then(() => false);
   while (!(await Promise.race([finished, waited()]))) yield stats.progressLine(false);
   yield stats.progressLine(true);
 }

@@ -12,8 +12,8 @@
  * rendezvous hashing (Schindelhauer and Schomaker 2005): when a provider leaves, only its own clients move.
  */
 import { createHash } from "node:crypto";
-import { limits } from "../../core/limits.ts";
 import type { PeerId, Random } from "../../core/ports.ts";
+import { serviceLimits } from "./limits.ts";
 import { ProviderLoad } from "./provider-load.ts";
 
 export const balancerPolicies = ["round-robin", "least-connections", "latency", "hash"] as const;
@@ -106,7 +106,7 @@ export class Balancer {
       return;
     }
     load.failed();
-    if (load.consecutiveFailures >= limits.ejectAfterFailures && this.#mayEject(nowMs))
+    if (load.consecutiveFailures >= serviceLimits.ejectAfterFailures && this.#mayEject(nowMs))
       load.eject(nowMs);
   }
 

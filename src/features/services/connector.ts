@@ -3,10 +3,10 @@
  * does not answer. The last one may use all the time that is left, since there is nothing better to do than to wait for it.
  */
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { FeatureContext } from "../feature.ts";
 import { Balancer, type ProviderStats, type PickOptions, type RequestOutcome } from "./balancer.ts";
+import { serviceLimits } from "./limits.ts";
 import type { ServiceRegistry } from "./registry.ts";
 import {
   channelPair,
@@ -73,7 +73,7 @@ export class Connector {
   ): Promise<{ lease: ProviderAttempt; result: T }> {
     const { clock, metrics } = this.#deps;
     const balancer = this.#balancer(service);
-    const untilMs = clock.monotonicMs() + limits.tunnelOpenMs;
+    const untilMs = clock.monotonicMs() + serviceLimits.tunnelOpenMs;
     const tried = new Set<PeerId>();
     let failure: CoterieError | undefined;
     while (clock.monotonicMs() < untilMs) {
@@ -130,7 +130,7 @@ export class Connector {
       const { clock } = this.#deps;
       const { head, rest } = await readFirstFrame(channel, decodeTunnelAnswer, {
         clock,
-        withinMs: limits.tunnelOpenMs,
+        withinMs: serviceLimits.tunnelOpenMs,
       });
       if (head.answer !== "ok") throw new TunnelRefusedError(head.answer);
       return rest;
@@ -145,7 +145,7 @@ export class Connector {
 
   /** A tunnel takes one round trip. A second one allows for a connection that has become slower, or lost a packet. */
   #attemptMs(peer: PeerId): number {
-    return limits.tunnelAttemptMs + 2 * this.#deps.net.roundTripMs(peer);
+    return serviceLimits.tunnelAttemptMs + 2 * this.#deps.net.roundTripMs(peer);
   }
 
   stats(service: string, peer: PeerId): ProviderStats | undefined {

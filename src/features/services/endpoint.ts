@@ -4,8 +4,8 @@ import { isAbsolute } from "node:path";
 import { endpointText } from "../../api/local-port.ts";
 import { type IpEndpoint, parseIpEndpoint } from "../../config/ip-endpoint.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { Clock } from "../../core/ports.ts";
+import { serviceLimits } from "./limits.ts";
 
 export type TcpEndpoint = IpEndpoint;
 /** The host of a target may also be `localhost`, which stands for 127.0.0.1 and ::1. */
@@ -81,7 +81,8 @@ export function sameTarget(a: ServiceTarget, b: ServiceTarget): boolean {
 /** A service's name is a DNS label, because it is the first label of the service's host name. */
 export function isServiceName(name: string): boolean {
   return (
-    name.length <= limits.serviceNameBytesMax && /^[a-z0-9](?:[a-z0-9-]*[a-z0-9])?$/.test(name)
+    name.length <= serviceLimits.serviceNameBytesMax &&
+    /^[a-z0-9](?:[a-z0-9-]*[a-z0-9])?$/.test(name)
   );
 }
 
@@ -102,7 +103,7 @@ export function connectTarget(target: ServiceTarget, clock: Clock): Promise<Sock
       socket.destroy();
       reject(error);
     };
-    const cancel = clock.after(limits.targetConnectMs, () => {
+    const cancel = clock.after(serviceLimits.targetConnectMs, () => {
       fail(
         new CoterieError("TIMEOUT", "the program behind the service did not accept the connection"),
       );

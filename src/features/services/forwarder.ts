@@ -1,10 +1,10 @@
 import { createServer, type Socket } from "node:net";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { FeatureContext } from "../feature.ts";
 import type { BalancerPolicy } from "./balancer.ts";
 import type { Connector } from "./connector.ts";
 import { LocalPort } from "../../api/local-port.ts";
+import { serviceLimits } from "./limits.ts";
 import type { PortForward } from "./local-services.ts";
 import { abortSocket, pipeTunnel } from "./pipe.ts";
 
@@ -26,7 +26,7 @@ export class Forwarder {
     this.#service = name;
     this.#policy = policy;
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true });
-    server.maxConnections = limits.forwardConnectionsMax;
+    server.maxConnections = serviceLimits.forwardConnectionsMax;
     server.on("connection", (socket) => void this.#serve(socket));
     server.on("drop", () => deps.metrics.count("services.forward_over_limit"));
     this.port = new LocalPort(server, listen, deps);

@@ -1,9 +1,9 @@
 /** Health checks of an exposed service: the program accepts connections, or answers an HTTP request. */
 import { request } from "node:http";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { Clock } from "../../core/ports.ts";
 import { connectTarget, type ServiceTarget, tcpOptions } from "./endpoint.ts";
+import { serviceLimits } from "./limits.ts";
 
 export type HealthCheck =
   | { readonly kind: "tcp" }
@@ -46,7 +46,7 @@ export class HealthChecker {
     const healthy = await isHealthy(this.#target, check, this.#clock);
     if (this.#stopped) return;
     if (this.#health.record(healthy)) this.#onChange();
-    this.#cancel = this.#clock.after(limits.healthIntervalMs, () => void this.#check(check));
+    this.#cancel = this.#clock.after(serviceLimits.healthIntervalMs, () => void this.#check(check));
   }
 }
 
@@ -69,7 +69,7 @@ export class HealthState {
       return false;
     }
     this.#contradicting++;
-    const needed = healthy ? limits.healthRise : limits.healthFall;
+    const needed = healthy ? serviceLimits.healthRise : serviceLimits.healthFall;
     if (!isFirst && this.#contradicting < needed) return false;
     this.#up = healthy;
     this.#contradicting = 0;
@@ -116,7 +116,7 @@ function isHttpHealthy(target: ServiceTarget, path: string, clock: Clock): Promi
       probe.destroy();
       resolve(healthy);
     };
-    const cancel = clock.after(limits.healthAnswerMs, () => settle(false));
+    const cancel = clock.after(serviceLimits.healthAnswerMs, () => settle(false));
     probe.on("response", ({ statusCode = 500 }) => settle(statusCode < 400));
     probe.on("error", () => settle(false));
     probe.end();

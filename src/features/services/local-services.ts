@@ -5,7 +5,6 @@
 import { type Static, Type } from "typebox";
 import { validate } from "../../api/validate.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import { readTextFile, writeFileAtomic } from "../../host/files.ts";
 import { type AllowRule, allowRuleText, parseAllowRule } from "../../membership/access.ts";
 import { balancerPolicies, type BalancerPolicy } from "./balancer.ts";
@@ -19,6 +18,7 @@ import {
   type TcpEndpoint,
 } from "./endpoint.ts";
 import { type HealthCheck, healthCheckText, parseHealthCheck } from "./health.ts";
+import { serviceLimits } from "./limits.ts";
 import { ServiceExpose, ServiceForward } from "./routes.ts";
 
 export type ExposedService = {
@@ -44,10 +44,10 @@ export type LocalServices = {
 const ServicesFile = Type.Object({
   version: Type.Literal(1),
   exposures: Type.Array(Type.Object({ ...ServiceExpose.properties, name: Type.String() }), {
-    maxItems: limits.servicesPerNodeMax,
+    maxItems: serviceLimits.servicesPerNodeMax,
   }),
   forwards: Type.Array(Type.Object({ ...ServiceForward.properties, name: Type.String() }), {
-    maxItems: limits.forwardsMax,
+    maxItems: serviceLimits.forwardsMax,
   }),
 });
 

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { Clock } from "../../core/ports.ts";
+import { serviceLimits } from "./limits.ts";
 import type { TunnelChannel } from "./tunnel.ts";
 
 /** Bytes from the tunnel (in) and to it (out). */
@@ -27,7 +27,7 @@ export async function pipeTunnel(
   socket.once("close", () => {
     if (!socket.readableEnded || !socket.writableFinished) fail(new Error("the socket closed"));
   });
-  const idle = new IdleTimer(clock, limits.tunnelIdleMs, () => {
+  const idle = new IdleTimer(clock, serviceLimits.tunnelIdleMs, () => {
     fail(new Error("the tunnel was idle for too long"));
   });
   try {

@@ -1,4 +1,4 @@
-import { limits } from "../../core/limits.ts";
+import { serviceLimits } from "./limits.ts";
 
 /** Time constant of the moving average, which therefore does not depend on the rate of requests. */
 const latencyDecayMs = 5_000;
@@ -40,7 +40,7 @@ export class ProviderLoad {
   /** The weight, reduced during slow start. */
   effectiveWeight(nowMs: number): number {
     if (this.#slowStartSinceMs === undefined) return this.weight;
-    const progress = (nowMs - this.#slowStartSinceMs) / limits.slowStartMs;
+    const progress = (nowMs - this.#slowStartSinceMs) / serviceLimits.slowStartMs;
     if (progress >= 1) this.#slowStartSinceMs = undefined;
     return this.weight * Math.min(1, Math.max(slowStartShare, progress));
   }
@@ -71,7 +71,10 @@ export class ProviderLoad {
 
   /** Twice as long each time, until a request succeeds. Slow start follows. */
   eject(nowMs: number): void {
-    const forMs = Math.min(limits.ejectMsMax, limits.ejectFirstMs * 2 ** this.#ejections++);
+    const forMs = Math.min(
+      serviceLimits.ejectMsMax,
+      serviceLimits.ejectFirstMs * 2 ** this.#ejections++,
+    );
     this.ejectedUntilMs = nowMs + forMs;
     this.#slowStartSinceMs = this.ejectedUntilMs;
     this.consecutiveFailures = 0;

@@ -8,12 +8,12 @@
  */
 import type { Duplex } from "node:stream";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { FeatureContext } from "../feature.ts";
 import { isAllowed } from "../../membership/access.ts";
 import { connectTarget, sameTarget } from "./endpoint.ts";
 import { HealthChecker } from "./health.ts";
+import { serviceLimits } from "./limits.ts";
 import type { ExposedService } from "./local-services.ts";
 import { abortSocket, pipeTunnel, type Traffic } from "./pipe.ts";
 import {
@@ -137,7 +137,7 @@ export class TunnelServer {
   async stop(): Promise<void> {
     this.refuseTunnels();
     for (const { health } of this.#running.values()) health.stop();
-    await this.#drain([...this.#running.values(), ...this.#draining], limits.drainStopMs);
+    await this.#drain([...this.#running.values(), ...this.#draining], serviceLimits.drainStopMs);
     this.#cancelRecheck?.();
   }
 
@@ -162,7 +162,7 @@ export class TunnelServer {
     const { clock, metrics } = this.#deps;
     const { head, rest } = await readFirstFrame(channel, decodeTunnelRequest, {
       clock,
-      withinMs: limits.tunnelHeadMs,
+      withinMs: serviceLimits.tunnelHeadMs,
     });
     const known = this.#running.get(head.service);
     const refusal = this.#refusalFor(known, channel.peer);
@@ -201,7 +201,7 @@ export class TunnelServer {
     if (!isAllowed(known.service.allow, peer, this.#deps)) return "forbidden";
     if (!known.health.up) return "unhealthy";
     const open = [...known.open].filter((tunnel) => tunnel.peer === peer).length;
-    return open < limits.tunnelsPerServiceMax ? undefined : "busy";
+    return open < serviceLimits.tunnelsPerServiceMax ? undefined : "busy";
   }
 
   async #refuse(channel: TunnelChannel, refusal: Refusal): Promise<void> {
@@ -230,7 +230,7 @@ export class TunnelServer {
 
   /** Runs only while tunnels are open. */
   #recheckLater(): void {
-    this.#cancelRecheck ??= this.#deps.clock.after(limits.tunnelAccessCheckMs, () => {
+    this.#cancelRecheck ??= this.#deps.clock.after(serviceLimits.tunnelAccessCheckMs, () => {
       this.#cancelRecheck = undefined;
       this.#recheckAccess();
       if (this.#open > 0) this.#recheckLater();

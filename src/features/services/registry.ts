@@ -12,6 +12,7 @@ import { getRegister, registerEntry, registerKeys } from "../../crdt/register.ts
 import type { FeatureContext } from "../feature.ts";
 import { isDenied } from "../../membership/access.ts";
 import { isServiceName } from "./endpoint.ts";
+import { serviceLimits } from "./limits.ts";
 
 const namespace = "sys";
 const publishRetryMs = 2_000;
@@ -63,7 +64,7 @@ export class ServiceRegistry {
     return [...(this.#byService.get(name)?.keys() ?? [])]
       .flatMap((peer) => this.provider(name, peer) ?? [])
       .toSorted((a, b) => (a.peer < b.peer ? -1 : 1))
-      .slice(0, limits.serviceProvidersMax);
+      .slice(0, serviceLimits.serviceProvidersMax);
   }
 
   /** One of the `providers`. */
@@ -98,7 +99,7 @@ export class ServiceRegistry {
   /** No honest member has more. All of these records are in memory. */
   #hasTooMany(peer: PeerId, service: string): boolean {
     const known = this.#byMember.get(peer) ?? new Map<string, ServiceRecord>();
-    return known.size >= limits.servicesPerNodeMax && !known.has(service);
+    return known.size >= serviceLimits.servicesPerNodeMax && !known.has(service);
   }
 
   #notify(services: ReadonlySet<string>): void {
@@ -208,5 +209,7 @@ export function parseServiceRecord(bytes: Uint8Array): ServiceRecord | undefined
 }
 
 function isWeight(value: unknown): value is number {
-  return Number.isInteger(value) && Number(value) >= 1 && Number(value) <= limits.serviceWeightMax;
+  return (
+    Number.isInteger(value) && Number(value) >= 1 && Number(value) <= serviceLimits.serviceWeightMax
+  );
 }

@@ -2,7 +2,7 @@ import { type Static, Type } from "typebox";
 import { defineRoute } from "../../api/route.ts";
 import { jsonReply } from "../../api/reply.ts";
 import { Ok } from "../../api/schema.ts";
-import { limits } from "../../core/limits.ts";
+import { serviceLimits } from "./limits.ts";
 import type { Services } from "./services.ts";
 import { forwardStatus, listServices, serviceStatus } from "./status.ts";
 
@@ -27,13 +27,13 @@ export const ServiceExpose = Type.Object(
     http: Type.Optional(Type.Boolean({ description: "whether the program speaks HTTP" })),
     allow: Type.Optional(
       Type.Array(Type.String({ minLength: 1, maxLength: 512 }), {
-        maxItems: limits.allowRulesMax,
+        maxItems: serviceLimits.allowRulesMax,
         description:
           "members that have access: all, tag:KEY, tag:KEY=VALUE, a name or a peer id; none by default",
       }),
     ),
     health: Type.Optional(Type.String({ maxLength: 1_100, description: "tcp, or http:/path" })),
-    weight: Type.Optional(Type.Integer({ minimum: 1, maximum: limits.serviceWeightMax })),
+    weight: Type.Optional(Type.Integer({ minimum: 1, maximum: serviceLimits.serviceWeightMax })),
   },
   { title: "ServiceExpose", additionalProperties: false },
 );
@@ -143,7 +143,7 @@ export const ServiceStatus = Type.Object(
 export type ServiceStatus = Static<typeof ServiceStatus>;
 
 const DrainQuery = Type.Object({
-  drainMs: Type.Optional(Type.Integer({ minimum: 0, maximum: limits.drainMsMax })),
+  drainMs: Type.Optional(Type.Integer({ minimum: 0, maximum: serviceLimits.drainMsMax })),
 });
 const ListenQuery = Type.Object({ listen: Type.Optional(Type.String()) });
 

@@ -1,12 +1,12 @@
 import { endpointText } from "../../api/local-port.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { FeatureContext } from "../feature.ts";
 import { resolveAllowRule } from "../../membership/access.ts";
 import { Connector } from "./connector.ts";
 import { checkEndpoint, parseEndpoint } from "./endpoint.ts";
 import { Forwarder } from "./forwarder.ts";
 import { Gateway } from "./gateway/gateway.ts";
+import { serviceLimits } from "./limits.ts";
 import {
   type ExposedService,
   type LocalServices,
@@ -111,10 +111,10 @@ export class Services {
     const service = parseExposedService(name, settings, (text) => {
       return resolveAllowRule(text, this.context);
     });
-    if (!this.exposed.has(name) && this.exposed.size >= limits.servicesPerNodeMax) {
+    if (!this.exposed.has(name) && this.exposed.size >= serviceLimits.servicesPerNodeMax) {
       throw new CoterieError(
         "OVERLOADED",
-        `a node exposes at most ${limits.servicesPerNodeMax} services`,
+        `a node exposes at most ${serviceLimits.servicesPerNodeMax} services`,
       );
     }
     await this.#save(() => {
@@ -125,11 +125,11 @@ export class Services {
   }
 
   /** Stops exposing a service. Resolves when its tunnels have ended, at the latest after `drainMs`. Rejects `NOT_FOUND`. */
-  async withdraw(name: string, drainMs: number = limits.drainMs): Promise<void> {
+  async withdraw(name: string, drainMs: number = serviceLimits.drainMs): Promise<void> {
     if (!this.exposed.has(name)) {
       throw new CoterieError("NOT_FOUND", `this node does not expose ${JSON.stringify(name)}`);
     }
-    const ended = this.provider.withdraw(name, Math.min(drainMs, limits.drainMsMax));
+    const ended = this.provider.withdraw(name, Math.min(drainMs, serviceLimits.drainMsMax));
     await this.#save(() => this.exposed.delete(name));
     await this.#registrar.publish();
     await ended;
@@ -146,8 +146,11 @@ export class Services {
       await this.#changeForward(known, forward);
       return known;
     }
-    if (this.forwarders.size >= limits.forwardsMax) {
-      throw new CoterieError("OVERLOADED", `a node has at most ${limits.forwardsMax} forwards`);
+    if (this.forwarders.size >= serviceLimits.forwardsMax) {
+      throw new CoterieError(
+        "OVERLOADED",
+        `a node has at most ${serviceLimits.forwardsMax} forwards`,
+      );
     }
     const forwarder = this.#forwarder(forward);
     await forwarder.port.listen();
@@ -226,7 +229,7 @@ export class Services {
 
   async #untilConnectionsEnd(): Promise<void> {
     const { clock } = this.context;
-    const untilMs = clock.monotonicMs() + limits.drainStopMs;
+    const untilMs = clock.monotonicMs() + serviceLimits.drainStopMs;
     while (this.#openConnections() > 0 && clock.monotonicMs() < untilMs) await clock.sleep(20);
   }
 

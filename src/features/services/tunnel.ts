@@ -7,9 +7,9 @@
  */
 import { concatBytes, decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type { BulkChannel, Clock, PeerId } from "../../core/ports.ts";
 import { isServiceName } from "./endpoint.ts";
+import { serviceLimits } from "./limits.ts";
 
 /** Names the protocol among the bulk channels. */
 export const tunnelPurpose = "tunnel";
@@ -36,7 +36,7 @@ export function decodeTunnelRequest(
   const [version, length] = bytes;
   checkVersion(version);
   if (length === undefined) return undefined;
-  if (length === 0 || length > limits.serviceNameBytesMax) throw invalidName();
+  if (length === 0 || length > serviceLimits.serviceNameBytesMax) throw invalidName();
   const size = 2 + length;
   if (bytes.length < size) return undefined;
   const service = decodeUtf8(bytes.subarray(2, size));
@@ -92,7 +92,7 @@ export async function readFirstFrame<T>(
       if (head !== undefined) {
         return { head, rest: channelAfterFrame(channel, bytes.subarray(head.size), chunks) };
       }
-      if (bytes.length > limits.tunnelHeadBytesMax) {
+      if (bytes.length > serviceLimits.tunnelHeadBytesMax) {
         throw new CoterieError("BAD_FORMAT", "the first frame of a tunnel is too long");
       }
       const next = await chunks.next();
@@ -161,7 +161,7 @@ class ChunkQueue {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
     this.#wake();
-    while (this.#bytes > limits.tunnelReadAheadBytesMax && this.#failure === undefined) {
+    while (this.#bytes > serviceLimits.tunnelReadAheadBytesMax && this.#failure === undefined) {
       await this.#changed();
     }
     if (this.#failure !== undefined) throw this.#failure;

@@ -9,7 +9,6 @@ import {
   type KeyKind,
   parseKeyFile,
 } from "../../core/identity.ts";
-import { limits } from "../../core/limits.ts";
 import {
   formatNetworkFile,
   isTicketAddress,
@@ -17,6 +16,7 @@ import {
   type NetworkRecord,
   parseNetworkFile,
 } from "../../core/network.ts";
+import { hostLimits } from "../limits.ts";
 import type { DataDirPaths } from "./data-dir.ts";
 import { createFileAtomic, writeFileAtomic } from "../files.ts";
 import { readSecretFile, secretFileContent } from "./passphrase.ts";
@@ -131,7 +131,7 @@ export async function writeBootstrap(
   paths: DataDirPaths,
   addresses: readonly string[],
 ): Promise<void> {
-  const kept = [...new Set(addresses)].slice(0, limits.bootstrapAddressesMax);
+  const kept = [...new Set(addresses)].slice(0, hostLimits.bootstrapAddressesMax);
   await writeFileAtomic(paths.bootstrap, `${JSON.stringify(kept, undefined, 2)}\n`);
 }
 

@@ -1,7 +1,6 @@
 /** Creates the components of the network and connects them with each other. `network.ts` starts and stops them. */
 import { setMaxListeners } from "node:events";
 import type { Connection, PeerInfo } from "@libp2p/interface";
-import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { AddressBookFile } from "./discovery/address-book.ts";
 import { AddressVerifier } from "./discovery/address-verifier.ts";
@@ -24,6 +23,7 @@ import {
   syncProtocol,
 } from "./channels/protocols.ts";
 import { Libp2pPubSub } from "./libp2p/pubsub.ts";
+import { netLimits } from "./limits.ts";
 import { PortMapping } from "./nat/port-mapping.ts";
 import { ReconnectQueue } from "./connections/reconnect.ts";
 import { HolePuncher } from "./nat/hole-punching.ts";
@@ -57,7 +57,7 @@ export async function createNetComponents(options: NetDeps) {
   const disconnect = (peer: Connection["remotePeer"], reason: string): void =>
     dropConnections(node.getConnections(peer), reason);
   const onMdns: { found?: (peer: PeerInfo) => void } = {};
-  const reserved = Math.floor(connectionsMax * limits.connectionsReservedShare);
+  const reserved = Math.floor(connectionsMax * netLimits.connectionsReservedShare);
   const node = await createLibp2pNode({
     ...base,
     identity: options.identity,
@@ -73,7 +73,7 @@ export async function createNetComponents(options: NetDeps) {
       isFull: (direction, peer) => {
         const ofPeer = peer === undefined ? 0 : node.getConnections(peer).length;
         const allMax = direction === "inbound" ? connectionsMax - reserved : connectionsMax;
-        return ofPeer >= limits.connectionsPerPeerMax || node.getConnections().length >= allMax;
+        return ofPeer >= netLimits.connectionsPerPeerMax || node.getConnections().length >= allMax;
       },
       identified: (connection, peer) => shaper?.identified(connection, peer),
     }),
@@ -189,21 +189,21 @@ export async function createNetComponents(options: NetDeps) {
       node,
       peers,
       protocol: syncProtocol,
-      streamsMax: limits.syncStreamsMax,
+      streamsMax: netLimits.syncStreamsMax,
     }),
     pulls: new ProtocolStreams({
       ...base,
       node,
       peers,
       protocol: pullProtocol,
-      streamsMax: limits.bodyRequestStreamsMax,
+      streamsMax: netLimits.bodyRequestStreamsMax,
     }),
     probes: new ProtocolStreams({
       ...base,
       node,
       peers,
       protocol: probeProtocol,
-      streamsMax: limits.probeStreamsMax,
+      streamsMax: netLimits.probeStreamsMax,
     }),
     bulk: new BulkTransport({
       ...base,

@@ -3,7 +3,6 @@
  * components; this file starts them in order and stops them in reverse.
  */
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import type {
   BulkChannel,
   BulkNet,
@@ -20,6 +19,7 @@ import { type PeerHandler, socketTraffic, type Traffic } from "./connections/con
 import { mostSpecificError } from "./connections/dialer.ts";
 import { ticketAddresses } from "./discovery/known-addresses.ts";
 import type { Libp2pNode } from "./libp2p/libp2p.ts";
+import { netLimits } from "./limits.ts";
 import type { ConnectedPeer, LinkShape, NetDeps, RunningNet } from "./types.ts";
 
 class Libp2pNet implements RunningNet {
@@ -106,7 +106,7 @@ class Libp2pNet implements RunningNet {
       this.libp2p.stop(),
     ]);
     const inTime = closing.then(() => true);
-    if (await Promise.race([inTime, clock.sleep(limits.netStopMs)])) return;
+    if (await Promise.race([inTime, clock.sleep(netLimits.netStopMs)])) return;
     log.warn("connections did not close in time; dropping them");
     dropConnections(this.libp2p.getConnections(), "the daemon is stopping");
   }
@@ -214,7 +214,7 @@ class Libp2pNet implements RunningNet {
     const { peers, routes, options } = this.#deps;
     if (!peers.isUp(peer)) await routes.dialPeer(peer, { attempt: 0, probe: false });
     const connection = settledConnection(peers, peer, options.clock);
-    const deadline = AbortSignal.timeout(limits.pingTimeoutMs);
+    const deadline = AbortSignal.timeout(netLimits.pingTimeoutMs);
     try {
       return await pingConnection(connection, AbortSignal.any([signal, deadline]));
     } catch (error) {

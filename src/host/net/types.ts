@@ -109,6 +109,6 @@ export interface RunningNet extends Net {
   /** Replaces the shapes of links from peers to this node. Throws `FAULTS_DISABLED`. */
   setShapes(shapes: ReadonlyMap<PeerId, LinkShape>): void;
   shapes(): ReadonlyMap<PeerId, LinkShape>;
-  /** Resolves within `limits.netStopMs`. */
+  /** Resolves within `netLimits.netStopMs`. */
   stop(): Promise<void>;
 }

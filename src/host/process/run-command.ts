@@ -7,9 +7,9 @@ import { access, constants } from "node:fs/promises";
 import { delimiter, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { CoterieError } from "../../core/errors.ts";
-import { limits } from "../../core/limits.ts";
 import { LineSplitter } from "../../core/line-splitter.ts";
 import { errnoOf } from "../files.ts";
+import { hostLimits } from "../limits.ts";
 import { systemClock } from "../system.ts";
 
 export type CommandToRun = {
@@ -111,7 +111,7 @@ function startProblem(program: string, folder: string, error: Error): string {
 }
 
 async function readLines(stream: Readable, onLine: (line: string) => void): Promise<void> {
-  const splitter = new LineSplitter(limits.logTextCharsMax);
+  const splitter = new LineSplitter(hostLimits.logTextCharsMax);
   const report = (line: Uint8Array | undefined): void => {
     onLine(line === undefined ? "(a very long line)" : Buffer.from(line).toString());
   };

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { toHex } from "../../../src/core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import { sha256 } from "../../../src/core/identity.ts";
-import { limits } from "../../../src/core/limits.ts";
+import { documentLimits } from "../../../src/features/documents/limits.ts";
 import { type OwnDocEntry, planCheckpoints } from "../../../src/features/documents/updates.ts";
 import { joinDocUpdates } from "../../../src/features/documents/worker.ts";
 import { mergeClasses, encodeEntry, type Entry, entryProblem } from "../../../src/state/entry.ts";
@@ -111,8 +111,8 @@ describe("checkpoints", () => {
         const items = nodes.map(({ writer }) => {
           return rows.filter((row) => row.range === undefined && equals(row.writer, writer)).length;
         });
-        expect(Math.max(...items)).toBeLessThan(limits.docItemsKept);
-        if (count > 2 * limits.docItemsKept) expect(rows.length).toBeLessThan(count);
+        expect(Math.max(...items)).toBeLessThan(documentLimits.docItemsKept);
+        if (count > 2 * documentLimits.docItemsKept) expect(rows.length).toBeLessThan(count);
       }),
       { numRuns: 4, endOnFailure: true },
     );
@@ -120,7 +120,7 @@ describe("checkpoints", () => {
 
   test("keep what was written after others' text behind that text", () => {
     const [a, b] = [new DocNode("a"), new DocNode("b")];
-    for (let edit = 0; edit < limits.docItemsKept; edit++) a.edit(edit, 0, "x");
+    for (let edit = 0; edit < documentLimits.docItemsKept; edit++) a.edit(edit, 0, "x");
     b.takeFrom(a);
     b.edit(3, 0, "theirs");
     a.takeFrom(b);
@@ -145,7 +145,7 @@ describe("checkpoints", () => {
       });
       rows = compacted([...rows, itemOf(piece)], node);
     }
-    expect(rows.length).toBeLessThan(limits.docItemsKept + 12);
+    expect(rows.length).toBeLessThan(documentLimits.docItemsKept + 12);
     expect(text(rows)).toBe("x".repeat(1_500));
   });
 

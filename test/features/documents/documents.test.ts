@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import * as Y from "yjs";
 import { limits } from "../../../src/core/limits.ts";
+import { documentLimits } from "../../../src/features/documents/limits.ts";
 import { readDocUpdates } from "../../../src/features/documents/updates.ts";
 import { YjsText } from "../../../src/features/documents/yjs-text.ts";
 import { systemClock } from "../../../src/host/system.ts";
@@ -93,7 +94,7 @@ test("what is not its writer's text counts as refused and changes nothing", asyn
 
 test("many items become few, with the same text, and edits go on", async () => {
   const [a, b] = [docNode("a"), docNode("b")];
-  const count = limits.docItemsKept + 10;
+  const count = documentLimits.docItemsKept + 10;
   for (let at = 0; at < count; at++) await insert(a, at, String(at % 10));
   const whole = await text(a);
   expect(whole).toHaveLength(count);
@@ -177,7 +178,8 @@ test("several editors and commands of one node write the same document at once",
   const both = await text(node);
   for (const part of ["> ", "two ", "one ", "hello, world"]) expect(both).toContain(part);
   // enough for checkpoints, of the texts of both
-  for (let at = 0; at < limits.docItemsKept; at++) await (at % 3 === 0 ? one : two).insert(0, "x");
+  for (let at = 0; at < documentLimits.docItemsKept; at++)
+    await (at % 3 === 0 ? one : two).insert(0, "x");
   expect(node.metrics.read()["doc.checkpoints"]).toBeGreaterThan(0);
   deliver(node, other);
   expect(await text(other)).toBe(await text(node));
@@ -244,7 +246,7 @@ test("a thread that is lost is replaced, and its documents with it", async () =>
 
 test("documents beyond those kept in memory are read anew", async () => {
   const node = docNode("a");
-  const count = limits.docsInMemoryMax + 3;
+  const count = documentLimits.docsInMemoryMax + 3;
   for (let n = 0; n < count; n++) {
     await node.documents.edit(ns, `doc-${n}`, {
       splices: [{ at: 0, remove: 0, insert: String(n) }],
@@ -286,7 +288,7 @@ test("a document that is too large to read is listed with the others", async () 
   const node = docNode("a");
   await insert(node, 0, "short");
   const update = new Uint8Array(limits.valueBytesMax);
-  const count = Math.ceil(limits.docBytesMax / update.length);
+  const count = Math.ceil(documentLimits.docBytesMax / update.length);
   for (let n = 0; n < count; n++) alien(node, "other", update, wallMs + n);
   await codedError(() => node.documents.get(ns, key), "TOO_LARGE");
   await node.documents.edit(ns, "other", { splices: [{ at: 0, remove: 0, insert: "x" }] });
@@ -295,7 +297,7 @@ test("a document that is too large to read is listed with the others", async () 
     { key, entries: count + 1, writers: 2 },
     { key: "other", entries: 1, writers: 1 },
   ]);
-  expect(items[0]?.bytes).toBeGreaterThan(limits.docBytesMax);
+  expect(items[0]?.bytes).toBeGreaterThan(documentLimits.docBytesMax);
 });
 
 test("a document that changes while it is read in slices is read as of one moment", async () => {

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as Y from "yjs";
-import { limits } from "../../../src/core/limits.ts";
+import { documentLimits } from "../../../src/features/documents/limits.ts";
 import { ask, errorCode, type Fixture, startFixture } from "../../support/api-server.ts";
 
 let fixture: Fixture;
@@ -107,7 +107,7 @@ describe("refused is", () => {
       headers: { "content-type": "application/json" },
       body,
     });
-  const many = `{"edits":[${'[0,0,"x"],'.repeat(limits.docSplicesMax)}[0,0,"x"]]}`;
+  const many = `{"edits":[${'[0,0,"x"],'.repeat(documentLimits.docSplicesMax)}[0,0,"x"]]}`;
 
   test.each([
     ['{"edits":[]}', "body/edits"],

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { limits } from "../../../src/core/limits.ts";
+import { documentLimits } from "../../../src/features/documents/limits.ts";
 import { YjsText } from "../../../src/features/documents/yjs-text.ts";
 import type { DocPiece, DocStruct, YjsId } from "../../../src/crdt/text.ts";
 import { DocNode, inOrder, letter, updateOf, viewOf } from "./sample-updates.ts";
@@ -179,7 +180,7 @@ describe("an edit", () => {
 
   test("of a text beyond the limit is refused before it is made", () => {
     const made = view("abc");
-    const insert = "x".repeat(limits.docUnitsMax - 2);
+    const insert = "x".repeat(documentLimits.docUnitsMax - 2);
     expect(() => made.edit(client, [{ at: 0, remove: 0, insert }])).toThrow(
       expect.objectContaining({ code: "TOO_LARGE" }),
     );

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { limits } from "../../../src/core/limits.ts";
 import { CopyChecks } from "../../../src/features/files/copy-checks.ts";
+import { fileLimits } from "../../../src/features/files/limits.ts";
 import type { ProbeResult } from "../../../src/features/files/transfer/transfer.ts";
 import { createMetrics } from "../../../src/host/metrics.ts";
 import { manualClock } from "../../host/net/fixture.ts";
@@ -43,22 +43,22 @@ test("a copy counts for a week after it was verified, and a missing one not for 
   const { clock, checks, check } = checksOfTest();
   await check(first, "present");
   await check(second, "missing");
-  expect(checks.isVerified(first, "a", limits.copyVerifiedMs)).toBe(true);
+  expect(checks.isVerified(first, "a", fileLimits.copyVerifiedMs)).toBe(true);
   expect(roots.map((root) => checks.isMissing(root, "a"))).toEqual([false, true, false]);
-  clock.pass(limits.copyMissingMs);
+  clock.pass(fileLimits.copyMissingMs);
   expect(checks.isMissing(second, "a")).toBe(false);
-  clock.pass(limits.copyVerifiedMs);
-  expect(checks.isVerified(first, "a", limits.copyVerifiedMs)).toBe(false);
+  clock.pass(fileLimits.copyVerifiedMs);
+  expect(checks.isVerified(first, "a", fileLimits.copyVerifiedMs)).toBe(false);
 });
 
 test("only verified copies of a member count once it has not answered three times", async () => {
   const { clock, checks, check } = checksOfTest();
   await check(first, "present");
-  for (let tries = 0; tries < limits.probeTriesMax; tries++) {
+  for (let tries = 0; tries < fileLimits.probeTriesMax; tries++) {
     expect(checks.isMissing(third, "a")).toBe(false);
     expect(await check(second, "unknown")).toBe(true);
     expect(await check(second, "unknown")).toBe(false);
-    clock.pass(limits.probeRetryMs);
+    clock.pass(fileLimits.probeRetryMs);
   }
   expect(roots.map((root) => checks.isMissing(root, "a"))).toEqual([false, true, true]);
   await check(second, "present");
@@ -67,10 +67,10 @@ test("only verified copies of a member count once it has not answered three time
 
 test("a member is not asked for more than the mean rate of bytes after a burst", async () => {
   const { clock, check } = checksOfTest();
-  const burst = (limits.probeBurstMs / 1_000) * limits.probeBytesPerSecond;
+  const burst = (fileLimits.probeBurstMs / 1_000) * fileLimits.probeBytesPerSecond;
   expect(await check(first, "present", burst)).toBe(true);
   expect(await check(second, "present", burst)).toBe(true);
   expect(await check(third, "present")).toBe(false);
-  clock.pass(limits.probeBurstMs);
+  clock.pass(fileLimits.probeBurstMs);
   expect(await check(third, "present")).toBe(true);
 });

@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
-import { limits } from "../../../src/core/limits.ts";
 import { publishFreeSpace, readFreeSpace } from "../../../src/features/files/free-space.ts";
 import { registerEntry } from "../../../src/crdt/register.ts";
+import { fileLimits } from "../../../src/features/files/limits.ts";
 import { createFeatureContext } from "../../support/feature-context.ts";
 
 async function started() {
@@ -40,13 +40,13 @@ describe("free space", () => {
     };
     expect(await publishedAfter(900, 0)).toBe(900);
     expect(await publishedAfter(880, 5_000)).toBe(900);
-    expect(await publishedAfter(870, limits.freeSpaceIntervalMs - 5_001)).toBe(900);
+    expect(await publishedAfter(870, fileLimits.freeSpaceIntervalMs - 5_001)).toBe(900);
     expect(await publishedAfter(870, 1)).toBe(870);
     expect(await publishedAfter(819, 5_000)).toBe(819);
-    expect(await publishedAfter(819, limits.freeSpaceIntervalMs)).toBe(819);
+    expect(await publishedAfter(819, fileLimits.freeSpaceIntervalMs)).toBe(819);
     expect(write).toHaveBeenCalledTimes(3);
     stop();
-    expect(await publishedAfter(100, limits.freeSpaceIntervalMs)).toBe(819);
+    expect(await publishedAfter(100, fileLimits.freeSpaceIntervalMs)).toBe(819);
   });
 
   test.each([

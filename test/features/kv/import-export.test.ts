@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { limits } from "../../../src/core/limits.ts";
 import { ImportProgress } from "../../../src/features/kv/import-progress.ts";
+import { kvLimits } from "../../../src/features/kv/limits.ts";
 import type { Write } from "../../../src/state/write.ts";
 import { listRegisters, registerEntry, type RegisterRecord } from "../../../src/crdt/register.ts";
 import {
@@ -257,7 +258,7 @@ describe("an import", () => {
         body: endless(),
       }),
     );
-    await until(() => now === limits.importGroupsInFlight);
+    await until(() => now === kvLimits.importGroupsInFlight);
     let before = -1;
     await until(() => {
       const still = taken === before;
@@ -267,7 +268,7 @@ describe("an import", () => {
     expect(taken).toBeLessThan(100);
     release();
     expect((await done).at(-1)).toMatchObject({ written: 400, done: true });
-    expect(most).toBe(limits.importGroupsInFlight);
+    expect(most).toBe(kvLimits.importGroupsInFlight);
   });
 
   test("an error of the source is the caller's error", async () => {

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { limits } from "../../../src/core/limits.ts";
 import {
   Balancer,
   balancerPolicies,
   type BalancerPolicy,
   type ProviderInfo,
 } from "../../../src/features/services/balancer.ts";
+import { serviceLimits } from "../../../src/features/services/limits.ts";
 import { Histogram } from "../../../src/features/services/provider-load.ts";
 import { HealthState } from "../../../src/features/services/health.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
@@ -120,28 +120,28 @@ test.each(balancerPolicies)(
 describe("a provider that fails again and again", () => {
   test("is ejected for a while, longer each time, and grows back into its share", () => {
     const by = balancer(providers(1, 1, 1));
-    fail(by, "p0", limits.ejectAfterFailures, 0);
+    fail(by, "p0", serviceLimits.ejectAfterFailures, 0);
     expect(spread(by, "round-robin", 100)["p0"]).toBeUndefined();
-    const backMs = limits.ejectFirstMs;
+    const backMs = serviceLimits.ejectFirstMs;
     const soon = spread(by, "round-robin", 100, { nowMs: backMs });
     expect(soon["p0"]).toBeLessThan(20);
-    const later = spread(by, "round-robin", 300, { nowMs: backMs + limits.slowStartMs });
+    const later = spread(by, "round-robin", 300, { nowMs: backMs + serviceLimits.slowStartMs });
     expect(later["p0"]).toBeGreaterThan(95);
-    fail(by, "p0", limits.ejectAfterFailures, 20_000);
-    expect(by.stats("p0", 20_000 + limits.ejectFirstMs - 1)?.ejected).toBe(true);
+    fail(by, "p0", serviceLimits.ejectAfterFailures, 20_000);
+    expect(by.stats("p0", 20_000 + serviceLimits.ejectFirstMs - 1)?.ejected).toBe(true);
   });
 
   test("is ejected for twice as long when it failed again without a success between", () => {
     const by = balancer(providers(1, 1));
-    fail(by, "p0", limits.ejectAfterFailures, 0);
-    fail(by, "p0", limits.ejectAfterFailures, limits.ejectFirstMs);
-    expect(by.stats("p0", limits.ejectFirstMs * 3 - 1)?.ejected).toBe(true);
-    expect(by.stats("p0", limits.ejectFirstMs * 3)?.ejected).toBe(false);
+    fail(by, "p0", serviceLimits.ejectAfterFailures, 0);
+    fail(by, "p0", serviceLimits.ejectAfterFailures, serviceLimits.ejectFirstMs);
+    expect(by.stats("p0", serviceLimits.ejectFirstMs * 3 - 1)?.ejected).toBe(true);
+    expect(by.stats("p0", serviceLimits.ejectFirstMs * 3)?.ejected).toBe(false);
   });
 
   test("is not ejected when that were more than half of them", () => {
     const by = balancer(providers(1, 1, 1));
-    for (const peer of ["p0", "p1", "p2"]) fail(by, peer, limits.ejectAfterFailures, 0);
+    for (const peer of ["p0", "p1", "p2"]) fail(by, peer, serviceLimits.ejectAfterFailures, 0);
     const ejected = ["p0", "p1", "p2"].filter((peer) => by.stats(peer, 1)?.ejected);
     expect(ejected).toEqual(["p0"]);
     const single = balancer(providers(1));
@@ -154,7 +154,7 @@ test("who comes while others serve begins with a small share", () => {
   const by = balancer(providers(1, 1));
   by.setProviders(providers(1, 1, 1), 1_000);
   expect(spread(by, "round-robin", 210, { nowMs: 1_000 })["p2"]).toBeLessThanOrEqual(15);
-  const late = spread(by, "round-robin", 300, { nowMs: 1_000 + limits.slowStartMs });
+  const late = spread(by, "round-robin", 300, { nowMs: 1_000 + serviceLimits.slowStartMs });
   expect(late["p2"]).toBeGreaterThan(95);
 });
 

@@ -1,6 +1,7 @@
 /** Members that do not keep to the rules, at the door of a provider. */
 import { expect, test } from "vitest";
 import { limits } from "../../../src/core/limits.ts";
+import { serviceLimits } from "../../../src/features/services/limits.ts";
 import { parseServiceRecord } from "../../../src/features/services/registry.ts";
 import {
   channelPair,
@@ -81,7 +82,8 @@ test("a member that holds all tunnels to one service can still reach the others"
     return channel;
   };
   const held = [];
-  for (let index = 0; index < limits.tunnelsPerServiceMax; index++) held.push(await open("echo"));
+  for (let index = 0; index < serviceLimits.tunnelsPerServiceMax; index++)
+    held.push(await open("echo"));
   await until("all are open", () => program.seen.connections === held.length);
   const busy = await open("echo");
   expect(await answerTo(busy)).toEqual({ bytes: [1, 3], lost: false });
@@ -99,13 +101,17 @@ test("a member cannot fill the memory of others with services", async () => {
   const cluster = await Cluster.start();
   const { registry } = await cluster.services(0);
   const value = { kind: "json", bytes: Buffer.from("{}") } as const;
-  for (let first = 0; first < 2 * limits.servicesPerNodeMax; first += limits.batchEntriesMax) {
+  for (
+    let first = 0;
+    first < 2 * serviceLimits.servicesPerNodeMax;
+    first += limits.batchEntriesMax
+  ) {
     const entries = Array.from({ length: limits.batchEntriesMax }, (_, index) =>
       registerEntry(`members/${cluster.peer(1)}/services/s${first + index}`, value),
     );
     await cluster.nodes[1]!.node.write("sys", entries);
   }
-  expect(registry.names()).toHaveLength(limits.servicesPerNodeMax);
+  expect(registry.names()).toHaveLength(serviceLimits.servicesPerNodeMax);
 });
 
 test("what members say of services is read with care", () => {

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { ErrorCode } from "../../../src/core/errors.ts";
-import { limits } from "../../../src/core/limits.ts";
+import { serviceLimits } from "../../../src/features/services/limits.ts";
 import type { Services } from "../../../src/features/services/services.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { tagMember } from "../../../src/features/members/ranks.ts";
@@ -225,7 +225,7 @@ test("a provider that dies or accepts and never answers is passed over", async (
 test("a distant provider is waited for if it is the only one, and passed over otherwise", async () => {
   const { cluster, provider, listen } = await pair(["all"]);
   const distant = cluster.peer(0);
-  cluster.openingMs.set(distant, limits.tunnelAttemptMs + 200);
+  cluster.openingMs.set(distant, serviceLimits.tunnelAttemptMs + 200);
   const client = await dial(listen);
   client.end("hello");
   await once(client, "end");
@@ -362,5 +362,5 @@ test("a target that fails its checks is withdrawn, and comes back", async () => 
   const beganMs = performance.now();
   await until("others see that it is well", isUp);
   // hysteresis: one good check is not enough
-  expect(performance.now() - beganMs).toBeGreaterThan(limits.healthIntervalMs * 0.9);
+  expect(performance.now() - beganMs).toBeGreaterThan(serviceLimits.healthIntervalMs * 0.9);
 }, 20_000);

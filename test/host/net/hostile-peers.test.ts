@@ -5,9 +5,9 @@ import type { Connection } from "@libp2p/interface";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { concatBytes, encodeUtf8 } from "../../../src/core/codec.ts";
-import { limits } from "../../../src/core/limits.ts";
 import { encryptionProtocol } from "../../../src/host/net/libp2p/encryption.ts";
 import { encodeFrameLength } from "../../../src/host/net/channels/frame-stream.ts";
+import { netLimits } from "../../../src/host/net/limits.ts";
 import {
   chain,
   connectedAll,
@@ -118,6 +118,6 @@ test("a member that keeps opening streams reaches a limit", async () => {
   const held = insideOf(victim)
     .getConnections()
     .reduce((sum, each) => sum + each.streams.length, 0);
-  expect(held).toBeLessThanOrEqual(limits.streamsInboundMax + 20);
+  expect(held).toBeLessThanOrEqual(netLimits.streamsInboundMax + 20);
   await stillWell(victim, rude);
 });

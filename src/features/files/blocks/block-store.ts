@@ -4,8 +4,8 @@
  */
 import type { CID } from "multiformats/cid";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock } from "../../../core/ports.ts";
+import { fileLimits } from "../limits.ts";
 import type { FilesUsage } from "../schemas.ts";
 import { type Blocks, cidFromKey, isValidBlock, keyFromCid, keyString, linkedKeys } from "./cid.ts";
 import { GarbageCollector } from "./garbage-collector.ts";
@@ -39,7 +39,7 @@ export class BlockStore implements Blocks {
   readonly #deps: BlockStoreDeps;
   readonly #packs: PackLog;
   readonly #collector: GarbageCollector;
-  readonly #cache = new BlockCache(limits.blockCacheBytesMax);
+  readonly #cache = new BlockCache(fileLimits.blockCacheBytesMax);
   readonly #sessions = new Set<number>();
   #epoch = 1;
   readonly #queue: PendingWrite[] = [];
@@ -94,7 +94,7 @@ export class BlockStore implements Blocks {
     if (cached !== undefined) return cached;
     const bytes = await this.#packs.read(key);
     // a large block would displace many small ones
-    if (bytes !== undefined && bytes.length <= limits.cachedBlockBytesMax)
+    if (bytes !== undefined && bytes.length <= fileLimits.cachedBlockBytesMax)
       this.#cache.put(name, bytes);
     return bytes;
   }
@@ -186,13 +186,13 @@ export class BlockStore implements Blocks {
     await this.#packs.commit();
     let from: Uint8Array | undefined;
     for (;;) {
-      const rows = takeFirst(this.#packs.index.blocks(from), limits.collectBlocks + 1);
-      for (const { key, place } of rows.slice(0, limits.collectBlocks)) {
+      const rows = takeFirst(this.#packs.index.blocks(from), fileLimits.collectBlocks + 1);
+      for (const { key, place } of rows.slice(0, fileLimits.collectBlocks)) {
         signal.throwIfAborted();
         const check = place === undefined ? undefined : await this.#check(key);
         if (check !== undefined) yield check;
       }
-      from = rows[limits.collectBlocks]?.key;
+      from = rows[fileLimits.collectBlocks]?.key;
       if (from === undefined) return;
     }
   }
@@ -215,8 +215,8 @@ export class BlockStore implements Blocks {
   }
 
   #prepare(cid: CID, bytes: Uint8Array): NewBlock {
-    if (bytes.length > limits.blockBytesMax) {
-      const size = `${bytes.length} bytes, more than the limit of ${limits.blockBytesMax}`;
+    if (bytes.length > fileLimits.blockBytesMax) {
+      const size = `${bytes.length} bytes, more than the limit of ${fileLimits.blockBytesMax}`;
       throw new CoterieError("BAD_BLOCK", `a block has ${size}`);
     }
     const key = keyFromCid(cid);
@@ -241,7 +241,7 @@ export class BlockStore implements Blocks {
     let bytes = 0;
     const over = this.#queue.findIndex((waiting, index) => {
       bytes += waiting.bytes;
-      return index > 0 && bytes > limits.packGroupBytes;
+      return index > 0 && bytes > fileLimits.packGroupBytes;
     });
     return this.#queue.splice(0, over < 0 ? this.#queue.length : over);
   }
@@ -322,7 +322,7 @@ class BlockCache {
 
 /** At least 64 packs: some are always mostly garbage, and the copy of a pack needs little of the quota. */
 function packBytesOf(quotaBytes: number): number {
-  const { packBytesMin, packBytesMax } = limits;
+  const { packBytesMin, packBytesMax } = fileLimits;
   return Math.max(packBytesMin, Math.min(packBytesMax, quotaBytes / 64));
 }
 

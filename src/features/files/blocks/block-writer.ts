@@ -4,8 +4,8 @@
  */
 import { CID } from "multiformats/cid";
 import { create as createDigest } from "multiformats/hashes/digest";
-import { limits } from "../../../core/limits.ts";
 import type { HashResult, Hasher } from "../../../core/ports.ts";
+import { fileLimits } from "../limits.ts";
 import { blockCodecs, type Blocks, sha256Of } from "./cid.ts";
 
 type Block = { readonly cid: CID; readonly bytes: Uint8Array };
@@ -53,13 +53,13 @@ export class BlockWriter {
 
   async #hashed(bytes: Uint8Array): Promise<HashResult> {
     const ownsBuffer = bytes.length === bytes.buffer.byteLength;
-    if (this.#hasher !== undefined && ownsBuffer && bytes.length >= limits.hashInThreadBytesMin)
+    if (this.#hasher !== undefined && ownsBuffer && bytes.length >= fileLimits.hashInThreadBytesMin)
       return this.#hasher.sha256(bytes);
     return { bytes, digest: sha256Of(bytes) };
   }
 
   #isFull(): boolean {
-    const { blockBatchBytes, blockBatchBlocks } = limits;
+    const { blockBatchBytes, blockBatchBlocks } = fileLimits;
     return this.#groupBytes >= blockBatchBytes || this.#group.length >= blockBatchBlocks;
   }
 

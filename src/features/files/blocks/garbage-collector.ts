@@ -7,8 +7,8 @@
  */
 import PQueue from "p-queue";
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log } from "../../../core/ports.ts";
+import { fileLimits } from "../limits.ts";
 import { blockCodecs, linkedKeys } from "./cid.ts";
 import type { BlockLocation } from "./pack-files.ts";
 import type { PackLog } from "./pack-log.ts";
@@ -117,13 +117,13 @@ export class GarbageCollector {
   /** Limit of the pack files, including garbage. */
   #diskMax(): number {
     const quota = this.#deps.quotaBytes();
-    return quota + Math.min(limits.filesSlackBytes, quota / 4);
+    return quota + Math.min(fileLimits.filesSlackBytes, quota / 4);
   }
 
   /** True if writers would soon have to wait and there is enough garbage to collect. */
   #isSpaceShort(): boolean {
     const { packs, quotaBytes } = this.#deps;
-    const aheadBytes = Math.min(limits.collectAheadBytes, quotaBytes() / 8);
+    const aheadBytes = Math.min(fileLimits.collectAheadBytes, quotaBytes() / 8);
     const garbage = packs.diskBytes - packs.liveBytes;
     return garbage > aheadBytes && packs.diskBytes > this.#diskMax() - aheadBytes;
   }
@@ -184,12 +184,12 @@ export class GarbageCollector {
 
   async #collectSome(from: Uint8Array | undefined): Promise<CollectStep> {
     const { packs, oldestSession } = this.#deps;
-    const limit = limits.collectBlocks;
+    const limit = fileLimits.collectBlocks;
     const { keys, next } = packs.index.candidates(oldestSession() ?? epochMax, from, limit);
     const examined: ExaminedBlock[] = [];
     let links = 0;
     for (const key of keys) {
-      if (links > limits.indexGroupLinks) return this.#remove(examined, key);
+      if (links > fileLimits.indexGroupLinks) return this.#remove(examined, key);
       const block = await this.#examine(key);
       links += block.links?.length ?? 0;
       examined.push(block);

@@ -13,8 +13,8 @@ import { crc32 } from "node:zlib";
 import QuickLRU from "quick-lru";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import { errnoOf, pathError } from "../../../host/files.ts";
+import { fileLimits } from "../limits.ts";
 import { blockKeyBytes, sha256Of } from "./cid.ts";
 
 const packNamePattern = /^([0-9a-f]{8})\.pack$/;
@@ -216,7 +216,7 @@ async function writeAll(
 ): Promise<void> {
   let rest = pieces.filter(({ length }) => length > 0);
   for (let at = from; rest.length > 0;) {
-    const { bytesWritten } = await file.writev(rest.slice(0, limits.packPiecesMax), at);
+    const { bytesWritten } = await file.writev(rest.slice(0, fileLimits.packPiecesMax), at);
     at += bytesWritten;
     rest = skipBytes(rest, bytesWritten);
   }
@@ -277,7 +277,7 @@ export function decodeRecordHeader(bytes: Buffer, at: number): RecordHeader | un
   if (!head.subarray(0, recordMagic.length).equals(recordMagic)) return undefined;
   if (head.readUInt32BE(crcOffset) !== crc32(head.subarray(0, crcOffset))) return undefined;
   const length = head.readUInt32BE(4);
-  if (length > limits.blockBytesMax) return undefined;
+  if (length > fileLimits.blockBytesMax) return undefined;
   const key = new Uint8Array(head.subarray(keyOffset, keyOffset + blockKeyBytes));
   return { key, length, crc: head.readUInt32BE(8) };
 }

@@ -8,6 +8,7 @@ import PQueue from "p-queue";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Log, Metrics, Store } from "../../../core/ports.ts";
+import { fileLimits } from "../limits.ts";
 import {
   type AppendedBlock,
   BlockIndex,
@@ -101,7 +102,7 @@ export class PackLog {
 
   /** Number of transactions needed for the rows that are still to be written. */
   get backlog(): number {
-    const { indexGroupBlocks, indexGroupLinks } = limits;
+    const { indexGroupBlocks, indexGroupLinks } = fileLimits;
     return this.#pending.length / indexGroupBlocks + this.#pendingLinks / indexGroupLinks;
   }
 
@@ -137,7 +138,7 @@ export class PackLog {
   /** Appends blocks to the current pack. They can be read once it resolves. */
   append(
     blocks: readonly NewBlock[],
-    headroomBytes: number = limits.filesHeadroomBytes,
+    headroomBytes: number = fileLimits.filesHeadroomBytes,
   ): Promise<void> {
     return this.#appends.add(async () => {
       await this.#repairFlush();
@@ -204,7 +205,7 @@ export class PackLog {
 
   /** Copies the live blocks of a part of a pack to the current pack. Returns where to continue; undefined at the end. */
   async moveLiveBlocks(pack: number, from: number): Promise<number | undefined> {
-    const bytes = await this.#files.read(pack, from, limits.collectBytes);
+    const bytes = await this.#files.read(pack, from, fileLimits.collectBytes);
     const { records, to } = scanRecords(bytes);
     const copies = records.flatMap(({ key, bytes: block, at }) => {
       const place = { pack, at: from + at, length: block.length };
@@ -345,7 +346,9 @@ function commitGroup(
   const end = pending.findIndex((item, index) => {
     if (index === 0) return false;
     links += "place" in item ? item.links.length : 0;
-    return index >= Math.min(max, limits.indexGroupBlocks) || links > limits.indexGroupLinks;
+    return (
+      index >= Math.min(max, fileLimits.indexGroupBlocks) || links > fileLimits.indexGroupLinks
+    );
   });
   return pending.slice(0, end < 0 ? max : end);
 }
@@ -359,7 +362,7 @@ function joinSmallPieces(pieces: readonly Uint8Array[]): Uint8Array[] {
     small = [];
   };
   for (const piece of pieces) {
-    if (piece.length <= limits.packPieceJoinedBytes) {
+    if (piece.length <= fileLimits.packPieceJoinedBytes) {
       small.push(piece);
     } else {
       flush();

@@ -1,6 +1,6 @@
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Log } from "../../../core/ports.ts";
+import { fileLimits } from "../limits.ts";
 import type { AppendedBlock, BlockIndex } from "./block-index.ts";
 import { linkedKeys } from "./cid.ts";
 import { type PackFiles, scanRecords } from "./pack-files.ts";
@@ -53,8 +53,8 @@ async function recoverTail(
       return [];
     }
   });
-  for (let at = 0; at < items.length; at += limits.collectBlocks) {
-    index.commit(items.slice(at, at + limits.collectBlocks));
+  for (let at = 0; at < items.length; at += fileLimits.collectBlocks) {
+    index.commit(items.slice(at, at + fileLimits.collectBlocks));
   }
   if (from + to < size) {
     log.warn("the last record of a pack is incomplete", { pack: id, bytes: size - from - to });

@@ -5,9 +5,9 @@
  */
 import type { CID } from "multiformats/cid";
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, PeerId } from "../../../core/ports.ts";
 import { type Blocks, isLeaf } from "../blocks/cid.ts";
+import { fileLimits } from "../limits.ts";
 import { BufferPool } from "./frames.ts";
 import { type LinkSelector, MissingBlocks } from "./missing-blocks.ts";
 import type { PeerSession } from "./peer-session.ts";
@@ -104,7 +104,7 @@ export class FetchSession {
   async changed(): Promise<void> {
     if (this.isDone || this.signal.aborted) return;
     await new Promise<void>((resolve) => {
-      const cancel = this.#clock.after(limits.blockStealMs, resolve);
+      const cancel = this.#clock.after(fileLimits.blockStealMs, resolve);
       this.#waiting.push(() => {
         cancel();
         resolve();
@@ -190,14 +190,14 @@ export class FetchSession {
 
   /** Undefined while many wants wait for other peers: a peer that has nothing must not run ahead through the DAG. */
   #takeNew(): Want | undefined {
-    if (this.#returned.length >= limits.blockWantsQueuedMax) return undefined;
+    if (this.#returned.length >= fileLimits.blockWantsQueuedMax) return undefined;
     const cid = this.#missing.take();
     return cid && { cid, unavailableFrom: new Set(), askedOf: new Set(), isSettled: false };
   }
 
   /** Requests again what a slow peer has not answered for a while: the later half of the longest queue. */
   #steal(peer: PeerId, max: number): Want[] {
-    const before = this.#clock.monotonicMs() - limits.blockStealMs;
+    const before = this.#clock.monotonicMs() - fileLimits.blockStealMs;
     const overdue = [...this.#sessions.values()].map(({ pending }) =>
       pending.flatMap(({ want, askedAtMs }) =>
         askedAtMs <= before &&
@@ -244,7 +244,7 @@ class ReceivedBlocks {
     this.#waiting.push(block);
     this.#waitingBytes += block.bytes.length;
     if (!this.#isWriting) void this.#write();
-    while (this.#waitingBytes > limits.blockIntakeBytesMax) {
+    while (this.#waitingBytes > fileLimits.blockIntakeBytesMax) {
       await new Promise<void>((resolve) => this.#waitingForSpace.push(resolve));
     }
   }
@@ -273,7 +273,7 @@ class ReceivedBlocks {
     let bytes = 0;
     const count = this.#waiting.findIndex((block) => {
       bytes += block.bytes.length;
-      return bytes > limits.blockIntakeBatchBytes;
+      return bytes > fileLimits.blockIntakeBatchBytes;
     });
     return this.#waiting.splice(0, count === -1 ? this.#waiting.length : Math.max(1, count));
   }

@@ -6,7 +6,6 @@
 import type { CID } from "multiformats/cid";
 import PQueue from "p-queue";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type {
   BulkChannel,
   BulkNet,
@@ -18,6 +17,7 @@ import type {
   RateLimiter,
 } from "../../../core/ports.ts";
 import type { Blocks } from "../blocks/cid.ts";
+import { fileLimits } from "../limits.ts";
 import { type FetchProgress, FetchSession, type Want } from "./fetch.ts";
 import { blocksProtocol } from "./frames.ts";
 import type { LinkSelector } from "./missing-blocks.ts";
@@ -102,7 +102,8 @@ class ChannelQueues {
 
   /** Resolves or rejects with the task, or rejects if the signal is aborted before the task begins. */
   async run(peer: PeerId, signal: AbortSignal, task: () => Promise<void>): Promise<void> {
-    const queue = this.#queues.get(peer) ?? new PQueue({ concurrency: limits.fetchesPerPeerMax });
+    const queue =
+      this.#queues.get(peer) ?? new PQueue({ concurrency: fileLimits.fetchesPerPeerMax });
     this.#queues.set(peer, queue);
     let running: Promise<void> | undefined;
     try {
@@ -180,7 +181,7 @@ class FetchRun {
     try {
       for await (const peer of sources) {
         if (this.#reports.has(peer)) continue;
-        while (this.#active.size >= limits.fetchSourcesMax && !signal.aborted) {
+        while (this.#active.size >= fileLimits.fetchSourcesMax && !signal.aborted) {
           await this.#session.changed();
         }
         if (signal.aborted) return;
@@ -201,8 +202,8 @@ class FetchRun {
     const session = this.#session;
     const { signal } = session;
     const report = this.#reports.get(peer)!;
-    let pauseMs: number = limits.fetchRetryMs;
-    for (let tries = 1; tries <= limits.fetchTriesMax && !signal.aborted; tries++) {
+    let pauseMs: number = fileLimits.fetchRetryMs;
+    for (let tries = 1; tries <= fileLimits.fetchTriesMax && !signal.aborted; tries++) {
       const before = report.blocks;
       try {
         await this.#channels.run(peer, signal, () => this.#connect(peer, report));
@@ -214,8 +215,8 @@ class FetchRun {
         this.#deps.metrics.count("files.holders_failed");
         if (permanentErrorCodes.has(code)) break;
       }
-      if (report.blocks > before) [tries, pauseMs] = [1, limits.fetchRetryMs];
-      if (tries === limits.fetchTriesMax) break;
+      if (report.blocks > before) [tries, pauseMs] = [1, fileLimits.fetchRetryMs];
+      if (tries === fileLimits.fetchTriesMax) break;
       await this.#deps.clock.sleep(pauseMs, signal).catch(() => undefined); // checked by the loop
       pauseMs *= 2;
     }
@@ -252,7 +253,7 @@ class FetchRun {
   async #exchange(peerSession: PeerSession<Want>, report: SourceReport): Promise<void> {
     const session = this.#session;
     const failed = new AbortController();
-    const checks = new PQueue({ concurrency: limits.blockChecksMax });
+    const checks = new PQueue({ concurrency: fileLimits.blockChecksMax });
     const check = async (answer: BlockAnswer<Want>): Promise<void> => {
       try {
         await this.#onAnswer(answer, report);

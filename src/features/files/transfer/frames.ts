@@ -6,8 +6,8 @@
 import { CID } from "multiformats/cid";
 import { badFormat, BinaryReader, BinaryWriter } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock } from "../../../core/ports.ts";
+import { fileLimits } from "../limits.ts";
 
 export const blocksProtocol = "/coterie/blocks/1.0.0";
 
@@ -22,7 +22,7 @@ export type AnswerHeader = { readonly kind: AnswerKind; readonly size: number };
 
 const answerKinds: readonly AnswerKind[] = ["block", "absent", "damaged"];
 
-/** Length (u32), then 1 to `limits.blockWantsPerFrameMax` CIDs, each with its length. */
+/** Length (u32), then 1 to `fileLimits.blockWantsPerFrameMax` CIDs, each with its length. */
 export function encodeWants(cids: readonly CID[]): Uint8Array {
   const body = new BinaryWriter();
   for (const { bytes } of cids) body.prefixed(bytes);
@@ -33,7 +33,7 @@ export function encodeWants(cids: readonly CID[]): Uint8Array {
 /** Length of the body of a frame of wants. Throws `BAD_FORMAT`. */
 export function wantsLength(header: Uint8Array): number {
   const length = new BinaryReader(header).u32();
-  const max = limits.blockWantsPerFrameMax * (limits.cidBytesMax + 2);
+  const max = fileLimits.blockWantsPerFrameMax * (fileLimits.cidBytesMax + 2);
   return length === 0 || length > max ? badFormat("invalid length of a frame of wants") : length;
 }
 
@@ -42,8 +42,8 @@ export function decodeWants(body: Uint8Array): CID[] {
   const reader = new BinaryReader(body);
   const cids: CID[] = [];
   while (reader.remaining > 0) {
-    if (cids.length >= limits.blockWantsPerFrameMax) badFormat("too many wants in one frame");
-    cids.push(decodeCid(reader.prefixed(limits.cidBytesMax)));
+    if (cids.length >= fileLimits.blockWantsPerFrameMax) badFormat("too many wants in one frame");
+    cids.push(decodeCid(reader.prefixed(fileLimits.cidBytesMax)));
   }
   return cids;
 }
@@ -76,7 +76,7 @@ export function decodeAnswers(body: Uint8Array): AnswerHeader[] {
   while (reader.remaining > 0) {
     const kind = answerKinds[reader.u8()] ?? badFormat("unknown kind of answer");
     const size = reader.u32();
-    if (size > limits.blockBytesMax) badFormat(`a block of ${size} bytes is too large`);
+    if (size > fileLimits.blockBytesMax) badFormat(`a block of ${size} bytes is too large`);
     if (kind !== "block" && size > 0) badFormat("size of an answer without a block");
     answers.push({ kind, size });
   }
@@ -152,7 +152,7 @@ export class BufferPool {
 
   /** The buffer is not zeroed. */
   take(length: number): Uint8Array {
-    if (length < limits.hashInThreadBytesMin) return allocateBuffer(length);
+    if (length < fileLimits.hashInThreadBytesMin) return allocateBuffer(length);
     const at = this.#spare.findIndex(({ byteLength }) => byteLength >= length);
     // a buffer that is too small is given up
     const [spare] = this.#spare.splice(Math.max(at, 0), 1);
@@ -175,7 +175,7 @@ export class BufferPool {
   /** The bytes must not be used afterwards. */
   release(bytes: Uint8Array): void {
     const { buffer } = bytes;
-    const isFull = this.#spare.length >= limits.blockBuffersSpareMax;
+    const isFull = this.#spare.length >= fileLimits.blockBuffersSpareMax;
     if (!isFull && buffer instanceof ArrayBuffer && this.#own.has(buffer)) this.#spare.push(buffer);
   }
 }

@@ -6,7 +6,6 @@ import type { CID } from "multiformats/cid";
 import { concatBytes } from "../../../core/codec.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type {
   BulkChannel,
   BulkHandler,
@@ -18,6 +17,7 @@ import type {
 } from "../../../core/ports.ts";
 import { TokenBuckets } from "../../../core/token-bucket.ts";
 import type { Blocks } from "../blocks/cid.ts";
+import { fileLimits } from "../limits.ts";
 import {
   type AnswerKind,
   ByteReader,
@@ -43,13 +43,13 @@ const noBytes = new Uint8Array(0);
 const pieceBytes = 64 * 1024;
 
 export class BlockServer implements BulkHandler {
-  readonly channelsMax = limits.blockChannelsMax;
-  readonly channelsPerPeerMax = limits.blockChannelsPerPeerMax;
+  readonly channelsMax = fileLimits.blockChannelsMax;
+  readonly channelsPerPeerMax = fileLimits.blockChannelsPerPeerMax;
   readonly #deps: BlockServerDeps;
   #open = 0;
   readonly #absentWants = new TokenBuckets({
-    burst: limits.absentWantsBurst,
-    perSecond: limits.absentWantsPerSecond,
+    burst: fileLimits.absentWantsBurst,
+    perSecond: fileLimits.absentWantsPerSecond,
   });
 
   constructor(deps: BlockServerDeps) {
@@ -87,7 +87,7 @@ class ServedChannel {
   readonly #wants: CID[] = [];
   #hasEnded = false;
   readonly #breathe: () => Promise<void>;
-  #meanBytes = limits.blockGroupBytes / 4;
+  #meanBytes = fileLimits.blockGroupBytes / 4;
   #activeAtMs: number;
   #wake: (() => void)[] = [];
 
@@ -125,7 +125,10 @@ class ServedChannel {
         this.#markActive();
         for (const want of wants) this.#wants.push(want);
         this.#notify();
-        while (this.#wants.length >= limits.blockWantsQueuedMax && !this.#closed.signal.aborted) {
+        while (
+          this.#wants.length >= fileLimits.blockWantsQueuedMax &&
+          !this.#closed.signal.aborted
+        ) {
           await this.#changed();
         }
       }
@@ -155,8 +158,8 @@ class ServedChannel {
 
   /** Reads the next answers, about `blockGroupBytes` of them; none if there are no wants. */
   async #read(): Promise<LoadedAnswer[]> {
-    const fitting = Math.floor(limits.blockGroupBytes / this.#meanBytes);
-    const count = Math.min(Math.max(fitting, 1), limits.blockGroupMax);
+    const fitting = Math.floor(fileLimits.blockGroupBytes / this.#meanBytes);
+    const count = Math.min(Math.max(fitting, 1), fileLimits.blockGroupMax);
     const group = await Promise.all(this.#wants.splice(0, count).map((cid) => this.#get(cid)));
     this.#notify();
     for (const { bytes } of group) this.#meanBytes += (bytes.length + 1 - this.#meanBytes) / 8;
@@ -212,13 +215,13 @@ class ServedChannel {
     const { clock } = this.#deps;
     const look = (): void => {
       const idleMs = clock.monotonicMs() - this.#activeAtMs;
-      if (idleMs > limits.blockIdleMs) {
+      if (idleMs > fileLimits.blockIdleMs) {
         this.#channel.abort(new CoterieError("TIMEOUT", "the channel was idle for too long"));
       } else {
-        cancel = clock.after(limits.blockIdleMs / 4, look);
+        cancel = clock.after(fileLimits.blockIdleMs / 4, look);
       }
     };
-    let cancel = clock.after(limits.blockIdleMs / 4, look);
+    let cancel = clock.after(fileLimits.blockIdleMs / 4, look);
     return () => cancel();
   }
 

@@ -2,13 +2,13 @@
 import type { CID } from "multiformats/cid";
 import type { Config } from "../../../config/config.ts";
 import { BinaryReader } from "../../../core/codec.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Hasher, PeerId, Random } from "../../../core/ports.ts";
 import { ByteRateLimiter, type ByteRateLimits } from "../../../core/token-bucket.ts";
 import { parseByteSize } from "../../../core/units.ts";
 import type { RunningNet } from "../../../host/net/types.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { type Blocks, discardingBlocks, orderedLinks } from "../blocks/cid.ts";
+import { fileLimits } from "../limits.ts";
 import type { FetchProgress } from "./fetch.ts";
 import { Fetcher, FetchError, type FetchOptions, problemOf } from "./fetcher.ts";
 import { blocksProtocol } from "./frames.ts";
@@ -151,12 +151,12 @@ export async function probePeer(
  * end early in a DAG that is too deep: somebody may have made it to waste traffic.
  */
 export function randomPaths(root: CID, random: Random): LinkSelector {
-  const paths = new Map<string, number>([[cidMapKey(root), limits.probePaths]]);
+  const paths = new Map<string, number>([[cidMapKey(root), fileLimits.probePaths]]);
   let nodes = 0;
   return (cid, bytes) => {
     const links = orderedLinks(cid, bytes);
     const selected = new Map<string, CID>();
-    if (links.length === 0 || ++nodes > limits.probeNodesMax) return [];
+    if (links.length === 0 || ++nodes > fileLimits.probeNodesMax) return [];
     for (let left = paths.get(cidMapKey(cid)) ?? 1; left > 0; left--) {
       const link = links[new BinaryReader(random.bytes(4)).u32() % links.length]!;
       const key = cidMapKey(link);

@@ -3,9 +3,9 @@ import type { CID } from "multiformats/cid";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../../core/errors.ts";
 import { sha256 } from "../../../core/identity.ts";
-import { limits } from "../../../core/limits.ts";
 import type { HashResult, Hasher } from "../../../core/ports.ts";
 import { WorkerThread } from "../../../host/process/worker-thread.ts";
+import { fileLimits } from "../limits.ts";
 
 /** SHA-256 on a thread that starts with the first request. Buffers are transferred to it and back, not copied. */
 export class HashThread implements Hasher {
@@ -15,10 +15,10 @@ export class HashThread implements Hasher {
     const entry = import.meta.url.endsWith(".ts") ? "./hash-worker.ts" : "./hash-worker.js";
     this.#thread = new WorkerThread({
       entry: new URL(entry, import.meta.url),
-      heapMiBMax: limits.hashHeapMiBMax,
-      youngMiBMax: limits.hashYoungMiBMax,
-      requestMsMax: limits.hashMsMax,
-      waitingMax: limits.hashesWaitingMax,
+      heapMiBMax: fileLimits.hashHeapMiBMax,
+      youngMiBMax: fileLimits.hashYoungMiBMax,
+      requestMsMax: fileLimits.hashMsMax,
+      waitingMax: fileLimits.hashesWaitingMax,
     });
   }
 
@@ -40,7 +40,7 @@ const identityCode = 0x00;
 export function checkVerifiable(cid: CID): void {
   const { code, digest } = cid.multihash;
   if (code === sha256Code && digest.length === 32) return;
-  if (code === identityCode && digest.length <= limits.identityBytesMax) return;
+  if (code === identityCode && digest.length <= fileLimits.identityBytesMax) return;
   throw new CoterieError("UNSUPPORTED_TYPE", `${cid.toString()} has an unsupported hash`);
 }
 

@@ -2,8 +2,8 @@
 import { Agent, type ClientRequest, type IncomingMessage } from "node:http";
 import { Duplex } from "node:stream";
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock } from "../../../core/ports.ts";
+import { serviceLimits } from "../limits.ts";
 import type { TunnelChannel } from "../tunnel.ts";
 
 /** Leaves a request time to reach the provider before it closes the connection. */
@@ -15,7 +15,7 @@ export class ProviderAgent extends Agent {
   readonly #cancels = new WeakMap<Duplex, () => void>();
 
   constructor(clock: Clock, open: () => Promise<Duplex>) {
-    super({ keepAlive: true, maxFreeSockets: limits.gatewayProviderFreeMax });
+    super({ keepAlive: true, maxFreeSockets: serviceLimits.gatewayProviderFreeMax });
     this.#clock = clock;
     this.#open = open;
   }
@@ -34,7 +34,7 @@ export class ProviderAgent extends Agent {
   /** Replaces Node's method, which uses methods that only real sockets have. */
   override keepSocketAlive(socket: Duplex): boolean {
     const forMs = Math.min(
-      limits.gatewayProviderKeepAliveMs,
+      serviceLimits.gatewayProviderKeepAliveMs,
       announcedKeepAliveMs(socket) - keepAliveMarginMs,
     );
     if (forMs <= 0) return false;

@@ -7,13 +7,13 @@ import { request as ask, createServer, type IncomingMessage, type ServerResponse
 import type { Duplex } from "node:stream";
 import { enableLingeringClose } from "../../../api/lingering-close.ts";
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import type { FeatureContext } from "../../feature.ts";
 import type { PickOptions } from "../balancer.ts";
 import { type Connector, type ProviderAttempt, TunnelRefusedError } from "../connector.ts";
 import type { TcpEndpoint } from "../endpoint.ts";
 import { endpointText, LocalPort } from "../../../api/local-port.ts";
+import { serviceLimits } from "../limits.ts";
 import type { ServiceRegistry } from "../registry.ts";
 import { ProviderAgent, TunnelSocket, untilConnected } from "./agent.ts";
 import { proxyRequest, proxyWebSocket, refuseUpgrade, validateUpgrade } from "./proxy.ts";
@@ -40,11 +40,11 @@ export class Gateway {
   readonly #server = createServer({
     insecureHTTPParser: false,
     requireHostHeader: true,
-    maxHeaderSize: limits.gatewayHeaderBytesMax,
-    headersTimeout: limits.gatewayHeadersMs,
+    maxHeaderSize: serviceLimits.gatewayHeaderBytesMax,
+    headersTimeout: serviceLimits.gatewayHeadersMs,
     requestTimeout: 0, // uploads may be slow; `gatewayIdleMs` limits them
-    keepAliveTimeout: limits.gatewayKeepAliveMs,
-    connectionsCheckingInterval: limits.gatewayKeepAliveMs,
+    keepAliveTimeout: serviceLimits.gatewayKeepAliveMs,
+    connectionsCheckingInterval: serviceLimits.gatewayKeepAliveMs,
     noDelay: true,
     // servers may ignore other upgrades, such as to HTTP/2
     shouldUpgradeCallback: ({ headers }) => headers.upgrade?.toLowerCase() === "websocket",
@@ -54,8 +54,8 @@ export class Gateway {
     this.#deps = deps;
     const server = this.#server;
     this.port = new LocalPort(server, listen, deps);
-    server.maxConnections = limits.gatewayConnectionsMax;
-    server.maxHeadersCount = limits.gatewayHeadersMax;
+    server.maxConnections = serviceLimits.gatewayConnectionsMax;
+    server.maxHeadersCount = serviceLimits.gatewayHeadersMax;
     server.on("request", (request, response) => void this.#serve(request, response));
     // whether to continue is up to the provider; without this, Node answers `100 Continue`
     server.on("checkContinue", (request, response) => void this.#serve(request, response));
@@ -139,7 +139,7 @@ export class Gateway {
         path: request.url,
         headers,
         ...(mayReuse ? { agent } : { createConnection: agent.createConnection.bind(agent) }),
-        maxHeaderSize: limits.gatewayHeaderBytesMax,
+        maxHeaderSize: serviceLimits.gatewayHeaderBytesMax,
         insecureHTTPParser: false,
       });
       await untilConnected(upstream, signal);
@@ -195,7 +195,7 @@ export class Gateway {
       throw new GatewayError("NOT_HTTP", `the service ${service} does not speak HTTP`);
     }
     const running = this.#running.get(service) ?? 0;
-    if (running >= limits.gatewayRequestsPerServiceMax) {
+    if (running >= serviceLimits.gatewayRequestsPerServiceMax) {
       throw new GatewayError("BUSY", "there are too many open requests to this service");
     }
     this.#running.set(service, running + 1);

@@ -10,9 +10,9 @@ import {
 } from "node:http";
 import type { Duplex } from "node:stream";
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock } from "../../../core/ports.ts";
 import type { ProviderAttempt } from "../connector.ts";
+import { serviceLimits } from "../limits.ts";
 import { IdleTimer } from "../pipe.ts";
 import {
   errorPage,
@@ -36,7 +36,7 @@ export async function proxyRequest(
   upstream: ClientRequest,
   { clock, lease, answerMs }: ProxyRequestDeps,
 ): Promise<void> {
-  const idle = new IdleTimer(clock, limits.gatewayIdleMs, () => upstream.destroy());
+  const idle = new IdleTimer(clock, serviceLimits.gatewayIdleMs, () => upstream.destroy());
   const leave = (): void => void upstream.destroy();
   response.once("close", leave);
   try {
@@ -187,7 +187,7 @@ function handshake(
         "websocket",
       ],
       createConnection: () => provider,
-      maxHeaderSize: limits.gatewayHeaderBytesMax,
+      maxHeaderSize: serviceLimits.gatewayHeaderBytesMax,
     });
     const cancel = clock.after(answerMs, () => {
       asked.destroy(new GatewayError("TIMEOUT", "the provider did not answer in time"));
@@ -214,7 +214,7 @@ function handshake(
 /** Waits until both are closed. When one closes, so does the other. */
 function untilClosed(client: Duplex, provider: Duplex, clock: Clock): Promise<void> {
   const both = [client, provider];
-  const idle = new IdleTimer(clock, limits.tunnelIdleMs, () => {
+  const idle = new IdleTimer(clock, serviceLimits.tunnelIdleMs, () => {
     for (const one of both) one.destroy();
   });
   const closed = both.map((one, index) => {

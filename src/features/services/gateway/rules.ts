@@ -9,8 +9,8 @@
  * them apart; without it, the request is refused.
  */
 import { type IncomingMessage, STATUS_CODES } from "node:http";
-import { limits } from "../../../core/limits.ts";
 import { isServiceName } from "../endpoint.ts";
+import { serviceLimits } from "../limits.ts";
 
 const safeMethods: ReadonlySet<string> = new Set(["GET", "HEAD"]);
 
@@ -22,7 +22,7 @@ export function validateRequest(
   { port, isUpgrade }: { readonly port: number; readonly isUpgrade: boolean },
 ): { service: string; host: string } {
   const { method = "", url = "", headers, rawHeaders } = request;
-  if (rawHeaders.length / 2 >= limits.gatewayHeadersMax) {
+  if (rawHeaders.length / 2 >= serviceLimits.gatewayHeadersMax) {
     throw new GatewayError("TOO_MANY_HEADERS", "the request has too many headers");
   }
   const host = singleHostHeader(rawHeaders);

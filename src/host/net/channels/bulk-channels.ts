@@ -3,8 +3,8 @@
  * this node opens, so that tunnels leave room for files, and peers leave room for this node.
  */
 import { CoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { BulkChannel, BulkHandler, Clock, Metrics, PeerId } from "../../../core/ports.ts";
+import { netLimits } from "../limits.ts";
 import { FairPool } from "./fair-pool.ts";
 
 /** The users are peers. */
@@ -41,8 +41,8 @@ export class BulkChannels {
     const { clock, metrics } = this.#deps;
     const pool: ChannelPool = new FairPool({
       name,
-      itemsMax: channelsMax ?? limits.bulkChannelsMax,
-      itemsPerUserMax: channelsPerPeerMax ?? limits.bulkChannelsPerPeerMax,
+      itemsMax: channelsMax ?? netLimits.bulkChannelsMax,
+      itemsPerUserMax: channelsPerPeerMax ?? netLimits.bulkChannelsPerPeerMax,
       clock,
       metrics,
       close: (channel) => channel.abort(tooManyError()),

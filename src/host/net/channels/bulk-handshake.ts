@@ -12,8 +12,8 @@ import {
   BinaryWriter,
 } from "../../../core/codec.ts";
 import { fromHex, toHex } from "../../../core/hex.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, PeerId, Random } from "../../../core/ports.ts";
+import { netLimits } from "../limits.ts";
 import type { ByteQueue } from "./byte-queue.ts";
 
 export const bulkProtocol = "/coterie/bulk/1.0.0";
@@ -65,9 +65,9 @@ export function encodeBulkRequest({ purpose, hosts }: BulkRequest): Uint8Array {
 export function decodeBulkRequest(body: Uint8Array): BulkRequest {
   const reader = new BinaryReader(body);
   if (reader.u8() !== bulkVersion) badFormat("unknown version of the bulk transport");
-  const purpose = decodeUtf8(reader.prefixed(limits.bulkPurposeBytesMax));
+  const purpose = decodeUtf8(reader.prefixed(netLimits.bulkPurposeBytesMax));
   const count = reader.u8();
-  if (count > limits.bulkHostsMax) badFormat("too many hosts");
+  if (count > netLimits.bulkHostsMax) badFormat("too many hosts");
   const hosts = Array.from({ length: count }, () => readHost(reader));
   reader.end();
   return { purpose, hosts };
@@ -128,7 +128,7 @@ export type BulkKeyScope = { readonly peer: PeerId; readonly purpose: string };
 type IssuedKey<T> = { readonly key: Uint8Array; readonly grant: T; readonly untilMs: number };
 
 /**
- * The pre-shared keys that this node has issued. Each one opens one socket within `limits.bulkKeyMs`. Looking a key up does
+ * The pre-shared keys that this node has issued. Each one opens one socket within `netLimits.bulkKeyMs`. Looking a key up does
  * not use it up: identities travel in the clear, and an onlooker who repeats one must not take the socket from its peer.
  */
 export class BulkKeys<T extends BulkKeyScope> {
@@ -149,11 +149,11 @@ export class BulkKeys<T extends BulkKeyScope> {
       if (issued.untilMs <= nowMs) this.#issued.delete(identity);
       else if (issued.grant.peer === grant.peer) ofPeer++;
     }
-    if (ofPeer >= limits.bulkKeysPerPeerMax || this.#issued.size >= limits.bulkKeysMax)
+    if (ofPeer >= netLimits.bulkKeysPerPeerMax || this.#issued.size >= netLimits.bulkKeysMax)
       return undefined;
     const identity = toHex(this.#random.bytes(pskIdentityBytes));
     const key = this.#random.bytes(pskBytes);
-    this.#issued.set(identity, { key, grant, untilMs: nowMs + limits.bulkKeyMs });
+    this.#issued.set(identity, { key, grant, untilMs: nowMs + netLimits.bulkKeyMs });
     return { identity, key };
   }
 

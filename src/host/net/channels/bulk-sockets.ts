@@ -16,9 +16,9 @@ import {
   type TLSSocketOptions,
 } from "node:tls";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, Metrics } from "../../../core/ports.ts";
 import { hostOf } from "../addresses.ts";
+import { netLimits } from "../limits.ts";
 import type { PresharedKey } from "./bulk-handshake.ts";
 import { SocketByteStream } from "./byte-stream.ts";
 import { FairPool } from "./fair-pool.ts";
@@ -53,8 +53,8 @@ export class BulkListener {
     this.#pending = new FairPool({
       ...deps,
       name: "transfer_handshakes",
-      itemsMax: limits.bulkPendingMax,
-      staleMs: limits.bulkPendingMs / 2,
+      itemsMax: netLimits.bulkPendingMax,
+      staleMs: netLimits.bulkPendingMs / 2,
       close: (socket) => void socket.destroy(),
     });
   }
@@ -124,7 +124,7 @@ export class BulkListener {
     };
     const bytes = new SocketByteStream(new TLSSocket(socket, options), socket);
     const late = new CoterieError("TIMEOUT", "the TLS handshake took too long");
-    const cancel = clock.after(limits.bulkPendingMs, () => bytes.abort(late));
+    const cancel = clock.after(netLimits.bulkPendingMs, () => bytes.abort(late));
     try {
       await bytes.queue.take(ready.length);
       const handle = admit(identity);

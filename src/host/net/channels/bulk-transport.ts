@@ -7,7 +7,6 @@
 import type { Connection, Stream } from "@libp2p/interface";
 import { equals } from "uint8arrays/equals";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type {
   BulkChannel,
   BulkHandler,
@@ -20,6 +19,7 @@ import type {
 } from "../../../core/ports.ts";
 import type { AddressBook } from "../discovery/address-book.ts";
 import { bareAddress, ipOf, isRelayed } from "../addresses.ts";
+import { netLimits } from "../limits.ts";
 import { BulkChannels, type ChannelPool, tooManyError } from "./bulk-channels.ts";
 import {
   type BulkKeyScope,
@@ -102,7 +102,7 @@ export class BulkTransport implements BulkNet {
     await this.#deps.node.handle(
       bulkProtocol,
       (stream, connection) => this.#accept(stream, connection.remotePeer.toString()),
-      { maxInboundStreams: limits.bulkStreamsMax, maxOutboundStreams: limits.bulkStreamsMax },
+      { maxInboundStreams: netLimits.bulkStreamsMax, maxOutboundStreams: netLimits.bulkStreamsMax },
     );
   }
 
@@ -177,7 +177,7 @@ export class BulkTransport implements BulkNet {
     const { book, dialer } = this.#deps;
     try {
       const known = [...book.addressesOf(peer), ...(await dialer.signedAddresses(peer))];
-      const addresses = [...new Set(known)].slice(0, limits.dialAddressesMax);
+      const addresses = [...new Set(known)].slice(0, netLimits.dialAddressesMax);
       if (addresses.length > 0) await dialer.dialPeer(peer, addresses, { signal });
       else await dialer.dialDiscovered(peer, signal);
     } catch (error) {
@@ -193,7 +193,7 @@ export class BulkTransport implements BulkNet {
     try {
       const stream = await connection.newStream([bulkProtocol], {
         signal,
-        maxOutboundStreams: limits.bulkStreamsMax,
+        maxOutboundStreams: netLimits.bulkStreamsMax,
       });
       const bytes = new Libp2pByteStream(stream);
       await bytes.write(encodeBulkRequest(request));
@@ -212,7 +212,7 @@ export class BulkTransport implements BulkNet {
     try {
       const frame = readBulkFrame(stream.queue);
       const response = decodeBulkResponse(
-        await this.#within(limits.bulkHandshakeMs, stream, frame),
+        await this.#within(netLimits.bulkHandshakeMs, stream, frame),
       );
       if (response.kind !== "refused") return response;
       throw new CoterieError(response.code, `the peer refused a channel for ${purpose}`);
@@ -230,7 +230,7 @@ export class BulkTransport implements BulkNet {
     signal: AbortSignal,
   ): Promise<SocketByteStream | undefined> {
     const { clock, log, metrics, peers } = this.#deps;
-    const withinMs = limits.bulkDirectMs + dialRoundTrips * peers.roundTripMs(peer);
+    const withinMs = netLimits.bulkDirectMs + dialRoundTrips * peers.roundTripMs(peer);
     const inTime = AbortSignal.any([signal, AbortSignal.timeout(withinMs)]);
     try {
       if (host === undefined)
@@ -249,7 +249,7 @@ export class BulkTransport implements BulkNet {
       });
     }
     metrics.count("bulk.direct_failed");
-    this.#directRetryMs.set(peer, clock.monotonicMs() + limits.bulkDirectRestMs);
+    this.#directRetryMs.set(peer, clock.monotonicMs() + netLimits.bulkDirectRestMs);
     return undefined;
   }
 
@@ -264,7 +264,7 @@ export class BulkTransport implements BulkNet {
     if (isInbound && (await dialer.signedAddresses(peer)).some(isRelayed)) return [];
     const proven = book.addressesOf(peer);
     const all = isInbound ? [...proven, remote] : [remote, ...proven];
-    return [...new Set(all.map(ipOf))].slice(0, limits.bulkHostsMax);
+    return [...new Set(all.map(ipOf))].slice(0, netLimits.bulkHostsMax);
   }
 
   #accept(stream: Stream, peer: PeerId): void {
@@ -278,7 +278,7 @@ export class BulkTransport implements BulkNet {
 
   async #respond(stream: Libp2pByteStream, peer: PeerId): Promise<void> {
     const request = decodeBulkRequest(
-      await this.#within(limits.bulkRequestMs, stream, readBulkFrame(stream.queue)),
+      await this.#within(netLimits.bulkRequestMs, stream, readBulkFrame(stream.queue)),
     );
     const { purpose } = request;
     const found = this.#handlers.get(purpose);
@@ -311,7 +311,7 @@ export class BulkTransport implements BulkNet {
   async #fellBack(stream: Libp2pByteStream, identity: string): Promise<boolean> {
     try {
       const frame = await this.#within(
-        limits.bulkKeyMs,
+        netLimits.bulkKeyMs,
         stream,
         stream.queue.take(fallBackFrame.length),
       );

@@ -5,7 +5,7 @@
  */
 import { concatBytes } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
+import { netLimits } from "../limits.ts";
 
 const joinedBytesMax = 512;
 
@@ -108,7 +108,7 @@ export class ByteQueue implements AsyncIterable<Uint8Array> {
   }
 
   #regulate(): void {
-    const flowing = this.#waitingBytes <= limits.bulkReadAheadBytesMax;
+    const flowing = this.#waitingBytes <= netLimits.bulkReadAheadBytesMax;
     if (flowing === this.#flowing) return;
     this.#flowing = flowing;
     this.#setFlowing(flowing);

@@ -11,6 +11,7 @@ import { badFormat, concatBytes } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Clock, FrameChannel, Metrics, PeerId } from "../../../core/ports.ts";
+import { netLimits } from "../limits.ts";
 import { appendChunk } from "./byte-queue.ts";
 
 const emptyBytes = new Uint8Array(0);
@@ -38,7 +39,7 @@ export class StreamChannel implements FrameChannel {
     this.#stream = stream;
     this.#flow = new StreamFlowControl(
       stream,
-      () => this.#parser.pendingBytes <= limits.syncReadAheadBytesMax,
+      () => this.#parser.pendingBytes <= netLimits.syncReadAheadBytesMax,
     );
     this.#deps = deps;
     this.peer = peer;

@@ -1,9 +1,9 @@
 /** Opens and accepts streams of frames with connected peers, for one protocol: sync, body requests or probes. */
 import type { Connection, Stream } from "@libp2p/interface";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, FrameChannel, Metrics, PeerId } from "../../../core/ports.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
+import { netLimits } from "../limits.ts";
 import { StreamChannel, type StreamChannelDeps } from "./frame-stream.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 
@@ -58,7 +58,7 @@ export class ProtocolStreams {
   /** Throws `UNREACHABLE`, `TIMEOUT`, or `ABORTED` if the signal aborts. */
   async open(peer: PeerId, signal: AbortSignal): Promise<FrameChannel> {
     const connection = settledConnection(this.#deps.peers, peer, this.#deps.clock);
-    const deadline = AbortSignal.timeout(limits.dialMs);
+    const deadline = AbortSignal.timeout(netLimits.dialMs);
     try {
       const stream = await connection.newStream([this.#deps.protocol], {
         signal: AbortSignal.any([signal, deadline]),

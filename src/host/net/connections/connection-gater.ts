@@ -11,6 +11,7 @@ import type {
 import { limits } from "../../../core/limits.ts";
 import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
 import { bareAddress, dialableAddress, hostOf, ipOf, peerOf, relayIn } from "../addresses.ts";
+import { netLimits } from "../limits.ts";
 import type { DialLimiter } from "./dialer.ts";
 import { FairPool } from "../channels/fair-pool.ts";
 
@@ -30,8 +31,8 @@ export function connectionGater(deps: ConnectionGaterDeps): ConnectionGater {
   const pending = new FairPool<MultiaddrConnection>({
     ...deps,
     name: "handshakes",
-    itemsMax: limits.pendingUpgradesMax,
-    staleMs: limits.pendingUpgradeMs / 2,
+    itemsMax: netLimits.pendingUpgradesMax,
+    staleMs: netLimits.pendingUpgradeMs / 2,
     close: (connection) => connection.abort(new Error("replaced by a newer connection")),
   });
   const settle = (connection: MultiaddrConnection): void =>

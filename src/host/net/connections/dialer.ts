@@ -12,16 +12,16 @@ import type { Connection, PeerId as Libp2pPeerId } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
 import { TokenBucket } from "../../../core/token-bucket.ts";
 import { bareAddress, dialableAddress } from "../addresses.ts";
+import { netLimits } from "../limits.ts";
 import type { ConnectedPeers } from "./connections.ts";
 import { gateRefusedPrefix, handshakeRefusedMessage } from "../libp2p/encryption.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 
 /** Long enough for the retries of one dial. */
-const dialPermitMs = 2 * limits.dialMs;
+const dialPermitMs = 2 * netLimits.dialMs;
 
 type DialLimiterDeps = {
   readonly clock: Clock;
@@ -35,12 +35,12 @@ type DialLimiterDeps = {
 export class DialLimiter {
   readonly #deps: DialLimiterDeps;
   readonly #mdns = new TokenBucket({
-    burst: limits.mdnsDialsBurstMax,
-    perSecond: limits.mdnsDialsPerSecondMax,
+    burst: netLimits.mdnsDialsBurstMax,
+    perSecond: netLimits.mdnsDialsPerSecondMax,
   });
   readonly #unproven = new TokenBucket({
-    burst: limits.unprovenDialsBurstMax,
-    perSecond: limits.unprovenDialsPerSecondMax,
+    burst: netLimits.unprovenDialsBurstMax,
+    perSecond: netLimits.unprovenDialsPerSecondMax,
   });
   /** Permitted addresses and when their permission ends, the oldest first. */
   readonly #permitted = new Map<string, number>();
@@ -228,7 +228,7 @@ export class Dialer {
     const targets = addresses.filter((address) => budget.permitUnproven(address));
     return this.#dial(
       targets
-        .slice(0, limits.dialAddressesMax)
+        .slice(0, netLimits.dialAddressesMax)
         .map((address) => multiaddr(`${address}/p2p/${peer}`)),
       { signal },
     );
@@ -250,7 +250,7 @@ export class Dialer {
 
   async #find(peer: Libp2pPeerId, signal: AbortSignal): Promise<string[]> {
     const { node, stopping } = this.#deps;
-    const until = AbortSignal.any([signal, stopping, AbortSignal.timeout(limits.dialMs)]);
+    const until = AbortSignal.any([signal, stopping, AbortSignal.timeout(netLimits.dialMs)]);
     try {
       const found = await node.peerRouting.findPeer(peer, { signal: until, useCache: false });
       return dialableAddresses(found.multiaddrs);
@@ -281,7 +281,7 @@ export class Dialer {
       metrics.count("net.dials_failed");
       throw new CoterieError("UNREACHABLE", "nothing listens at the addresses of the peer");
     }
-    const signals = [stopping, AbortSignal.timeout(limits.dialMs)];
+    const signals = [stopping, AbortSignal.timeout(netLimits.dialMs)];
     if (options.signal !== undefined) signals.push(options.signal);
     const signal = AbortSignal.any(signals);
     try {

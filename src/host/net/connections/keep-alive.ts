@@ -18,10 +18,10 @@
  */
 import type { AbortOptions, Connection } from "@libp2p/interface";
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, Metrics, PeerId, Random } from "../../../core/ports.ts";
 import { bareAddress, ipOf } from "../addresses.ts";
 import { bulkProtocol } from "../channels/bulk-handshake.ts";
+import { netLimits } from "../limits.ts";
 import { type ConnectedPeers, socketTraffic } from "./connections.ts";
 import { gossipsubProtocol } from "../libp2p/gossipsub.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
@@ -70,20 +70,20 @@ export class ConnectionMonitor {
 
   async #ping(connection: Connection): Promise<void> {
     try {
-      await pingConnection(connection, AbortSignal.timeout(limits.pingTimeoutMs));
+      await pingConnection(connection, AbortSignal.timeout(netLimits.pingTimeoutMs));
     } catch (error) {
       this.#giveUp(connection, error);
       return;
     }
     const { clock, random } = this.#deps;
-    clock.after(limits.pingIntervalMs * (0.9 + random.float() * 0.2), () => {
+    clock.after(netLimits.pingIntervalMs * (0.9 + random.float() * 0.2), () => {
       if (!this.#stopped && connection.status === "open") void this.#ping(connection);
     });
   }
 
   #check(connections: readonly Connection[]): void {
     for (const connection of connections) {
-      const signal = AbortSignal.timeout(limits.checkTimeoutMs + 2 * (connection.rtt ?? 0));
+      const signal = AbortSignal.timeout(netLimits.checkTimeoutMs + 2 * (connection.rtt ?? 0));
       const { bytesIn } = socketTraffic(connection);
       pingConnection(connection, signal).catch((error: unknown) => {
         // a ping waits behind the data of transfers, which a slow line takes seconds to send
@@ -187,7 +187,7 @@ export class ConnectionMaintenance {
     if (peers.isIdentified(connection) || connection.status !== "open") return;
     const ageMs = this.#ageMs(connection);
     if (ageMs < settledMs) return;
-    if (ageMs > settledMs + limits.identifyMs) {
+    if (ageMs > settledMs + netLimits.identifyMs) {
       if (peers.isUp(connection.remotePeer.toString())) return;
       metrics.count("net.unidentified_closed");
       connection.abort(new Error("the peer did not identify itself"));

@@ -5,9 +5,9 @@
  * not answer at its known addresses, the rendezvous port of its IPs is tried, once per IP. All dials share a rate limit, so
  * that a thousand dead peers cost little.
  */
-import { limits } from "../../../core/limits.ts";
 import type { Clock, PeerId, Random } from "../../../core/ports.ts";
 import { TokenBucket } from "../../../core/token-bucket.ts";
+import { netLimits } from "../limits.ts";
 
 export type ReconnectQueueDeps = {
   readonly clock: Clock;
@@ -63,8 +63,8 @@ export class ReconnectQueue {
   /** By peer id, or by IP for a rendezvous port. */
   readonly #targets = new Map<string, ReconnectTarget>();
   readonly #bucket = new TokenBucket({
-    burst: limits.reconnectsBurstMax,
-    perSecond: limits.reconnectsPerSecondMax,
+    burst: netLimits.reconnectsBurstMax,
+    perSecond: netLimits.reconnectsPerSecondMax,
   });
   #restartedMs = Number.NEGATIVE_INFINITY;
   /** Redialled regardless of the number of connections. */
@@ -148,7 +148,7 @@ export class ReconnectQueue {
     this.#targets.delete(key);
     this.#targets.set(key, target);
     const oldest = this.#targets.keys().next().value;
-    if (this.#targets.size > limits.reconnectTargetsMax && oldest !== undefined) {
+    if (this.#targets.size > netLimits.reconnectTargetsMax && oldest !== undefined) {
       this.#targets.delete(oldest);
     }
   }
@@ -191,7 +191,7 @@ export class ReconnectQueue {
 
   #mayStart(): boolean {
     const nowMs = this.#deps.clock.monotonicMs();
-    return this.#busy < limits.dialsAtOnceMax && this.#bucket.take(nowMs);
+    return this.#busy < netLimits.dialsAtOnceMax && this.#bucket.take(nowMs);
   }
 
   #isPostponed(peer: PeerId, target: ReconnectTarget): boolean {
@@ -262,11 +262,11 @@ type BackOffInput = {
 
 /** The pause before the next attempt. Its maximum is low soon after the loss and higher later. */
 export function backOffMs(input: BackOffInput, random: Random): number {
-  const grown = limits.reconnectBackoffFirstMs * 2 ** Math.min(input.failures, 20);
+  const grown = netLimits.reconnectBackoffFirstMs * 2 ** Math.min(input.failures, 20);
   return Math.min(backOffMsMax(input), grown) * (0.5 + random.float() / 2);
 }
 
 function backOffMsMax(input: BackOffInput): number {
-  if (input.lostForMs < limits.reconnectSoonForMs) return limits.reconnectBackoffSoonMs;
-  return input.alone ? limits.reconnectBackoffAloneMs : limits.reconnectBackoffLateMs;
+  if (input.lostForMs < netLimits.reconnectSoonForMs) return netLimits.reconnectBackoffSoonMs;
+  return input.alone ? netLimits.reconnectBackoffAloneMs : netLimits.reconnectBackoffLateMs;
 }

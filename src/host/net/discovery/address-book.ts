@@ -10,10 +10,10 @@
 import { rename, stat } from "node:fs/promises";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { isPeerId } from "../../../core/ids.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import { readTextFile, writeFileAtomic } from "../../files.ts";
 import { bareAddress, parseAddress } from "../addresses.ts";
+import { netLimits } from "../limits.ts";
 
 type BookAddress = { readonly address: string; readonly lastSuccessAt: number };
 type BookPeer = { readonly peer: PeerId; readonly addresses: readonly BookAddress[] };
@@ -37,8 +37,8 @@ export class AddressBook {
     const others = (this.#peers.get(peer) ?? []).filter((known) => known.address !== address);
     this.#peers.delete(peer);
     const latest = { address, lastSuccessAt: nowMs };
-    this.#peers.set(peer, [latest, ...others].slice(0, limits.addressesPerPeerMax));
-    if (this.#peers.size > limits.addressBookPeersMax) {
+    this.#peers.set(peer, [latest, ...others].slice(0, netLimits.addressesPerPeerMax));
+    if (this.#peers.size > netLimits.addressBookPeersMax) {
       const oldest = this.#peers.keys().next().value;
       if (oldest !== undefined) this.#peers.delete(oldest);
     }
@@ -117,7 +117,7 @@ export class AddressBookFile {
 async function loadAddressBook(deps: AddressBookFileDeps): Promise<BookPeer[]> {
   try {
     const size = await sizeOf(deps.path);
-    if (size > limits.addressBookFileBytesMax) throw damaged("too large");
+    if (size > netLimits.addressBookFileBytesMax) throw damaged("too large");
     const text = await readTextFile(deps.path, { code: "BAD_FORMAT" });
     return text === undefined ? [] : parseAddressBook(text);
   } catch (error) {
@@ -154,14 +154,14 @@ export function parseAddressBook(text: string): BookPeer[] {
     throw damaged("not valid JSON");
   }
   if (!isRecord(content) || content["version"] !== 1) throw damaged("unknown version");
-  return parseList(content["peers"], limits.addressBookPeersMax, parseBookPeer);
+  return parseList(content["peers"], netLimits.addressBookPeersMax, parseBookPeer);
 }
 
 function parseBookPeer(item: unknown): BookPeer {
   if (!isRecord(item) || typeof item["peer"] !== "string" || !isPeerId(item["peer"])) {
     throw damaged("invalid peer id");
   }
-  const addresses = parseList(item["addresses"], limits.addressesPerPeerMax, parseBookAddress);
+  const addresses = parseList(item["addresses"], netLimits.addressesPerPeerMax, parseBookAddress);
   return { peer: item["peer"], addresses };
 }
 

@@ -8,8 +8,8 @@
  */
 import type { Connection } from "@libp2p/interface";
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
+import { netLimits } from "../limits.ts";
 import type { AddressBook } from "./address-book.ts";
 import { bareAddress, ipOf, isRelayed, portOf } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
@@ -111,7 +111,7 @@ export class AddressVerifier {
     if (this.#stopped || !peers.isUp(peer) || addresses.length === 0) return;
     if (addresses.some((address) => book.has(peer, address))) return;
     const likely = mostLikelyFirst(addresses, peers.connections(peer));
-    const connection = await dialer.dialPeer(peer, likely.slice(0, limits.dialAddressesMax), {
+    const connection = await dialer.dialPeer(peer, likely.slice(0, netLimits.dialAddressesMax), {
       force: true,
     });
     const address = bareAddress(connection.remoteAddr);

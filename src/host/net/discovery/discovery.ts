@@ -9,13 +9,13 @@
  */
 import type { PeerInfo } from "@libp2p/interface";
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
 import { randomSample } from "../../../core/random-sample.ts";
 import { bareAddress } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer, DialLimiter } from "../connections/dialer.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { netLimits } from "../limits.ts";
 
 type DhtDiscoveryDeps = {
   readonly node: Libp2pNode;
@@ -158,7 +158,7 @@ export class DhtDiscovery {
 
   async #dial(peer: PeerInfo): Promise<void> {
     this.#dialing++;
-    const signal = AbortSignal.any([AbortSignal.timeout(limits.dialMs), this.#stopping.signal]);
+    const signal = AbortSignal.any([AbortSignal.timeout(netLimits.dialMs), this.#stopping.signal]);
     try {
       const addresses = peer.multiaddrs.map((address) =>
         address.encapsulate(`/p2p/${peer.id.toString()}`),
@@ -200,7 +200,7 @@ export class MdnsDiscovery {
     const bare = peer.multiaddrs.flatMap((address) => bareAddress(address) ?? []);
     const allowed = bare.filter((address) => this.#deps.budget.permitMdns(address));
     if (allowed.length === 0) return;
-    dialer.dialPeer(name, allowed.slice(0, limits.dialAddressesMax)).catch((error: unknown) => {
+    dialer.dialPeer(name, allowed.slice(0, netLimits.dialAddressesMax)).catch((error: unknown) => {
       const reason = toCoterieError(error).message;
       log.debug("cannot reach a peer from mDNS", { peer: name, reason });
     });

@@ -6,6 +6,7 @@ import { connect } from "node:net";
 import { CoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Log, PeerId } from "../../../core/ports.ts";
+import { netLimits } from "../limits.ts";
 import type { AddressBook } from "./address-book.ts";
 import {
   addressAt,
@@ -64,18 +65,18 @@ export class KnownAddresses {
     // the relay of a peer may be gone, and the peer have another one that its neighbours know
     const mayHaveMoved = attempt % 2 === 1 && known.some(isRelayed);
     const found = mayHaveMoved
-      ? await dialer.findAddresses(peer, AbortSignal.timeout(limits.dialMs))
+      ? await dialer.findAddresses(peer, AbortSignal.timeout(netLimits.dialMs))
       : [];
     const own = [...new Set([...found, ...known])]
       .filter((address) => portOf(address) !== rendezvous?.port)
       .toSorted((a, b) => Number(isRelayed(b)) - Number(isRelayed(a)));
     if (own.length === 0) {
-      await dialer.dialDiscovered(peer, AbortSignal.timeout(limits.dialMs));
+      await dialer.dialDiscovered(peer, AbortSignal.timeout(netLimits.dialMs));
       return;
     }
-    const from = own.length > limits.dialAddressesMax ? attempt * limits.dialAddressesMax : 0;
+    const from = own.length > netLimits.dialAddressesMax ? attempt * netLimits.dialAddressesMax : 0;
     const turned = own.map((_, index) => own[(from + index) % own.length]!);
-    const next = turned.slice(0, limits.dialAddressesMax);
+    const next = turned.slice(0, netLimits.dialAddressesMax);
     await dialer.dialPeer(peer, probe ? await listeningAddresses(next) : next);
   }
 
@@ -86,7 +87,7 @@ export class KnownAddresses {
     if (address === undefined)
       throw new CoterieError("UNREACHABLE", "nothing listens at the rendezvous port");
     const connection = await dialer.dialAnyone(address);
-    if (this.#holders.size >= limits.addressBookPeersMax) this.#holders.clear();
+    if (this.#holders.size >= netLimits.addressBookPeersMax) this.#holders.clear();
     this.#holders.set(ip, connection.remotePeer.toString());
   }
 
@@ -144,7 +145,7 @@ export function ticketAddresses(sources: TicketSources): string[] {
  */
 export async function listeningAddresses(
   addresses: readonly string[],
-  withinMs: number = limits.dialConnectMs,
+  withinMs: number = netLimits.dialConnectMs,
 ): Promise<string[]> {
   const answers = await Promise.all(
     addresses.map((address) =>

@@ -15,11 +15,11 @@ import { toCoterieError } from "../../../core/errors.ts";
 import { toHex } from "../../../core/hex.ts";
 import { domainTag, sha256 } from "../../../core/identity.ts";
 import { authorBytes, peerIdOf, publicKeyOf } from "../../../core/ids.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, NetworkKeys, PeerId, Random } from "../../../core/ports.ts";
 import { TokenBucket } from "../../../core/token-bucket.ts";
 import { decrypt, encrypt } from "../../aes-gcm.ts";
 import { bareAddress } from "../addresses.ts";
+import { netLimits } from "../limits.ts";
 
 const serviceName = "_coterie._udp.local";
 const questionName = /^[0-9a-f]{32}\._coterie\._udp\.local$/;
@@ -38,7 +38,7 @@ export function encodeAnswer(
   addresses: readonly Multiaddr[],
 ): Uint8Array {
   const dialled = addresses.flatMap((address) => bareAddress(address) ?? []);
-  const kept = dialled.slice(0, limits.addressesPerPeerMax);
+  const kept = dialled.slice(0, netLimits.addressesPerPeerMax);
   const writer = new BinaryWriter().bytes(publicKeyOf(peer)).u8(kept.length);
   for (const address of kept) writer.prefixed(multiaddr(address).bytes);
   const padded = new Uint8Array(answerBytes);
@@ -77,8 +77,8 @@ export class Mdns {
   readonly #deps: MdnsDeps;
   readonly #key: Uint8Array;
   readonly #answers = new TokenBucket({
-    burst: limits.mdnsAnswersBurstMax,
-    perSecond: limits.mdnsAnswersPerSecondMax,
+    burst: netLimits.mdnsAnswersBurstMax,
+    perSecond: netLimits.mdnsAnswersPerSecondMax,
   });
   #socket: MulticastDNS | undefined;
   /** The name that was asked for last. */
@@ -116,7 +116,7 @@ export class Mdns {
     const { clock, random } = this.#deps;
     this.#name = `${toHex(random.bytes(16))}.${serviceName}`;
     this.#socket?.query(this.#name, "TXT");
-    this.#cancelQuery = clock.after(limits.mdnsQueryIntervalMs, () => this.#query());
+    this.#cancelQuery = clock.after(netLimits.mdnsQueryIntervalMs, () => this.#query());
   }
 
   #answer({ questions = [] }: QueryPacket): void {

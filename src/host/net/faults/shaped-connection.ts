@@ -1,11 +1,11 @@
 /**
  * Delays, slows, stalls or resets what one connection receives. As in TCP, bytes are late but never lost or reordered. Bytes that are held back
- * stay in the socket buffers, which the sender notices as it would in a real network: at most `limits.linkBufferBytesMax` and
+ * stay in the socket buffers, which the sender notices as it would in a real network: at most `netLimits.linkBufferBytesMax` and
  * one read are buffered here.
  */
 import type { MultiaddrConnection } from "@libp2p/interface";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Random } from "../../../core/ports.ts";
+import { netLimits } from "../limits.ts";
 import type { LinkShape } from "../types.ts";
 
 /** libp2p's TCP connection with members that its interface does not declare; a test checks them. */
@@ -131,7 +131,7 @@ export class ShapedConnection {
       this.#raw.onData(data);
     }
     this.#awaitNext();
-    this.#setHeld(this.#isStopped() || this.#queuedBytes >= limits.linkBufferBytesMax);
+    this.#setHeld(this.#isStopped() || this.#queuedBytes >= netLimits.linkBufferBytesMax);
     if (this.#queue.length > 0) return;
     const end = this.#end;
     this.#end = undefined;

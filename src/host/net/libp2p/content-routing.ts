@@ -7,9 +7,9 @@ import { CID } from "multiformats/cid";
 import { decode as decodeMultihash } from "multiformats/hashes/digest";
 import { badFormat, bytesKey } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, Metrics, PeerId, Providers, Random } from "../../../core/ports.ts";
 import type { DialLimiter } from "../connections/dialer.ts";
+import { netLimits } from "../limits.ts";
 import type { Libp2pNode } from "./libp2p.ts";
 
 type ContentRoutingDeps = {
@@ -36,7 +36,10 @@ export class ContentRouting implements Providers {
   }
 
   start(): void {
-    this.#cancel = this.#deps.clock.after(limits.reprovideCheckMs, () => void this.#reprovideDue());
+    this.#cancel = this.#deps.clock.after(
+      netLimits.reprovideCheckMs,
+      () => void this.#reprovideDue(),
+    );
   }
 
   stop(): void {
@@ -48,8 +51,11 @@ export class ContentRouting implements Providers {
   async provide(hash: Uint8Array, signal: AbortSignal): Promise<void> {
     const key = cidOfHash(hash);
     const name = bytesKey(hash);
-    if (!this.#entries.has(name) && this.#entries.size >= limits.providedMax) {
-      throw new CoterieError("OVERLOADED", `at most ${limits.providedMax} roots can be provided`);
+    if (!this.#entries.has(name) && this.#entries.size >= netLimits.providedMax) {
+      throw new CoterieError(
+        "OVERLOADED",
+        `at most ${netLimits.providedMax} roots can be provided`,
+      );
     }
     const entry = { key, dueMs: 0 };
     this.#entries.set(name, entry);
@@ -62,7 +68,7 @@ export class ContentRouting implements Providers {
 
   async *find(hash: Uint8Array, signal: AbortSignal): AsyncGenerator<PeerId> {
     const { node, log, budget } = this.#deps;
-    const until = [signal, this.#stopping.signal, AbortSignal.timeout(limits.findProvidersMs)];
+    const until = [signal, this.#stopping.signal, AbortSignal.timeout(netLimits.findProvidersMs)];
     const key = cidOfHash(hash);
     const found = node.contentRouting.findProviders(key, { signal: AbortSignal.any(until) });
     const end = budget.lookup();
@@ -71,7 +77,7 @@ export class ContentRouting implements Providers {
       for await (const { id } of found) {
         if (id.equals(node.peerId)) continue;
         yield id.toString();
-        if (++count >= limits.providersMax) return;
+        if (++count >= netLimits.providersMax) return;
       }
     } catch (error) {
       if (signal.aborted) throw new CoterieError("ABORTED", "the search was cancelled");
@@ -83,8 +89,8 @@ export class ContentRouting implements Providers {
 
   async #announce(entry: ProvidedKey, signal: AbortSignal): Promise<void> {
     const { node, clock, random, metrics, budget } = this.#deps;
-    const until = [signal, this.#stopping.signal, AbortSignal.timeout(limits.provideMs)];
-    entry.dueMs = clock.monotonicMs() + limits.reprovideRetryMs;
+    const until = [signal, this.#stopping.signal, AbortSignal.timeout(netLimits.provideMs)];
+    entry.dueMs = clock.monotonicMs() + netLimits.reprovideRetryMs;
     const end = budget.lookup();
     try {
       await node.contentRouting.provide(entry.key, { signal: AbortSignal.any(until) });
@@ -95,7 +101,7 @@ export class ContentRouting implements Providers {
       end();
     }
     metrics.count("net.provides");
-    entry.dueMs = clock.monotonicMs() + limits.reprovideMs * (0.75 + random.float() / 2);
+    entry.dueMs = clock.monotonicMs() + netLimits.reprovideMs * (0.75 + random.float() / 2);
   }
 
   async #reprovideDue(): Promise<void> {

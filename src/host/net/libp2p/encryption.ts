@@ -37,9 +37,9 @@ import { concatBytes, BinaryWriter } from "../../../core/codec.ts";
 import { raceSignal } from "../../../core/concurrency.ts";
 import { domainTag, sha256 } from "../../../core/identity.ts";
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Gate, Metrics, NetworkKeys } from "../../../core/ports.ts";
 import { TokenBucket, type TokenRate } from "../../../core/token-bucket.ts";
+import { netLimits } from "../limits.ts";
 import { delayEnd, TurnQueue } from "./patches/library-streams.ts";
 import { requestProtocol } from "./patches/protocol-request.ts";
 
@@ -174,7 +174,7 @@ async function passGate(
 ): Promise<SecuredConnection> {
   if (gate === undefined) return secured;
   const options = signal === undefined ? {} : { signal };
-  const frames = lpStream(secured.connection, { maxDataLength: limits.gateFrameBytesMax });
+  const frames = lpStream(secured.connection, { maxDataLength: netLimits.gateFrameBytesMax });
   const exchange = gate.open(secured.remotePeer.toString());
   let next: Uint8Array | undefined = exchange.start();
   try {
@@ -186,7 +186,7 @@ async function passGate(
     const { code, message } = toCoterieError(error);
     if (code !== "REFUSED") throw error;
     // closing at once could drop the last frame, which says why
-    const lingering = AbortSignal.timeout(limits.gateLingerMs);
+    const lingering = AbortSignal.timeout(netLimits.gateLingerMs);
     await frames.read({ signal: lingering }).catch(() => undefined);
     throw new Error(gateRefusedPrefix + message, { cause: error });
   }
@@ -200,7 +200,7 @@ function isCryptoFailure(error: unknown): boolean {
 
 export function patchedYamux(init: YamuxMuxerInit, clock: Clock): () => StreamMuxerFactory {
   const makeFactory = yamux(init);
-  const turns = new TurnQueue(clock, limits.libraryTurnMs);
+  const turns = new TurnQueue(clock, netLimits.libraryTurnMs);
   return () => {
     const factory = makeFactory();
     const createMuxer = factory.createStreamMuxer.bind(factory);
@@ -268,8 +268,11 @@ export function patchedYamux(init: YamuxMuxerInit, clock: Clock): () => StreamMu
 }
 
 /** Of one connection. yamux has no limit for streams that are opened and reset, nor for pings, each of which it answers. */
-const streamRate = { burst: limits.streamsOpenedBurst, perSecond: limits.streamsOpenedPerSecond };
-const pingRate = { burst: limits.pingsBurst, perSecond: limits.pingsPerSecond };
+const streamRate = {
+  burst: netLimits.streamsOpenedBurst,
+  perSecond: netLimits.streamsOpenedPerSecond,
+};
+const pingRate = { burst: netLimits.pingsBurst, perSecond: netLimits.pingsPerSecond };
 
 /** Members of yamux's muxer and stream that their interfaces do not declare. */
 type YamuxMuxerInternals = {

@@ -14,7 +14,7 @@ import type { PeerId } from "@libp2p/interface";
 import { isPrivateIp } from "@libp2p/utils";
 import { encodeUtf8, BinaryWriter } from "../../../core/codec.ts";
 import { sha256 } from "../../../core/identity.ts";
-import { limits } from "../../../core/limits.ts";
+import { netLimits } from "../limits.ts";
 
 /** Four rejected messages within a few seconds reach the default graylist threshold of -80. */
 export const topicScoreParams: TopicScoreParams = {
@@ -86,7 +86,7 @@ export const createGossipRouter = gossipsub({
   globalSignaturePolicy: StrictNoSign,
   msgIdFn: messageId,
   msgIdToStrFn: messageIdText,
-  seenTTL: limits.gossipSeenMs,
+  seenTTL: netLimits.gossipSeenMs,
   emitSelf: false,
   allowPublishToZeroTopicPeers: true,
   ignoreDuplicatePublishError: true,
@@ -109,17 +109,17 @@ export const createGossipRouter = gossipsub({
   mcacheGossip: 1,
   // a small duplicate costs less than IDONTWANT messages to all peers
   idontwantMinDataSize: 4_096,
-  maxInboundDataLength: limits.gossipRpcBytesMax,
+  maxInboundDataLength: netLimits.gossipRpcBytesMax,
   decodeRpcLimits: {
-    maxSubscriptions: limits.gossipRpcEntriesMax,
-    maxMessages: limits.gossipRpcEntriesMax,
-    maxIhaveMessageIDs: limits.gossipRpcEntriesMax,
-    maxIwantMessageIDs: limits.gossipRpcEntriesMax,
-    maxIdontwantMessageIDs: limits.gossipRpcEntriesMax,
-    maxControlMessages: limits.gossipRpcEntriesMax,
-    maxPeerInfos: limits.gossipRpcEntriesMax,
+    maxSubscriptions: netLimits.gossipRpcEntriesMax,
+    maxMessages: netLimits.gossipRpcEntriesMax,
+    maxIhaveMessageIDs: netLimits.gossipRpcEntriesMax,
+    maxIwantMessageIDs: netLimits.gossipRpcEntriesMax,
+    maxIdontwantMessageIDs: netLimits.gossipRpcEntriesMax,
+    maxControlMessages: netLimits.gossipRpcEntriesMax,
+    maxPeerInfos: netLimits.gossipRpcEntriesMax,
   },
-  maxOutboundBufferSize: limits.gossipQueueBytesMax,
+  maxOutboundBufferSize: netLimits.gossipQueueBytesMax,
   maxInboundStreams: 4,
   maxOutboundStreams: 4,
   maxTopicBytesPerPeer: 512 * 1_024,

@@ -33,6 +33,7 @@ import type { Identity } from "../../../core/identity.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Clock, Gate, Log, Metrics, NetworkKeys, Random } from "../../../core/ports.ts";
 import { bareAddress, ipOf, isLoopback, relayIn } from "../addresses.ts";
+import { netLimits } from "../limits.ts";
 import { networkEncrypter, patchedYamux } from "./encryption.ts";
 import { shapedTransport, type TrafficShaper } from "../faults/fault-injection.ts";
 import { createGossipRouter, type GossipRouter } from "./gossipsub.ts";
@@ -110,11 +111,14 @@ export type Libp2pNode = Libp2p<{
 const peerRecordAgeMsMax = 365 * 24 * 3_600_000;
 
 const identifyRate = {
-  burst: limits.identifyFramesBurst,
-  perSecond: limits.identifyFramesPerSecond,
+  burst: netLimits.identifyFramesBurst,
+  perSecond: netLimits.identifyFramesPerSecond,
 };
-const dhtRate = { burst: limits.dhtFramesBurst, perSecond: limits.dhtFramesPerSecond };
-const gossipRate = { burst: limits.gossipFramesBurst, perSecond: limits.gossipFramesPerSecond };
+const dhtRate = { burst: netLimits.dhtFramesBurst, perSecond: netLimits.dhtFramesPerSecond };
+const gossipRate = {
+  burst: netLimits.gossipFramesBurst,
+  perSecond: netLimits.gossipFramesPerSecond,
+};
 
 const ignore = (): void => undefined;
 /** The default one of libp2p creates a logger for each stream, which takes longer than the stream itself. */
@@ -179,8 +183,8 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
       patchedYamux(
         {
           enableKeepAlive: false,
-          maxInboundStreams: limits.streamsInboundMax,
-          streamOptions: { maxStreamWindowSize: limits.streamWindowBytesMax },
+          maxInboundStreams: netLimits.streamsInboundMax,
+          streamOptions: { maxStreamWindowSize: netLimits.streamWindowBytesMax },
         },
         deps.clock,
       ),
@@ -193,11 +197,11 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
     // `ConnectionMonitor` replaces it
     connectionMonitor: { enabled: false },
     services: {
-      identify: streams.limit(identifyRate, identify({ timeout: limits.identifyMs })),
+      identify: streams.limit(identifyRate, identify({ timeout: netLimits.identifyMs })),
       // only for new relays; other addresses are told with the next connection
       identifyPush: streams.limit(
         identifyRate,
-        identifyPush({ runOnSelfUpdate: false, debounce: 0, timeout: limits.identifyMs }),
+        identifyPush({ runOnSelfUpdate: false, debounce: 0, timeout: netLimits.identifyMs }),
       ),
       ping: (components: { readonly connectionManager: OpenConnections }) =>
         new MuxerPing(components.connectionManager),
@@ -218,7 +222,7 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
 
 /** Gives up an address where nothing answers before one with a slow handshake. */
 function tcpTransport(): ReturnType<typeof tcp> {
-  const dialOpts: object = { timeout: limits.dialConnectMs }; // an option of `net.connect` that the type lacks
+  const dialOpts: object = { timeout: netLimits.dialConnectMs }; // an option of `net.connect` that the type lacks
   return tcp({ dialOpts });
 }
 
@@ -245,18 +249,18 @@ function addressSorter({ isConnected }: Libp2pNodeDeps): AddressSorter {
 function connectionManager(connectionsMax: number) {
   return {
     maxConnections: connectionsMax,
-    maxParallelDials: limits.dialsAtOnceMax,
-    maxDialQueueLength: limits.dialsQueuedMax,
-    maxPeerAddrsToDial: limits.addressesPerPeerMax,
-    dialTimeout: limits.dialMs,
-    addressDialTimeout: limits.dialAddressMs,
-    inboundUpgradeTimeout: limits.pendingUpgradeMs,
-    inboundStreamProtocolNegotiationTimeout: limits.pendingUpgradeMs,
-    outboundStreamProtocolNegotiationTimeout: limits.pendingUpgradeMs,
+    maxParallelDials: netLimits.dialsAtOnceMax,
+    maxDialQueueLength: netLimits.dialsQueuedMax,
+    maxPeerAddrsToDial: netLimits.addressesPerPeerMax,
+    dialTimeout: netLimits.dialMs,
+    addressDialTimeout: netLimits.dialAddressMs,
+    inboundUpgradeTimeout: netLimits.pendingUpgradeMs,
+    inboundStreamProtocolNegotiationTimeout: netLimits.pendingUpgradeMs,
+    outboundStreamProtocolNegotiationTimeout: netLimits.pendingUpgradeMs,
     connectionCloseTimeout: 500,
     // the gater limits them
     maxIncomingPendingConnections: Infinity,
-    inboundConnectionThreshold: limits.inboundPerHostPerSecondMax,
+    inboundConnectionThreshold: netLimits.inboundPerHostPerSecondMax,
     // `ReconnectQueue` replaces libp2p's, which would still try once
     reconnectRetries: 0,
     maxParallelReconnects: 0,
@@ -272,13 +276,13 @@ function dht(network: NetworkKeys) {
     // keeps private and loopback addresses, unlike the default
     peerInfoMapper: (peer) => ({
       ...peer,
-      multiaddrs: peer.multiaddrs.slice(0, limits.addressesPerPeerMax),
+      multiaddrs: peer.multiaddrs.slice(0, netLimits.addressesPerPeerMax),
     }),
     // the value of the Kademlia paper; each parallel query may dial
     alpha: 3,
     initialQuerySelfInterval: 100,
-    maxInboundStreams: limits.dhtStreamsInboundMax,
-    networkDialTimeout: { minTimeout: limits.dialConnectMs, maxTimeout: limits.dialMs },
+    maxInboundStreams: netLimits.dhtStreamsInboundMax,
+    networkDialTimeout: { minTimeout: netLimits.dialConnectMs, maxTimeout: netLimits.dialMs },
     routingTableUpdateQueueConcurrency: 8,
     routingTableUpdateMaxQueueSize: 512,
   });
@@ -305,7 +309,7 @@ function announcedAddresses(addresses: Multiaddr[], configured: readonly string[
     if (relayIn(address) !== undefined || configured.includes(bare)) return 0;
     return isLoopback(ipOf(bare)) ? 2 : 1;
   };
-  return addresses.toSorted((a, b) => rank(a) - rank(b)).slice(0, limits.addressesPerPeerMax);
+  return addresses.toSorted((a, b) => rank(a) - rank(b)).slice(0, netLimits.addressesPerPeerMax);
 }
 
 const peerRecordBytesMax = 64 * 1024;

@@ -5,7 +5,7 @@
  * 2. Otherwise both learn at which address the relay sees a local port of theirs, tell each other over the relayed connection, and dial
  *    at the same time from that port. Each router takes the packets of the other end for answers (RFC 5128, section 3.4).
  *
- * Some routers use another port for each destination; after `limits.punchTriesMax` tries the connection stays relayed. The peer with the
+ * Some routers use another port for each destination; after `netLimits.punchTriesMax` tries the connection stays relayed. The peer with the
  * smaller id begins, since the two may have dialled each other. Both ends of the new connection are diallers, so that one is also the
  * initiator of the handshake, which must prove the same key as the relayed connection.
  *
@@ -15,7 +15,6 @@ import type { Connection, Stream, Transport, Upgrader } from "@libp2p/interface"
 import { multiaddr } from "@multiformats/multiaddr";
 import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, Metrics, PeerId, Random } from "../../../core/ports.ts";
 import { TokenBuckets } from "../../../core/token-bucket.ts";
 import { bareAddress, ipOf, isLoopback, isRelayed, parseAddress, relayIn } from "../addresses.ts";
@@ -23,6 +22,7 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer, DialLimiter } from "../connections/dialer.ts";
 import { listeningAddresses } from "../discovery/known-addresses.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { netLimits } from "../limits.ts";
 import { framesOf } from "./messages.ts";
 
 /** Each end sends its observed address. The one that began then sends an empty frame, and both dial when it arrives. */
@@ -51,8 +51,8 @@ const portCount = 28_232;
 export class HolePuncher {
   readonly #deps: HolePuncherDeps;
   readonly #requests = new TokenBuckets({
-    burst: limits.punchesBurst,
-    perSecond: limits.punchesPerSecond,
+    burst: netLimits.punchesBurst,
+    perSecond: netLimits.punchesPerSecond,
   });
   /** Peers whose relayed connections are being replaced. */
   readonly #busy = new Set<PeerId>();
@@ -82,7 +82,7 @@ export class HolePuncher {
   async #replace(peer: PeerId): Promise<void> {
     const { clock, metrics, peers, self } = this.#deps;
     if ((await this.#dialListener(peer)) || self > peer) return;
-    for (let tries = 0; tries < limits.punchTriesMax; tries++) {
+    for (let tries = 0; tries < netLimits.punchTriesMax; tries++) {
       const [connection] = peers.connections(peer);
       if (connection === undefined || connection.direct) return;
       try {
@@ -92,7 +92,7 @@ export class HolePuncher {
       } catch (error) {
         metrics.count("net.punches_failed");
         this.#logFailure(peer, error);
-        await clock.sleep(limits.punchPauseMs);
+        await clock.sleep(netLimits.punchPauseMs);
       }
     }
   }
@@ -107,7 +107,7 @@ export class HolePuncher {
     const { dialer, stopping } = this.#deps;
     const signed = await dialer.signedAddresses(peer);
     const own = signed.filter((address) => !isRelayed(address) && !isLoopback(ipOf(address)));
-    const [address] = await listeningAddresses(own, limits.punchListenerMs);
+    const [address] = await listeningAddresses(own, netLimits.punchListenerMs);
     if (address === undefined) return false;
     const opened = await dialer
       .dialPeer(peer, [address], { signal: stopping, force: true })
@@ -148,7 +148,7 @@ export class HolePuncher {
   }
 
   #signal(): AbortSignal {
-    return AbortSignal.any([this.#deps.stopping, AbortSignal.timeout(limits.dialMs)]);
+    return AbortSignal.any([this.#deps.stopping, AbortSignal.timeout(netLimits.dialMs)]);
   }
 
   #parse(frame: Uint8Array): string {
@@ -166,7 +166,7 @@ export class HolePuncher {
     const nowMs = this.#deps.clock.monotonicMs();
     if (this.#observed === undefined || this.#observed.untilMs <= nowMs) {
       const port = this.#observePort(relayIn(relayed.remoteAddr));
-      this.#observed = { port, untilMs: nowMs + limits.punchPortMs };
+      this.#observed = { port, untilMs: nowMs + netLimits.punchPortMs };
       port.catch(() => (this.#observed = undefined)); // those who wait get the error
     }
     return this.#observed.port;
@@ -199,8 +199,8 @@ export class HolePuncher {
     const [tcp] = transportManager.getTransports() as [Transport];
     // the signal also ends the connection later, so it must not time out then
     const late = new AbortController();
-    const cancel = clock.after(limits.dialMs, () => late.abort());
-    const options = { localPort, timeout: limits.punchConnectMs }; // of `net.connect`
+    const cancel = clock.after(netLimits.dialMs, () => late.abort());
+    const options = { localPort, timeout: netLimits.punchConnectMs }; // of `net.connect`
     try {
       const connection = await tcp.dial(multiaddr(address), {
         ...options,

@@ -12,9 +12,9 @@ import {
   decodeUtf8,
 } from "../../../core/codec.ts";
 import { isPeerId } from "../../../core/ids.ts";
-import { limits } from "../../../core/limits.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { encodeFrameLength } from "../channels/frame-stream.ts";
+import { netLimits } from "../limits.ts";
 
 /** Requests to a member. */
 export const relayProtocol = "/coterie/relay/1.0.0";
@@ -52,7 +52,7 @@ export function decodeRelayRequest(frame: Uint8Array): RelayRequest {
   if (kind === kinds.dialBack) {
     const ports: number[] = [];
     while (reader.remaining > 0) ports.push(reader.u16());
-    if (ports.length > limits.dialBackPortsMax || ports.includes(0)) badFormat("wrong ports");
+    if (ports.length > netLimits.dialBackPortsMax || ports.includes(0)) badFormat("wrong ports");
     return { kind: "dialBack", ports };
   }
   if (kind !== kinds.canRelay) badFormat("unknown request");

@@ -1,11 +1,11 @@
 /** Asks members what `Reachability` wants to know, and announces the relays that it chooses. */
 import type { Connection } from "@libp2p/interface";
 import { toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
 import { bareAddress, portOf } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { netLimits } from "../limits.ts";
 import { encodeRelayRequest, framesOf, relayProtocol, type RelayRequest } from "./messages.ts";
 import { Reachability, type ReachQuestion } from "./reachability.ts";
 import { RelayTransport } from "./relay-transport.ts";
@@ -98,7 +98,7 @@ export class ReachabilityMonitor {
   #ports(): number[] {
     const listening = this.#deps.node.services.inner.transportManager.getAddrs();
     const own = listening.flatMap((address) => bareAddress(address) ?? []);
-    return [...new Set(own.map(portOf))].slice(0, limits.dialBackPortsMax);
+    return [...new Set(own.map(portOf))].slice(0, netLimits.dialBackPortsMax);
   }
 
   async #pause(): Promise<void> {
@@ -132,7 +132,7 @@ async function send(
   request: RelayRequest,
   stopping: AbortSignal,
 ): Promise<boolean> {
-  const signal = AbortSignal.any([stopping, AbortSignal.timeout(limits.dialMs)]);
+  const signal = AbortSignal.any([stopping, AbortSignal.timeout(netLimits.dialMs)]);
   const stream = await connection.newStream([relayProtocol], { signal });
   const frames = framesOf(stream);
   try {

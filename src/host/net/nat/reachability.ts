@@ -5,18 +5,18 @@
  * 1. Members see this node at an IP: its own, or that of its router. For each of these IPs, one member that sees it there is asked
  *    to dial back. A laptop may be reached from its home but not from outside, so the node can be reached only if every answer is yes.
  * 2. On loopback nothing is asked: this machine reaches whatever listens.
- * 3. A node that cannot be reached looks for members that can, up to `limits.relaysWanted`, and asks each again at intervals. The
+ * 3. A node that cannot be reached looks for members that can, up to `netLimits.relaysWanted`, and asks each again at intervals. The
  *    relay keeps nothing about the node, so nothing expires there or is lost when it restarts.
  */
-import { limits } from "../../../core/limits.ts";
 import type { PeerId, Random } from "../../../core/ports.ts";
 import { randomSample } from "../../../core/random-sample.ts";
 import { isLoopback } from "../addresses.ts";
+import { netLimits } from "../limits.ts";
 
 export type ReachQuestion = { readonly kind: "dialBack" | "canRelay"; readonly peer: PeerId };
 
 /** How long a yes is believed. */
-const validMs = { dialBack: limits.dialBackValidMs, canRelay: limits.relayCheckMs } as const;
+const validMs = { dialBack: netLimits.dialBackValidMs, canRelay: netLimits.relayCheckMs } as const;
 
 type Answer = { readonly isYes: boolean; readonly failures: number; readonly askAgainMs: number };
 
@@ -72,7 +72,7 @@ export class Reachability {
     if (member !== undefined) return { kind: "dialBack", peer: member[0] };
     if (this.isReachable !== false) return undefined;
     const { relays } = this;
-    const candidates = relays.length < limits.relaysWanted ? [...this.#seenAt.keys()] : relays;
+    const candidates = relays.length < netLimits.relaysWanted ? [...this.#seenAt.keys()] : relays;
     const due = candidates.filter((peer) => isDue(this.#offers.get(peer)));
     const [peer] = randomSample(due, 1, this.#random);
     return peer === undefined ? undefined : { kind: "canRelay", peer };
@@ -95,5 +95,5 @@ export class Reachability {
 
 /** After a no, the question is repeated soon, then less and less often: a member can be wrong, or learn that it can relay. */
 function retryMs(failures: number): number {
-  return Math.min(limits.reachRetryMs * 2 ** (failures - 1), limits.reachRetryMsMax);
+  return Math.min(netLimits.reachRetryMs * 2 ** (failures - 1), netLimits.reachRetryMsMax);
 }

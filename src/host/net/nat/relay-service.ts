@@ -10,7 +10,6 @@
  */
 import type { Connection, Stream } from "@libp2p/interface";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import { ByteRateLimiter, TokenBuckets } from "../../../core/token-bucket.ts";
 import { addressAt, bareAddress, ipOf } from "../addresses.ts";
@@ -20,6 +19,7 @@ import type { Dialer } from "../connections/dialer.ts";
 import { FairPool } from "../channels/fair-pool.ts";
 import { listeningAddresses } from "../discovery/known-addresses.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { netLimits } from "../limits.ts";
 import {
   decodeRelayRequest,
   encodePeer,
@@ -48,8 +48,8 @@ const questionsMax = 4;
 export class RelayService {
   readonly #deps: RelayServiceDeps;
   readonly #dialBacks = new TokenBuckets({
-    burst: limits.dialBacksBurst,
-    perSecond: limits.dialBacksPerSecond,
+    burst: netLimits.dialBacksBurst,
+    perSecond: netLimits.dialBacksPerSecond,
   });
   readonly #rates: ByteRateLimiter;
   /** Streams of relayed connections, by the member that opened them. */
@@ -58,14 +58,14 @@ export class RelayService {
   constructor(deps: RelayServiceDeps) {
     this.#deps = deps;
     this.#rates = new ByteRateLimiter(deps.clock, () => ({
-      all: limits.relayedBytesPerSecond,
-      perPeer: limits.relayedBytesPerPeerPerSecond,
+      all: netLimits.relayedBytesPerSecond,
+      perPeer: netLimits.relayedBytesPerPeerPerSecond,
     }));
     this.#relayed = new FairPool({
       ...deps,
       name: "relayed_connections",
-      itemsMax: limits.relayedConnectionsMax,
-      itemsPerUserMax: limits.relayedConnectionsPerPeerMax,
+      itemsMax: netLimits.relayedConnectionsMax,
+      itemsPerUserMax: netLimits.relayedConnectionsPerPeerMax,
       close: (stream) => stream.abort(new CoterieError("OVERLOADED", "too many are relayed")),
     });
   }
@@ -84,13 +84,13 @@ export class RelayService {
           stream.abort(failure);
         });
       },
-      { maxInboundStreams: limits.relayedConnectionsPerPeerMax + questionsMax },
+      { maxInboundStreams: netLimits.relayedConnectionsPerPeerMax + questionsMax },
     );
   }
 
   async #answer(stream: Stream, connection: Connection): Promise<void> {
     if (!connection.direct) throw new CoterieError("REFUSED", "a relay of a relay");
-    const signal = AbortSignal.any([this.#deps.stopping, AbortSignal.timeout(limits.dialMs)]);
+    const signal = AbortSignal.any([this.#deps.stopping, AbortSignal.timeout(netLimits.dialMs)]);
     const frames = framesOf(stream);
     const request = decodeRelayRequest((await frames.read({ signal })).subarray());
     if (request.kind === "connect") {
@@ -116,7 +116,7 @@ export class RelayService {
     if (seen === undefined || !this.#dialBacks.take(peer, clock.monotonicMs())) {
       throw new CoterieError("OVERLOADED", "this member asks too often to be dialled back");
     }
-    const withinMs = limits.dialBackMs + 2 * peers.roundTripMs(peer);
+    const withinMs = netLimits.dialBackMs + 2 * peers.roundTripMs(peer);
     const addresses = ports.map((port) => addressAt(ipOf(seen), port));
     const [address] = await listeningAddresses(addresses, withinMs);
     if (address === undefined) return false;
@@ -147,7 +147,7 @@ export class RelayService {
     stream.addEventListener("close", () => this.#relayed.delete(source, stream));
     const onward = await target.newStream([relayedProtocol], {
       signal,
-      maxOutboundStreams: limits.relayedConnectionsMax,
+      maxOutboundStreams: netLimits.relayedConnectionsMax,
     });
     sendFirstFrame(onward, encodePeer(source));
     metrics.count("relay.connections");

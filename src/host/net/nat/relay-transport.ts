@@ -26,9 +26,9 @@ import { AbstractMultiaddrConnection } from "@libp2p/utils";
 import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
 import type { Uint8ArrayList } from "uint8arraylist";
 import { CoterieError } from "../../../core/errors.ts";
-import { limits } from "../../../core/limits.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { peerIn, relayedAddress, relayIn } from "../addresses.ts";
+import { netLimits } from "../limits.ts";
 import {
   decodePeer,
   encodeRelayRequest,
@@ -92,7 +92,7 @@ export class RelayTransport implements Transport {
     const connection = await this.#connect(peerIdFromString(relay), options.signal);
     const stream = await connection.newStream([relayProtocol], {
       signal: options.signal,
-      maxOutboundStreams: limits.relayedConnectionsPerPeerMax,
+      maxOutboundStreams: netLimits.relayedConnectionsPerPeerMax,
     });
     const relayed = new RelayedConnection(stream, address, this.#components.logger);
     try {
@@ -107,7 +107,7 @@ export class RelayTransport implements Transport {
   createListener({ upgrader }: CreateListenerOptions): Listener {
     const { registrar, logger } = this.#components;
     const handle: StreamHandler = async (stream, connection) => {
-      const signal = AbortSignal.timeout(limits.pendingUpgradeMs);
+      const signal = AbortSignal.timeout(netLimits.pendingUpgradeMs);
       const relay = connection.remotePeer.toString();
       try {
         if (!connection.direct) throw new CoterieError("REFUSED", "a relay of a relay");
@@ -166,7 +166,7 @@ class RelayedListener extends TypedEventEmitter<ListenerEvents> implements Liste
 
   async listen(): Promise<void> {
     await this.#registrar.handle(relayedProtocol, this.#handler, {
-      maxInboundStreams: limits.relayedConnectionsMax,
+      maxInboundStreams: netLimits.relayedConnectionsMax,
     });
     this.safeDispatchEvent("listening");
   }

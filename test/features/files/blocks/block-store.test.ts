@@ -10,8 +10,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { limits } from "../../../../src/core/limits.ts";
 import type { BlockStore } from "../../../../src/features/files/blocks/block-store.ts";
+import { fileLimits } from "../../../../src/features/files/limits.ts";
 import { noSmallDisk, smallDisk } from "../../../daemon/small-disk.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
@@ -76,7 +76,9 @@ describe("blocks", () => {
     await codedError(() => blocks.putMany([other]), "BAD_BLOCK");
     await codedError(() => blocks.putMany([leaf(1, 2 * MiB + 1)]), "BAD_BLOCK");
     await codedError(() => blocks.putMany([blockOf(0x70, Buffer.from("no node"))]), "BAD_BLOCK");
-    const wide = node(Array.from({ length: limits.blockLinksMax + 1 }, (_, seed) => leaf(seed, 8)));
+    const wide = node(
+      Array.from({ length: fileLimits.blockLinksMax + 1 }, (_, seed) => leaf(seed, 8)),
+    );
     await codedError(() => blocks.putMany([wide]), "BAD_BLOCK");
   });
 
@@ -214,7 +216,7 @@ describe("the quota", () => {
     expect(blocks.usage().diskBytes).toBeLessThan(1 * MiB);
   });
 
-  test.each([64 * KiB, limits.fileChunkBytes, limits.blockBytesMax])(
+  test.each([64 * KiB, fileLimits.fileChunkBytes, fileLimits.blockBytesMax])(
     "is not spent on what lies dead beside living blocks of %i bytes",
     async (length) => {
       const { blocks } = await blocksOfTest({ packBytes: 8 * MiB });

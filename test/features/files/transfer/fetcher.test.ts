@@ -3,10 +3,10 @@ import { create as multihash } from "multiformats/hashes/digest";
 import { expect, test } from "vitest";
 import { fromHex, toHex } from "../../../../src/core/hex.ts";
 import { CoterieError } from "../../../../src/core/errors.ts";
-import { limits } from "../../../../src/core/limits.ts";
 import type { BulkChannel, Hasher, PeerId } from "../../../../src/core/ports.ts";
 import { type Clock } from "../../../../src/core/ports.ts";
 import { type Blocks, orderedLinks } from "../../../../src/features/files/blocks/cid.ts";
+import { fileLimits } from "../../../../src/features/files/limits.ts";
 import { FetchError } from "../../../../src/features/files/transfer/fetcher.ts";
 import {
   blocksProtocol,
@@ -65,7 +65,7 @@ test("what is here is not asked for again, wherever it ends", async () => {
   expect(channels).toHaveLength(2);
   expect(first.blocks).toBe(there.blocks.size);
   // what was under way when it died, once more
-  expect(asked).toBeLessThan(there.blocks.size + limits.blockWindowMax);
+  expect(asked).toBeLessThan(there.blocks.size + fileLimits.blockWindowMax);
   asked = 0;
   for (const name of [...here.blocks.keys()].slice(100, 110)) here.blocks.delete(name);
   expect((await get(root, others)).blocks).toBe(10);
@@ -198,7 +198,7 @@ test("what an idle holder could bring does not wait for one that is silent", asy
   };
   let lastMs = Number.POSITIVE_INFINITY;
   const { others, here, get } = await group("silent", 2, neverGivesUp);
-  lastMs = systemClock.monotonicMs() + limits.blockAnswerMs - 1;
+  lastMs = systemClock.monotonicMs() + fileLimits.blockAnswerMs - 1;
   const there = new MemoryBlocks();
   const root = there.file(40, 3_000);
   const never = new Promise<Uint8Array>(() => undefined);
@@ -233,7 +233,9 @@ test("more than was asked, blocks over the limit and nonsense end the channel wi
   serveByHand(many, () =>
     encodeGroupHeader(Array.from({ length: 2 }, () => ({ kind: "absent" as const, size: 0 }))),
   );
-  serveByHand(large, () => encodeGroupHeader([{ kind: "block", size: limits.blockBytesMax + 1 }]));
+  serveByHand(large, () =>
+    encodeGroupHeader([{ kind: "block", size: fileLimits.blockBytesMax + 1 }]),
+  );
   serveByHand(odd, () => Uint8Array.of(0, 1, 9, 0, 0, 0, 0));
   const error = await codedError(() => get(root, others), "BAD_FORMAT");
   expect((error as FetchError).sources.map(({ failure }) => failure?.code)).toEqual(
@@ -284,7 +286,7 @@ test("DAGs made to be walked for ever are walked once, or refused", async () => 
     bomb = there.node(Array.from({ length: 10 }, () => bomb));
   expect((await get(bomb, others)).blocks).toBe(there.blocks.size);
   stored(here, there);
-  const wide = there.node(Array.from({ length: limits.blockLinksMax + 1 }, () => bomb));
+  const wide = there.node(Array.from({ length: fileLimits.blockLinksMax + 1 }, () => bomb));
   await codedError(() => get(wide, others), "BAD_BLOCK");
   const notNode = there.add(Uint8Array.of(0xff, 1), 0x70);
   await codedError(() => get(notNode, others), "BAD_BLOCK");
@@ -324,7 +326,8 @@ test("a holder serves a peer a bounded number of channels, and charges each byte
   const open = (): Promise<BulkChannel> =>
     getter.bulk.open(others[0]!.self, blocksProtocol, AbortSignal.timeout(10_000));
   const channels = [];
-  for (let index = 0; index < limits.blockChannelsPerPeerMax; index++) channels.push(await open());
+  for (let index = 0; index < fileLimits.blockChannelsPerPeerMax; index++)
+    channels.push(await open());
   await codedError(open, "OVERLOADED");
   for (const channel of channels) channel.abort(new Error("done"));
   await until("they are closed", () => others[0]!.bulkChannels().direct === 0);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { limits } from "../../../../src/core/limits.ts";
 import type { BulkChannel, Clock } from "../../../../src/core/ports.ts";
+import { fileLimits } from "../../../../src/features/files/limits.ts";
 import { encodeWants } from "../../../../src/features/files/transfer/frames.ts";
 import { BlockServer } from "../../../../src/features/files/transfer/server.ts";
 import { createMetrics } from "../../../../src/host/metrics.ts";
@@ -20,10 +20,10 @@ test("requests for blocks that a holder lacks are limited", async () => {
     log: silentLog,
     metrics: createMetrics(),
   });
-  const wants = Array.from({ length: limits.blockWantsPerFrameMax }, (_, index) =>
+  const wants = Array.from({ length: fileLimits.blockWantsPerFrameMax }, (_, index) =>
     cidOf(Buffer.from(`${index}`)),
   );
-  const frames = (2 * limits.absentWantsBurst) / limits.blockWantsPerFrameMax;
+  const frames = (2 * fileLimits.absentWantsBurst) / fileLimits.blockWantsPerFrameMax;
   const ended = Promise.withResolvers<void>();
   server.handle({
     peer: "a",

@@ -2,7 +2,6 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { limits } from "../../../../src/core/limits.ts";
 import type { BulkChannel } from "../../../../src/core/ports.ts";
 import {
   BulkKeys,
@@ -17,6 +16,7 @@ import {
   readBulkFrame,
 } from "../../../../src/host/net/channels/bulk-handshake.ts";
 import { Libp2pByteStream } from "../../../../src/host/net/channels/byte-stream.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import { systemRandom } from "../../../../src/host/system.ts";
 import {
   chain,
@@ -157,21 +157,21 @@ test("keys expire, and are bounded for a peer and for all", () => {
   const issue = (peer: string) => keys.issue({ peer, purpose: "test" });
   const first = issue("a")!;
   const second = issue("a")!;
-  clock.pass(limits.bulkKeyMs - 1);
+  clock.pass(netLimits.bulkKeyMs - 1);
   expect(keys.keyOf(first.identity)).toEqual(first.key);
   expect(keys.redeem(first.identity)?.peer).toBe("a");
   expect(keys.keyOf(first.identity)).toBeUndefined();
   clock.pass(1);
   expect(keys.keyOf(second.identity)).toBeUndefined();
   expect(keys.redeem(second.identity)).toBeUndefined();
-  const many = Array.from({ length: limits.bulkKeysPerPeerMax + 1 }, () => issue("a"));
+  const many = Array.from({ length: netLimits.bulkKeysPerPeerMax + 1 }, () => issue("a"));
   expect(many.filter((key) => key === undefined)).toHaveLength(1);
   expect(issue("b")).toBeDefined();
   keys.revokePeer("a");
   expect(keys.redeem(many[0]!.identity)).toBeUndefined();
-  const all = Array.from({ length: limits.bulkKeysMax }, (_, index) => issue(`peer ${index}`));
+  const all = Array.from({ length: netLimits.bulkKeysMax }, (_, index) => issue(`peer ${index}`));
   expect(all.filter((key) => key === undefined)).toHaveLength(1);
-  clock.pass(limits.bulkKeyMs);
+  clock.pass(netLimits.bulkKeyMs);
   expect(issue("a")).toBeDefined();
 });
 
@@ -180,7 +180,7 @@ test("silent sockets are closed in time, a flood of them is bounded, and the pee
   const { offer } = await request();
   const sockets: Socket[] = [];
   let closed = 0;
-  for (let index = 0; index < limits.bulkPendingMax + 20; index++) {
+  for (let index = 0; index < netLimits.bulkPendingMax + 20; index++) {
     const socket = connect(offer.port, "127.0.0.1").on("error", () => undefined);
     socket.on("close", () => closed++).resume();
     sockets.push(socket);
@@ -193,7 +193,7 @@ test("silent sockets are closed in time, a flood of them is bounded, and the pee
   // the flood comes from the peer's own IP, which is the worst case: its channel goes over libp2p
   const channel = await second.bulk.open(first.self, "test", signal());
   expect(channel.transport).toBe("libp2p");
-  await until("all are closed", () => closed === sockets.length, limits.bulkPendingMs + 5_000);
+  await until("all are closed", () => closed === sockets.length, netLimits.bulkPendingMs + 5_000);
 });
 
 test("a malformed handshake resets the stream, and is counted", async () => {

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CoterieError } from "../../../../src/core/errors.ts";
-import { limits } from "../../../../src/core/limits.ts";
 import type { BulkChannel, BulkHandler } from "../../../../src/core/ports.ts";
 import { ConnectedPeers } from "../../../../src/host/net/connections/connections.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import type { NetDeps } from "../../../../src/host/net/network.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { chain, connectedAll, testNetwork, type TestNode, until } from "../fixture.ts";
@@ -92,7 +92,7 @@ test.each(transports)(
     });
     expect(written).toBeLessThan(count / 2);
     expect(far.bytesIn).toBeLessThan(
-      limits.bulkReadAheadBytesMax + 2 * limits.streamWindowBytesMax,
+      netLimits.bulkReadAheadBytesMax + 2 * netLimits.streamWindowBytesMax,
     );
     let received = 0;
     for await (const { length } of far.chunks) received += length;

@@ -2,7 +2,6 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { limits } from "../../../../src/core/limits.ts";
 import type { BulkChannel } from "../../../../src/core/ports.ts";
 import {
   bulkProtocol,
@@ -14,6 +13,7 @@ import { createMetrics } from "../../../../src/host/metrics.ts";
 import { hostOf } from "../../../../src/host/net/addresses.ts";
 import { FairPool } from "../../../../src/host/net/channels/fair-pool.ts";
 import { Libp2pByteStream } from "../../../../src/host/net/channels/byte-stream.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import {
   chain,
   connectedAll,
@@ -181,7 +181,7 @@ test("one member with many silent connections leaves room for others", async () 
       .catch(() => undefined);
   }
   expect(insideOf(victim).getConnections().length).toBeLessThanOrEqual(
-    limits.connectionsPerPeerMax,
+    netLimits.connectionsPerPeerMax,
   );
   const honest = await node(network, { bootstrap: victim.addresses(), connectionsWanted: 1 });
   await until("the other is connected", () => honest.connected().includes(victim.self), 3_000);

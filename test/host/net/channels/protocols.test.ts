@@ -5,6 +5,7 @@ import { limits } from "../../../../src/core/limits.ts";
 import type { FrameChannel } from "../../../../src/core/ports.ts";
 import { encodeFrameLength } from "../../../../src/host/net/channels/frame-stream.ts";
 import { syncProtocol } from "../../../../src/host/net/channels/protocols.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { chain, connectedAll, insideOf, testNetwork, type TestNode, until } from "../fixture.ts";
 
@@ -81,7 +82,9 @@ test("a sender waits for a slow reader, which buffers a limited number of bytes"
   // the sender stops by itself: everything that can be under way is, and nobody reads
   await untilSteady(() => sent);
   expect(sent).toBeLessThan(count / 2);
-  expect(far.bytesIn).toBeLessThan(limits.syncReadAheadBytesMax + 2 * limits.streamWindowBytesMax);
+  expect(far.bytesIn).toBeLessThan(
+    netLimits.syncReadAheadBytesMax + 2 * netLimits.streamWindowBytesMax,
+  );
   const frames = await collect(far);
   await sending;
   expect(frames.map((each) => each[0])).toEqual(

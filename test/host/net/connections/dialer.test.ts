@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { limits } from "../../../../src/core/limits.ts";
 import { createMetrics } from "../../../../src/host/metrics.ts";
 import { DialLimiter } from "../../../../src/host/net/connections/dialer.ts";
 import { backOffMs } from "../../../../src/host/net/connections/reconnect.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import { manualClock } from "../fixture.ts";
 
 const address = (index: number): string =>
@@ -22,11 +22,11 @@ test("claimed addresses are dialled at a limited rate, however many records are 
   const metrics = createMetrics();
   const budget = budgetOf(clock, metrics);
   const allowed = addresses(3_000).filter((each) => budget.allows(each));
-  expect(allowed).toHaveLength(limits.unprovenDialsBurstMax);
-  expect(metrics.read()["net.dials_over_budget"]).toBe(3_000 - limits.unprovenDialsBurstMax);
+  expect(allowed).toHaveLength(netLimits.unprovenDialsBurstMax);
+  expect(metrics.read()["net.dials_over_budget"]).toBe(3_000 - netLimits.unprovenDialsBurstMax);
   clock.pass(10_000);
   const later = addresses(3_000, 3_000).filter((each) => budget.allows(each));
-  expect(later).toHaveLength(10 * limits.unprovenDialsPerSecondMax);
+  expect(later).toHaveLength(10 * netLimits.unprovenDialsPerSecondMax);
 });
 
 test("the retries of one dial use one token, and permitted addresses none", () => {
@@ -66,7 +66,7 @@ test("a stranger is not dialled at claimed addresses", () => {
 test("mDNS has its own rate limit", () => {
   const budget = budgetOf();
   const allowed = addresses(1_000).filter((each) => budget.permitMdns(each));
-  expect(allowed).toHaveLength(limits.mdnsDialsBurstMax);
+  expect(allowed).toHaveLength(netLimits.mdnsDialsBurstMax);
   expect(budget.allows(address(2_000))).toBe(true);
 });
 
@@ -77,8 +77,8 @@ test("the back-off doubles to 2 s for ten minutes, then to minutes, and stays sh
   expect([0, 1, 2, 3, 4, 400].map((failures) => after(failures, 1_000))).toEqual([
     200, 400, 800, 1_600, 2_000, 2_000,
   ]);
-  expect(after(400, limits.reconnectSoonForMs)).toBe(limits.reconnectBackoffLateMs);
-  expect(after(400, limits.reconnectSoonForMs, true)).toBe(limits.reconnectBackoffAloneMs);
+  expect(after(400, netLimits.reconnectSoonForMs)).toBe(netLimits.reconnectBackoffLateMs);
+  expect(after(400, netLimits.reconnectSoonForMs, true)).toBe(netLimits.reconnectBackoffAloneMs);
   expect(
     backOffMs({ failures: 9, lostForMs: 0, alone: false }, { ...random, float: () => 0 }),
   ).toBe(1_000);

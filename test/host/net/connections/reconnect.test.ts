@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { limits } from "../../../../src/core/limits.ts";
 import {
   ReconnectQueue,
   type ReconnectQueueDeps,
 } from "../../../../src/host/net/connections/reconnect.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import { virtualClock } from "../fixture.ts";
 
 /** A `ReconnectQueue` in a world where nobody answers but those in `alive`, with what it dialled. */
@@ -53,9 +53,9 @@ test("a lost peer is dialled within a second, every 2 s for ten minutes, then ev
   expect(take(dialled).length).toBeGreaterThanOrEqual(1);
   await clock.pass(60_000);
   const soon = take(dialled).length;
-  expect(soon).toBeGreaterThanOrEqual(60_000 / limits.reconnectBackoffSoonMs);
+  expect(soon).toBeGreaterThanOrEqual(60_000 / netLimits.reconnectBackoffSoonMs);
   expect(soon).toBeLessThan(60);
-  await clock.pass(limits.reconnectSoonForMs);
+  await clock.pass(netLimits.reconnectSoonForMs);
   take(dialled);
   await clock.pass(24 * 3_600_000);
   expect(take(dialled).length).toBeGreaterThanOrEqual(24 * 12);
@@ -71,7 +71,7 @@ test("a thousand dead peers share a rate limit, and each is dialled within a min
   const tried = take(dialled);
   expect(new Set(tried).size).toBe(1_000);
   expect(tried.length).toBeLessThanOrEqual(
-    limits.reconnectsBurstMax + 60 * limits.reconnectsPerSecondMax,
+    netLimits.reconnectsBurstMax + 60 * netLimits.reconnectsPerSecondMax,
   );
 });
 

@@ -3,13 +3,13 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CoterieError } from "../../../../src/core/errors.ts";
-import { limits } from "../../../../src/core/limits.ts";
 import { createMetrics } from "../../../../src/host/metrics.ts";
 import {
   AddressBook,
   AddressBookFile,
   parseAddressBook,
 } from "../../../../src/host/net/discovery/address-book.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { testIdentity } from "../fixture.ts";
@@ -42,19 +42,19 @@ test("the address book is limited: the oldest addresses and peers are removed fi
   const book = new AddressBook([], () => {});
   for (let index = 0; index < 20; index++)
     book.recordSuccess(ann, `/ip4/10.0.0.${index}/tcp/1`, index);
-  expect(book.addressesOf(ann)).toHaveLength(limits.addressesPerPeerMax);
+  expect(book.addressesOf(ann)).toHaveLength(netLimits.addressesPerPeerMax);
   expect(book.addressesOf(ann)[0]).toBe("/ip4/10.0.0.19/tcp/1");
-  for (let index = 0; index < limits.addressBookPeersMax; index++) {
+  for (let index = 0; index < netLimits.addressBookPeersMax; index++) {
     book.recordSuccess(`peer ${index}`, "/ip4/10.0.0.1/tcp/1", index);
   }
-  expect(book.peers()).toHaveLength(limits.addressBookPeersMax);
+  expect(book.peers()).toHaveLength(netLimits.addressBookPeersMax);
   expect(book.addressesOf(ann)).toEqual([]);
 });
 
 test("the latest success comes first although the clock was set back since the others", async () => {
   const path = join(temporaryFolder(), "addresses.json");
   const { file, book } = await openFile(path);
-  for (let index = 0; index < limits.addressesPerPeerMax; index++)
+  for (let index = 0; index < netLimits.addressesPerPeerMax; index++)
     book.recordSuccess(ann, `/ip4/10.0.0.${index}/tcp/1`, 2_000_000);
   book.recordSuccess(bob, "/ip4/10.0.0.1/tcp/2", 2_000_000);
   book.recordSuccess(ann, "/ip4/10.0.1.1/tcp/1", 1_000);

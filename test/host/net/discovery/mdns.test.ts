@@ -5,9 +5,9 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { expect, test } from "vitest";
 import { fromHex, toHex } from "../../../../src/core/hex.ts";
 import { identityFromSeed } from "../../../../src/core/identity.ts";
-import { limits } from "../../../../src/core/limits.ts";
 import type { NetworkKeys } from "../../../../src/core/ports.ts";
 import { decodeAnswer, encodeAnswer, mdnsKey } from "../../../../src/host/net/discovery/mdns.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import type { LocalNetwork } from "./mdns-child.ts";
 
@@ -46,10 +46,10 @@ test("a member reads the peer id and the addresses of an answer", () => {
 
 test("all answers have the same size, which fits into one string of a TXT record", () => {
   const long = multiaddr("/ip6/2001:db8:ffff:ffff:ffff:ffff:ffff:ffff/tcp/65535");
-  const many = Array.from({ length: limits.addressesPerPeerMax + 1 }, () => long);
+  const many = Array.from({ length: netLimits.addressesPerPeerMax + 1 }, () => long);
   const sizes = [[], addresses, many].map((list) => encodeAnswer(key, name, peer, list).length);
   expect(sizes).toEqual([252, 252, 252]);
-  expect(read(encodeAnswer(key, name, peer, many))).toHaveLength(1 + limits.addressesPerPeerMax);
+  expect(read(encodeAnswer(key, name, peer, many))).toHaveLength(1 + netLimits.addressesPerPeerMax);
 });
 
 test("an answer cannot be read by other networks, nor sent again for another question", () => {
@@ -93,5 +93,5 @@ test("members connect, and strangers cannot tell them apart", async (context) =>
   expect(new Set(constant).size).toBe(2);
   expect(new Set(seen.packets).size).toBe(seen.packets.length);
   expect(seen.answered).toBeGreaterThan(0);
-  expect(seen.answered).toBeLessThan(3 * (limits.mdnsAnswersBurstMax + 10));
+  expect(seen.answered).toBeLessThan(3 * (netLimits.mdnsAnswersBurstMax + 10));
 });

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { concatBytes } from "../../../../src/core/codec.ts";
-import { limits } from "../../../../src/core/limits.ts";
 import {
   type RawConnection,
   ShapedConnection,
 } from "../../../../src/host/net/faults/shaped-connection.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import type { LinkShape } from "../../../../src/host/net/types.ts";
 import { seededRandom } from "../../../support/seeded-random.ts";
 import { virtualClock } from "../fixture.ts";
@@ -101,7 +101,7 @@ test("a paused reader receives nothing until it resumes, then everything in orde
 test("delayed bytes are limited: over the limit the socket is not read", async () => {
   const { clock, seen, connection, shape } = shaped();
   shape.setShape({ latencyMs: 1_000 });
-  connection.onData(bytes(limits.linkBufferBytesMax - 1));
+  connection.onData(bytes(netLimits.linkBufferBytesMax - 1));
   expect(seen.flowing).toBe(true);
   connection.onData(bytes(1));
   expect(seen.flowing).toBe(false);

@@ -5,6 +5,7 @@ import { concatBytes, decodeUtf8, encodeUtf8 } from "../../../../src/core/codec.
 import { limits } from "../../../../src/core/limits.ts";
 import type { ValidationResult } from "../../../../src/core/ports.ts";
 import { encodeFrameLength } from "../../../../src/host/net/channels/frame-stream.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import {
   chain,
@@ -194,7 +195,7 @@ test("oversize, malformed and unsubscribed messages are counted, and gossip cont
   await until("an unknown topic is", () => receiver.metrics.read()["gossip.unsubscribed"] === 1);
   send(rpcOf(topic, new Uint8Array(limits.gossipMessageBytesMax + 1)));
   await until("a large message is", () => receiver.metrics.read()["gossip.oversize"] === 1);
-  send(new Uint8Array(limits.gossipRpcBytesMax + 1));
+  send(new Uint8Array(netLimits.gossipRpcBytesMax + 1));
   await until("a large call is", () => receiver.metrics.read()["gossip.oversize"] === 2);
 
   await until("both talk again", () => [sender, receiver].every((each) => isMeshed(each)));

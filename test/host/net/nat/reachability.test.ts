@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { limits } from "../../../../src/core/limits.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import { Reachability, type ReachQuestion } from "../../../../src/host/net/nat/reachability.ts";
 
 const firstOf = { float: () => 0, bytes: (length: number) => new Uint8Array(length) };
@@ -60,8 +60,8 @@ test("a relay is asked again, and replaced when it refuses or is gone", () => {
   const neighbours = ["a", "b", "c"].map((peer) => [peer, "127.0.0.1"] as const);
   reachability.update(new Map(neighbours), false);
   expect(askAll(reachability, 0, () => true)).toEqual(["canRelay a", "canRelay b"]);
-  expect(askAll(reachability, limits.relayCheckMs - 1, () => true)).toEqual([]);
-  const later = askAll(reachability, limits.relayCheckMs, ({ peer }) => peer !== "a");
+  expect(askAll(reachability, netLimits.relayCheckMs - 1, () => true)).toEqual([]);
+  const later = askAll(reachability, netLimits.relayCheckMs, ({ peer }) => peer !== "a");
   expect(later).toEqual(["canRelay a", "canRelay b", "canRelay c"]);
   expect(reachability.relays).toEqual(["b", "c"]);
   reachability.update(new Map(neighbours.slice(0, 2)), false);

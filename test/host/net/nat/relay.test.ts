@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeUtf8 } from "../../../../src/core/codec.ts";
 import { limits } from "../../../../src/core/limits.ts";
 import type { BulkChannel } from "../../../../src/core/ports.ts";
+import { netLimits } from "../../../../src/host/net/limits.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { Libp2pByteStream } from "../../../../src/host/net/channels/byte-stream.ts";
 import { ConnectionMaintenance } from "../../../../src/host/net/connections/keep-alive.ts";
@@ -67,7 +68,7 @@ test("members that nobody can reach are connected through one that can be reache
   for (let sent = 0; sent < bytesSent; sent += 50_000) await channel.write(new Uint8Array(50_000));
   await channel.end();
   expect(await received.promise).toBe(bytesSent);
-  const fastestMs = (bytesSent * 1_000) / limits.relayedBytesPerPeerPerSecond;
+  const fastestMs = (bytesSent * 1_000) / netLimits.relayedBytesPerPeerPerSecond;
   expect(performance.now() - startedMs).toBeGreaterThan(fastestMs - limits.budgetBurstMs - 50);
 
   // every half minute, libp2p is told of all addresses again
@@ -134,7 +135,7 @@ test("a member with all the relayed connections that it may have keeps its relay
   await until("they are connected", () => relay.reachability().isReachable === true);
   const [connection] = insideOf(member).getConnections(insideOf(relay).peerId);
   const open = () => connection!.newStream([relayProtocol], { signal });
-  for (let opened = 0; opened < limits.relayedConnectionsPerPeerMax; opened++) await open();
+  for (let opened = 0; opened < netLimits.relayedConnectionsPerPeerMax; opened++) await open();
   const frames = framesOf(await open());
   await frames.write(encodeRelayRequest({ kind: "canRelay" }), { signal });
   expect([...(await frames.read({ signal })).subarray()]).toEqual([1]);

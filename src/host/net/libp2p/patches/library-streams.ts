@@ -14,9 +14,9 @@ import {
   StreamMessageEvent,
 } from "@libp2p/interface";
 import type { Uint8ArrayList } from "uint8arraylist";
-import { limits } from "../../../../core/limits.ts";
 import type { Clock } from "../../../../core/ports.ts";
 import { TokenBuckets, type TokenRate } from "../../../../core/token-bucket.ts";
+import { netLimits } from "../../limits.ts";
 
 type Registrar = {
   handle(protocol: string, handler: StreamHandler, options?: object): Promise<void>;
@@ -35,7 +35,7 @@ export class LibraryStreams {
 
   constructor(deps: LibraryStreamsDeps) {
     this.#deps = deps;
-    this.#turns = new TurnQueue(deps.clock, limits.libraryTurnMs);
+    this.#turns = new TurnQueue(deps.clock, netLimits.libraryTurnMs);
   }
 
   /** Wraps a service of libp2p. `rate` is the number of frames and streams of one peer. */
@@ -59,7 +59,7 @@ export class LibraryStreams {
       const peer = connection.remotePeer.toString();
       const charge = (frames: number): number => {
         const debtMs = budgets.borrow(peer, clock.monotonicMs(), frames);
-        if (debtMs > limits.libraryDebtMsMax) this.#report(connection);
+        if (debtMs > netLimits.libraryDebtMsMax) this.#report(connection);
         return debtMs;
       };
       deliverByFrame(stream, { clock, turns: this.#turns, charge });
@@ -100,7 +100,7 @@ function deliverByFrame(stream: Stream, { clock, turns, charge }: DeliveryDeps):
   const updateWindow = inside.sendWindowUpdate.bind(stream);
   const frames = new FrameSizes();
   const receive = (data: Uint8Array | Uint8ArrayList): number =>
-    clock.monotonicMs() + charge(frames.add(data) + data.byteLength / limits.libraryFrameBytes);
+    clock.monotonicMs() + charge(frames.add(data) + data.byteLength / netLimits.libraryFrameBytes);
   charge(1);
   let dueMs = receive(readBuffer);
   let isDelivering = false;
@@ -141,7 +141,7 @@ function deliverByFrame(stream: Stream, { clock, turns, charge }: DeliveryDeps):
     if (!isDelivering) deliver().catch((error: Error) => stream.abort(error));
   };
   inside.sendWindowUpdate = () => {
-    if (readBuffer.byteLength <= limits.libraryReadAheadBytesMax) updateWindow();
+    if (readBuffer.byteLength <= netLimits.libraryReadAheadBytesMax) updateWindow();
   };
 }
 

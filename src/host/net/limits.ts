@@ -1,11 +1,17 @@
-/** Limits of connections, streams, dials and tickets. They are part of `limits`. */
-
 const KiB = 1024;
 const MiB = 1024 * KiB;
 
-export const networkLimits = {
-  connectionsWanted: 20,
-  connectionsMax: 100,
+export const netLimits = {
+  // trust
+  gateFrameBytesMax: 64 * KiB + 4 * KiB,
+  gateLingerMs: 300,
+
+  // gossip
+  bodyRequestStreamsMax: 4,
+
+  // membership
+  probeStreamsMax: 2,
+
   /** Share of `connectionsMax` that only connections opened by this node can use. */
   connectionsReservedShare: 0.1,
   connectionsPerPeerMax: 8,
@@ -19,7 +25,6 @@ export const networkLimits = {
   reconnectBackoffLateMs: 300_000,
   addressBookPeersMax: 1_000,
   addressesPerPeerMax: 8,
-  ticketAddressesMax: 8,
   /** New connections from one IP in one second; a testnet of 50 nodes may share one. */
   inboundPerHostPerSecondMax: 100,
   /** Timeouts of one address in a dial: until TCP is connected, and with the handshake, which takes three round trips. */
@@ -44,8 +49,6 @@ export const networkLimits = {
   mdnsQueryIntervalMs: 20_000,
   mdnsAnswersBurstMax: 32,
   mdnsAnswersPerSecondMax: 2,
-  /** Peers whose addresses are kept in memory, connected or not. */
-  peersKnownMax: 4_096,
   addressBookFileBytesMax: 4 * MiB,
   /** Members through which a node that cannot be reached is dialled. */
   relaysWanted: 2,
@@ -115,13 +118,44 @@ export const networkLimits = {
   gossipSeenMs: 120_000,
   /** Unsent bytes of a slow peer before its gossip stream is closed. */
   gossipQueueBytesMax: 8 * MiB,
-  /** Messages up to this size are sent to all subscribers, larger ones to the mesh. */
-  gossipFloodBytesMax: 2 * KiB,
   /** Open sync streams per connection and direction. Sessions can overlap while one ends. */
   syncStreamsMax: 8,
   /** Received bytes that wait for a slow reader before the stream is paused. */
   syncReadAheadBytesMax: 256 * KiB,
-  ticketAddressBytesMax: 256,
-  ticketCharsMax: 16 * KiB,
-  bootstrapAddressesMax: 64,
+
+  // bulk transport
+  /** Timeouts of the response to a request, of the request itself, and of the TLS connection, which adds round trips. */
+  bulkHandshakeMs: 5_000,
+  bulkRequestMs: 3_000,
+  bulkDirectMs: 3_000,
+  /** From issuing a pre-shared key to the end of the TLS handshake that uses it. */
+  bulkKeyMs: 10_000,
+  bulkKeysPerPeerMax: 32,
+  bulkKeysMax: 256,
+  /** Sockets whose TLS handshake is not finished, and the time for it. */
+  bulkPendingMax: 128,
+  bulkPendingMs: 3_000,
+  /** Open channels of one purpose in one direction, with one peer and in all. */
+  bulkChannelsPerPeerMax: 160,
+  bulkChannelsMax: 512,
+  /** libp2p streams per connection and direction: unfinished handshakes, and channels without a TLS socket, as tunnels are. */
+  bulkStreamsMax: 192,
+  /** Received bytes that wait for a slow reader before the socket or stream is paused. */
+  bulkReadAheadBytesMax: 256 * KiB,
+  /** After a failed TLS connection: time until the next one with this peer. */
+  bulkDirectRestMs: 60_000,
+  bulkPurposeBytesMax: 64,
+  /** IPs in a request. */
+  bulkHostsMax: 4,
+
+  // providers in the DHT
+  providedMax: 10_000,
+  provideMs: 15_000,
+  findProvidersMs: 15_000,
+  /** Results of one search. */
+  providersMax: 64,
+  /** Mean interval between announcements, time until the retry of a failed one, and interval between checks. */
+  reprovideMs: 1_800_000,
+  reprovideRetryMs: 30_000,
+  reprovideCheckMs: 5_000,
 } as const;

@@ -1,0 +1,14 @@
+const KiB = 1024;
+const MiB = 1024 * KiB;
+
+export const apiLimits = {
+  requestBodyBytesMax: 8 * MiB,
+  streamsMax: 256,
+  controlSocketsMax: 512,
+  controlHeadersMs: 10_000,
+  /** Time for a client to read a response that ended before its request. */
+  lingerMs: 2_000,
+  controlStopMs: 1_000,
+  /** Before the next attempt to open a port that another program uses. */
+  listenRetryMs: 5_000,
+} as const;

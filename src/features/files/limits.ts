@@ -1,0 +1,147 @@
+const KiB = 1024;
+const MiB = 1024 * KiB;
+
+export const fileLimits = {
+  // membership
+  /** Interval for publishing small changes of the free space. Changes by more than this fraction are published at once. */
+  freeSpaceIntervalMs: 60_000,
+  freeSpaceChangeMin: 0.05,
+
+  // files
+  /** The largest block that IPFS software transfers. */
+  blockBytesMax: 2 * MiB,
+  /** Links of one block. A file has up to 1,024 chunks per block, an unsharded folder some thousands of names. */
+  blockLinksMax: 16_384,
+  packBytesMin: 4 * MiB,
+  packBytesMax: 32 * MiB,
+  /** Free disk space that files leave for the state. */
+  filesHeadroomBytes: 64 * MiB,
+  /** Dead blocks beyond the quota that wait for garbage collection. With a pack being rewritten it is below 64 MiB. */
+  filesSlackBytes: 24 * MiB,
+  /** Size of one group of written blocks, and buffers per system call. */
+  packGroupBytes: 4 * MiB,
+  packPiecesMax: 1_024,
+  packPieceJoinedBytes: 16 * KiB,
+  /** Blocks and links written to the index together. Writers wait while four times as many are queued. */
+  indexGroupBlocks: 1_024,
+  indexGroupLinks: 8_192,
+  blockCacheBytesMax: 16 * MiB,
+  cachedBlockBytesMax: 256 * KiB,
+  /** Chunk size of files, which determines their CIDs. */
+  fileChunkBytes: 1 * MiB,
+  /** Blocks of an added file that are stored together. */
+  blockBatchBytes: 2 * MiB,
+  blockBatchBlocks: 256,
+  /** Depth of a DAG: nested folders, shards and chunk trees. */
+  dagDepthMax: 512,
+  walkLeavesRemembered: 65_536,
+  /** Links in the blocks from the root to the current one, which a walk holds in memory. */
+  walkLinksHeld: 262_144,
+  /** Depth of the chunk tree of a file, and of the shards of a folder. */
+  fileDepthMax: 64,
+  shardDepthMax: 32,
+  /** Files read or written concurrently by one `add` or `get`. */
+  filesAtOnce: 8,
+  extractLinksMax: 100_000,
+  extractFlushPaths: 512,
+  /** Files, folders and links written by one `get`. */
+  extractEntriesMax: 4_000_000,
+  pathBytesMax: 4_096,
+  shareNameBytesMax: 255,
+  copiesMax: 64,
+  /** Approximate delay after a change until the replicator checks the shares, and the interval without changes. */
+  replicatorDelayMs: 1_000,
+  replicatorIntervalMs: 15_000,
+  /** Time until a failed share is fetched again, which doubles each time. */
+  replicatorBackoffMs: 5_000,
+  replicatorBackoffMsMax: 300_000,
+  /** Time after storing a root in which its share may still be created, so that the root is not removed. */
+  shareSettleMs: 60_000,
+  filesProgressMs: 250,
+  /** Time for announcing a root before `add` responds. */
+  announceMs: 5_000,
+  /** One step of the garbage collection. */
+  collectBlocks: 256,
+  /** At least the largest block with its header: two chunks of files. */
+  collectBytes: 2 * MiB + 4 * KiB,
+  /** Collection starts in the background when less space than this is left before writers must wait. */
+  collectAheadBytes: 16 * MiB,
+
+  // control
+  /** Time for the first chunk of a byte stream, after which the headers are sent anyway: clients wait 30 s for them. */
+  firstChunkMs: 20_000,
+
+  // transfers of blocks
+  /** Content of a CID with an identity hash. */
+  identityBytesMax: 128,
+  cidBytesMax: 128 + 16,
+  /**
+   * Inner blocks of one DAG (a file of 1 TiB has 1,025, a million small files about 12,000), those loaded at once, and links
+   * that wait to be followed.
+   */
+  dagNodesMax: 262_144,
+  dagNodesAtOnceMax: 32,
+  dagFrontierMax: 262_144,
+  /** Requested from one provider and not received yet. */
+  blockWindowBytes: 8 * MiB,
+  blockWindowMax: 512,
+  blockWindowFirst: 4,
+  /** Verified blocks that wait for the disk, and the size of one write. */
+  blockIntakeBytesMax: 8 * MiB,
+  blockIntakeBatchBytes: 4 * MiB,
+  /** Reusable buffers of one transfer, of at most `blockBytesMax` each. */
+  blockBuffersSpareMax: 8,
+  /** Blocks of one provider that are verified in parallel. */
+  blockChecksMax: 4,
+  /** Smaller contents are hashed on the main thread, since a transfer to the worker would take as long. */
+  hashInThreadBytesMin: 256 * KiB,
+  hashHeapMiBMax: 32,
+  hashYoungMiBMax: 1,
+  hashMsMax: 30_000,
+  hashesWaitingMax: 1_024,
+  /** Timeout of a provider that sends nothing. */
+  blockAnswerMs: 10_000,
+  /** Time until a block is also requested from an idle second provider. */
+  blockStealMs: 1_000,
+  fetchSourcesMax: 8,
+  /** Fetches from one provider at the same time. It leaves one of `blockChannelsPerPeerMax` for a probe. */
+  fetchesPerPeerMax: 5,
+  /** Random paths to leaves of a DAG that a probe follows, the inner blocks on them, and its timeout. */
+  probePaths: 3,
+  probeNodesMax: 64,
+  probeMs: 300_000,
+  /** Members that are probed at the same time, and what each sends: the mean rate, and the burst as its time at that rate. */
+  probesAtOnceMax: 8,
+  probeBytesPerSecond: 64 * KiB,
+  probeBurstMs: 600_000,
+  /** Time until a member that did not answer is probed again, and tries until its unverified copies do not count. */
+  probeRetryMs: 60_000,
+  probeTriesMax: 3,
+  /** How long a verified copy counts, how long it allows others to drop theirs, and how long a missing one does not count. */
+  copyVerifiedMs: 7 * 86_400_000,
+  copyVerifiedForDropMs: 3_600_000,
+  copyMissingMs: 600_000,
+  copyResultsMax: 65_536,
+  /** Interval between scans for copies to verify of all shares, unless some are waiting for it. */
+  copyChecksIntervalMs: 60_000,
+  /** Time for the members ranked first to fetch a missing copy, plus its size at this rate, until the next one does it too. */
+  copyFetchMs: 600_000,
+  copyFetchBytesPerSecond: 1 * MiB,
+  /** Versions of a share that a node remembers for its user. */
+  knownVersionsMax: 32,
+  /** Failed attempts in a row with one provider, and the first pause between them, which doubles. */
+  fetchTriesMax: 3,
+  fetchRetryMs: 500,
+  /** Limits of a provider: channels per peer and in all, requested blocks per frame and waiting, and read-ahead. */
+  blockChannelsPerPeerMax: 6,
+  blockChannelsMax: 32,
+  blockWantsPerFrameMax: 256,
+  blockWantsQueuedMax: 1_024,
+  blockGroupBytes: 2 * MiB,
+  blockGroupMax: 64,
+  /** Requests of one peer for blocks that are not here: burst, then per second. Later ones wait. */
+  absentWantsBurst: 4_096,
+  absentWantsPerSecond: 2_048,
+  /** An idle channel is closed after this time. */
+  blockIdleMs: 60_000,
+} as const;

@@ -1,0 +1,11 @@
+const KiB = 1024;
+
+export const kvLimits = {
+  /** Live entries of one type shown by `explain`; all are counted. */
+  explainEntriesMax: 256,
+  importGroupOps: 256,
+  importGroupBytes: 256 * KiB,
+  importGroupsInFlight: 8,
+  importProgressMs: 250,
+  importErrorsReported: 20,
+} as const;

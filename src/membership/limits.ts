@@ -1,0 +1,49 @@
+const KiB = 1024;
+
+export const membershipLimits = {
+  // trust
+  /** Newcomers whose requests one member keeps for the admins. */
+  joinRequestsKeptMax: 64,
+
+  // membership
+  heardWithinMs: 60_000,
+  probersPerMember: 3,
+  /** Timeout of a direct ping. This one and the next two add round trips. */
+  probeAnswerMs: 1_000,
+  /** Timeout of the connection to a new probe target, and the longest back-off if it fails. */
+  probeConnectMs: 5_000,
+  probeBackoffMsMax: 64_000,
+  indirectPingMs: 800,
+  indirectProbeMs: 1_100,
+  indirectProbePeers: 2,
+  /** Time for a suspected member to refute. */
+  suspicionMs: 2_600,
+  /** How long the neighbours of a member check suspicions themselves after it has refuted one. */
+  refutedMs: 60_000,
+  /** Delay after a lost connection, to allow a redial, before its probers and its other neighbours probe the member. */
+  lostProbedMs: 300,
+  lostMs: 1_500,
+  /** Time for a member that has not been seen since this process started. */
+  unheardMs: 15_000,
+  /** Interval at which connected members are told that they are suspected, and between refutations of this node. */
+  suspectNotifyMs: 2_000,
+  refuteMs: 200,
+  /** Longest interval between probes of a failed member; it is not probed after that. */
+  failedProbeBackoffMsMax: 64_000,
+  /** Longest delay before an update from a neighbour is gossiped, unless another member does it first. */
+  rebroadcastDelayMs: 300,
+  /** Updates in one frame. Each new one needs a signature check: about 0.1 ms. */
+  memberUpdatesPerFrameMax: 128,
+  pushPullUpdatesMax: 16_384,
+  /** Records of nodes without metadata. */
+  unlistedMembersMax: 1_024,
+  /** Frames of one peer: burst, then per second. The same for updates that need a signature check or change a status. */
+  probeFramesBurst: 512,
+  probeFramesPerSecond: 64,
+  memberUpdatesBurst: 20_000,
+  memberUpdatesPerSecond: 200,
+  indirectPingsMax: 256,
+  probeIdleMs: 30_000,
+  hiddenMembersMax: 1_024,
+  metadataUnknownBytesMax: 4 * KiB,
+} as const;

@@ -1,0 +1,30 @@
+const KiB = 1024;
+const MiB = 1024 * KiB;
+
+export const stateLimits = {
+  // state
+  unknownFieldsBytesMax: 4 * KiB,
+  capabilityBytesMax: 4 * KiB,
+  /** Batches whose arrival a node remembers, at least; some hundred bytes each. */
+  recentBatches: 4_096,
+  /** Largest encoded entry: value, key, a full context and unknown fields, with their lengths. */
+  entryBytesMax: 256 * KiB + 1 * KiB + 256 * 48 + 4 * KiB + 256,
+  quarantinePerAuthorBytesMax: 4 * MiB,
+  quarantinePerPeerBytesMax: 16 * MiB,
+  quarantineBytesMax: 64 * MiB,
+  /** Headers of this node's writer that are kept in each namespace after their entries were overwritten. */
+  ownHeadersKept: 256,
+  /** Forked writers of one author for which a node writes proofs. */
+  forkProofsPerAuthorMax: 8,
+  /** Entries with the same timestamp, and headers before and after it, that are searched for the second header of a fork. */
+  forkSearchMax: 8_192,
+  /** Forked writers that are remembered, so that each is searched for a proof only once. */
+  forkMemoryMax: 16_384,
+  /** The store is read once a day to find damage, so many bytes at a time. */
+  scrubIntervalMs: 86_400_000,
+  scrubBytes: 64 * KiB,
+  scrubPauseMs: 250,
+
+  // gossip
+  writeQueueBytesMax: 32 * MiB,
+} as const;
