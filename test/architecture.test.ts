@@ -61,24 +61,24 @@ const belowFeatures = [
   "src/client/client.ts",
   "src/migrations/",
   "src/yjs.ts",
-  "src/features/feature.ts",
+  ...["content-store", "feature", "reporting"].map((name) => `src/features/${name}.ts`),
   ...state,
-  ...["types", "sync", "gossip", "membership", "host", "config", "api", "cli", "pages"].map(
+  ...["crdt", "sync", "gossip", "membership", "host", "config", "api", "cli", "pages"].map(
     (name) => `src/${name}/`,
   ),
 ];
-/** Commands that create a node or start its daemon may also import these. */
+/** The features that a feature may import besides. */
+const featureLinks: Readonly<Record<string, readonly string[]>> = {
+  admin: ["health"],
+  hooks: ["events", "health"],
+  jobs: ["council", "files"],
+  schedules: ["council"],
+};
+/** Commands that create a node or start its daemon may also import `src/daemon`. */
 const nodeCommands =
   /^src\/features\/admin\/(?:autostart|commands|config|foreground|lifecycle|networks)\.ts$/;
-const nodePrograms = [
-  "src/daemon/daemon.ts",
-  "src/daemon/node-options.ts",
-  "src/daemon/repair-state.ts",
-  "src/daemon/setup.ts",
-  "src/daemon/start-checks.ts",
-];
-/** Files directly in `src` and `src/features` put the parts together, and may import them all. */
-const composition = /^src\/(?:features\/)?[^/]+$/;
+/** Files directly in these folders put the parts together, and may import them all. */
+const composition = /^src\/(?:(?:client|daemon|features)\/)?[^/]+$/;
 
 /** Where old input enters or old output leaves. Nothing else knows of what is deprecated. */
 const usesCompat = [
@@ -110,7 +110,7 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
 
 /** Where clocks, timers and randomness may be touched: in the host, in programs of their own, and in the browser. */
 const impure =
-  /^(?:src\/host\/|src\/cli\/|src\/api\/client|src\/(?:follow|yjs)\.ts|src\/(?:pages\/shared|features\/ui\/page)\/|testnet\/)|^src\/features\/[\w-]+\/(?:[\w-]*commands?|lifecycle|status|doctor)\.ts$/;
+  /^(?:src\/host\/|src\/cli\/|src\/api\/client|src\/(?:client\/follow|yjs)\.ts|src\/(?:pages\/shared|features\/ui\/page)\/|testnet\/)|^src\/features\/[\w-]+\/(?:commands\/)?(?:[\w-]*commands?|lifecycle|status|doctor)\.ts$/;
 const impurities =
   /\bDate\.now\b|\bnew Date\(\)|\bDate\(\)|\bset(?:Timeout|Interval|Immediate)\b|\bperformance\b|\bMath\.random\b|\brandom(?:Bytes|UUID|Int|Fill\w*)\b|\bgetRandomValues\b|\bgenerateKey\w*|\bAbortSignal\.timeout\b|\bhrtime\b|["']node:(?:timers|perf_hooks)\b/g;
 
@@ -121,9 +121,12 @@ function rowOf<Row>(table: Readonly<Record<string, Row>>, path: string): Row | u
 
 function allowedImports(path: string): readonly string[] | undefined {
   if (composition.test(path)) return ["src/", "testnet/main.ts"];
-  if (nodeCommands.test(path)) return [...belowFeatures, ...nodePrograms, "src/features/admin/"];
-  const feature = /^src\/features\/[^/]+\//.exec(path);
-  return feature === null ? rowOf(mayImport, path) : [...belowFeatures, feature[0]];
+  const [, feature] = /^src\/features\/([^/]+)\//.exec(path) ?? [];
+  if (feature === undefined) return rowOf(mayImport, path);
+  const features = [feature, ...(featureLinks[feature] ?? [])].map(
+    (name) => `src/features/${name}/`,
+  );
+  return [...belowFeatures, ...features, ...(nodeCommands.test(path) ? ["src/daemon/"] : [])];
 }
 
 /** The text without comments; strings, templates and regular expressions are stepped over. */
@@ -175,23 +178,59 @@ function shapeFaults(path: string, code: string): string[] {
   ];
 }
 
-/** Everything that is out of order in one file of `src`, `testnet` or `test`. */
+/** Everything that is out of order in one file. */
 function faultsOf(path: string, text: string): string[] {
   const code = withoutComments(text);
-  const inHouse = !path.startsWith("test/");
+  const inHouse = /^(?:src|testnet)\//.test(path);
   const faults = [
     ...(inHouse ? [...importFaults(path, code), ...purityFaults(path, code)] : []),
     ...(path.startsWith("src/") ? spreadFaults(code) : []),
+    ...(!path.startsWith("bench/") && /from "[./]+\/bench\//.test(code)
+      ? ["imports a benchmark"]
+      : []),
     ...shapeFaults(path, code),
   ];
   return faults.map((problem) => `${path} ${problem}`);
 }
 
 test("the source tree is in order", () => {
-  const paths = globSync("{src,testnet,test}/**/*.{ts,tsx}", { cwd: root });
+  const paths = globSync("{bench,scripts,sim,src,testnet,test}/**/*.{ts,tsx}", { cwd: root });
   expect(paths.length).toBeGreaterThan(20);
   const found = paths.flatMap((path) => faultsOf(path, readFileSync(join(root, path), "utf8")));
   expect(found).toEqual([]);
+});
+
+/** Imports of another folder, also of types, from which imports lead back. The linter finds cycles of values within a folder. */
+function cyclesAcrossFolders(texts: Readonly<Record<string, string>>): string[] {
+  const graph = new Map(
+    Object.entries(texts).map(([path, text]) => [
+      path,
+      importsOf(withoutComments(text)).map((name) => posix.join(posix.dirname(path), name)),
+    ]),
+  );
+  const reachable = (from: string): Set<string> => {
+    const found = new Set([from]);
+    for (const path of found) for (const next of graph.get(path) ?? []) found.add(next);
+    return found;
+  };
+  return [...graph].flatMap(([path, targets]) =>
+    targets
+      .filter(
+        (target) => posix.dirname(target) !== posix.dirname(path) && reachable(target).has(path),
+      )
+      .map((target) => `${path} -> ${target}`),
+  );
+}
+
+test("no cycle of imports crosses a folder", () => {
+  const planted = {
+    "a/a.ts": 'import type { B } from "../b/b.ts";',
+    "b/b.ts": 'import("../a/a.ts");',
+  };
+  expect(cyclesAcrossFolders(planted)).toHaveLength(2);
+  const paths = globSync("{bench,sim,src,testnet}/**/*.{ts,tsx}", { cwd: root });
+  const texts = paths.map((path) => [path, readFileSync(join(root, path), "utf8")]);
+  expect(cyclesAcrossFolders(Object.fromEntries(texts))).toEqual([]);
 });
 
 describe("a fault is found:", () => {

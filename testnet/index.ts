@@ -10,7 +10,7 @@ import { processIo } from "../src/cli/output.ts";
 import { CoterieError } from "../src/core/errors.ts";
 import { parseDuration } from "../src/core/units.ts";
 import { checkHistory, type ModelName } from "./checkers/check.ts";
-import { formatNodeSet } from "./faults/faults.ts";
+import { formatNodeSet } from "./record/node-set.ts";
 import { readHistory } from "./record/history-file.ts";
 import { logPath } from "./processes/launch.ts";
 import { addressOf, type NetKind } from "./netns/namespaces.ts";
@@ -28,7 +28,7 @@ import { randomScenario } from "./scenario/random-scenario.ts";
 import { findFailure } from "./scenario/recorder.ts";
 import { runInTestnet } from "./scenario/run-scenario.ts";
 import { TemporaryTestnet } from "./commands/temporary-testnet.ts";
-import type { NodeRecord } from "./record/testnet.ts";
+import type { NodeRecord } from "./record/schema.ts";
 
 export type { CommandResult } from "./processes/run-command.ts";
 export type { HistoryVerdict, ModelName } from "./checkers/check.ts";

@@ -2,8 +2,9 @@
 import { valueBody } from "../../src/api/client/client.ts";
 import { readFileSync } from "node:fs";
 import { availableParallelism, loadavg } from "node:os";
-import type { Status } from "../../src/features/admin/schema.ts";
-import { connect, type LiveNode, readRecord } from "../../testnet/record/testnet.ts";
+import type { Status } from "../../src/features/health/schema.ts";
+import { readRecord } from "../../testnet/record/testnet.ts";
+import { connect, type LiveNode } from "../../testnet/processes/nodes.ts";
 import { MembershipObservers } from "../scenarios/membership-observers.ts";
 import type { TemporaryTestnet } from "../../testnet/commands/temporary-testnet.ts";
 import { percentile } from "../../src/core/percentile.ts";

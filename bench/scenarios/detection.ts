@@ -7,9 +7,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { availableParallelism, loadavg } from "node:os";
 import { parseArgs } from "node:util";
 import { parseDuration } from "../../src/core/units.ts";
-import { waitUntil } from "../../testnet/checkers/convergence.ts";
+import { waitUntil } from "../../testnet/wait.ts";
 import { percentile } from "../../src/core/percentile.ts";
-import { hasProcess, type LiveNode, readRecord } from "../../testnet/record/testnet.ts";
+import { readRecord } from "../../testnet/record/testnet.ts";
+import { hasProcess, type LiveNode } from "../../testnet/processes/nodes.ts";
 import { MembershipObservers, type StatusReport } from "./membership-observers.ts";
 import { createTestnet, rounded } from "../measurement.ts";
 

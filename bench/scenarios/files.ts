@@ -14,10 +14,10 @@ import { KiB, bytesOf } from "../../test/features/files/fixture.ts";
 import { launchPair } from "../../test/support/daemon-pair.ts";
 import { root } from "../../test/support/daemon-process.ts";
 import { seededRandom } from "../../test/support/seeded-random.ts";
-import { waitUntil } from "../../testnet/checkers/convergence.ts";
-import { formatNodeSet } from "../../testnet/faults/faults.ts";
+import { waitUntil } from "../../testnet/wait.ts";
+import { formatNodeSet } from "../../testnet/record/node-set.ts";
 import type { TemporaryTestnet } from "../../testnet/commands/temporary-testnet.ts";
-import type { LiveNode } from "../../testnet/record/testnet.ts";
+import type { LiveNode } from "../../testnet/processes/nodes.ts";
 import {
   createTestnet,
   type Measurement,

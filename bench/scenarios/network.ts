@@ -5,9 +5,9 @@
 import { parseArgs } from "node:util";
 import { valueBody } from "../../src/api/client/client.ts";
 import { waitForConvergence, waitForFullMembership } from "../../testnet/checkers/convergence.ts";
-import { formatNodeSet } from "../../testnet/faults/faults.ts";
+import { formatNodeSet } from "../../testnet/record/node-set.ts";
 import { percentile } from "../../src/core/percentile.ts";
-import type { LiveNode } from "../../testnet/record/testnet.ts";
+import type { LiveNode } from "../../testnet/processes/nodes.ts";
 import type { TemporaryTestnet } from "../../testnet/commands/temporary-testnet.ts";
 import { createTestnet, type Measurement, report, requireThat, rounded } from "../measurement.ts";
 

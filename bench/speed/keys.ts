@@ -1,7 +1,8 @@
 /** Whether a daemon with a million keys answers like one with a thousand. */
 import { launchDaemon } from "../../test/support/daemon-process.ts";
 import { putAll, watch } from "./daemons.ts";
-import { type Benchmark, median } from "./report.ts";
+import type { Benchmark } from "./report.ts";
+import { median } from "../../src/core/percentile.ts";
 import { coterie, put, runEach, times } from "./runs.ts";
 
 const counts = [1_000, 1_000_000];

@@ -1,4 +1,5 @@
 /** Figures of one benchmark: medians of runs, with what was wanted and what a plain program reached beside it. */
+import { median } from "../../src/core/percentile.ts";
 export type Figure = {
   readonly what: string;
   readonly unit: string;
@@ -14,13 +15,6 @@ export type Benchmark = {
   /** Runs it so many times; `say` tells what it is at. */
   run(runs: number, say: (what: string) => void): Promise<readonly Figure[]>;
 };
-
-export function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  const middle = sorted.length >> 1;
-  const upper = sorted[middle] ?? Number.NaN;
-  return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? upper) + upper) / 2;
-}
 
 export function verdict({ wanted, values }: Figure): "met" | "MISSED" | "" {
   if (wanted === undefined) return "";

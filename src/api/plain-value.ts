@@ -1,7 +1,6 @@
 /** The values of programs (strings, bytes and JSON) in requests and replies. Runs in browsers too. */
 import { fromBase64, toBase64 } from "../core/base64.ts";
 import { CoterieError } from "../core/errors.ts";
-import { valueTypes } from "./value-types.ts";
 
 /** The value as the body of a request. Throws `BAD_VALUE` for what JSON cannot express. */
 export function plainValueBody(value: unknown): { type: string; body: Uint8Array | string } {
@@ -80,3 +79,10 @@ function toJson(value: unknown): string {
     hint: "delete the key instead if it shall have no value",
   });
 }
+
+/** Content types of the kinds of values. */
+export const valueTypes = {
+  text: "text/plain; charset=utf-8",
+  json: "application/json",
+  bytes: "application/octet-stream",
+} as const;

@@ -6,7 +6,7 @@
  */
 import { Command as Commander, type HelpContext } from "commander";
 import { CoterieError } from "../core/errors.ts";
-import { suggest } from "../core/names.ts";
+import { suggest } from "../core/suggest.ts";
 import type { CommandContext } from "./context.ts";
 
 /** Gets the arguments and then the options, as `Command` declares them. Resolves with the exit code if it is not 0. */

@@ -5,6 +5,7 @@ import { controlSocketPath, resolveDataDir } from "../host/data-dir/data-dir.ts"
 import { humanDuration } from "./format.ts";
 import { runnableCommands } from "./next-steps.ts";
 import { type Io, Output } from "./output.ts";
+import { Writable } from "node:stream";
 
 type GlobalOptions = {
   readonly dataDir?: string;
@@ -79,4 +80,11 @@ function withTimeout(client: Client, timeoutMs: number): Client {
     streamBytes: (name, input) => streamBytes(name, { ...until(), ...input }),
   };
   return { ...client, ...limited } as unknown as Client;
+}
+
+/** A context whose output is dropped, for commands that run others. */
+export function silent({ io }: Pick<CommandContext, "io">): CommandContext {
+  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
+  const stdout = nowhere as unknown as NodeJS.WriteStream;
+  return new CommandContext({ ...io, stdout }, { json: true });
 }

@@ -6,7 +6,8 @@ import {
 } from "../api/client/client.ts";
 import { type OldMethods, type ServedRoutes, withOldMethods } from "../compat/client.ts";
 
-export type { LogRecord, Status } from "../features/admin/schema.ts";
+export type { LogRecord } from "../features/admin/schema.ts";
+export type { Status } from "../features/health/schema.ts";
 export type { LogTail } from "../features/logs/routes.ts";
 export type { InjectedFaults, LinkFaults } from "../features/members/faults.ts";
 export type { Invite } from "../features/members/invitations.ts";

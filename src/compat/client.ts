@@ -3,7 +3,7 @@ import type { Static, TSchema } from "typebox";
 import type { CallOptions, Client, Input, Named, Output } from "../api/client/client.ts";
 import { type UntypedClient, valueBody } from "../api/client/request.ts";
 import type { OpenapiRoute } from "../api/openapi.ts";
-import { valueTypes } from "../api/value-types.ts";
+import { valueTypes } from "../api/plain-value.ts";
 import type { Routes } from "../features/routes.ts";
 import type { WithDeprecated } from "./routes.ts";
 

@@ -3,7 +3,7 @@
  * defaults. Unknown keys are errors, and every value is checked, even one that another overrides.
  */
 import { currentValue, impliedDefaults, renamedSettings } from "../compat/settings.ts";
-import { suggest } from "../core/names.ts";
+import { suggest } from "../core/suggest.ts";
 import {
   badConfig,
   badConfigFile,

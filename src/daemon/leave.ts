@@ -10,7 +10,7 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { copyFile, mkdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
-import type { NetworkRecord } from "../core/network.ts";
+import type { NetworkRecord } from "../core/network-file.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { fileError, syncFolder } from "../host/files.ts";
 import { readIdentity } from "../host/data-dir/node-files.ts";

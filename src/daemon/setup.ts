@@ -20,14 +20,9 @@ import { equals } from "uint8arrays/equals";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
 import { nameProblem } from "../core/names.ts";
-import {
-  createNetwork,
-  decodeTicket,
-  networkNonceBytes,
-  type NetworkRecord,
-  networkSecretBytes,
-  type Ticket,
-} from "../core/network.ts";
+import { createNetwork, networkNonceBytes, networkSecretBytes } from "../core/network.ts";
+import type { NetworkRecord } from "../core/network-file.ts";
+import { decodeTicket, type Ticket } from "../core/ticket.ts";
 import type { NetworkKeys } from "../core/ports.ts";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../host/data-dir/data-dir.ts";
 import { hasRemains, isUnused, moveNode } from "./leave.ts";

@@ -3,22 +3,11 @@
  * daemon starts it with a `FeatureContext`, and everything users see of it is in what `start` returns. Its command-line
  * verbs are in a module of their own, which imports only types from the daemon's side.
  */
-import type { LocalPort } from "../api/local-port.ts";
-import type { Reply, Route } from "../api/route.ts";
-import { plural } from "../cli/format.ts";
+import type { Route } from "../api/route.ts";
 import type { Config, LoadedConfig } from "../config/config.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
-import type {
-  Clock,
-  Log,
-  Machine,
-  Metrics,
-  NetworkKeys,
-  PeerId,
-  Random,
-  Store,
-} from "../core/ports.ts";
+import type { Clock, Log, Machine, Metrics, NetworkKeys, Random, Store } from "../core/ports.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import type { DaemonLog } from "../host/log.ts";
 import type { ProcessStats } from "../host/metrics.ts";
@@ -28,18 +17,19 @@ import type { MemberList } from "../membership/members.ts";
 import type { Membership } from "../membership/membership.ts";
 import type { Node } from "../node.ts";
 import type { State } from "../state/state.ts";
-import type { DoctorCheckResult } from "./health/doctor.ts";
+import type { ContentStore } from "./content-store.ts";
 
-export type { DoctorCheckResult } from "./health/doctor.ts";
-
-export type Feature = {
+export type Feature<Api = unknown> = {
   /** Names its section in `coterie status` and its log records. */
   readonly name: string;
-  /** What the feature needs of the others may be missing: it is started alone in tests. */
-  start(context: FeatureContext): RunningFeature | Promise<RunningFeature>;
+  /** Features that start before it and stop after it; see `apiOf`. */
+  readonly needs?: readonly Feature[];
+  start(context: FeatureContext): RunningFeature<Api> | Promise<RunningFeature<Api>>;
 };
 
-export type RunningFeature = {
+export type RunningFeature<Api = unknown> = {
+  /** What other features may call. */
+  readonly api?: Api;
   /** Its part of the control API. */
   readonly routes?: readonly Route[];
   /** Its section of `coterie status`: JSON, small, and cheap to compute. */
@@ -48,7 +38,7 @@ export type RunningFeature = {
   gauges?(): readonly Gauge[];
   /** Its checks of `coterie doctor`. */
   checks?(): Promise<readonly DoctorCheckResult[]>;
-  /** Files and folders by their CIDs, for other features. */
+  /** Files and folders by their CIDs, for plugins. */
   readonly content?: ContentStore;
   /** Names of its files in the data directory that a backup holds, such as `services.json`. They must be text. */
   readonly backupFiles?: readonly string[];
@@ -59,37 +49,6 @@ export type RunningFeature = {
   drain?(): readonly string[];
   /** Called in reverse order of the starts, while the node still runs. */
   stop?(): void | Promise<void>;
-};
-
-/** A file or folder, without a name. `bytes` counts all blocks. */
-export type Content = { readonly cid: string; readonly bytes: number };
-
-/** Content that another feature uses stays on this node until it is released. Errors are those of shared files. */
-export interface ContentStore {
-  /** Finds a share by its name, or takes any CID; then `bytes` may be 0. Throws `NOT_FOUND` or `CONFLICT`. */
-  resolve(nameOrCid: string): Content;
-  /** Members that report a copy because it is shared. */
-  holders(cid: string): readonly PeerId[];
-  /** Adds a file or folder of this host and keeps it, without special files and links that point outside. */
-  add(path: string, signal: AbortSignal): Promise<Content>;
-  /** Fetches what is missing, from these members first, and keeps it. Rejects with `CORRUPT` if it is larger than `bytes`. */
-  keep(content: Content, holders: readonly PeerId[], signal: AbortSignal): Promise<void>;
-  release(cid: string): void;
-  /** CIDs of all that is kept for other features. */
-  kept(): Iterable<string>;
-  /**
-   * Writes it to a path that does not exist yet, and fetches what is missing. All files are executable, since shares keep no modes. If
-   * `onWritten` throws, nothing is left. It gets the number of bytes since the last call.
-   */
-  write(cid: string, path: string, options: WriteOptions): Promise<void>;
-  read(cid: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
-}
-
-export type WriteOptions = {
-  /** Members that are asked first. */
-  readonly holders: readonly PeerId[];
-  readonly signal: AbortSignal;
-  onWritten?(bytes: number): void;
 };
 
 /** A value that goes up and down. */
@@ -148,88 +107,17 @@ export type DaemonControl = {
   features(): ReadonlyMap<string, RunningFeature>;
 };
 
-type GivenToRoute = {
-  readonly params?: Readonly<Record<string, string>>;
-  readonly query?: object;
-  readonly json?: unknown;
-  readonly signal?: AbortSignal;
+/** What another feature offers. Name it in `needs`, so that it runs. */
+export function apiOf<Api>({ daemon }: Pick<FeatureContext, "daemon">, feature: Feature<Api>): Api {
+  const api = daemon.features().get(feature.name)?.api;
+  if (api === undefined)
+    throw new CoterieError("INTERNAL", `feature ${feature.name} is not running`);
+  return api as Api; // its `start` has returned it
+}
+
+export type DoctorCheckResult = {
+  readonly name: string;
+  readonly verdict: "ok" | "warn" | "fail" | "skip";
+  readonly detail: string;
+  readonly remedy: string | null;
 };
-
-/** Calls a route of another feature. Features do not import each other; this is how they work together. */
-export async function callRoute(
-  { daemon }: Pick<FeatureContext, "daemon">,
-  name: string,
-  given: GivenToRoute,
-): Promise<Reply> {
-  const routes = [...daemon.features().values()].flatMap((feature) => feature.routes ?? []);
-  const route = routes.find((candidate) => candidate.name === name);
-  if (route === undefined) throw new CoterieError("NO_ROUTE", `there is no route ${name}`);
-  const { params = {}, query = {}, json, signal = new AbortController().signal } = given;
-  const body = json === undefined ? undefined : { value: json, text: JSON.stringify(json) };
-  return route.handle({ params, query, body, headers: {}, signal });
-}
-
-/** The same for a route that replies with JSON, which has the shape of its schema. */
-export async function callJsonRoute<Result>(
-  context: Pick<FeatureContext, "daemon">,
-  name: string,
-  given: GivenToRoute,
-): Promise<Result> {
-  const reply = await callRoute(context, name, given);
-  if (reply.kind !== "json") throw new CoterieError("NO_ROUTE", `${name} has no JSON reply`);
-  return JSON.parse(reply.text) as Result;
-}
-
-/** The check for the port that a setting opens. While another program uses the port, the node runs without it. */
-export function checkPort(
-  setting: "metrics.listen" | "web.listen",
-  { problem }: Pick<LocalPort, "problem">,
-): DoctorCheckResult[] {
-  if (problem === undefined) return [];
-  const remedy = `free the port, or change ${setting} and restart the daemon`;
-  return [{ name: setting, verdict: "fail", detail: problem, remedy }];
-}
-
-/** The result of `drain` for a number of things. */
-export function underWay(count: number, one: string): string[] {
-  return count === 0 ? [] : [plural(count, one)];
-}
-
-/** Starts features in order. `stop` stops them in reverse; one that fails to stop does not keep the others from it. */
-export async function startFeatures(
-  features: readonly Feature[],
-  context: Omit<FeatureContext, "daemon"> & { readonly daemon: Omit<DaemonControl, "features"> },
-): Promise<{
-  readonly running: ReadonlyMap<string, RunningFeature>;
-  readonly routes: readonly Route[];
-  drain(): readonly string[];
-  stop(): Promise<void>;
-}> {
-  const running = new Map<string, RunningFeature>();
-  const daemon = { ...context.daemon, features: () => running };
-  const stop = async (): Promise<void> => {
-    for (const [name, feature] of [...running].toReversed()) {
-      try {
-        await feature.stop?.();
-      } catch (error) {
-        context.log.warn("a feature did not stop cleanly", { name, reason: String(error) });
-      }
-    }
-  };
-  try {
-    for (const feature of features) {
-      const log = context.log.child(feature.name);
-      running.set(feature.name, await feature.start({ ...context, log, daemon }));
-    }
-  } catch (error) {
-    await stop();
-    throw error;
-  }
-  const all = [...running.values()];
-  return {
-    running,
-    routes: all.flatMap(({ routes = [] }) => routes),
-    drain: () => all.flatMap((feature) => feature.drain?.() ?? []),
-    stop,
-  };
-}

@@ -4,7 +4,7 @@
  */
 import { CoterieError } from "../core/errors.ts";
 import { isPeerId } from "../core/ids.ts";
-import { hasTag } from "../core/names.ts";
+import { hasTag } from "../core/tags.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { Roster } from "../trust/roster.ts";
 import type { MemberList } from "./members.ts";

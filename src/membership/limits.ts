@@ -8,7 +8,7 @@ export const membershipLimits = {
   // membership
   heardWithinMs: 60_000,
   probersPerMember: 3,
-  /** Timeout of a direct ping. This one and the next two add round trips. */
+  /** Timeout of a direct ping. It and the next two timeouts add round trips. */
   probeAnswerMs: 1_000,
   /** Timeout of the connection to a new probe target, and the longest back-off if it fails. */
   probeConnectMs: 5_000,

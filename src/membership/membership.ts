@@ -3,7 +3,7 @@
  * publish metadata about themselves in namespace `sys` (metadata.ts), and both fill the member list (members.ts).
  */
 import { toCoterieError } from "../core/errors.ts";
-import type { Tags } from "../core/names.ts";
+import type { Tags } from "../core/tags.ts";
 import type { PeerId, ValidationResult } from "../core/ports.ts";
 import { forkProofKeyPrefix, forksByMember, memberFromForkKey } from "../state/fork-proof.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";

@@ -5,7 +5,7 @@
  */
 import { decodeUtf8, encodeUtf8 } from "../core/codec.ts";
 import { toCoterieError } from "../core/errors.ts";
-import { type Tags, validTags } from "../core/names.ts";
+import { type Tags, validTags } from "../core/tags.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
 import { membershipLimits } from "./limits.ts";
 

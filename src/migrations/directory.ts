@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { copyFile, link, mkdir, readFile, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CoterieError } from "../core/errors.ts";
-import { parseNetworkFile } from "../core/network.ts";
+import { parseNetworkFile } from "../core/network-file.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { fileError, syncFolder, writeFileAtomic } from "../host/files.ts";
 import { asStored, lmdbDataFile, type RowVisitor, scanLmdbFile } from "../host/store/lmdb-file.ts";

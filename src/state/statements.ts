@@ -3,18 +3,14 @@
  * can overwrite one, and entries without a valid statement are refused. They prove themselves: unlike all other entries, they
  * are accepted from any author, since they are what makes a key an author.
  */
-import { decodeUtf8 } from "../core/codec.ts";
 import { toHex } from "../core/hex.ts";
 import { CoterieError } from "../core/errors.ts";
-import type { StoreReader } from "../core/ports.ts";
 import { decodeValue, encodeValue } from "../core/value.ts";
 import { decodeStatement, type Statement, statementHash } from "../trust/statement.ts";
-import { decodeEntry, type Entry, mergeClasses } from "./entry.ts";
-import { liveEntriesBetween } from "./live-entries.ts";
-import { keyTextOf, prefixEnd, typePrefix } from "./tables.ts";
+import { type Entry, mergeClasses } from "./entry.ts";
 
 export const rosterNamespace = "roster";
-const registerType = "register";
+export const registerType = "register";
 
 export function statementEntry({ encoded, hash }: Statement): Entry {
   return {
@@ -48,20 +44,4 @@ function encodedStatement({ class: entryClass, type, key, body }: Entry): Uint8A
 /** Decodes the statement in an accepted entry. */
 export function acceptedStatement(network: Uint8Array, entry: Entry): Statement {
   return decodeStatement(encodedStatement(entry)!, network, { isVerified: true });
-}
-
-export function* storedStatements(store: StoreReader, network: Uint8Array): Generator<Statement> {
-  const prefix = typePrefix(rosterNamespace, mergeClasses.lastWriterWins, registerType);
-  const range = { from: prefix, to: prefixEnd(prefix) };
-  const registers = {
-    namespace: rosterNamespace,
-    class: mergeClasses.lastWriterWins,
-    type: registerType,
-  };
-  const keyRefOf = (key: Uint8Array) => {
-    return { ...registers, key: decodeUtf8(keyTextOf(key, prefix.length)) };
-  };
-  for (const { encoded } of liveEntriesBetween(store, range, keyRefOf)) {
-    yield acceptedStatement(network, decodeEntry(encoded));
-  }
 }

@@ -3,7 +3,7 @@ import { bytesKey } from "../core/codec.ts";
 import type { Identity } from "../core/identity.ts";
 import { isPeerId, peerIdOf, publicKeyOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import type { Tags } from "../core/names.ts";
+import type { Tags } from "../core/tags.ts";
 import type { PeerId } from "../core/ports.ts";
 import QuickLRU from "quick-lru";
 import { evaluate, type Standing, type Standings } from "./standing.ts";

@@ -21,7 +21,7 @@ import {
 import { domainTag, type Identity, sha256, verifySignature } from "../core/identity.ts";
 import { authorBytes, hashBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import { type Tags, validTags } from "../core/names.ts";
+import { type Tags, validTags } from "../core/tags.ts";
 import { networkIdOf, networkNonceBytes, type NetworkOrigin } from "../core/network.ts";
 import QuickLRU from "quick-lru";
 import { trustLimits } from "./limits.ts";

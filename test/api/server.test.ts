@@ -9,6 +9,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import * as admin from "../../src/features/admin/schema.ts";
 import { createClient } from "../../src/client/client.ts";
 import { startApiServer } from "../../src/api/server.ts";
+import { Status, Doctor } from "../../src/features/health/schema.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { ask, errorCode, type Fixture, startFixture, until } from "../support/api-server.ts";
 import { createFeatureContext } from "../support/feature-context.ts";
@@ -25,8 +26,8 @@ describe("routes", () => {
   test("answer what the daemon says, in the shape of their schemas", async () => {
     const { client } = fixture;
     const answers: [TSchema, unknown][] = [
-      [admin.Status, await client.request("GET /v1/status")],
-      [admin.Doctor, await client.request("GET /v1/doctor")],
+      [Status, await client.request("GET /v1/status")],
+      [Doctor, await client.request("GET /v1/doctor")],
       [admin.ConfigView, await client.request("GET /v1/config")],
       [admin.ConfigReload, await client.request("POST /v1/config/reload")],
     ];

@@ -5,13 +5,12 @@ import { toHex } from "../../src/core/hex.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { formatKeyFile, parseKeyFile } from "../../src/core/identity.ts";
 import { nameProblem } from "../../src/core/names.ts";
+import { createNetwork, networkIdOf } from "../../src/core/network.ts";
 import {
-  createNetwork,
   formatNetworkFile,
-  networkIdOf,
   type NetworkRecord,
   parseNetworkFile,
-} from "../../src/core/network.ts";
+} from "../../src/core/network-file.ts";
 import { codedError } from "../support/coded-error.ts";
 
 const bytes = (length: number, first: number): Uint8Array =>

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { limits } from "../../src/core/limits.ts";
-import { formatTags, parseTag, tagsProblem, validTags } from "../../src/core/names.ts";
+import { formatTags, parseTag, tagsProblem, validTags } from "../../src/core/tags.ts";
 
 const many = (count: number): Record<string, string> =>
   Object.fromEntries(Array.from({ length: count }, (_, index) => [`tag-${index}`, "x"]));

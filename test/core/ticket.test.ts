@@ -5,12 +5,7 @@ import { describe, expect, test } from "vitest";
 import { CoterieError } from "../../src/core/errors.ts";
 import { peerIdOf } from "../../src/core/ids.ts";
 import { nameProblem } from "../../src/core/names.ts";
-import {
-  decodeTicket,
-  encodeTicket,
-  isTicketAddress,
-  type Ticket,
-} from "../../src/core/network.ts";
+import { decodeTicket, encodeTicket, isTicketAddress, type Ticket } from "../../src/core/ticket.ts";
 import { codedError } from "../support/coded-error.ts";
 
 const bytes = (length: number, value: number): Uint8Array => new Uint8Array(length).fill(value);

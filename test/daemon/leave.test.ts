@@ -10,7 +10,7 @@ import {
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { peerIdOf } from "../../src/core/ids.ts";
-import { encodeTicket } from "../../src/core/network.ts";
+import { encodeTicket } from "../../src/core/ticket.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { openLmdbStore } from "../../src/host/store/lmdb-store.ts";
 import {

@@ -13,7 +13,8 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import { peerIdOf } from "../../src/core/ids.ts";
-import { decodeTicket, encodeTicket, networkIdOf, type Ticket } from "../../src/core/network.ts";
+import { networkIdOf } from "../../src/core/network.ts";
+import { decodeTicket, encodeTicket, type Ticket } from "../../src/core/ticket.ts";
 import { acquireLock } from "../../src/host/data-dir/lock.ts";
 import {
   configSet,

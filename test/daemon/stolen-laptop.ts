@@ -14,7 +14,6 @@ export type TheftOptions = {
   readonly folder: string;
   /** Duration of each phase. The last one takes longer if the thief is not shut out by then. */
   readonly phaseMs: number;
-  readonly onTick?: ((tick: Tick) => void) | undefined;
 };
 
 /** `partitioned`: two sides, and nobody was removed yet. `removed`: on one side. `healed`: all hear of it. */
@@ -38,7 +37,7 @@ const names = ["ann", "ben", "cat", "dan"] as const;
 /** The side with the owner, who removes the laptop. */
 const ownersSide = 2;
 
-export async function theft({ folder, phaseMs, onTick }: TheftOptions): Promise<Tick[]> {
+export async function theft({ folder, phaseMs }: TheftOptions): Promise<Tick[]> {
   const daemons: DaemonProcess[] = [];
   let thief: ChildProcess | undefined;
   try {
@@ -70,7 +69,7 @@ export async function theft({ folder, phaseMs, onTick }: TheftOptions): Promise<
     thief = changed.child;
     const ticks: Tick[] = [];
     const run = async (phase: Tick["phase"]): Promise<void> => {
-      for (const tick of await watch(daemons, changed.client, phase, { phaseMs, onTick })) {
+      for (const tick of await watch(daemons, changed.client, phase, phaseMs)) {
         ticks.push(tick);
       }
     };
@@ -113,7 +112,7 @@ async function watch(
   daemons: readonly DaemonProcess[],
   thief: Client,
   phase: Tick["phase"],
-  { phaseMs, onTick }: Pick<TheftOptions, "phaseMs" | "onTick">,
+  phaseMs: number,
 ): Promise<Tick[]> {
   const ticks: Tick[] = [];
   const startedMs = performance.now();
@@ -142,7 +141,6 @@ async function watch(
       namesWhere((index) => has(thief, key(names[index]!))),
     ]);
     const tick = { phase, atMs, readBy, readFrom };
-    onTick?.(tick);
     ticks.push(tick);
   }
   return ticks;

@@ -1,7 +1,7 @@
 /** Tickets in the hands of people: used twice, too late, or while no admin is there. */
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { decodeTicket, encodeTicket } from "../../src/core/network.ts";
+import { decodeTicket, encodeTicket } from "../../src/core/ticket.ts";
 import { joinNode } from "../../src/daemon/setup.ts";
 import { testIdentity, testNetwork } from "../host/net/fixture.ts";
 import { coterie, type Outcome } from "../support/coterie-command.ts";

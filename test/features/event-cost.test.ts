@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { Store, StoreReader } from "../../src/core/ports.ts";
-import { startFeatures } from "../../src/features/feature.ts";
+import { startFeatures } from "../../src/daemon/start-features.ts";
 import { feature as files } from "../../src/features/files/index.ts";
 import { LogCompactor } from "../../src/features/logs/compactor.ts";
 import { followLog, readTail } from "../../src/features/logs/follow.ts";

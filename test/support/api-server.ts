@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { type Client, createClient } from "../../src/client/client.ts";
 import type { Route } from "../../src/api/route.ts";
-import { startFeatures } from "../../src/features/feature.ts";
+import { startFeatures } from "../../src/daemon/start-features.ts";
 import { loadFeatures } from "../../src/features/index.ts";
 import { type ApiServer, startApiServer } from "../../src/api/server.ts";
 import type { Clock, Metrics } from "../../src/core/ports.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { startApiServer } from "../../src/api/server.ts";
-import { startFeatures } from "../../src/features/feature.ts";
+import { startFeatures } from "../../src/daemon/start-features.ts";
 import { loadFeatures } from "../../src/features/index.ts";
 import type { Log } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/metrics.ts";

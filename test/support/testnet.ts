@@ -6,12 +6,9 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { onTestFinished } from "vitest";
 import { killProcess, type ProcessIdentity } from "../../testnet/processes/process.ts";
-import {
-  type LiveNode,
-  liveNodes,
-  readRecord,
-  type TestnetRecord,
-} from "../../testnet/record/testnet.ts";
+import { readRecord } from "../../testnet/record/testnet.ts";
+import { type LiveNode, liveNodes } from "../../testnet/processes/nodes.ts";
+import type { TestnetRecord } from "../../testnet/record/schema.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
 const root = join(import.meta.dirname, "../..");

@@ -1,5 +1,5 @@
 import { valueBody } from "../../src/api/client/client.ts";
-import type { LiveNode } from "../../testnet/record/testnet.ts";
+import type { LiveNode } from "../../testnet/processes/nodes.ts";
 
 type Written = { readonly stamp: string; readonly value: string | undefined };
 

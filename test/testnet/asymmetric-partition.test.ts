@@ -1,7 +1,7 @@
 import { valueBody } from "../../src/api/client/client.ts";
 import { expect, test } from "vitest";
-import { waitUntil } from "../../testnet/checkers/convergence.ts";
-import type { LiveNode } from "../../testnet/record/testnet.ts";
+import { waitUntil } from "../../testnet/wait.ts";
+import type { LiveNode } from "../../testnet/processes/nodes.ts";
 import { patient, startTestnet } from "../support/testnet.ts";
 
 const namespace = "default";

@@ -1,14 +1,13 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { parseProbability } from "../../testnet/faults/faults.ts";
 import {
   blockedSenders,
-  formatNodeSet,
   formatPartition,
-  parseNodeSet,
   parsePartition,
-  parseProbability,
   partitionedFrom,
-} from "../../testnet/faults/faults.ts";
+} from "../../testnet/faults/partition.ts";
+import { formatNodeSet, parseNodeSet } from "../../testnet/record/node-set.ts";
 import { codedError } from "../support/coded-error.ts";
 
 test("a cut holds in both directions, between nodes that share no group alone", () => {

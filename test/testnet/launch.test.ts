@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { waitUntil } from "../../testnet/checkers/convergence.ts";
+import { waitUntil } from "../../testnet/wait.ts";
 import { launch, type LaunchedDaemon, logPath } from "../../testnet/processes/launch.ts";
 import { isRunning } from "../../testnet/processes/process.ts";
 import { createRecord, readRecord } from "../../testnet/record/testnet.ts";

@@ -5,7 +5,7 @@ import {
   parseRate,
   withShape,
 } from "../../testnet/faults/faults.ts";
-import type { NodeRecord } from "../../testnet/record/testnet.ts";
+import type { NodeRecord } from "../../testnet/record/schema.ts";
 import { codedError } from "../support/coded-error.ts";
 
 const nodes = [0, 1, 2].map((index) => ({ index, peerId: `peer-${index}` }) as NodeRecord);

@@ -2,7 +2,7 @@ import { buffer } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import type { Client } from "../../src/client/client.ts";
 import { waitForConvergence } from "../../testnet/checkers/convergence.ts";
-import type { LiveNode } from "../../testnet/record/testnet.ts";
+import type { LiveNode } from "../../testnet/processes/nodes.ts";
 import { patient, startTestnet } from "../support/testnet.ts";
 import { Model } from "./acknowledged-writes.ts";
 

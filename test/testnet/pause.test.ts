@@ -1,6 +1,6 @@
 import { valueBody } from "../../src/api/client/client.ts";
 import { expect, test } from "vitest";
-import { waitUntil } from "../../testnet/checkers/convergence.ts";
+import { waitUntil } from "../../testnet/wait.ts";
 import { isRunning } from "../../testnet/processes/process.ts";
 import { patient, startTestnet } from "../support/testnet.ts";
 

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
-import { waitUntil } from "../../testnet/checkers/convergence.ts";
+import { waitUntil } from "../../testnet/wait.ts";
 import {
   fromPs,
   identify,

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseDirections, parsePartition } from "../../testnet/faults/faults.ts";
+import { parseDirections } from "../../testnet/faults/faults.ts";
+import { parsePartition } from "../../testnet/faults/partition.ts";
 import {
   faultCommandText,
   faultCommandWords,

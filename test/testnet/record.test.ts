@@ -9,8 +9,8 @@ import {
   createRecord,
   readRecord,
   removeFiles,
-  type TestnetRecord,
 } from "../../testnet/record/testnet.ts";
+import type { TestnetRecord } from "../../testnet/record/schema.ts";
 import { codedError } from "../support/coded-error.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { chromium, type Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { nodeState } from "../../testnet/record/testnet.ts";
+import { nodeState } from "../../testnet/processes/nodes.ts";
 import { cutOff } from "../../testnet/ui/routes.ts";
 import { chromiumProblem, executablePath } from "../support/chromium.ts";
 import { patient, startTestnet, type Testnet } from "../support/testnet.ts";

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { waitUntil } from "../../testnet/checkers/convergence.ts";
+import { waitUntil } from "../../testnet/wait.ts";
 import { isRunning } from "../../testnet/processes/process.ts";
 import type { NodeReport } from "../../testnet/commands/status-report.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

@@ -1,30 +1,12 @@
 /** Waits until the nodes agree: on the state, on who is alive, or on the size of the network. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Member } from "../../src/client/client.ts";
-import { formatNodeSet } from "../faults/faults.ts";
-import { type LiveNode, type NodeRecord, readRecord } from "../record/testnet.ts";
-
-export type WaitOptions = {
-  readonly timeoutMs: number;
-  readonly everyMs?: number;
-  readonly signal?: AbortSignal | undefined;
-};
-
-/** Resolves with true as soon as the condition holds, with false at the deadline. Rejects when the signal aborts. */
-export async function waitUntil(
-  holds: () => boolean | Promise<boolean>,
-  { timeoutMs, everyMs = 25, signal }: WaitOptions,
-): Promise<boolean> {
-  const deadline = performance.now() + timeoutMs;
-  for (;;) {
-    signal?.throwIfAborted();
-    if (await holds()) return true;
-    if (performance.now() >= deadline) return false;
-    await sleep(everyMs);
-  }
-}
+import { formatNodeSet } from "../record/node-set.ts";
+import { readRecord } from "../record/testnet.ts";
+import type { LiveNode } from "../processes/nodes.ts";
+import type { NodeRecord } from "../record/schema.ts";
+import { type WaitOptions, waitUntil } from "../wait.ts";
 
 /** Asked more often, ten nodes on two cores spend much of their time on answering instead of agreeing. */
 const digestPollMsMin = 250;

@@ -9,8 +9,8 @@ import {
   type MemberStatusResult,
   waitForConvergence,
   waitForMemberStatus,
-  waitUntil,
 } from "../checkers/convergence.ts";
+import { waitUntil } from "../wait.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { type Finding, findingText } from "../model/check-history.ts";
 import { Workload } from "../model/workload.ts";
@@ -29,7 +29,8 @@ import {
 } from "../faults/random-faults.ts";
 import { findLeaks, readResourceUsage, type ResourceUsage } from "./status-report.ts";
 import { runStep } from "./steps.ts";
-import { commandFor, liveNodes, LiveTestnet, openTestnet, readRecord } from "../record/testnet.ts";
+import { commandFor, openTestnet, readRecord } from "../record/testnet.ts";
+import { liveNodes, LiveTestnet } from "../processes/nodes.ts";
 
 /** Connections that ended are closed, and their descriptors given back, within this. */
 const settleMs = 10_000;

@@ -1,7 +1,8 @@
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { changeClocks, checkClocks, wrongClocks } from "../faults/clock.ts";
-import { hasProcess, openTestnet, selectedNodes } from "../record/testnet.ts";
+import { openTestnet } from "../record/testnet.ts";
+import { hasProcess, selectedNodes } from "../processes/nodes.ts";
 
 type ClockOptions = { readonly dir: string; readonly clear?: boolean };
 

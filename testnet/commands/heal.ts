@@ -1,10 +1,11 @@
-import type { CommandContext } from "../../src/cli/context.ts";
+import { type CommandContext, silent } from "../../src/cli/context.ts";
 import { activeFaults, faultText } from "../faults/active-faults.ts";
 import { changeClocks, wrongClocks } from "../faults/clock.ts";
-import { changeFaults, formatNodeSet } from "../faults/faults.ts";
+import { changeFaults } from "../faults/faults.ts";
+import { formatNodeSet } from "../record/node-set.ts";
 import { applyLinks } from "../netns/shaping.ts";
-import { silent } from "./silent.ts";
-import { commandFor, hasProcess, nodeState, openTestnet, readRecord } from "../record/testnet.ts";
+import { commandFor, openTestnet, readRecord } from "../record/testnet.ts";
+import { hasProcess, nodeState } from "../processes/nodes.ts";
 import { resume, start } from "./start-stop.ts";
 
 type HealOptions = { readonly dir: string; readonly all?: boolean };

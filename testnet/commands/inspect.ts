@@ -13,27 +13,21 @@ import { type Convergence, digestGroupText, waitForConvergence } from "../checke
 import {
   changeFaults,
   formatLink,
-  formatPartition,
   isAmong,
   parseDirections,
-  parsePartition,
   type ShapeOptions,
   toShape,
   withShape,
 } from "../faults/faults.ts";
+import { formatPartition, parsePartition } from "../faults/partition.ts";
 import { cleanEnvironment, logPath } from "../processes/launch.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { applyLinks } from "../netns/shaping.ts";
 import { checkHasDaemons, programCommand } from "../processes/program.ts";
 import { printNodes, reportNodes } from "./status-report.ts";
-import {
-  commandFor,
-  liveNodes,
-  type NodeRecord,
-  openTestnet,
-  readRecord,
-  selectedNode,
-} from "../record/testnet.ts";
+import { commandFor, openTestnet, readRecord } from "../record/testnet.ts";
+import { liveNodes, selectedNode } from "../processes/nodes.ts";
+import type { NodeRecord } from "../record/schema.ts";
 
 type DirOption = { readonly dir: string };
 

@@ -1,25 +1,17 @@
 /** `testnet sleep` and `testnet roam`: nodes that behave like laptops. */
 import { setTimeout as delay } from "node:timers/promises";
-import type { CommandContext } from "../../src/cli/context.ts";
+import { type CommandContext, silent } from "../../src/cli/context.ts";
 import { humanDuration } from "../../src/cli/format.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
-import { formatNodeSet } from "../faults/faults.ts";
+import { formatNodeSet } from "../record/node-set.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { applyPartition } from "../netns/firewall.ts";
 import { changeAddress, nextAddress, setCables } from "../netns/mobility.ts";
 import { addressOf } from "../netns/namespaces.ts";
 import { applyLinks } from "../netns/shaping.ts";
-import { silent } from "./silent.ts";
-import {
-  changeRecord,
-  commandFor,
-  connect,
-  type NodeRecord,
-  nodeState,
-  openTestnet,
-  selectedNodes,
-  type TestnetRecord,
-} from "../record/testnet.ts";
+import { changeRecord, commandFor, openTestnet } from "../record/testnet.ts";
+import { connect, nodeState, selectedNodes } from "../processes/nodes.ts";
+import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 import { pause, resume } from "./start-stop.ts";
 
 type SleepOptions = {

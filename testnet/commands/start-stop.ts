@@ -2,7 +2,8 @@ import { availableParallelism } from "node:os";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { ProgressLine } from "../../src/cli/output.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
-import { applyFaults, faultFailuresText, formatNodeSet } from "../faults/faults.ts";
+import { applyFaults, faultFailuresText } from "../faults/faults.ts";
+import { formatNodeSet } from "../record/node-set.ts";
 import { keepHistory } from "../record/history-file.ts";
 import { DaemonLauncher } from "../processes/launch.ts";
 import { setCables } from "../netns/mobility.ts";
@@ -18,19 +19,21 @@ import { recordKilled, startPrograms } from "../processes/program.ts";
 import { printNodes, reportNode } from "./status-report.ts";
 import {
   changeNodes,
+  openTestnet,
+  readRecord,
+  removeFiles,
+  commandFor,
+} from "../record/testnet.ts";
+import {
   connect,
   hasProcess,
   type LiveNode,
-  type NodeRecord,
   nodeState,
   type NodeState,
-  openTestnet,
   processesOf,
-  readRecord,
-  removeFiles,
   selectedNodes,
-  commandFor,
-} from "../record/testnet.ts";
+} from "../processes/nodes.ts";
+import type { NodeRecord } from "../record/schema.ts";
 
 type DirOption = { readonly dir: string };
 type DownOptions = DirOption & { readonly keepsHistory?: boolean };

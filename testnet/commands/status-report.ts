@@ -12,12 +12,11 @@ import { peersOf, programExit } from "../processes/program.ts";
 import {
   connect,
   type LiveNode,
-  type NodeRecord,
   nodeState,
   type NodeState,
   processState,
-  type TestnetRecord,
-} from "../record/testnet.ts";
+} from "../processes/nodes.ts";
+import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 
 const usageTimeoutMs = 10_000;
 

@@ -1,6 +1,6 @@
 /** The commands of `coterie testnet` that scenarios and other commands can run too. */
 import type { Command, Invocation } from "../../src/cli/command.ts";
-import type { CommandContext } from "../../src/cli/context.ts";
+import { CommandContext, silent } from "../../src/cli/context.ts";
 import { createRoot } from "../../src/cli/main.ts";
 import { parseDurationOption } from "../../src/cli/options.ts";
 import { currentWords } from "../../src/compat/words.ts";
@@ -12,7 +12,6 @@ import { roam, sleep } from "./mobility.ts";
 import { kill, pause, resume, start } from "./start-stop.ts";
 import { parseClockOffset } from "../faults/clock.ts";
 import { parseProbability, parseRate } from "../faults/faults.ts";
-import { silent } from "./silent.ts";
 import { defaultDir } from "../record/testnet.ts";
 
 export function stepCommands(testnet: Command): void {

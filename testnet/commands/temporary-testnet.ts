@@ -4,13 +4,12 @@ import { once } from "node:events";
 import { mkdtempSync, realpathSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { CommandContext } from "../../src/cli/context.ts";
+import { type CommandContext, silent } from "../../src/cli/context.ts";
 import { down } from "./start-stop.ts";
 import { up, type UpOptions } from "./up.ts";
 import { raceSignal } from "../processes/interruptible.ts";
-import { silent } from "./silent.ts";
 import { runStep } from "./steps.ts";
-import { LiveTestnet } from "../record/testnet.ts";
+import { LiveTestnet } from "../processes/nodes.ts";
 
 /** Starts a testnet, and stops it when `work` is done, has failed or is interrupted. */
 export async function withTemporaryTestnet<T>(

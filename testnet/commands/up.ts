@@ -9,7 +9,7 @@ import {
   fullMembershipMs,
   waitForFullMembership,
 } from "../checkers/convergence.ts";
-import { formatNodeSet } from "../faults/faults.ts";
+import { formatNodeSet } from "../record/node-set.ts";
 import type { BackgroundProcess } from "../processes/background-process.ts";
 import {
   DaemonLauncher,
@@ -31,12 +31,11 @@ import {
   commandFor,
   createRecord,
   isRecorded,
-  processesOf,
   readRecord,
   removeFiles,
-  type Program,
-  type TestnetRecord,
 } from "../record/testnet.ts";
+import { processesOf } from "../processes/nodes.ts";
+import type { Program, TestnetRecord } from "../record/schema.ts";
 
 export type UpOptions = {
   readonly dir: string;

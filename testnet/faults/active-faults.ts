@@ -1,7 +1,9 @@
 /** Lists the faults that a testnet has at the moment. */
 import { wrongClocks } from "./clock.ts";
-import { formatPartition, formatShape } from "./faults.ts";
-import type { Link, NodeState, TestnetRecord } from "../record/testnet.ts";
+import { formatShape } from "./faults.ts";
+import { formatPartition } from "./partition.ts";
+import type { NodeState } from "../processes/nodes.ts";
+import type { Link, TestnetRecord } from "../record/schema.ts";
 
 /** `ended`: by itself, which is no injected fault. */
 export type FaultKind = "cut" | "link" | "clock" | "stopped" | "paused" | "ended";

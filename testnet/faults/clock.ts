@@ -18,10 +18,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { CoterieError } from "../../src/core/errors.ts";
 import { parseDuration } from "../../src/core/units.ts";
-import { waitUntil } from "../checkers/convergence.ts";
+import { waitUntil } from "../wait.ts";
 import type { Env } from "../netns/namespaces.ts";
 import { membersOf } from "../processes/process.ts";
-import { changeNodes, type NodeRecord, type TestnetRecord } from "../record/testnet.ts";
+import { changeNodes } from "../record/testnet.ts";
+import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 
 /** The path of libfaketime, which the `faketime` command knows. Throws `NOT_FOUND` if it is not installed. */
 export async function findClockLibrary(env: Env): Promise<string> {

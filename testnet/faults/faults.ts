@@ -1,123 +1,13 @@
-/**
- * Sets of nodes, partitions and link faults as people write them (`0-4`, `'0-4>5-9'`, `--latency 50ms`), and how the
- * daemons are told of them. Groups of a partition may overlap: a node in two groups is a bridge between them.
- */
+/** Link faults as people write them (`--latency 50ms`), and how the daemons are told of all faults. */
 import type { InjectedFaults, LinkFaults } from "../../src/client/client.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { applyForwardedFaults } from "../loopback/forwarder-control.ts";
 import { applyPartition } from "../netns/firewall.ts";
-import {
-  changeRecord,
-  type Link,
-  type LinkShape,
-  type LiveNode,
-  liveNodes,
-  type OneWayCut,
-  type TestnetRecord,
-} from "../record/testnet.ts";
-
-function nodeSetUsageError(message: string): never {
-  throw new CoterieError("USAGE", message, {
-    hint: "a set of nodes is written 3, 0-4, 0,2,4 or 0-2,7",
-  });
-}
-
-/** Ascending, each once. Throws `USAGE` for what is no set, and for nodes that a testnet of `count` has not. */
-export function parseNodeSet(text: string, count: number): number[] {
-  const nodes = text.split(",").flatMap((part) => parseRange(part, text, count));
-  return [...new Set(nodes)].toSorted((a, b) => a - b);
-}
-
-function parseRange(part: string, text: string, count: number): number[] {
-  const match = /^(\d{1,6})(?:-(\d{1,6}))?$/.exec(part);
-  if (match === null) return nodeSetUsageError(`"${text}" is no set of nodes`);
-  const first = Number(match[1]);
-  const last = Number(match[2] ?? match[1]);
-  if (last < first) nodeSetUsageError(`"${part}" runs backwards`);
-  if (last >= count) nodeSetUsageError(`there is no node ${last}: the last one is ${count - 1}`);
-  return Array.from({ length: last - first + 1 }, (_, index) => first + index);
-}
-
-/** The two sides of `0-4>5-9`, or undefined for what has no arrow. Throws `USAGE`. */
-export function parseOneWay(
-  word: string,
-  count: number,
-): { from: number[]; to: number[] } | undefined {
-  const sides = word.split(">");
-  if (sides.length === 1) return undefined;
-  if (sides.length > 2) nodeSetUsageError(`"${word}" has more than one arrow`);
-  const [from = [], to = []] = sides.map((side) => parseNodeSet(side, count));
-  return { from, to };
-}
-
-/** The shortest spelling of an ascending list: `0-4,7`; `none` for an empty one. */
-export function formatNodeSet(nodes: readonly number[]): string {
-  const ranges: [number, number][] = [];
-  for (const node of nodes) {
-    const range = ranges.at(-1);
-    if (range !== undefined && range[1] === node - 1) range[1] = node;
-    else ranges.push([node, node]);
-  }
-  const parts = ranges.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`));
-  return parts.length === 0 ? "none" : parts.join(",");
-}
-
-export type Partition = Pick<TestnetRecord, "partition" | "oneWay">;
-
-/** Indexes of the nodes that `index` cannot reach: those that share no group with it. Empty for a node in no group. */
-export function partitionedFrom(partition: Partition["partition"], index: number): number[] {
-  const own = partition?.filter((group) => group.includes(index)) ?? [];
-  if (partition === null || own.length === 0) return [];
-  const reached = new Set(own.flat());
-  return [...new Set(partition.flat())].filter((other) => !reached.has(other));
-}
-
-/** Indexes of the nodes whose packets do not reach `index`. */
-export function blockedSenders(oneWay: Partition["oneWay"], index: number): number[] {
-  const unheard = oneWay.filter(({ to }) => to.includes(index)).flatMap(({ from }) => from);
-  return [...new Set(unheard)].filter((other) => other !== index);
-}
-
-/**
- * Of `0-4 5-9` (apart), `0-5 5-9` (node 5 is a bridge), `0-4>5-9` (one way), or both kinds. A single set is apart from all other nodes.
- * Throws `USAGE`.
- */
-export function parsePartition(words: readonly string[], count: number): Partition {
-  const groups: number[][] = [];
-  const oneWay: OneWayCut[] = [];
-  for (const word of words) {
-    const arrow = parseOneWay(word, count);
-    if (arrow === undefined) groups.push(parseNodeSet(word, count));
-    else oneWay.push(arrow);
-  }
-  const [only = []] = groups;
-  if (groups.length === 1) {
-    const others = Array.from({ length: count }, (_, index) => index);
-    groups.push(others.filter((index) => !only.includes(index)));
-  }
-  const partition = groups.length === 0 ? null : groups;
-  const apart = groups.flat().some((index) => partitionedFrom(partition, index).length > 0);
-  if (groups.length > 0 && !apart) partitionUsageError("these groups separate no nodes");
-  for (const { from, to } of oneWay) {
-    if (to.every((index) => blockedSenders([{ from, to }], index).length === 0)) {
-      partitionUsageError(`${formatNodeSet(from)} always hears itself`);
-    }
-  }
-  return { partition, oneWay };
-}
-
-function partitionUsageError(message: string): never {
-  throw new CoterieError("USAGE", message, {
-    hint: "a partition is written 0-4 5-9, with a bridge 0-5 5-9, or one way '0-4>5-9'",
-  });
-}
-
-/** As a person writes it: `0-4 | 5-9, 3 > 4`. */
-export function formatPartition({ partition, oneWay }: Partition): string {
-  const groups = partition === null ? [] : [partition.map(formatNodeSet).join(" | ")];
-  const arrows = oneWay.map(({ from, to }) => `${formatNodeSet(from)} > ${formatNodeSet(to)}`);
-  return [...groups, ...arrows].join(", ");
-}
+import { parseNodeSet } from "../record/node-set.ts";
+import { changeRecord } from "../record/testnet.ts";
+import { type LiveNode, liveNodes } from "../processes/nodes.ts";
+import type { Link, LinkShape, TestnetRecord } from "../record/schema.ts";
+import { parseOneWay, partitionedFrom, blockedSenders } from "./partition.ts";
 
 const faultsTimeoutMs = 5_000;
 

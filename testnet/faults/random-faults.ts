@@ -4,7 +4,7 @@
  */
 import { quote } from "../../src/cli/next-steps.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { formatNodeSet } from "./faults.ts";
+import { formatNodeSet } from "../record/node-set.ts";
 
 export type FaultCommand = {
   readonly verb: "kill" | "start" | "pause" | "resume" | "partition" | "heal" | "link" | "clock";

@@ -7,7 +7,7 @@ import { PassThrough } from "node:stream";
 import { type Shapeable, ShapedConnection } from "../../src/host/net/faults/shaped-connection.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { sharedAddress } from "../processes/launch.ts";
-import type { LinkShape } from "../record/testnet.ts";
+import type { LinkShape } from "../record/schema.ts";
 
 /** How long Linux tries to connect. */
 const connectingMsMax = 127_000;

@@ -5,7 +5,7 @@ import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { type BackgroundProcess, startInBackground } from "../processes/background-process.ts";
 import { sharedAddress } from "../processes/launch.ts";
 import type { Env } from "../netns/namespaces.ts";
-import type { Forwarder } from "./forwarder-record.ts";
+import type { Forwarder } from "../record/schema.ts";
 
 const applyMs = 5_000;
 

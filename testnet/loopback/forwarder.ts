@@ -11,7 +11,8 @@ import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { watchParentProcess } from "../../src/host/process/signals.ts";
 import { canBind, sharedAddress } from "../processes/launch.ts";
 import { blockedSendersOf } from "../netns/firewall.ts";
-import { type LinkShape, readRecord, type TestnetRecord } from "../record/testnet.ts";
+import { readRecord } from "../record/testnet.ts";
+import type { LinkShape, TestnetRecord } from "../record/schema.ts";
 import { ForwardedConnection, type LinkShapes } from "./forwarded-connection.ts";
 
 /** For each pair of nodes. Each holds at most about 1 MiB. */

@@ -3,7 +3,7 @@
  * begins a segment with new keys and a new history, so that histories stay small however long it runs.
  */
 import type { CallOptions } from "../../src/api/client/client.ts";
-import type { LiveNode, LiveTestnet } from "../record/testnet.ts";
+import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
 import { checkHistory, type Finding, parseSubject } from "./check-history.ts";
 import { History } from "./history.ts";
 import { type DataType, dataTypes, takeSnapshot } from "./snapshot.ts";

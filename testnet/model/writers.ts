@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
 import { type CallOptions, valueBody } from "../../src/api/client/client.ts";
 import type { Client } from "../../src/client/client.ts";
-import type { LiveNode, LiveTestnet } from "../record/testnet.ts";
+import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
 import { splitWords, subjectOf } from "./check-history.ts";
 import type { History, OpOptions, RecordedOp } from "./history.ts";
 import type { DataType } from "./snapshot.ts";

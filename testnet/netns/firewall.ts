@@ -3,8 +3,8 @@
  * missing, at the sender by routes to a device that drops them.
  */
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
-import { blockedSenders, partitionedFrom } from "../faults/faults.ts";
-import type { NodeRecord, TestnetRecord } from "../record/testnet.ts";
+import { blockedSenders, partitionedFrom } from "../faults/partition.ts";
+import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 import {
   addressOf,
   dropDevice,

@@ -1,5 +1,5 @@
 /** What laptops do to their network: they leave it while they sleep, and come back with another address. */
-import type { NodeRecord, TestnetRecord } from "../record/testnet.ts";
+import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 import { addressOf, configureNetwork, type Env } from "./namespaces.ts";
 
 type Netns = NonNullable<TestnetRecord["netns"]>;

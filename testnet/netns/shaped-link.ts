@@ -1,4 +1,4 @@
-import type { LinkShape } from "../record/testnet.ts";
+import type { LinkShape } from "../record/schema.ts";
 import { connectionOf, resetsFor } from "./packets.ts";
 
 /** What waits longer for a limited rate is dropped, as by a router with a full queue. */

@@ -1,11 +1,11 @@
 /** The kinds of partitions in the partition test. Each round draws anew which nodes are on which side. */
 import {
   blockedSenders,
-  formatNodeSet,
   parsePartition,
   type Partition,
   partitionedFrom,
-} from "../faults/faults.ts";
+} from "../faults/partition.ts";
+import { formatNodeSet } from "../record/node-set.ts";
 import type { Reachability } from "../model/history.ts";
 
 export const partitionKinds = [

@@ -10,7 +10,7 @@ import { History } from "../model/history.ts";
 import { type Snapshot, takeSnapshot } from "../model/snapshot.ts";
 import { Writers } from "../model/writers.ts";
 import type { TemporaryTestnet } from "../commands/temporary-testnet.ts";
-import type { LiveNode } from "../record/testnet.ts";
+import type { LiveNode } from "../processes/nodes.ts";
 import type { PartitionPlan } from "./partitions.ts";
 
 const convergeTimeoutMs = 60_000;

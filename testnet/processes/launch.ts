@@ -16,13 +16,9 @@ import { CoterieError, type ErrorBody } from "../../src/core/errors.ts";
 import { detachChild, firstLine } from "./background-process.ts";
 import { anyAddress, enterNamespaceWords } from "../netns/namespaces.ts";
 import { identify, type ProcessIdentity, stopProcess } from "./process.ts";
-import {
-  changeNodes,
-  connect,
-  type LiveNode,
-  type NodeRecord,
-  readRecord,
-} from "../record/testnet.ts";
+import { changeNodes, readRecord } from "../record/testnet.ts";
+import { connect, type LiveNode } from "./nodes.ts";
+import type { NodeRecord } from "../record/schema.ts";
 
 const cpuSampleMs = 100;
 const idleShareMin = 0.15;

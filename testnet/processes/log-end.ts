@@ -1,7 +1,7 @@
 import { appendFileSync, closeSync, openSync, readSync, statSync, truncateSync } from "node:fs";
 import { humanBytes } from "../../src/cli/format.ts";
 import { logPath } from "./launch.ts";
-import type { NodeRecord } from "../record/testnet.ts";
+import type { NodeRecord } from "../record/schema.ts";
 
 /** A program that prints without end would fill the disk. */
 const logBytesMax = 64 * 1024 * 1024;

@@ -4,10 +4,10 @@
  */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
-import { waitUntil } from "../checkers/convergence.ts";
-import type { ProcessIdentity } from "../record/process-identity.ts";
+import { waitUntil } from "../wait.ts";
+import type { ProcessIdentity } from "../record/schema.ts";
 
-export type { ProcessIdentity } from "../record/process-identity.ts";
+export type { ProcessIdentity } from "../record/schema.ts";
 
 /** Undefined when the process is not running. A zombie is not running. */
 export function identify(pid: number): ProcessIdentity | undefined {

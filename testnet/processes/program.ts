@@ -16,15 +16,16 @@ import { constants } from "node:os";
 import { join } from "node:path";
 import { quote } from "../../src/cli/next-steps.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { suggest } from "../../src/core/names.ts";
+import { suggest } from "../../src/core/suggest.ts";
 import { preloadClock, prepareClock } from "../faults/clock.ts";
-import { waitUntil } from "../checkers/convergence.ts";
+import { waitUntil } from "../wait.ts";
 import { historyPath } from "../record/history-file.ts";
 import { cleanEnvironment, logPath, sharedAddress } from "./launch.ts";
 import { addressOf, enterNamespaceWords, type Env, withoutRoot } from "../netns/namespaces.ts";
 import { lastLogLine } from "./log-end.ts";
 import { identify } from "./process.ts";
-import { changeNodes, type NodeRecord, readRecord, type TestnetRecord } from "../record/testnet.ts";
+import { changeNodes, readRecord } from "../record/testnet.ts";
+import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 
 /** A program that cannot start, as after a typing error, has ended by then. */
 const startMs = 300;

@@ -1,5 +1,5 @@
 /**
- * The record of a testnet (`testnet.json`), and access to its nodes. The record exists from before the first daemon
+ * The record of a testnet (`testnet.json`). The record exists from before the first daemon
  * starts until after the last one has stopped. It is replaced atomically, and lists each process as soon as it exists, so
  * that `down` finds everything even after a command was killed.
  */
@@ -16,101 +16,12 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join, resolve } from "node:path";
-import { type Static, Type } from "typebox";
 import { Check } from "typebox/schema";
 import { quote } from "../../src/cli/next-steps.ts";
-import { type Client, createClient } from "../../src/client/client.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
-import { parseNodeSet } from "../faults/faults.ts";
 import { historyFileName, keptHistory } from "./history-file.ts";
-import { Forwarder } from "../loopback/forwarder-record.ts";
-import { natKinds } from "../netns/nat.ts";
-import { ProcessIdentity } from "./process-identity.ts";
-import { hasMembers, isPaused, isRunning } from "../processes/process.ts";
-import { withRecordLock } from "./record-lock.ts";
-
-const NullableText = Type.Union([Type.String(), Type.Null()]);
-
-const NodeRecord = Type.Object({
-  index: Type.Integer({ minimum: 0 }),
-  name: Type.String(),
-  dataDir: Type.String(),
-  /** Address that the daemon listens on; the system chooses the port. */
-  listen: Type.String(),
-  /** Of the daemon. Null before the first start and after `kill`. */
-  process: Type.Union([ProcessIdentity, Type.Null()]),
-  /** Of the program under test; null likewise, and if there is none. */
-  program: Type.Union([ProcessIdentity, Type.Null()]),
-  /** Of the clock that the program sees. */
-  clockOffsetMs: Type.Integer(),
-  /** Reported by the daemon when it was ready. */
-  peerId: NullableText,
-  socketPath: NullableText,
-  addresses: Type.Array(Type.String()),
-});
-export type NodeRecord = Static<typeof NodeRecord>;
-
-const NodeIndex = Type.Integer({ minimum: 0 });
-const NodeIndexes = Type.Array(NodeIndex);
-
-/** What `from` sends does not reach `to`. */
-const OneWayCut = Type.Object({ from: NodeIndexes, to: NodeIndexes });
-export type OneWayCut = Static<typeof OneWayCut>;
-
-/** What happens to what one node sends to another. */
-const LinkShape = Type.Object({
-  latencyMs: Type.Optional(Type.Number()),
-  jitterMs: Type.Optional(Type.Number()),
-  /** The share of packets that is lost. */
-  loss: Type.Optional(Type.Number()),
-  bitsPerSecond: Type.Optional(Type.Number()),
-  stall: Type.Optional(Type.Boolean()),
-  resetPerSecond: Type.Optional(Type.Number()),
-});
-export type LinkShape = Static<typeof LinkShape>;
-
-const Link = Type.Object({ from: NodeIndex, to: NodeIndex, shape: LinkShape });
-export type Link = Static<typeof Link>;
-
-/** Of a testnet whose nodes have network namespaces: who holds these, and what cuts them. */
-const Netns = Type.Object({
-  holder: ProcessIdentity,
-  cutBy: Type.Union([Type.Literal("nft"), Type.Literal("route")]),
-  /** Which nodes are behind a router; see `netns/nat.ts`. Absent if none is. */
-  nat: Type.Optional(Type.Array(Type.Enum(natKinds))),
-  /** Shapes links and is the routers, if any; see `netns/switch.ts`. */
-  switch: Type.Optional(ProcessIdentity),
-});
-
-/** A program of the user that runs on each node. */
-const Program = Type.Object({
-  /** For `sh`, with the placeholders of `testnet/processes/program.ts`. */
-  command: Type.String(),
-  /** Its working folder. */
-  folder: Type.String(),
-  /** True if the nodes have no daemon. */
-  isAlone: Type.Boolean(),
-  /** Path of libfaketime; absent if clocks cannot be changed. */
-  clockLibrary: Type.Optional(Type.String()),
-});
-export type Program = Static<typeof Program>;
-
-const TestnetRecord = Type.Object({
-  version: Type.Literal(1),
-  /** `starting` until `up` has let its daemons go. `failed`: only logs are left, and the next `up` removes them. */
-  phase: Type.Enum(["starting", "up", "failed"]),
-  nodes: Type.Array(NodeRecord, { minItems: 1, maxItems: 254 }),
-  /** Nodes in different groups cannot reach each other; null when healed. */
-  partition: Type.Union([Type.Array(NodeIndexes), Type.Null()]),
-  oneWay: Type.Array(OneWayCut),
-  links: Type.Array(Link),
-  /** Absent when the nodes are on loopback. */
-  netns: Type.Optional(Netns),
-  /** Absent unless programs are on loopback. */
-  forwarder: Type.Optional(Forwarder),
-  program: Type.Optional(Program),
-});
-export type TestnetRecord = Static<typeof TestnetRecord>;
+import { NodeRecord, TestnetRecord } from "./schema.ts";
+import { openDatabase } from "../../src/host/sqlite.ts";
 
 const recordFileName = "testnet.json";
 const appliedLinksFileName = "applied-links.json";
@@ -316,85 +227,19 @@ export function commandFor(dir: string, words: string): string {
   return ["coterie testnet", command, "--dir", quote(dir), ...rest].join(" ");
 }
 
-/** The nodes of a set such as `0-2,4`. */
-export function selectedNodes(set: string, { nodes }: TestnetRecord): NodeRecord[] {
-  const chosen = new Set(parseNodeSet(set, nodes.length));
-  return nodes.filter(({ index }) => chosen.has(index));
-}
+/** A change takes milliseconds. */
+const waitMs = 10_000;
 
-/** Throws `USAGE` unless the set is one node. */
-export function selectedNode(set: string, record: TestnetRecord): NodeRecord {
-  const [node, another] = selectedNodes(set, record);
-  if (node !== undefined && another === undefined) return node;
-  throw new CoterieError("USAGE", `this takes one node, not the set "${set}"`);
-}
-
-/** A node whose process runs, with a client of its daemon. */
-export type LiveNode = { readonly node: NodeRecord; readonly client: Client };
-
-/** `paused`: the process is suspended. `ended`: it has ended, though no command of the testnet stopped it. */
-export type NodeState = "running" | "paused" | "stopped" | "ended";
-
-/** The state of the daemon, or of the program if the node has no daemon. */
-export function nodeState({ process, program }: NodeRecord): NodeState {
-  return processState(process ?? program);
-}
-
-export function processState(process: ProcessIdentity | null): NodeState {
-  if (process === null) return "stopped";
-  if (!isRunning(process)) return "ended";
-  return isPaused(process) ? "paused" : "running";
-}
-
-/** The daemon and the program, as far as they, or processes that they have started, are running or paused. */
-export function processesOf({ process, program }: NodeRecord): ProcessIdentity[] {
-  return [process, program].filter((each) => each !== null).filter(hasMembers);
-}
-
-/** Running or paused. */
-export function hasProcess(node: NodeRecord): boolean {
-  return processesOf(node).length > 0;
-}
-
-export function connect(node: NodeRecord): LiveNode {
-  if (node.socketPath === null) {
-    throw new CoterieError("NOT_RUNNING", `${node.name} has never been ready`);
-  }
-  return { node, client: createClient(node.socketPath) };
-}
-
-export function liveNodes(nodes: readonly NodeRecord[]): LiveNode[] {
-  return nodes
-    .filter((node) => nodeState(node) === "running" && node.socketPath !== null)
-    .map((node) => connect(node));
-}
-
-/** The testnet in a folder, with one client for each daemon: each new client leaves a connection open for some seconds. */
-export class LiveTestnet {
-  readonly dir: string;
-  /** By socket. */
-  readonly #clients = new Map<string, Client>();
-
-  constructor(dir: string) {
-    this.dir = dir;
-  }
-
-  record(): TestnetRecord {
-    return readRecord(this.dir).record;
-  }
-
-  /** The nodes that are running. */
-  live(): LiveNode[] {
-    return liveNodes(this.record().nodes).map(({ node, client }) => {
-      const path = node.socketPath ?? "";
-      const kept = this.#clients.get(path) ?? client;
-      this.#clients.set(path, kept);
-      return { node, client: kept };
-    });
-  }
-
-  /** The node, if it is running. */
-  find(index: number): LiveNode | undefined {
-    return this.live().find(({ node }) => node.index === index);
+/**
+ * Runs the work while no other process does, for the same testnet. The lock is one of the kernel, by SQLite as in `host/data-dir/lock.ts`, so it ends
+ * with the process. The file stays when the lock is released.
+ */
+function withRecordLock<T>(dir: string, work: () => T): T {
+  const database = openDatabase(join(dir, "testnet.lock"), { timeout: waitMs });
+  try {
+    database.exec("BEGIN IMMEDIATE");
+    return work();
+  } finally {
+    database.close();
   }
 }

@@ -1,5 +1,5 @@
 /** Groups nodes that had the same state, by their digests. */
-import { formatNodeSet } from "../faults/faults.ts";
+import { formatNodeSet } from "../record/node-set.ts";
 import type { Lane } from "./recorder.ts";
 
 /**

@@ -5,7 +5,8 @@ import { checkHistory } from "../checkers/check.ts";
 import { readHistory } from "../record/history-file.ts";
 import { lastLogLine } from "../processes/log-end.ts";
 import { programExit } from "../processes/program.ts";
-import { nodeState, readRecord } from "../record/testnet.ts";
+import { readRecord } from "../record/testnet.ts";
+import { nodeState } from "../processes/nodes.ts";
 import type { CheckResult } from "./expect.ts";
 import type { StepAction } from "./parse.ts";
 

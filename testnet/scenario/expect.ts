@@ -6,13 +6,13 @@ import {
   disagreementsText,
   waitForConvergence,
   waitForMemberStatus,
-  type WaitOptions,
-  waitUntil,
 } from "../checkers/convergence.ts";
-import { formatNodeSet } from "../faults/faults.ts";
+import { type WaitOptions, waitUntil } from "../wait.ts";
+import { formatNodeSet } from "../record/node-set.ts";
 import { findingText } from "../model/check-history.ts";
 import type { Workload } from "../model/workload.ts";
-import type { LiveNode, NodeRecord } from "../record/testnet.ts";
+import type { LiveNode } from "../processes/nodes.ts";
+import type { NodeRecord } from "../record/schema.ts";
 import type { Expectation, ValueType } from "./parse.ts";
 
 const namespace = "default";

@@ -5,20 +5,15 @@
 import { statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ActiveFault, activeFaults, type FaultKind } from "../faults/active-faults.ts";
-import { blockedSenders, formatNodeSet, partitionedFrom } from "../faults/faults.ts";
+import { blockedSenders, partitionedFrom } from "../faults/partition.ts";
+import { formatNodeSet } from "../record/node-set.ts";
 import { historyPath } from "../record/history-file.ts";
 import { limitLog } from "../processes/log-end.ts";
 import type { DataType } from "../model/snapshot.ts";
 import type { NetKind } from "../netns/namespaces.ts";
-import {
-  connect,
-  type LiveNode,
-  type NodeRecord,
-  type NodeState,
-  nodeState,
-  readRecord,
-  type TestnetRecord,
-} from "../record/testnet.ts";
+import { readRecord } from "../record/testnet.ts";
+import { connect, type LiveNode, type NodeState, nodeState } from "../processes/nodes.ts";
+import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 import { groupByDigest } from "./agreement.ts";
 import type { HistorySize, OperationSpan } from "./operations.ts";
 

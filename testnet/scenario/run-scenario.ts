@@ -1,5 +1,5 @@
 /** Starts a testnet, runs the steps of a scenario in it, and stops it whatever their result. */
-import type { CommandContext } from "../../src/cli/context.ts";
+import { type CommandContext, silent } from "../../src/cli/context.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
 import { down } from "../commands/start-stop.ts";
 import { up } from "../commands/up.ts";
@@ -7,8 +7,8 @@ import { fullMembershipMs, waitForFullMembership } from "../checkers/convergence
 import { hasHistory, readHistory } from "../record/history-file.ts";
 import { logEnd } from "../processes/log-end.ts";
 import type { NetKind } from "../netns/namespaces.ts";
-import { silent } from "../commands/silent.ts";
-import { liveNodes, readRecord } from "../record/testnet.ts";
+import { readRecord } from "../record/testnet.ts";
+import { liveNodes } from "../processes/nodes.ts";
 import { type HistorySize, operationSpans, type OperationSpan } from "./operations.ts";
 import type { Scenario } from "./parse.ts";
 import { Recorder, type ScenarioReport, type StepResult } from "./recorder.ts";

@@ -9,7 +9,7 @@ import { cleanEnvironment } from "../processes/launch.ts";
 import { Workload } from "../model/workload.ts";
 import { seededRandom } from "../faults/random-faults.ts";
 import { runStep as runTestnetWords } from "../commands/steps.ts";
-import { type LiveNode, LiveTestnet } from "../record/testnet.ts";
+import { type LiveNode, LiveTestnet } from "../processes/nodes.ts";
 import {
   checkModel,
   growingHistoryCheck,

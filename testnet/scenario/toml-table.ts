@@ -5,7 +5,7 @@
  */
 import { parse, TomlError } from "smol-toml";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
-import { suggest } from "../../src/core/names.ts";
+import { suggest } from "../../src/core/suggest.ts";
 
 /** Lines `from` up to `to`, from 0. */
 type LineRange = { readonly from: number; readonly to: number };

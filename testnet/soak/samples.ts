@@ -13,8 +13,8 @@
 import { readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { percentile } from "../../src/core/percentile.ts";
-import type { LiveNode, LiveTestnet } from "../record/testnet.ts";
+import { median, percentile } from "../../src/core/percentile.ts";
+import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
 
 const sampleTimeoutMs = 3_000;
 
@@ -212,10 +212,6 @@ function rowOf(
 
 export function hasGrown({ after, most }: Growth): boolean {
   return after > most;
-}
-
-function median(values: readonly number[]): number {
-  return percentile(values, 50);
 }
 
 function round(value: number): number {

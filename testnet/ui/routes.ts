@@ -4,10 +4,11 @@ import { eventStream, jsonReply } from "../../src/api/reply.ts";
 import { defineRoute } from "../../src/api/route.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { formatNodeSet } from "../faults/faults.ts";
+import { formatNodeSet } from "../record/node-set.ts";
 import { nodesMax } from "../processes/launch.ts";
 import { runStep } from "../commands/steps.ts";
-import { commandFor, readRecord, type TestnetRecord } from "../record/testnet.ts";
+import { commandFor, readRecord } from "../record/testnet.ts";
+import type { TestnetRecord } from "../record/schema.ts";
 import { type Action, actions, type ActionResult } from "./messages.ts";
 import { watchTestnet } from "./watch-testnet.ts";
 

@@ -1,8 +1,10 @@
 /** Asks each node of a testnet for its own view, once a second while a page is open. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { CoterieError } from "../../src/core/errors.ts";
-import { formatPartition, formatShape } from "../faults/faults.ts";
-import { type LiveNode, LiveTestnet, nodeState, type TestnetRecord } from "../record/testnet.ts";
+import { formatShape } from "../faults/faults.ts";
+import { formatPartition } from "../faults/partition.ts";
+import { type LiveNode, LiveTestnet, nodeState } from "../processes/nodes.ts";
+import type { TestnetRecord } from "../record/schema.ts";
 import type { NodeReport, TestnetView } from "./messages.ts";
 
 const intervalMs = 1_000;

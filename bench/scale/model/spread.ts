@@ -5,7 +5,8 @@ import { join } from "./join.ts";
 import { type LinkProfile, Links } from "./links.ts";
 import { Mesh, type Message } from "./mesh.ts";
 import { Processors } from "./processors.ts";
-import { mean, median, quantile, sorted } from "./statistics.ts";
+import { mean, quantile, sorted } from "./statistics.ts";
+import { median } from "../../../src/core/percentile.ts";
 import { World } from "./world.ts";
 
 export type SpreadOptions = {

@@ -7,10 +7,6 @@ export function sorted(sample: Iterable<number>): Float64Array {
   return Float64Array.from(sample).toSorted();
 }
 
-export function median(sample: Iterable<number>): number {
-  return quantile(sorted(sample), 0.5);
-}
-
 export function mean(sample: readonly number[]): number {
   return sample.reduce((sum, value) => sum + value, 0) / sample.length;
 }

@@ -18,7 +18,7 @@ import {
 import type { Opening } from "./stream.ts";
 import type { PathParameter, ResponseSpec, Route, RouteName } from "../route.ts";
 import { parseExactly } from "../stored-json.ts";
-import { valueTypes } from "../value-types.ts";
+import { valueTypes } from "../plain-value.ts";
 
 export { type CallOptions, valueBody } from "./request.ts";
 

@@ -16,7 +16,7 @@ import {
   type UntypedClient,
 } from "./request.ts";
 import type { Route, RouteName } from "../route.ts";
-import { valueTypes } from "../value-types.ts";
+import { valueTypes } from "../plain-value.ts";
 
 export type ConnectOptions = {
   /** Where the daemon serves web applications, such as `http://127.0.0.1:8781`. */

@@ -2,7 +2,7 @@
 import { CoterieError, isErrorCode } from "../../core/errors.ts";
 import type { RouteName } from "../route.ts";
 import { stringifyExactly } from "../stored-json.ts";
-import { valueTypes } from "../value-types.ts";
+import { valueTypes } from "../plain-value.ts";
 
 export type CallOptions = {
   readonly signal?: AbortSignal;

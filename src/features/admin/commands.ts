@@ -1,6 +1,6 @@
 import { unlockNode } from "./passphrase.ts";
 import { readLastLog } from "./start-log.ts";
-import type { Doctor, DoctorCheck } from "./schema.ts";
+import type { Doctor, DoctorCheck } from "../health/schema.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanAgo, plural } from "../../cli/format.ts";

@@ -5,7 +5,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, valueText } from "../../cli/format.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { suggest } from "../../core/names.ts";
+import { suggest } from "../../core/suggest.ts";
 
 export function configCommands(config: Command): void {
   config.synonyms({

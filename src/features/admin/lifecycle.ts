@@ -9,7 +9,6 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { warnOfWrongClock } from "../../cli/clock-problem.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanDuration } from "../../cli/format.ts";
@@ -26,6 +25,7 @@ import { leftText } from "./networks.ts";
 import { askPassphrase, unlockNode } from "./passphrase.ts";
 import { checkRestart, startAgain } from "./start-again.ts";
 import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
+import { clockProblem } from "../health/clock-problem.ts";
 
 export function upCommand(command: Command): void {
   command.ignoresClosedOutput = true;
@@ -293,4 +293,22 @@ async function reportAdmission(call: CommandContext, isJoining: boolean): Promis
     }
     await new Promise((resolve) => setTimeout(resolve, admissionPollMs));
   }
+}
+
+/** How long a node that joins has to compare its clock with another one. */
+const clockKnownMs = 2_000;
+const pollMs = 25;
+
+/** Prints a warning if the clock is wrong, as soon as it was compared with another one. */
+export async function warnOfWrongClock({ client, out }: CommandContext): Promise<void> {
+  const deadline = performance.now() + clockKnownMs;
+  do {
+    const { clock } = await client.request("GET /v1/status");
+    if (clock.neighbours > 0) {
+      const problem = clockProblem(clock.offsetMs, clock.neighbours);
+      if (problem !== undefined) out.note(`warning: ${problem.difference}; ${problem.remedy}`);
+      return;
+    }
+    await new Promise((resolve) => setTimeout(resolve, pollMs));
+  } while (performance.now() < deadline);
 }

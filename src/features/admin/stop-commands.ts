@@ -7,7 +7,7 @@ import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.
 import { lockHolder } from "../../host/data-dir/lock.ts";
 import { waitForExit } from "../../host/process/process-exit.ts";
 import { adminLimits } from "./limits.ts";
-import type { Health, Status } from "./schema.ts";
+import type { Health, Status } from "../health/schema.ts";
 import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
 
 export function downCommand(command: Command): void {

@@ -6,7 +6,7 @@ import { badFormat } from "../../core/codec.ts";
 import { fromHex, toHex } from "../../core/hex.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { type Identity, identityFromSeed, parseKeyFile } from "../../core/identity.ts";
-import { parseNetworkFile } from "../../core/network.ts";
+import { parseNetworkFile } from "../../core/network-file.ts";
 import { errnoOf, fileError } from "../../host/files.ts";
 import type { MigrationStep } from "../../migrations/step.ts";
 import { stepFrom } from "../../migrations/steps.ts";

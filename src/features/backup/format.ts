@@ -18,7 +18,7 @@ import { equals } from "uint8arrays/equals";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { hashBytes } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
-import { parseObject } from "../../core/network.ts";
+import { parseObject } from "../../core/network-file.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { readFirstLayoutEnd } from "../../migrations/schema-2/backup-end.ts";
 import type { StateHash } from "../../state/fingerprints.ts";

@@ -12,7 +12,7 @@ import { badFormat } from "../../core/codec.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../core/errors.ts";
 import { formatKeyFile, type Identity, identityFromSeed } from "../../core/identity.ts";
-import { formatNetworkFile, parseNetworkFile } from "../../core/network.ts";
+import { formatNetworkFile, parseNetworkFile } from "../../core/network-file.ts";
 import type { Store } from "../../core/ports.ts";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
 import { removeTemporaryFiles, syncFolder, writeFileAtomic } from "../../host/files.ts";

@@ -4,7 +4,8 @@ import { escapeText, humanDuration, shortPeerId } from "../../cli/format.ts";
 import { parseCountOption } from "../../cli/options.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { unknownError } from "./proposer.ts";
-import type { CouncilView, RegisterView } from "./routes.ts";
+import type { CouncilView } from "./routes.ts";
+import type { RegisterView } from "./user-registers.ts";
 
 const defaultCouncil = "main";
 

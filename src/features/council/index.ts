@@ -14,7 +14,9 @@ import { LocalVoters } from "./local-voters.ts";
 import { councilPurpose } from "./protocol.ts";
 import { councilRoutes } from "./routes.ts";
 
-export const feature: Feature = {
+export type CouncilApi = { readonly councils: Councils; readonly leases: Leases };
+
+export const feature: Feature<CouncilApi> = {
   name: "council",
   start: (context) => {
     const { admission, clock, identity, random, state, store } = context;
@@ -36,6 +38,7 @@ export const feature: Feature = {
       nameOf: (peer) => context.members.name(peer) ?? peer,
     });
     return {
+      api: { councils, leases },
       routes: councilRoutes(context, councils, leases),
       status: () => ({ count: councils.all().length, problems: councils.problems() }),
       checks: async () => [checkMajorities(councils)],

@@ -10,8 +10,7 @@ import type { Council } from "./council.ts";
 import type { Councils } from "./councils.ts";
 import type { Leases } from "./leases.ts";
 import { councilLimits } from "./limits.ts";
-import type { Change, ProposalResult } from "./proposal.ts";
-import { type Register, registerKey } from "./register.ts";
+import { RegisterView, RegisterRequest, readRegister, writeRegister } from "./user-registers.ts";
 
 const Name = Type.String({ minLength: 1, maxLength: 128 });
 const Members = Type.Array(Name, {
@@ -41,35 +40,6 @@ export const CouncilView = Type.Object(
   { title: "Council" },
 );
 export type CouncilView = Static<typeof CouncilView>;
-
-const Value = Type.Union([Type.String({ maxLength: councilLimits.valueBytesMax }), Type.Null()], {
-  description: "text; null if it was deleted or never written",
-});
-const Version = Type.Integer({
-  minimum: 0,
-  description: "grows with each change, also after a deletion; 0 without a value",
-});
-
-export const RegisterView = Type.Object(
-  {
-    key: Type.String(),
-    value: Value,
-    version: Version,
-    ageMs: Type.Number({ description: "time since the value was written, at least" }),
-  },
-  { title: "CouncilRegister" },
-);
-export type RegisterView = Static<typeof RegisterView>;
-
-/** Without a condition, the value is written in any case. */
-const RegisterRequest = Type.Object(
-  {
-    value: Value,
-    ifVersion: Type.Optional(Version),
-    ifValue: Type.Optional(Value),
-  },
-  { title: "CouncilRegisterRequest", additionalProperties: false },
-);
 
 const lease = {
   name: Type.String(),
@@ -178,10 +148,7 @@ export function councilRoutes(
       }),
       response: { as: "json", schema: RegisterView },
       handle: async ({ params: { council, key }, query }) => {
-        const name = registerKey("key", key);
-        const found = councils.get(council);
-        const result = await (query.stale ? found.readStale(name) : found.proposer.read(name));
-        return jsonReply(registerView(key, result));
+        return jsonReply(await readRegister(councils.get(council), key, query.stale));
       },
     }),
     defineRoute("PUT /v1/councils/{council}/registers/{key}", {
@@ -189,21 +156,7 @@ export function councilRoutes(
       body: { as: "json", schema: RegisterRequest },
       response: { as: "json", schema: RegisterView },
       handle: async ({ params: { council, key }, body }) => {
-        const { value, ifVersion, ifValue } = body.value;
-        const change: Change = (current) => {
-          const isExpected =
-            (ifVersion === undefined || ifVersion === versionOf(current)) &&
-            (ifValue === undefined || ifValue === current.value);
-          return isExpected ? value : undefined;
-        };
-        const result = await councils.get(council).proposer.change(registerKey("key", key), change);
-        if (result.changedTo !== undefined) {
-          const version = value === null ? 0 : result.changedTo;
-          return jsonReply({ key, value, version, ageMs: 0 });
-        }
-        const version = versionOf(result.register);
-        const problem = version === 0 ? "no value" : `another value, in version ${version}`;
-        throw new CoterieError("CONFLICT", `${key} has ${problem}`);
+        return jsonReply(await writeRegister(councils.get(council), key, body.value));
       },
     }),
     defineRoute("GET /v1/councils/{council}/leases", {
@@ -240,16 +193,4 @@ export function councilRoutes(
       },
     }),
   ];
-}
-
-function registerView(
-  key: string,
-  { register, ageMs }: Pick<ProposalResult, "register" | "ageMs">,
-): RegisterView {
-  return { key, value: register.value, version: versionOf(register), ageMs };
-}
-
-/** Without a value, voters that have forgotten the register know no exact version. */
-function versionOf({ value, version }: Register): number {
-  return value === null ? 0 : version;
 }

@@ -2,120 +2,14 @@
  * User events: signed messages that applications send to whichever members are subscribed at the moment, as in Serf.
  * They are delivered at most once and never stored.
  */
-import { BoundedQueue } from "../../core/bounded-queue.ts";
-import { CoterieError } from "../../core/errors.ts";
-import type { PeerId, ValidationResult } from "../../core/ports.ts";
-import { TokenBucket, TokenBuckets } from "../../core/token-bucket.ts";
-import type { Roster } from "../../trust/roster.ts";
-import type { Feature, FeatureContext } from "../feature.ts";
-import { encodeUserEvent, eventsTopic, type UserEvent, verifyUserEvent } from "./event.ts";
-import { eventLimits } from "./limits.ts";
+import type { Feature } from "../feature.ts";
 import { eventRoutes } from "./routes.ts";
+import { UserEvents } from "./user-events.ts";
 
-export const feature: Feature = {
+export const feature: Feature<UserEvents> = {
   name: "events",
-  start: (context) => ({ routes: eventRoutes(new UserEvents(context)) }),
-};
-
-export class UserEvents {
-  readonly #context: EventsContext;
-  readonly #subscribers = new Set<(event: UserEvent) => void>();
-  readonly #published = new TokenBucket({
-    burst: eventLimits.publishBurst,
-    perSecond: eventLimits.publishPerSecond,
-  });
-  readonly #authors = new TokenBuckets({
-    burst: eventLimits.authorBurst,
-    perSecond: eventLimits.authorPerSecond,
-  });
-  readonly #peers = new TokenBuckets({
-    burst: eventLimits.peerBurst,
-    perSecond: eventLimits.peerPerSecond,
-  });
-
-  constructor(context: EventsContext) {
-    this.#context = context;
-    context.node.subscribe(eventsTopic(context.network.id), (data, from) => {
-      return this.#receive(data, from);
-    });
-  }
-
-  /**
-   * Resolves with the number of peers that the event was sent to. Subscribers on this node receive it too. Throws `OVERLOADED`
-   * for events that others would drop.
-   */
-  async publish(topic: string, data: Uint8Array): Promise<number> {
-    const { clock, identity, network, node, random } = this.#context;
-    if (!this.#published.take(clock.monotonicMs())) {
-      const { publishPerSecond } = eventLimits;
-      const message = `a node publishes at most ${publishPerSecond} events a second`;
-      throw new CoterieError("OVERLOADED", message, { hint: "publish fewer, larger events" });
-    }
-    const sentAtMs = clock.wallMs();
-    const salt = random.bytes(8);
-    const bytes = encodeUserEvent({ topic, data, sentAtMs }, network.id, identity, salt);
-    const peers = await node.publish(eventsTopic(network.id), bytes);
-    this.#deliver({ topic, author: identity.peer, sentAtMs, data });
-    return peers;
-  }
-
-  /** The events of one topic from now on. A slow reader misses those that exceed `eventLimits.queueMax`. */
-  async *subscribe(topic: string, signal: AbortSignal): AsyncGenerator<UserEvent, void> {
-    const queue = new BoundedQueue<UserEvent>(eventLimits.queueMax);
-    const receive = (event: UserEvent): void => {
-      if (event.topic !== topic || queue.put(event)) return;
-      this.#context.metrics.count("events.slow_subscriber");
-    };
-    this.#subscribers.add(receive);
-    try {
-      for (;;) yield await queue.take(signal);
-    } finally {
-      this.#subscribers.delete(receive);
-    }
-  }
-
-  #receive(data: Uint8Array, from: PeerId): ValidationResult {
-    const { admission, clock, log, metrics, network } = this.#context;
-    const nowMs = clock.monotonicMs();
-    if (!this.#peers.take(from, nowMs)) return this.#refuseFlood(from, "peer_over_rate");
-    const verified = verifyUserEvent(data, network.id, clock.wallMs());
-    if ("event" in verified) {
-      const { author } = verified.event;
-      if (!admission.roster.isMember(author)) return this.#ignore("no_member");
-      if (!this.#authors.take(author, nowMs)) {
-        // an honest node refuses to publish so much
-        return from === author
-          ? this.#refuseFlood(from, "author_over_rate")
-          : this.#ignore("author_over_rate");
-      }
-      this.#deliver(verified.event);
-      return "accept";
-    }
-    const { result, reason } = verified;
-    metrics.count(`events.${result}`);
-    log.debug("dropped an event", { from, reason });
-    return result;
-  }
-
-  #refuseFlood(from: PeerId, counter: string): ValidationResult {
-    const reason = "it sent far more events than it may";
-    this.#context.node.penalize(from, { code: "OVERLOADED", reason });
-    return this.#ignore(counter);
-  }
-
-  #ignore(counter: string): ValidationResult {
-    this.#context.metrics.count(`events.${counter}`);
-    return "ignore";
-  }
-
-  #deliver(event: UserEvent): void {
-    for (const receive of this.#subscribers) receive(event);
-  }
-}
-
-type EventsContext = Pick<
-  FeatureContext,
-  "clock" | "identity" | "log" | "metrics" | "network" | "node" | "random"
-> & {
-  readonly admission: { readonly roster: Pick<Roster, "isMember"> };
+  start: (context) => {
+    const api = new UserEvents(context);
+    return { api, routes: eventRoutes(api) };
+  },
 };

@@ -1,12 +1,11 @@
 import { type Static, Type } from "typebox";
-import { eventStream } from "../../api/reply.ts";
+import { eventStream, jsonReply } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
-import { jsonReply } from "../../api/reply.ts";
 import { decodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { topicProblem, type UserEvent } from "./event.ts";
 import { eventLimits } from "./limits.ts";
-import type { UserEvents } from "./index.ts";
+import type { UserEvents } from "./user-events.ts";
 
 export const EventMessage = Type.Object(
   {
@@ -51,13 +50,13 @@ export function eventRoutes(events: UserEvents) {
   ];
 }
 
-function topicParam({ topic }: { readonly topic: string }): string {
+export function topicParam({ topic }: { readonly topic: string }): string {
   const problem = topicProblem(topic);
   if (problem === undefined) return topic;
   throw new CoterieError("BAD_REQUEST", problem);
 }
 
-function eventMessage({ topic, author, sentAtMs, data }: UserEvent): EventMessage {
+export function eventMessage({ topic, author, sentAtMs, data }: UserEvent): EventMessage {
   const message = { topic, author, sentAt: sentAtMs };
   try {
     return { ...message, data: decodeUtf8(data) };

@@ -1,6 +1,6 @@
 /** Files and folders without names, for other features, such as the inputs and results of jobs. */
 import { CoterieError } from "../../core/errors.ts";
-import type { Content, ContentStore } from "../feature.ts";
+import type { Content, ContentStore } from "../content-store.ts";
 import { addPath } from "./add.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
 import { parseRootCid } from "./blocks/cid.ts";

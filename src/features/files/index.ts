@@ -4,13 +4,9 @@
  */
 import { toCoterieError } from "../../core/errors.ts";
 import { parseByteSize } from "../../core/units.ts";
-import {
-  type Feature,
-  type FeatureContext,
-  type Gauge,
-  type RunningFeature,
-  underWay,
-} from "../feature.ts";
+import type { ContentStore } from "../content-store.ts";
+import type { Feature, FeatureContext, Gauge, RunningFeature } from "../feature.ts";
+import { underWay } from "../reporting.ts";
 import { BlockStore } from "./blocks/block-store.ts";
 import { createContentStore, unavailableContent } from "./content.ts";
 import { checkCopies, copyProblems } from "./copy-problems.ts";
@@ -23,7 +19,7 @@ import { createShareState } from "./shares.ts";
 import { startTransfers } from "./transfer/transfer.ts";
 import { HashThread } from "./transfer/verify.ts";
 
-export const feature: Feature = {
+export const feature: Feature<ContentStore> = {
   name: "files",
   /** The daemon also runs without files: if the block store cannot be opened, their routes reply with the reason. */
   start: async (context) => {
@@ -38,8 +34,10 @@ export const feature: Feature = {
       const unavailable = (): never => {
         throw reason;
       };
+      const content = unavailableContent(reason);
       return {
-        content: unavailableContent(reason),
+        api: content,
+        content,
         routes: filesRoutes(unavailable),
         status: () => null,
       };
@@ -70,7 +68,7 @@ function fileGauges(
   ];
 }
 
-async function startFiles(context: FeatureContext): Promise<RunningFeature> {
+async function startFiles(context: FeatureContext): Promise<RunningFeature<ContentStore>> {
   const { identity, machine, members, clock, paths } = context;
   const settings = () => context.config().files;
   const blocks = await BlockStore.open({
@@ -115,8 +113,10 @@ async function startFiles(context: FeatureContext): Promise<RunningFeature> {
     repairedAt: (root: string) => replicator.repairedAt.get(root),
   };
   const files = new Files(filesDeps);
+  const content = createContentStore(filesDeps, files);
   return {
-    content: createContentStore(filesDeps, files),
+    api: content,
+    content,
     routes: filesRoutes(() => files),
     status: () => ({ ...blocks.usage(), problems: copyProblems(replicator.shortShares) }),
     checks: async () => [checkCopies(replicator.shortShares)],

@@ -5,7 +5,7 @@
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { exitCodes, toCoterieError } from "../../core/errors.ts";
-import type { Health } from "../admin/schema.ts";
+import type { Health } from "./schema.ts";
 
 export async function checkHealth(call: CommandContext): Promise<number> {
   const { out } = call;

@@ -6,7 +6,7 @@ import { readdir, readFile, rm, stat, statfs } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { toCoterieError } from "../../core/errors.ts";
-import { clockProblem } from "../../cli/clock-problem.ts";
+import { clockProblem } from "./clock-problem.ts";
 import { humanDuration, isoTime } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
 import {
@@ -16,14 +16,8 @@ import {
 } from "../../host/data-dir/data-dir.ts";
 import { errnoOf, fileError, othersMayRead, writeFileAtomic } from "../../host/files.ts";
 import { poolFullPrefix } from "../../host/net/channels/fair-pool.ts";
-import type { HealthProblem, Status } from "../admin/schema.ts";
-
-export type DoctorCheckResult = {
-  readonly name: string;
-  readonly verdict: "ok" | "warn" | "fail" | "skip";
-  readonly detail: string;
-  readonly remedy: string | null;
-};
+import type { HealthProblem, Status } from "./schema.ts";
+import type { DoctorCheckResult } from "../feature.ts";
 
 /** What only the running daemon knows. */
 export type DaemonDiagnostics = {

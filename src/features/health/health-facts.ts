@@ -3,7 +3,7 @@ import { limits } from "../../core/limits.ts";
 import type { FeatureContext, Gauge } from "../feature.ts";
 import { type HealthFacts, judgeHealth } from "./health.ts";
 import { quotaProblems } from "./quota.ts";
-import type { HealthProblem } from "../admin/schema.ts";
+import type { HealthProblem } from "./schema.ts";
 
 export function healthFacts(context: FeatureContext): HealthFacts {
   const { node } = context;

@@ -6,12 +6,12 @@
  * Members agree if the last reconciliation session brought them in sync. A member that is alive but not a neighbour is not
  * claimed to agree.
  */
-import { clockProblem } from "../../cli/clock-problem.ts";
+import { clockProblem } from "./clock-problem.ts";
 import { humanDuration, plural, shortPeerId } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { MemberStatus } from "../../membership/effects.ts";
-import type { Health, HealthProblem } from "../admin/schema.ts";
+import type { Health, HealthProblem } from "./schema.ts";
 
 /** What is known about another member. */
 export type OtherMember = {

@@ -1,6 +1,6 @@
 /** `coterie status`: what the daemon is doing, on a page of 80 columns and 24 lines (one is left for the prompt). */
 import { checkHealth } from "./check-command.ts";
-import type { Health, Status } from "../admin/schema.ts";
+import type { Health, Status } from "./schema.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import {

@@ -2,11 +2,14 @@
  * Where the events of a hook come from. A reader waits for events and returns them again until they are confirmed, in their latest
  * state: so a command that failed gets what is true when it is tried again.
  */
-import { eventParser } from "../../api/client/events.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { defaultNamespace } from "../../core/ids.ts";
 import { currentCursor, watchKeys } from "../../crdt/watch.ts";
-import { callRoute, type FeatureContext } from "../feature.ts";
+import { feature as eventsFeature } from "../events/index.ts";
+import { eventMessage, topicParam } from "../events/routes.ts";
+import { apiOf, type FeatureContext } from "../feature.ts";
+import { healthFacts } from "../health/health-facts.ts";
+import { judgeHealth } from "../health/health.ts";
 import { hookLimits } from "./limits.ts";
 import { MemberReader } from "./member-reader.ts";
 import type { HookSettings } from "./routes.ts";
@@ -99,13 +102,11 @@ class HealthReader implements EventReader {
     const { clock } = this.#context;
     let sinceMs = clock.monotonicMs();
     for (;;) {
-      const reply = await callRoute(this.#context, "GET /v1/health", { signal });
-      if (reply.kind !== "json") throw new Error("the health is not JSON");
-      const { healthy } = JSON.parse(reply.text) as { healthy: boolean };
+      const health = judgeHealth(healthFacts(this.#context));
       const nowMs = clock.monotonicMs();
-      if (String(healthy) === this.position) sinceMs = nowMs;
+      if (String(health.healthy) === this.position) sinceMs = nowMs;
       else if (nowMs - sinceMs >= hookLimits.healthLastsMs) {
-        return [`{"event":"health-changed",${reply.text.slice(1)}`];
+        return [JSON.stringify({ event: "health-changed", ...health })];
       }
       await clock.sleep(hookLimits.healthCheckMs, signal);
     }
@@ -144,10 +145,8 @@ class TopicReader implements EventReader {
   }
 
   async *#subscribe(signal: AbortSignal): AsyncGenerator<object, void> {
-    const params = { topic: this.#topic };
-    const reply = await callRoute(this.#context, "GET /v1/events/{topic}", { params, signal });
-    if (reply.kind !== "stream") throw new Error("the events are no stream");
-    const parse = eventParser();
-    for await (const chunk of reply.chunks) yield* parse(Buffer.from(chunk)) as Iterable<object>;
+    const topic = topicParam({ topic: this.#topic });
+    for await (const event of apiOf(this.#context, eventsFeature).subscribe(topic, signal))
+      yield eventMessage(event);
   }
 }

@@ -1,10 +1,12 @@
 /** Hooks: commands that this node runs when a key, a member, its health or a topic has an event. */
+import { feature as events } from "../events/index.ts";
 import type { Feature, Gauge } from "../feature.ts";
 import { Hooks } from "./hooks.ts";
 import { hookRoutes } from "./routes.ts";
 
 export const feature: Feature = {
   name: "hooks",
+  needs: [events],
   async start(context) {
     const hooks = new Hooks(context);
     await hooks.start();

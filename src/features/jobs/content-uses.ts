@@ -1,5 +1,5 @@
 import type { Clock } from "../../core/ports.ts";
-import type { Content, ContentStore } from "../feature.ts";
+import type { Content, ContentStore } from "../content-store.ts";
 import type { Outcome } from "./protocol.ts";
 
 type Stored = Pick<Content, "cid">;

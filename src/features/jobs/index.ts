@@ -5,14 +5,17 @@
 import { mkdir } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
 import { toCoterieError } from "../../core/errors.ts";
+import { feature as council } from "../council/index.ts";
 import {
   type DoctorCheckResult,
   type Feature,
   type FeatureContext,
   type Gauge,
   type RunningFeature,
-  underWay,
+  apiOf,
 } from "../feature.ts";
+import { feature as files } from "../files/index.ts";
+import { underWay } from "../reporting.ts";
 import { ContentUses } from "./content-uses.ts";
 import { createProcessExecutor } from "./executors/process.ts";
 import { createSlurmExecutor } from "./executors/slurm.ts";
@@ -29,12 +32,11 @@ import { WorkerLease } from "./worker/worker-lease.ts";
 import { serveSubmitters } from "./worker/worker-server.ts";
 import { Workplace } from "./worker/workplace.ts";
 
-export const feature: Feature = { name: "jobs", start };
+export const feature: Feature = { name: "jobs", needs: [council, files], start };
 
 async function start(context: FeatureContext): Promise<RunningFeature> {
-  const { clock, daemon, log, machine, paths } = context;
-  const content = [...daemon.features().values()].find((other) => other.content)?.content;
-  if (content === undefined) return {}; // started without shared files, as in tests of other features
+  const { clock, log, machine, paths } = context;
+  const content = apiOf(context, files);
   const uses = new ContentUses(clock, content);
   const rows = new RowWriter(context);
   const lenders = new Lenders(context);

@@ -14,7 +14,7 @@ import { choiceOption, collectOption } from "../../cli/options.ts";
 import type { Output } from "../../cli/output.ts";
 import type { Column, Style } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { formatTags, parseTag, type Tags } from "../../core/names.ts";
+import { formatTags, parseTag, type Tags } from "../../core/tags.ts";
 import { statusText } from "../../core/status-text.ts";
 import type { Client } from "../../client/client.ts";
 import type { Member, MembersQuery, Peer } from "./routes.ts";

@@ -8,7 +8,8 @@ import { toHex } from "../../core/hex.ts";
 import { identityFromSeed } from "../../core/identity.ts";
 import { peerIdOf } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
-import { encodeTicket, invitationSecretBytes } from "../../core/network.ts";
+import { invitationSecretBytes } from "../../core/network.ts";
+import { encodeTicket } from "../../core/ticket.ts";
 import { usesOf } from "../../trust/invitation.ts";
 import {
   type Invitation,

@@ -5,7 +5,7 @@ import { humanDuration, isoTime } from "../../cli/format.ts";
 import { collectOption, parseCountOption, parseDurationOption } from "../../cli/options.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { formatTags } from "../../core/names.ts";
+import { formatTags } from "../../core/tags.ts";
 import type { InvitationInfo } from "./invitations.ts";
 
 export function inviteCommand(command: Command): void {

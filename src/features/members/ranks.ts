@@ -7,7 +7,7 @@ import { bytesKey } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { isPeerId, peerIdOf, publicKeyOf, systemNamespaces } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
-import type { Tags } from "../../core/names.ts";
+import type { Tags } from "../../core/tags.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { timestampAt } from "../../state/hybrid-clock.ts";
 import { keysWrittenSince } from "../../state/recent-writes.ts";

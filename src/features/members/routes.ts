@@ -1,12 +1,11 @@
 import { type Static, Type } from "typebox";
-import { eventStream } from "../../api/reply.ts";
+import { eventStream, jsonReply } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
-import { jsonReply } from "../../api/reply.ts";
 import { Ok, RankName } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
 import { limits } from "../../core/limits.ts";
-import { hasTag } from "../../core/names.ts";
+import { hasTag } from "../../core/tags.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { ConnectedPeer } from "../../host/net/types.ts";
 import type { FeatureContext } from "../feature.ts";

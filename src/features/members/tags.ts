@@ -1,5 +1,5 @@
 import { CoterieError } from "../../core/errors.ts";
-import { parseTag, type Tags } from "../../core/names.ts";
+import { parseTag, type Tags } from "../../core/tags.ts";
 
 /** Parses texts like `role=editor`. Throws `BAD_REQUEST`. */
 export function parseTags(texts: readonly string[]): Tags {

@@ -4,7 +4,8 @@
  */
 import { LocalPort } from "../../api/local-port.ts";
 import { parseIpEndpoint } from "../../config/ip-endpoint.ts";
-import { checkPort, type Feature } from "../feature.ts";
+import type { Feature } from "../feature.ts";
+import { checkPort } from "../reporting.ts";
 import { collectMetrics } from "./collect.ts";
 import { createMetricsServer } from "./listener.ts";
 import { metricsRoutes } from "./routes.ts";

@@ -1,10 +1,12 @@
 /** Schedules: commands that this node runs at certain times. With a council, each time on one machine only. */
+import { feature as council } from "../council/index.ts";
 import type { Feature, Gauge } from "../feature.ts";
 import { scheduleRoutes } from "./routes.ts";
 import { Schedules } from "./schedules.ts";
 
 export const feature: Feature = {
   name: "schedules",
+  needs: [council],
   async start(context) {
     const schedules = new Schedules(context);
     await schedules.start();

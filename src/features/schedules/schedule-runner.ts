@@ -3,7 +3,9 @@ import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { Semaphore } from "../../core/semaphore.ts";
 import { runLoggedCommand } from "../../host/process/logged-command.ts";
 import { metaKey } from "../../state/tables.ts";
-import { callJsonRoute, type FeatureContext } from "../feature.ts";
+import { feature as councilFeature } from "../council/index.ts";
+import { readRegister, writeRegister } from "../council/user-registers.ts";
+import { apiOf, type FeatureContext } from "../feature.ts";
 import { addClaim, type Claims } from "./claims.ts";
 import { type ClaimRegister, claimTick } from "./council-claims.ts";
 import { scheduleLimits } from "./limits.ts";
@@ -185,14 +187,11 @@ export class ScheduleRunner {
 
 /** The register can also be read with `coterie cas get`. */
 function councilRegister(context: FeatureContext, council: string, key: string): ClaimRegister {
-  type Read = Awaited<ReturnType<ClaimRegister["read"]>>;
-  const call = (method: "GET" | "PUT", json?: object) => {
-    const route = `${method} /v1/councils/{council}/registers/{key}`;
-    return callJsonRoute<Read>(context, route, { params: { council, key }, json });
-  };
+  const find = () => apiOf(context, councilFeature).councils.get(council);
   return {
-    read: () => call("GET"),
-    write: async (value, ifVersion) => void (await call("PUT", { value, ifVersion })),
+    read: async () => readRegister(find(), key),
+    write: async (value, ifVersion) =>
+      void (await writeRegister(find(), key, { value, ifVersion })),
   };
 }
 

@@ -2,7 +2,8 @@
  * Services: programs on members' machines that other members reach by name. A provider exposes a service; clients forward a
  * local port to it, or open it in a browser through the gateway. Connections travel through tunnels between the two members.
  */
-import { type Feature, underWay } from "../feature.ts";
+import type { Feature } from "../feature.ts";
+import { underWay } from "../reporting.ts";
 import { serviceRoutes } from "./routes.ts";
 import { Services } from "./services.ts";
 import { servicesSummary } from "./status.ts";

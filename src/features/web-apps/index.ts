@@ -4,7 +4,8 @@
  */
 import { parseIpEndpoint } from "../../config/ip-endpoint.ts";
 import { toCoterieError } from "../../core/errors.ts";
-import { checkPort, type DoctorCheckResult, type Feature } from "../feature.ts";
+import type { DoctorCheckResult, Feature } from "../feature.ts";
+import { checkPort } from "../reporting.ts";
 import { tokenRoutes } from "./routes.ts";
 import { WebServer } from "./server.ts";
 import { Tokens } from "./tokens.ts";

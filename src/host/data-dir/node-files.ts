@@ -9,13 +9,13 @@ import {
   type KeyKind,
   parseKeyFile,
 } from "../../core/identity.ts";
+import type { NetworkOrigin } from "../../core/network.ts";
 import {
   formatNetworkFile,
-  isTicketAddress,
-  type NetworkOrigin,
   type NetworkRecord,
   parseNetworkFile,
-} from "../../core/network.ts";
+} from "../../core/network-file.ts";
+import { isTicketAddress } from "../../core/ticket.ts";
 import { hostLimits } from "../limits.ts";
 import type { DataDirPaths } from "./data-dir.ts";
 import { createFileAtomic, writeFileAtomic } from "../files.ts";

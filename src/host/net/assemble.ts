@@ -13,15 +13,11 @@ import { Dialer, DialLimiter } from "./connections/dialer.ts";
 import { DhtDiscovery, MdnsDiscovery } from "./discovery/discovery.ts";
 import { InjectedFaults, TrafficShaper } from "./faults/fault-injection.ts";
 import { InterruptionMonitor } from "./connections/interruption-monitor.ts";
-import { ConnectionMaintenance, ConnectionMonitor } from "./connections/keep-alive.ts";
+import { ConnectionMonitor } from "./connections/keep-alive.ts";
+import { ConnectionMaintenance } from "./connections/maintenance.ts";
 import { KnownAddresses } from "./discovery/known-addresses.ts";
-import { createLibp2pNode } from "./libp2p/libp2p.ts";
-import {
-  probeProtocol,
-  ProtocolStreams,
-  pullProtocol,
-  syncProtocol,
-} from "./channels/protocols.ts";
+import { createLibp2pNode, probeProtocol, pullProtocol, syncProtocol } from "./libp2p/libp2p.ts";
+import { ProtocolStreams } from "./channels/protocols.ts";
 import { Libp2pPubSub } from "./libp2p/pubsub.ts";
 import { netLimits } from "./limits.ts";
 import { PortMapping } from "./nat/port-mapping.ts";

@@ -14,11 +14,11 @@ import type {
 import { bareAddress, parseAddress, portOf, relayIn } from "./addresses.ts";
 import { createNetComponents, dropConnections, type NetComponents } from "./assemble.ts";
 import { pingConnection } from "./connections/keep-alive.ts";
-import { settledConnection, syncProtocol, syncVersionOf } from "./channels/protocols.ts";
+import { settledConnection } from "./channels/protocols.ts";
+import { syncProtocol, syncVersionOf, type Libp2pNode } from "./libp2p/libp2p.ts";
 import { type PeerHandler, socketTraffic, type Traffic } from "./connections/connections.ts";
 import { mostSpecificError } from "./connections/dialer.ts";
 import { ticketAddresses } from "./discovery/known-addresses.ts";
-import type { Libp2pNode } from "./libp2p/libp2p.ts";
 import { netLimits } from "./limits.ts";
 import type { ConnectedPeer, LinkShape, NetDeps, RunningNet } from "./types.ts";
 

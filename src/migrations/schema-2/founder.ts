@@ -5,13 +5,9 @@ import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { fromHex } from "../../core/hex.ts";
 import { formatKeyFile, identityFromSeed, parseKeyFile } from "../../core/identity.ts";
 import { publicKeyOf } from "../../core/ids.ts";
-import { validTags } from "../../core/names.ts";
-import {
-  formatNetworkFile,
-  networkIdOf,
-  parseNetworkFile,
-  parseObject,
-} from "../../core/network.ts";
+import { validTags } from "../../core/tags.ts";
+import { networkIdOf } from "../../core/network.ts";
+import { formatNetworkFile, parseNetworkFile, parseObject } from "../../core/network-file.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { systemClock } from "../../host/system.ts";
 import { decodeMetadata, memberKey } from "../../membership/metadata.ts";

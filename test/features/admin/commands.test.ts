@@ -8,6 +8,7 @@ import * as admin from "../../../src/features/admin/schema.ts";
 import * as schema from "../../../src/api/schema.ts";
 import { type Io, printError } from "../../../src/cli/output.ts";
 import { CoterieError, type ErrorCode, errorCodes } from "../../../src/core/errors.ts";
+import { Status, Doctor, Health } from "../../../src/features/health/schema.ts";
 import { KvItem, KvList } from "../../../src/features/kv/routes.ts";
 import { type Fake, run, startFake, temporaryFolder } from "../../support/cli-process.ts";
 import { runOnTerminal, runPiped } from "../../support/cli-terminal.ts";
@@ -36,8 +37,8 @@ function expectShape(shape: TSchema, json: string): void {
 
 describe("--json prints one document of the API's shape", () => {
   test.each<[string, TSchema]>([
-    ["status", admin.Status],
-    ["doctor", admin.Doctor],
+    ["status", Status],
+    ["doctor", Doctor],
     ["config show", admin.ConfigView],
     ["config get node.name", admin.ConfigItemView],
     ["config reload", admin.ConfigReload],
@@ -102,7 +103,7 @@ describe("status --check", () => {
     using empty = temporaryFolder();
     const { code, out } = await run(["status", "--check", "--json"], { dataDir: empty.path });
     expect(code).toBe(1);
-    expectShape(admin.Health, out);
+    expectShape(Health, out);
     expect(JSON.parse(out)).toMatchObject({ healthy: false });
   });
 });
@@ -128,7 +129,7 @@ describe("doctor", () => {
     using empty = temporaryFolder();
     const { code, out } = await run(["doctor", "--json", "--data-dir", empty.path]);
     expect(code).toBe(1);
-    expectShape(admin.Doctor, out);
+    expectShape(Doctor, out);
     expect(out).toContain(`run: coterie --data-dir ${empty.path} up`);
   });
 });

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { exitCodes } from "../../../src/core/errors.ts";
-import { encodeTicket } from "../../../src/core/network.ts";
+import { encodeTicket } from "../../../src/core/ticket.ts";
 import { backupRecords } from "../../../src/features/backup/records.ts";
 import { setPassphrase } from "../../../src/host/data-dir/passphrase.ts";
 import { systemClock } from "../../../src/host/system.ts";

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSy
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { toHex } from "../../../src/core/hex.ts";
-import { encodeTicket } from "../../../src/core/network.ts";
+import { encodeTicket } from "../../../src/core/ticket.ts";
 import { restoreBackup, verifyBackup } from "../../../src/features/backup/restore.ts";
 import { acquireLock } from "../../../src/host/data-dir/lock.ts";
 import { systemClock } from "../../../src/host/system.ts";

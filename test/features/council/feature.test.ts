@@ -6,7 +6,7 @@ import type { Clock } from "../../../src/core/ports.ts";
 import { feature } from "../../../src/features/council/index.ts";
 import { councilLimits } from "../../../src/features/council/limits.ts";
 import type { CouncilView } from "../../../src/features/council/routes.ts";
-import { callJsonRoute, callRoute, type RunningFeature } from "../../../src/features/feature.ts";
+import type { RunningFeature } from "../../../src/features/feature.ts";
 import type { RunningNet } from "../../../src/host/net/types.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { multiValueWrite } from "../../../src/crdt/multi-value.ts";
@@ -28,19 +28,16 @@ async function startCouncils(before: readonly string[] = [], net: Partial<Runnin
   };
   for (const text of before) await put(text);
   running.set("council", await feature.start(context));
-  const call = (name: string, params: Record<string, string>, json: object): Promise<unknown> =>
-    callRoute(context, name, { params, json, signal: new AbortController().signal });
+  const call = async (name: string, params: Record<string, string> = {}, value: object = {}) => {
+    const route = running.get("council")!.routes!.find((each) => each.name === name)!;
+    const { signal } = new AbortController();
+    const reply = await route.handle({ params, query: {}, body: { value }, headers: {}, signal });
+    return reply.kind === "json" && JSON.parse(reply.text);
+  };
   return {
     call,
     context,
-    view: async () => {
-      const reply = await callJsonRoute<{ councils: CouncilView[] }>(
-        context,
-        "GET /v1/councils",
-        {},
-      );
-      return reply.councils;
-    },
+    view: async (): Promise<CouncilView[]> => (await call("GET /v1/councils")).councils,
     peer: context.identity.peer,
     put,
     status: () => running.get("council")?.status?.(),

@@ -7,7 +7,7 @@ import {
   type UserEvent,
 } from "../../../src/features/events/event.ts";
 import { eventLimits } from "../../../src/features/events/limits.ts";
-import { UserEvents } from "../../../src/features/events/index.ts";
+import { UserEvents } from "../../../src/features/events/user-events.ts";
 import { EventMessage } from "../../../src/features/events/routes.ts";
 import { testWriter } from "../../state/fixture.ts";
 import { type Fixture, startFixture } from "../../support/api-server.ts";

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { Health } from "../../../src/features/admin/schema.ts";
+import { Health } from "../../../src/features/health/schema.ts";
 import { startFixture } from "../../support/api-server.ts";
 import { expectSchema } from "../../support/schema-check.ts";
 

@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { expect, test } from "vitest";
-import type { ContentStore } from "../../../src/features/feature.ts";
+import type { ContentStore } from "../../../src/features/content-store.ts";
 import { InputCache } from "../../../src/features/jobs/worker/input-cache.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 

@@ -5,7 +5,7 @@
 import { CoterieError } from "../../../src/core/errors.ts";
 import { toHex } from "../../../src/core/hex.ts";
 import type { BulkChannel, BulkHandler, PeerId } from "../../../src/core/ports.ts";
-import type { ContentStore } from "../../../src/features/feature.ts";
+import type { ContentStore } from "../../../src/features/content-store.ts";
 import { ContentUses } from "../../../src/features/jobs/content-uses.ts";
 import type { Job } from "../../../src/features/jobs/submitter/job.ts";
 import { Jobs, type JobsDeps } from "../../../src/features/jobs/submitter/jobs.ts";
@@ -47,9 +47,8 @@ export class JobNetwork {
   readonly failing: number;
   /** Why nobody knows whether a lost worker still runs its jobs. */
   councilError = new CoterieError("NOT_FOUND", "there is no council");
-  readonly leases = {
-    name: "GET /v1/councils/{council}/leases",
-    handle: () => {
+  readonly councils = {
+    get: () => {
       throw this.councilError;
     },
   };
@@ -219,7 +218,10 @@ export class Member {
       },
       members: { isPresent: () => true, status: (peer: PeerId) => this.#statusOf(peer) },
       lenders: { list: () => this.#network.members.map((member) => member.peer) },
-      daemon: { features: () => new Map([["council", { routes: [this.#network.leases] }]]) },
+      daemon: {
+        features: () =>
+          new Map([["council", { api: { councils: this.#network.councils, leases: {} } }]]),
+      },
       admission: { roster: { tagsOf: () => ({}) } },
     } as unknown as Omit<JobsDeps, "localWorker">;
     const settings = {

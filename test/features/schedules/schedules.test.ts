@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { Clock } from "../../../src/core/ports.ts";
-import { callRoute, type Feature, type RunningFeature } from "../../../src/features/feature.ts";
+import { apiOf, type Feature, type RunningFeature } from "../../../src/features/feature.ts";
 import { feature as council } from "../../../src/features/council/index.ts";
 import { scheduleLimits } from "../../../src/features/schedules/limits.ts";
 import type { ScheduleSettings } from "../../../src/features/schedules/routes.ts";
@@ -114,11 +114,7 @@ test("a council decides about each tick, and without one nothing runs", async ()
     expect.stringMatching(/^schedule often: .* did not run: there is no council named "main"$/),
   ]);
   expect(ticks()).toEqual([]);
-  await callRoute(context, "POST /v1/councils/{council}", {
-    params: { council: "main" },
-    json: { voters: [context.identity.peer] },
-    signal: new AbortController().signal,
-  });
+  await apiOf(context, council).councils.create("main", [context.identity.peer], false);
   await until(() => ticks().length >= 3);
   expectConsecutive(ticks());
   await until(() => scene.schedules.problems.length === 0);

@@ -3,7 +3,7 @@ import type { Client } from "../../../src/client/client.ts";
 import { dataTypes } from "../../../testnet/model/snapshot.ts";
 import { Workload } from "../../../testnet/model/workload.ts";
 import { seededRandom } from "../../../testnet/faults/random-faults.ts";
-import { type LiveNode, LiveTestnet } from "../../../testnet/record/testnet.ts";
+import { type LiveNode, LiveTestnet } from "../../../testnet/processes/nodes.ts";
 
 /** Takes every write and shows none, or answers no write. */
 function forgetfulNode(answers: boolean): LiveNode {

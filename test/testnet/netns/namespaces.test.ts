@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { waitForConvergence, waitUntil } from "../../../testnet/checkers/convergence.ts";
+import { waitForConvergence } from "../../../testnet/checkers/convergence.ts";
+import { waitUntil } from "../../../testnet/wait.ts";
 import { faultsForNode } from "../../../testnet/faults/faults.ts";
 import { nftScript } from "../../../testnet/netns/firewall.ts";
 import { isRunning } from "../../../testnet/processes/process.ts";

@@ -2,7 +2,8 @@
 import { encodeJsonLine } from "../../../api/json-lines.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { BulkChannel } from "../../../core/ports.ts";
-import type { ContentStore, FeatureContext } from "../../feature.ts";
+import type { FeatureContext } from "../../feature.ts";
+import type { ContentStore } from "../../content-store.ts";
 import type { Attempt } from "./job.ts";
 import type { Jobs } from "./jobs.ts";
 import { jobLimits } from "../limits.ts";

@@ -4,7 +4,7 @@ import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { raceSignal } from "../../../core/concurrency.ts";
 import type { PeerId } from "../../../core/ports.ts";
-import type { ContentStore } from "../../feature.ts";
+import type { ContentStore } from "../../content-store.ts";
 import { roomOnDisk } from "../executors/usage.ts";
 import type { JobSpec } from "../protocol.ts";
 

@@ -4,6 +4,7 @@
  * may run twice at the same time.
  */
 import { toCoterieError } from "../../../core/errors.ts";
+import { feature as councilFeature } from "../../council/index.ts";
 import {
   type HeldLease,
   keepLease,
@@ -12,11 +13,10 @@ import {
 } from "../../council/lease-holder.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { msWithSleep } from "../../../host/system.ts";
-import { callJsonRoute, type FeatureContext } from "../../feature.ts";
+import { apiOf, type FeatureContext } from "../../feature.ts";
 import { jobLimits } from "../limits.ts";
 
 const council = "main";
-const leaseRoute = "/v1/councils/{council}/leases/{name}";
 
 type LeaseContext = Pick<FeatureContext, "clock" | "daemon" | "log" | "net">;
 
@@ -84,8 +84,7 @@ export class WorkerLease {
     await keepLease(deps, lease, end, AbortSignal.any([signal, released]));
     this.#acquired = undefined;
     if (signal.aborted) return;
-    const query = { token: lease.token };
-    await this.#call("DELETE", { query }).catch((error: unknown) => {
+    await this.#release(lease.token).catch((error: unknown) => {
       const { message: reason } = toCoterieError(error);
       this.#context.log.debug("the lease for jobs ends by itself", { reason });
     });
@@ -96,24 +95,20 @@ export class WorkerLease {
   }
 
   #leaseDeps(): LeaseHolderDeps {
-    const { clock } = this.#context;
+    const { clock, net } = this.#context;
+    const { councils, leases } = apiOf(this.#context, councilFeature);
+    const name = leaseName(net.self);
     return {
       nowMs: msWithSleep,
       sleep: (delayMs, signal) => clock.sleep(delayMs, signal),
-      acquire: () => this.#call("PUT", { json: { ttlMs: jobLimits.leaseMs } }),
-      renew: (token) => this.#call("PUT", { json: { token } }),
+      acquire: async () => leases.acquire(councils.get(council), name, jobLimits.leaseMs),
+      renew: async (token) => leases.renew(councils.get(council), name, token),
     };
   }
 
-  #call(method: "PUT" | "DELETE", given: { readonly json?: object; readonly query?: object }) {
-    const params = { council, name: leaseName(this.#context.net.self) };
-    const { signal } = this.#stopping;
-    const route = `${method} ${leaseRoute}`;
-    return callJsonRoute<Omit<HeldLease, "sinceMs">>(this.#context, route, {
-      params,
-      signal,
-      ...given,
-    });
+  async #release(token: string): Promise<void> {
+    const { councils, leases } = apiOf(this.#context, councilFeature);
+    await leases.release(councils.get(council), leaseName(this.#context.net.self), token);
   }
 }
 
@@ -122,11 +117,10 @@ export async function whyMayStillRun(
   context: Pick<FeatureContext, "daemon">,
   peer: PeerId,
 ): Promise<string | undefined> {
-  type Leases = { readonly leases: readonly { readonly name: string; readonly leftMs: number }[] };
-  const route = "GET /v1/councils/{council}/leases";
   try {
-    const { leases } = await callJsonRoute<Leases>(context, route, { params: { council } });
-    const isHeld = leases.some(({ leftMs, name }) => name === leaseName(peer) && leftMs > 0);
+    const { councils, leases } = apiOf(context, councilFeature);
+    const found = await leases.list(councils.get(council));
+    const isHeld = found.some(({ leftMs, name }) => name === leaseName(peer) && leftMs > 0);
     return isHeld ? "may still run it, until its lease ends" : undefined;
   } catch (error) {
     const { code, message } = toCoterieError(error);

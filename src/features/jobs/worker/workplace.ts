@@ -6,7 +6,7 @@ import { mkdir, open, readdir, readFile, rm, stat, symlink } from "node:fs/promi
 import { join } from "node:path";
 import { type ErrorCode, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId } from "../../../core/ports.ts";
-import type { Content, ContentStore } from "../../feature.ts";
+import type { Content, ContentStore } from "../../content-store.ts";
 import type { Executor, ExecutorReport, JobExit, JobToRun } from "../executors/executor.ts";
 import { removeJobFolder } from "../executors/job-folder.ts";
 import { InputCache } from "./input-cache.ts";

@@ -7,21 +7,6 @@ import { netLimits } from "../limits.ts";
 import { StreamChannel, type StreamChannelDeps } from "./frame-stream.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 
-export const syncProtocol = "/coterie/sync/1.0.0";
-export const pullProtocol = "/coterie/pull/1.0.0";
-export const probeProtocol = "/coterie/probe/1.0.0";
-
-/**
- * The version of the sync protocol among the protocols that a peer speaks. This node's own if the peer speaks it too;
- * undefined if it speaks none.
- */
-export function syncVersionOf(protocols: readonly string[]): string | undefined {
-  const versions = protocols.flatMap(
-    (id) => /^\/coterie\/sync\/([\w.-]{1,16})$/.exec(id)?.[1] ?? [],
-  );
-  return versions.find((version) => syncProtocol.endsWith(`/${version}`)) ?? versions[0];
-}
-
 const settledAfterMs = 500;
 
 type ProtocolStreamsDeps = StreamChannelDeps & {

@@ -10,8 +10,7 @@ import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Log, PeerId } from "../../../core/ports.ts";
 import { bareAddress, ipOf } from "../addresses.ts";
-import type { Libp2pNode } from "../libp2p/libp2p.ts";
-import { syncVersionOf } from "../channels/protocols.ts";
+import { type Libp2pNode, syncVersionOf } from "../libp2p/libp2p.ts";
 
 export type PeerHandler = (peer: PeerId, up: boolean) => void;
 type IdentifiedHandler = (connection: Connection) => void;

@@ -17,7 +17,8 @@ import { TokenBucket } from "../../../core/token-bucket.ts";
 import { bareAddress, dialableAddress } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
 import type { ConnectedPeers } from "./connections.ts";
-import { gateRefusedPrefix, handshakeRefusedMessage } from "../libp2p/encryption.ts";
+import { handshakeRefusedMessage } from "../libp2p/encryption.ts";
+import { gateRefusedPrefix } from "../libp2p/gate.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 
 /** Long enough for the retries of one dial. */

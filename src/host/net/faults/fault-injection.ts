@@ -3,12 +3,10 @@
  * directions. A link can also be shaped: delayed, slowed, stalled or reset. Only received bytes are shaped, so the two directions of
  * a link are independent.
  */
-import type { MultiaddrConnection, Transport, Upgrader } from "@libp2p/interface";
 import { CoterieError } from "../../../core/errors.ts";
 import { isPeerId } from "../../../core/ids.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import {
-  type RawConnection,
   type Shapeable,
   ShapedConnection,
   type ShapedConnectionDeps,
@@ -100,37 +98,4 @@ export class TrafficShaper {
   #shape({ shaped, peer }: ShapedEntry): void {
     shaped.setShape(peer === undefined ? undefined : this.#shapes.get(peer));
   }
-}
-
-/** A transport with every connection under the control of the shaper, if there is one. */
-export function shapedTransport<Components>(
-  makeTransport: (components: Components) => Transport,
-  shaper: TrafficShaper | undefined,
-): (components: Components) => Transport {
-  if (shaper === undefined) return makeTransport;
-  return (components) => {
-    const transport = makeTransport(components);
-    const dial = transport.dial.bind(transport);
-    const createListener = transport.createListener.bind(transport);
-    transport.dial = (address, options) =>
-      dial(address, { ...options, upgrader: shapingUpgrader(options.upgrader, shaper) });
-    transport.createListener = (options) =>
-      createListener({ ...options, upgrader: shapingUpgrader(options.upgrader, shaper) });
-    return transport;
-  };
-}
-
-function shapingUpgrader(upgrader: Upgrader, shaper: TrafficShaper): Upgrader {
-  const adopt = <Method extends "upgradeInbound" | "upgradeOutbound">(method: Method) =>
-    ((connection: MultiaddrConnection, options: never) => {
-      shaper.adopt(connection as RawConnection);
-      return upgrader[method](connection, options);
-    }) as Upgrader[Method];
-  return {
-    createInboundAbortSignal: (signal) => upgrader.createInboundAbortSignal(signal),
-    getConnectionEncrypters: () => upgrader.getConnectionEncrypters(),
-    getStreamMuxers: () => upgrader.getStreamMuxers(),
-    upgradeInbound: adopt("upgradeInbound"),
-    upgradeOutbound: adopt("upgradeOutbound"),
-  };
 }

@@ -3,24 +3,13 @@
  * stay in the socket buffers, which the sender notices as it would in a real network: at most `netLimits.linkBufferBytesMax` and
  * one read are buffered here.
  */
-import type { MultiaddrConnection } from "@libp2p/interface";
 import type { Clock, Random } from "../../../core/ports.ts";
+import { interceptReads, type Reads } from "../libp2p/patches/intercept-reads.ts";
 import { netLimits } from "../limits.ts";
 import type { LinkShape } from "../types.ts";
 
-/** libp2p's TCP connection with members that its interface does not declare; a test checks them. */
-export type RawConnection = MultiaddrConnection & {
-  onData(data: Uint8Array): void;
-  onTransportClosed(error?: Error): void;
-  sendPause(): void;
-  sendResume(): void;
-};
-
 /** The members that shaping needs; sockets of the bulk transport have them too. */
-export type Shapeable = Pick<
-  RawConnection,
-  "onData" | "onTransportClosed" | "sendPause" | "sendResume"
-> & {
+export type Shapeable = Reads & {
   abort(error: Error): void;
   addEventListener(type: "close", handler: () => void): void;
 };
@@ -38,7 +27,7 @@ const retransmissionMs = 200;
 const retransmissionsMax = 15;
 
 export class ShapedConnection {
-  readonly #raw: Pick<RawConnection, "onData" | "onTransportClosed" | "sendPause" | "sendResume">;
+  readonly #raw: Reads;
   readonly #connection: Shapeable;
   readonly #deps: ShapedConnectionDeps;
   readonly #queue: DelayedChunk[] = [];
@@ -57,16 +46,12 @@ export class ShapedConnection {
   constructor(connection: Shapeable, deps: ShapedConnectionDeps) {
     this.#connection = connection;
     this.#deps = deps;
-    this.#raw = {
-      onData: connection.onData.bind(connection),
-      onTransportClosed: connection.onTransportClosed.bind(connection),
-      sendPause: connection.sendPause.bind(connection),
-      sendResume: connection.sendResume.bind(connection),
-    };
-    connection.onData = (data) => this.#read(data);
-    connection.onTransportClosed = (error) => this.#close(error);
-    connection.sendPause = () => this.#setReaderPaused(true);
-    connection.sendResume = () => this.#setReaderPaused(false);
+    this.#raw = interceptReads(connection, {
+      onData: (data) => this.#read(data),
+      onTransportClosed: (error) => this.#close(error),
+      sendPause: () => this.#setReaderPaused(true),
+      sendResume: () => this.#setReaderPaused(false),
+    });
     connection.addEventListener("close", () => this.#forget());
   }
 

@@ -34,10 +34,11 @@ import { limits } from "../../../core/limits.ts";
 import type { Clock, Gate, Log, Metrics, NetworkKeys, Random } from "../../../core/ports.ts";
 import { bareAddress, ipOf, isLoopback, relayIn } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
-import { networkEncrypter, patchedYamux } from "./encryption.ts";
-import { shapedTransport, type TrafficShaper } from "../faults/fault-injection.ts";
+import { networkEncrypter } from "./encryption.ts";
+import { patchedYamux } from "./patches/yamux.ts";
+import type { TrafficShaper } from "../faults/fault-injection.ts";
+import { shapedTransport } from "./patches/intercept-reads.ts";
 import { createGossipRouter, type GossipRouter } from "./gossipsub.ts";
-import type { PingableConnection } from "../connections/keep-alive.ts";
 import { LibraryStreams } from "./patches/library-streams.ts";
 import { Mdns } from "../discovery/mdns.ts";
 import { relayedListenAddress, relayTransport } from "../nat/relay-transport.ts";
@@ -365,4 +366,24 @@ class BoundedDatastore extends MemoryDatastore {
     if (oldest !== undefined) this.delete(oldest);
     this.#metrics.count("net.peer_records_dropped");
   }
+}
+
+/** A connection with members that its interface does not declare; a test checks them. */
+export type PingableConnection = Connection & {
+  readonly muxer: { ping(options: AbortOptions): Promise<number> };
+};
+
+export const syncProtocol = "/coterie/sync/1.0.0";
+export const pullProtocol = "/coterie/pull/1.0.0";
+export const probeProtocol = "/coterie/probe/1.0.0";
+
+/**
+ * The version of the sync protocol among the protocols that a peer speaks. This node's own if the peer speaks it too;
+ * undefined if it speaks none.
+ */
+export function syncVersionOf(protocols: readonly string[]): string | undefined {
+  const versions = protocols.flatMap(
+    (id) => /^\/coterie\/sync\/([\w.-]{1,16})$/.exec(id)?.[1] ?? [],
+  );
+  return versions.find((version) => syncProtocol.endsWith(`/${version}`)) ?? versions[0];
 }

@@ -18,6 +18,7 @@ import type {
   ValidationResult,
 } from "../../../core/ports.ts";
 import { type GossipRouter, messageId, messageIdText, topicScoreParams } from "./gossipsub.ts";
+import { patchRouter } from "./patches/gossipsub.ts";
 
 const validatorResults: Readonly<Record<ValidationResult, TopicValidatorResult>> = {
   accept: TopicValidatorResult.Accept,
@@ -48,8 +49,7 @@ export class Libp2pPubSub implements PubSub {
     this.#metrics = deps.metrics;
     this.#log = deps.log;
     this.#disconnect = deps.disconnect;
-    this.#countDropped();
-    this.#recordDuplicates();
+    this.#observeRouter();
   }
 
   subscribe(topic: string): void {
@@ -137,38 +137,19 @@ export class Libp2pPubSub implements PubSub {
     return validatorResults[result];
   }
 
-  #recordDuplicates(): void {
-    const { score } = this.#router;
-    const duplicate = score.duplicateMessage.bind(score);
-    score.duplicateMessage = (from, id, topic) => {
-      duplicate(from, id, topic);
-      this.#metrics.count("gossip.duplicates");
-      this.#awaited.get(id)?.add(from);
-    };
-  }
-
-  /** Counts messages that the router drops silently, and drops those of topics without a subscription. */
-  #countDropped(): void {
-    const router = this.#router;
-    const decode = router.decodeRpc.bind(router);
-    const streamFailed = router.handlePeerReadStreamError.bind(router);
-    const receive = router.handleReceivedRpc.bind(router);
-    router.decodeRpc = (bytes) => {
-      try {
-        return decode(bytes);
-      } catch (error) {
-        this.#metrics.count("gossip.malformed");
-        throw error;
-      }
-    };
-    router.handlePeerReadStreamError = (error, peer) => {
-      streamFailed(error, peer);
-      if (error.name !== "InvalidDataLengthError") return; // the stream or the connection failed
-      // no correct peer does this, and gossipsub would leave the stream open without reading it
-      this.#metrics.count("gossip.oversize");
-      this.#disconnect(peer);
-    };
-    router.handleReceivedRpc = (from, rpc) => receive(from, this.#filterMessages(from, rpc));
+  #observeRouter(): void {
+    patchRouter(this.#router, {
+      onDuplicate: (from, id) => {
+        this.#metrics.count("gossip.duplicates");
+        this.#awaited.get(id)?.add(from);
+      },
+      onMalformed: () => this.#metrics.count("gossip.malformed"),
+      onOversize: (peer) => {
+        this.#metrics.count("gossip.oversize");
+        this.#disconnect(peer);
+      },
+      filter: (from, rpc) => this.#filterMessages(from, rpc),
+    });
   }
 
   #filterMessages(from: Libp2pPeerId, rpc: RPC): RPC {

@@ -11,7 +11,7 @@
  *
  * A member could name the address of somebody else. Its peer then sends a few packets there, within the limit for claimed addresses.
  */
-import type { Connection, Stream, Transport, Upgrader } from "@libp2p/interface";
+import type { Connection, Stream, Transport } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
 import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
@@ -22,6 +22,7 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer, DialLimiter } from "../connections/dialer.ts";
 import { listeningAddresses } from "../discovery/known-addresses.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { respondingUpgrader } from "../libp2p/patches/responding-upgrader.ts";
 import { netLimits } from "../limits.ts";
 import { framesOf } from "./messages.ts";
 
@@ -213,16 +214,4 @@ export class HolePuncher {
       cancel();
     }
   }
-}
-
-/** Lets the end of a connection that it dialled respond to the handshake. */
-function respondingUpgrader(upgrader: Upgrader): Upgrader {
-  const upgradeOutbound: Upgrader["upgradeOutbound"] = (
-    connection: Parameters<Upgrader["upgradeOutbound"]>[0],
-    options: object,
-  ) => {
-    connection.direction = "inbound"; // yamux numbers its streams by it
-    return upgrader.upgradeOutbound(connection, { ...options, initiator: false } as never);
-  };
-  return Object.create(upgrader, { upgradeOutbound: { value: upgradeOutbound } }) as Upgrader;
 }

@@ -1,8 +1,6 @@
 import { expect, test } from "vitest";
-import {
-  ConnectionMonitor,
-  type PingableConnection,
-} from "../../../../src/host/net/connections/keep-alive.ts";
+import { ConnectionMonitor } from "../../../../src/host/net/connections/keep-alive.ts";
+import type { PingableConnection } from "../../../../src/host/net/libp2p/libp2p.ts";
 import { createMetrics } from "../../../../src/host/metrics.ts";
 import { systemClock, systemRandom } from "../../../../src/host/system.ts";
 import { silentLog } from "../../../support/silent-log.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { FrameChannel, PeerId } from "../../../../src/core/ports.ts";
-import type { PingableConnection } from "../../../../src/host/net/connections/keep-alive.ts";
+import type { PingableConnection } from "../../../../src/host/net/libp2p/libp2p.ts";
 import type { LinkShape } from "../../../../src/host/net/network.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import {

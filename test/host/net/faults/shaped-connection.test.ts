@@ -1,10 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { concatBytes } from "../../../../src/core/codec.ts";
-import {
-  type RawConnection,
-  ShapedConnection,
-} from "../../../../src/host/net/faults/shaped-connection.ts";
+import { ShapedConnection } from "../../../../src/host/net/faults/shaped-connection.ts";
+import type { RawConnection } from "../../../../src/host/net/libp2p/patches/intercept-reads.ts";
 import { netLimits } from "../../../../src/host/net/limits.ts";
 import type { LinkShape } from "../../../../src/host/net/types.ts";
 import { seededRandom } from "../../../support/seeded-random.ts";

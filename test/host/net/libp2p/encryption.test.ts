@@ -1,5 +1,5 @@
 /** A node that holds no valid ticket gets no application stream (law 4). */
-import { createDecipheriv } from "node:crypto";
+import { createDecipheriv, hkdfSync } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type Server } from "node:net";
 import { identify } from "@libp2p/identify";
@@ -15,7 +15,11 @@ import { concatBytes } from "../../../../src/core/codec.ts";
 import { toHex } from "../../../../src/core/hex.ts";
 import { sha256 } from "../../../../src/core/identity.ts";
 import { peerIdOf } from "../../../../src/core/ids.ts";
-import { encryptionProtocol, noisePrologue } from "../../../../src/host/net/libp2p/encryption.ts";
+import {
+  cryptoWithSecret,
+  encryptionProtocol,
+  noisePrologue,
+} from "../../../../src/host/net/libp2p/encryption.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { node, testNetwork, until } from "../fixture.ts";
 
@@ -194,3 +198,15 @@ async function tcpServer(onSocket: (socket: import("node:net").Socket) => void):
     ? `/ip4/127.0.0.1/tcp/${address.port}`
     : "";
 }
+
+test("the key schedule is HKDF-SHA-256 over the input and the network's secret", () => {
+  const [chainingKey, input, secret] = [
+    Buffer.alloc(32, 1),
+    Buffer.alloc(32, 2),
+    Buffer.alloc(32, 3),
+  ];
+  const expected = hkdfSync("sha256", concatBytes(input, secret), chainingKey, "", 96);
+  expect(Buffer.concat(cryptoWithSecret(secret).getHKDF(chainingKey, input))).toEqual(
+    Buffer.from(expected),
+  );
+});

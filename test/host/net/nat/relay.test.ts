@@ -6,7 +6,7 @@ import type { BulkChannel } from "../../../../src/core/ports.ts";
 import { netLimits } from "../../../../src/host/net/limits.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { Libp2pByteStream } from "../../../../src/host/net/channels/byte-stream.ts";
-import { ConnectionMaintenance } from "../../../../src/host/net/connections/keep-alive.ts";
+import { ConnectionMaintenance } from "../../../../src/host/net/connections/maintenance.ts";
 import { punchProtocol } from "../../../../src/host/net/nat/hole-punching.ts";
 import {
   encodeRelayRequest,

@@ -1,0 +1,33 @@
+/** Content-addressed files, as the files feature offers them to jobs and plugins. */
+import type { PeerId } from "../core/ports.ts";
+
+/** A file or folder, without a name. `bytes` counts all blocks. */
+export type Content = { readonly cid: string; readonly bytes: number };
+
+/** Content that another feature uses stays on this node until it is released. Errors are those of shared files. */
+export interface ContentStore {
+  /** Finds a share by its name, or takes any CID; then `bytes` may be 0. Throws `NOT_FOUND` or `CONFLICT`. */
+  resolve(nameOrCid: string): Content;
+  /** Members that report a copy because it is shared. */
+  holders(cid: string): readonly PeerId[];
+  /** Adds a file or folder of this host and keeps it, without special files and links that point outside. */
+  add(path: string, signal: AbortSignal): Promise<Content>;
+  /** Fetches what is missing, from these members first, and keeps it. Rejects with `CORRUPT` if it is larger than `bytes`. */
+  keep(content: Content, holders: readonly PeerId[], signal: AbortSignal): Promise<void>;
+  release(cid: string): void;
+  /** CIDs of all that is kept for other features. */
+  kept(): Iterable<string>;
+  /**
+   * Writes it to a path that does not exist yet, and fetches what is missing. All files are executable, since shares keep no modes. If
+   * `onWritten` throws, nothing is left. It gets the number of bytes since the last call.
+   */
+  write(cid: string, path: string, options: WriteOptions): Promise<void>;
+  read(cid: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
+}
+
+export type WriteOptions = {
+  /** Members that are asked first. */
+  readonly holders: readonly PeerId[];
+  readonly signal: AbortSignal;
+  onWritten?(bytes: number): void;
+};

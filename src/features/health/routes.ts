@@ -1,0 +1,160 @@
+import type { Static } from "typebox";
+import { equals } from "uint8arrays/equals";
+import { jsonReply } from "../../api/reply.ts";
+import { defineRoute } from "../../api/route.ts";
+import { toHex } from "../../core/hex.ts";
+import { authorBytes } from "../../core/ids.ts";
+import { limits } from "../../core/limits.ts";
+import { version } from "../../host/system.ts";
+import { memberKey } from "../../membership/metadata.ts";
+import { stateHash } from "../../state/fingerprints.ts";
+import { timestampMs } from "../../state/hybrid-clock.ts";
+import { rankName } from "../../trust/statement.ts";
+import { listRegisters, registerKeyRef } from "../../crdt/register.ts";
+import type { FeatureContext, DoctorCheckResult } from "../feature.ts";
+import { runDoctor } from "./doctor.ts";
+import { healthFacts, memberFacts, refusalOf } from "./health-facts.ts";
+import { incompatibleMembers, judgeHealth } from "./health.ts";
+import { quotaProblems } from "./quota.ts";
+import { Doctor, Health, Status } from "./schema.ts";
+
+export function healthRoutes(context: FeatureContext) {
+  const startedMs = context.clock.monotonicMs();
+  return [
+    defineRoute("GET /v1/status", {
+      summary: "Get the state of the node: connections, members, state, synchronization, process",
+      response: { as: "json", schema: Status },
+      handle: () => jsonReply(nodeStatus(context)),
+    }),
+    defineRoute("GET /v1/health", {
+      summary: "Tell in one sentence whether the node works, and list what is wrong",
+      response: { as: "json", schema: Health },
+      handle: () => jsonReply(judgeHealth(healthFacts(context))),
+    }),
+    defineRoute("GET /v1/doctor", {
+      summary: "Check the installation and the network; each check has a verdict and a remedy",
+      response: { as: "json", schema: Doctor },
+      handle: async () => jsonReply({ checks: await runChecks(context, startedMs) }),
+    }),
+  ];
+}
+
+function nodeStatus(
+  context: FeatureContext,
+): Omit<Static<typeof Status>, "files" | "services" | "hooks" | "schedules" | "council" | "jobs"> {
+  const { clock, config, daemon, machine, members, metrics, net, network, node, paths, state } =
+    context;
+  const wallMs = clock.wallMs();
+  const counts = { alive: 0, suspect: 0, failed: 0, offline: 0 };
+  for (const { status } of members.list(wallMs)) counts[status]++;
+  const { pid, rssBytes, heapBytes, cpuMs, loopDelayMaxMs } = daemon.processStats();
+  return {
+    version,
+    peerId: net.self,
+    name: config().node.name,
+    network: { id: toHex(network.id), name: network.name, epoch: network.epoch },
+    membership: membershipOf(context),
+    uptimeMs: Math.round(clock.monotonicMs()),
+    dataDir: paths.root,
+    faultsEnabled: daemon.faultsEnabled,
+    addresses: net.addresses(),
+    connections: net.peers().length,
+    metered: machine.isMetered,
+    relayedConnections: net.peers().filter(({ relay }) => relay !== null).length,
+    reachability: reachabilityOf(context),
+    dht: net.dht(),
+    gossip: { topics: [...net.pubsub.topics()] },
+    members: counts,
+    state: {
+      ...stateHash(state),
+      namespaces: state
+        .namespaces(limits.namespacesMax)
+        .map((name) => ({ name, values: state.valueCount(name) })),
+      quarantined: state.quarantined,
+      forks: state.forks,
+      writable: node.writable,
+      bytes: state.quota.usage().values,
+      writes: metrics.duration("write.durable").counts.reduce((sum, count) => sum + count, 0),
+      quotaProblems: quotaProblems(context),
+    },
+    sync: node.syncStatus(),
+    clock: {
+      offsetMs: node.clocks.offsetMs() ?? null,
+      neighbours: node.clocks.neighbours,
+      leadMs: state.clock.leadMs(wallMs),
+    },
+    bulk: net.bulkChannels(),
+    counters: { ...metrics.read() },
+    process: { pid, rssBytes, heapBytes, cpuMs, loopDelayMaxMs },
+    ...featureSections(context),
+  };
+}
+
+function reachabilityOf({ members, net }: FeatureContext): Status["reachability"] {
+  const { isReachable = null, relays, mapped = null } = net.reachability();
+  const names = relays.map((peer) => members.name(peer) ?? peer);
+  return { reachable: isReachable, relays: names, mapped };
+}
+
+function membershipOf({ admission, identity }: FeatureContext): Status["membership"] {
+  const standing = admission.roster.standingOf(identity.peer);
+  if (standing?.kind === "member" && admission.isAdmitted) {
+    return { rank: rankName(standing.rank), problem: null };
+  }
+  const { message, hint } = admission.refusal ?? {};
+  return { rank: null, problem: message === undefined ? null : [message, hint].join("; ") };
+}
+
+function featureSections({ daemon }: FeatureContext): Record<string, unknown> {
+  const sections = [...daemon.features()].flatMap(([name, { status }]) =>
+    status === undefined ? [] : [[name, status()] as const],
+  );
+  return Object.fromEntries(sections);
+}
+
+/**
+ * True if another process has written the metadata of this member since this node started, in monotonic time. A copy of a store
+ * has its own writer nonce.
+ */
+function hasCopy({ clock, identity, state }: FeatureContext, startedMs: number): boolean {
+  const startedAt = clock.wallMs() - (clock.monotonicMs() - startedMs);
+  const prefix = memberKey(identity.peer);
+  const { items } = listRegisters(state, "sys", { prefix, after: undefined, limit: 100 });
+  return items
+    .flatMap(({ key }) => [...state.live(registerKeyRef("sys", key))])
+    .some(({ writer, stamp }) => {
+      const isOurs = equals(writer.subarray(0, authorBytes), identity.publicKey);
+      return isOurs && !equals(writer, state.writer) && timestampMs(stamp) > startedAt;
+    });
+}
+
+/** Those of the node, then those of the features. */
+async function runChecks(context: FeatureContext, startedMs: number): Promise<DoctorCheckResult[]> {
+  const { clock, daemon, members, metrics, net, node, paths, state } = context;
+  const others = members
+    .list(clock.wallMs())
+    .filter(({ self, status }) => !self && status !== "offline");
+  const checks = await runDoctor({
+    dataDir: paths.root,
+    daemon: {
+      addresses: net.addresses(),
+      connections: net.peers().length,
+      reachability: reachabilityOf(context),
+      refusal: refusalOf(context),
+      othersKnown: Math.max(others.length, daemon.bootstrap.length > 0 ? 1 : 0),
+      routingTableSize: net.dht().routingTableSize,
+      clockOffsetMs: node.clocks.offsetMs() ?? null,
+      clocksCompared: node.clocks.neighbours,
+      clockLeadMs: state.clock.leadMs(clock.wallMs()),
+      writable: node.writable,
+      quotaProblems: quotaProblems(context),
+      incompatible: incompatibleMembers(memberFacts(context).others),
+      hasCopy: hasCopy(context, startedMs),
+      counters: metrics.read(),
+    },
+  });
+  const ofFeatures = [...daemon.features().values()].map(async (feature) => {
+    return (await feature.checks?.()) ?? [];
+  });
+  return [...checks, ...(await Promise.all(ofFeatures)).flat()];
+}

@@ -1,0 +1,40 @@
+/** Hooks that gossipsub has neither events nor options for. */
+import type { RPC } from "@chainsafe/libp2p-gossipsub/message";
+import type { PeerId } from "@libp2p/interface";
+import type { GossipRouter } from "../gossipsub.ts";
+
+type RouterHooks = {
+  /** Validators hear only of the first sender, but any sender of an announced batch can be asked for its body. */
+  onDuplicate(from: string, id: string): void;
+  /** The router drops these silently. */
+  onMalformed(): void;
+  /** No correct peer sends these, and the router would leave the stream open without reading it. */
+  onOversize(peer: PeerId): void;
+  /** Drops messages before they are hashed and cached. The option `allowedTopics` would neither count them nor check more than the topic. */
+  filter(from: PeerId, rpc: RPC): RPC;
+};
+
+export function patchRouter(router: GossipRouter, hooks: RouterHooks): void {
+  const { score } = router;
+  const duplicate = score.duplicateMessage.bind(score);
+  const decode = router.decodeRpc.bind(router);
+  const streamFailed = router.handlePeerReadStreamError.bind(router);
+  const receive = router.handleReceivedRpc.bind(router);
+  score.duplicateMessage = (from, id, topic) => {
+    duplicate(from, id, topic);
+    hooks.onDuplicate(from, id);
+  };
+  router.decodeRpc = (bytes) => {
+    try {
+      return decode(bytes);
+    } catch (error) {
+      hooks.onMalformed();
+      throw error;
+    }
+  };
+  router.handlePeerReadStreamError = (error, peer) => {
+    streamFailed(error, peer);
+    if (error.name === "InvalidDataLengthError") hooks.onOversize(peer);
+  };
+  router.handleReceivedRpc = (from, rpc) => receive(from, hooks.filter(from, rpc));
+}

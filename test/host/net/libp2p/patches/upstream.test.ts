@@ -1,0 +1,36 @@
+/**
+ * Patches rely on the insides of libraries, which casts hide from the compiler. When one of these fails after an update, read the
+ * library's change, adapt or delete the patch, and then record the new hash.
+ */
+import { hash } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { root } from "../../../../support/daemon-process.ts";
+
+const reviewed = [
+  ["yamux.ts", "@libp2p/yamux", "muxer.js", "efca13dc3737"],
+  ["yamux.ts", "@libp2p/yamux", "stream.js", "6cf5de4a7178"],
+  ["yamux.ts", "@libp2p/utils", "abstract-stream-muxer.js", "5a70ec1c370d"],
+  ["library-streams.ts", "@libp2p/utils", "abstract-message-stream.js", "b4c95e6e7a2f"],
+  ["library-streams.ts", "libp2p", "registrar.js", "d8a804eb8360"],
+  ["protocol-request.ts", "libp2p", "connection.js", "c372d958d889"],
+  ["joined-writes.ts", "@libp2p/tcp", "socket-to-conn.js", "59243626b85b"],
+  ["intercept-reads.ts", "@libp2p/tcp", "tcp.js", "ba287da9bcab"],
+  ["intercept-reads.ts", "@libp2p/utils", "abstract-multiaddr-connection.js", "f379b445c7ef"],
+  ["gossipsub.ts", "@chainsafe/libp2p-gossipsub", "gossipsub.js", "ea167eec5db0"],
+  ["gossipsub.ts", "@chainsafe/libp2p-gossipsub", "score/peer-score.js", "670b514fd11a"],
+  ["responding-upgrader.ts", "libp2p", "upgrader.js", "7384461023ce"],
+] as const;
+
+test.each(reviewed)("%s was written for this %s/%s", (_patch, library, file, expected) => {
+  const code = readFileSync(join(root, "node_modules", library, "dist/src", file));
+  expect(hash("sha256", code).slice(0, 12)).toBe(expected);
+});
+
+test("every patch is listed, and its library is pinned exactly", () => {
+  const patches = readdirSync(join(root, "src/host/net/libp2p/patches"));
+  expect(new Set(reviewed.map(([patch]) => patch))).toEqual(new Set(patches));
+  const { devDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  for (const [, library] of reviewed) expect(devDependencies[library]).toMatch(/(?:^|@)[\d.]+$/);
+});
