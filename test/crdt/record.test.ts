@@ -177,13 +177,16 @@ describe("a record", () => {
     await codedError(() => change(a, { more: "" }, "many"), "TOO_LARGE");
   });
 
-  test("is encoded as docs/formats.md shows", () => {
+  test("is encoded as docs/reference/formats/state.md shows", () => {
     const body = encodeFields([
       { name: "done", value: encodeUtf8("\u0002false"), stamp: 0x1_0002n },
       { name: "old", value: new Uint8Array(0), stamp: 0x1_0003n },
       { name: "title", value: encodeUtf8("\u0001Buy paint"), stamp: 0x1_0002n },
     ]);
-    const page = readFileSync(join(import.meta.dirname, "../../docs/formats.md"), "utf8");
+    const page = readFileSync(
+      join(import.meta.dirname, "../../docs/reference/formats/state.md"),
+      "utf8",
+    );
     expect(page).toContain(`\`${toHex(body)}\``);
   });
 });

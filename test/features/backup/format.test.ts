@@ -67,7 +67,7 @@ function refusal(bytes: Uint8Array, cuts?: readonly number[]): string {
 const withChecksum = (bytes: Uint8Array): Buffer =>
   Buffer.concat([bytes, createHash("sha256").update(bytes).digest()]);
 
-test("the bytes are those of docs/formats.md", () => {
+test("the bytes are those of docs/reference/formats/storage.md", () => {
   const record = (kind: number, body: Buffer): Buffer => {
     const head = Buffer.alloc(5);
     head.writeUInt8(kind);
