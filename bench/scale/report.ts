@@ -31,16 +31,16 @@ export function writeFigures(figures: Figures): void {
 export function markdownOf({ seed, measured, runs }: Figures): string {
   const compared = measured.map((one) => compare(one, seed));
   return [
-    "### A write, by gossip alone",
+    "### Write propagation by gossip",
     spreadTable(runs),
     "### Failure detection (WAN; times in ms)",
     detectTable(runs),
-    "### Heal of an even split (WAN)",
+    "### Healing an even split (WAN)",
     healTable(runs),
     "### Calibration",
     calibrationTable(compared),
-    `Load of the machine before: ${measured.map(({ nodes, loadBefore, cores }) => `${loadBefore} on ${cores} cores at ${nodes} nodes`).join(", ")}.`,
-    "### What the runs cost",
+    `Load average before calibration: ${measured.map(({ nodes, loadBefore, cores }) => `${loadBefore} on ${cores} cores at ${nodes} nodes`).join(", ")}.`,
+    "### Simulation cost",
     costTable(runs),
   ].join("\n\n");
 }

@@ -1,8 +1,8 @@
 /** What docs/internals/scale.md shows of the runs and of the calibration. */
-import { boundMs, type DetectResult } from "./model/detect.ts";
+import type { DetectResult } from "./model/detect.ts";
 import { linkProfiles } from "./model/links.ts";
 import type { SpreadResult } from "./model/spread.ts";
-import { copiesExpected, rumourRounds, swimMs } from "./model/theory.ts";
+import { copiesExpected, rumourRounds } from "./model/theory.ts";
 import type { Comparison } from "./calibration.ts";
 import { meshMs, rumourMs } from "./plot.ts";
 import type { ScaleRow } from "./runs.ts";
@@ -31,11 +31,11 @@ export function spreadTable(rows: readonly ScaleRow[]): string {
     "99 %",
     "all",
     "worst",
-    "mesh hops",
+    "mesh estimate",
     "log2 n + ln n hops",
     "copies",
-    "expected",
-    "bytes/s a node",
+    "expected copies",
+    "bytes/s per node",
     "missed",
   ];
   const row = (run: SpreadResult, links: (typeof linkProfiles)["lan" | "wan"]): Cell[] => [
@@ -69,11 +69,9 @@ export function detectTable(rows: readonly ScaleRow[]): string {
     "99 %",
     "all",
     "worst",
-    "SWIM expects",
-    "bound",
-    "probes/s a node",
+    "probes/s per node",
     "bytes/s",
-    "gossip at rest",
+    "idle gossip",
     "stalls: suspicions",
     "false `failed`",
     "member list",
@@ -86,8 +84,6 @@ export function detectTable(rows: readonly ScaleRow[]): string {
     nodes,
     ...times(detect.killed),
     ...times(detect.vanished),
-    swimMs(),
-    boundMs,
     detect.idleMessagesPerNodeAndSecond,
     detect.idleBytesPerNodeAndSecond,
     detect.idleGossipMessages,
@@ -105,8 +101,8 @@ export function healTable(rows: readonly ScaleRow[]): string {
     "half of the nodes",
     "99 %",
     "all",
-    "bytes a node",
-    "at rest, bytes/s a node",
+    "bytes per node",
+    "idle bytes/s per node",
   ];
   const cells = rows.flatMap(({ heal }) =>
     heal === undefined
@@ -126,7 +122,7 @@ export function healTable(rows: readonly ScaleRow[]): string {
 
 export function costTable(rows: readonly ScaleRow[]): string {
   return table(
-    ["nodes", "the run took", "memory"],
+    ["nodes", "run time", "memory"],
     rows.map(({ nodes, tookMs, rssMiB }) => [
       nodes,
       `${cellText(tookMs / 1_000)} s`,
@@ -136,7 +132,7 @@ export function costTable(rows: readonly ScaleRow[]): string {
 }
 
 export function calibrationTable(compared: readonly Comparison[]): string {
-  const head = ["nodes", "what", "daemons", "simulated", "error"];
+  const head = ["nodes", "metric", "daemons", "simulated", "error"];
   const cells = compared.flatMap(({ nodes, lines }) =>
     lines.map(({ what, daemons, simulated }) => [
       nodes,
