@@ -56,7 +56,10 @@ test("the guide to the library has all of its methods", () => {
 });
 
 test("the pages in docs/reference are what npm run reference writes", async () => {
-  for (const [name, text] of Object.entries(await referencePages())) {
+  const generated = await referencePages();
+  const commandPages = readdirSync(join(root, "docs/reference/commands"));
+  expect(commandPages.filter((name) => !(`commands/${name}` in generated))).toEqual([]);
+  for (const [name, text] of Object.entries(generated)) {
     expect(readFileSync(join(root, "docs/reference", name), "utf8"), name).toBe(text);
   }
 });

@@ -41,7 +41,7 @@ export function apiPage(document: OpenApi): string {
   }
   return [
     "# Control API",
-    "The daemon serves HTTP on the unix socket `control.sock` in its data directory. The same description for programs is at " +
+    "The daemon serves HTTP on the unix socket `control.sock` in its data directory. The OpenAPI document is at " +
       "`GET /v1/openapi.json`.",
     "```sh\ncurl --unix-socket ~/.local/share/coterie/control.sock http://localhost/v1/status\n```",
     "`{ns}` is a namespace, which is `default` on the command line unless `--namespace` is given. Path parameters are percent-encoded. An " +
@@ -60,7 +60,7 @@ export function apiPage(document: OpenApi): string {
 function namedSchemas(value: unknown, found = new Map<string, Schema>()): Map<string, Schema> {
   if (typeof value !== "object" || value === null) return found;
   const schema: Schema = value;
-  if (typeof schema.title === "string" && schema.type !== undefined) {
+  if (typeof schema.title === "string" && (schema.type ?? schema.anyOf) !== undefined) {
     found.set(schema.title, schema);
   }
   for (const inner of Object.values(value)) namedSchemas(inner, found);

@@ -21,17 +21,55 @@ async function loadAll(command: Command): Promise<void> {
   for (const inner of command.commands) await loadAll(inner as Command);
 }
 
-export async function commandsPage(): Promise<string> {
+/** One page for each group of `coterie help`, and an index, by their paths in docs/reference. */
+export async function commandPages(): Promise<Record<string, string>> {
   const root = createProgram(commands, processIo());
   await loadAll(root);
   root.setOptionValue("json", true);
   const help = JSON.parse(root.helpInformation()) as Help;
+  const groups = Map.groupBy(visible(help), groupTitleOf);
+  const pages: Record<string, string> = { "commands/README.md": indexPage(help, groups) };
+  for (const [title, group] of groups) pages[`commands/${fileOf(title)}`] = groupPage(title, group);
+  return pages;
+}
+
+/** Commands that the CLI adds itself, such as `completion`, go in the last group. */
+function groupTitleOf({ command }: Help): string {
+  const word = command.split(" ").at(-1);
+  const group = commands.groups.find((each) => each.commands.some(({ name }) => name === word));
+  return (group ?? commands.groups.at(-1)!).title;
+}
+
+function fileOf(title: string): string {
+  return `${slug(title.replace(/^The /, ""))}.md`;
+}
+
+function slug(text: string): string {
+  return text.toLowerCase().replaceAll(/\W+/g, "-");
+}
+
+function indexPage(root: Help, groups: ReadonlyMap<string, readonly Help[]>): string {
+  const sections = [...groups].flatMap(([title, group]) => {
+    const rows = group.map(({ command, summary }) => [
+      `[${code(command)}](${fileOf(title)}#${slug(command)})`,
+      summary,
+    ]);
+    return [`## ${title}`, table(["Command", "Purpose"], rows)];
+  });
   return [
     "# Commands",
-    "`coterie help COMMAND` prints the same. Every command also has these options:",
-    parametersOf({ ...help, arguments: [] }),
-    help.description,
-    ...visible(help).flatMap((command) => [`## ${command.command}`, ...sectionsOf(command)]),
+    "`coterie help COMMAND` prints the same text. Defaults are in parentheses. Every command accepts these options:",
+    parametersOf({ ...root, arguments: [] }),
+    root.description,
+    ...sections,
+  ].join("\n\n");
+}
+
+function groupPage(title: string, group: readonly Help[]): string {
+  return [
+    `# Commands: ${title.toLowerCase()}`,
+    "The [index](README.md) lists all commands, global options and exit codes.",
+    ...group.flatMap((command) => [`## ${command.command}`, ...sectionsOf(command)]),
   ].join("\n\n");
 }
 

@@ -9,7 +9,7 @@ export function settingsPage(): string {
   return [
     "# Settings",
     "`coterie config set KEY VALUE` changes a setting in `config.toml` in the data directory, and `coterie config show --origin` " +
-      "shows the values in force and where they come from. An environment variable overrides the file, and an option of `coterie up` " +
+      "shows the effective values and where they come from. An environment variable overrides the file, and an option of `coterie up` " +
       "overrides both. Most settings take effect when the daemon starts; after changing one marked *live*, run `coterie config reload`.",
     table(["Setting and variable", "Default", "Meaning"], rows),
   ].join("\n\n");

@@ -24,12 +24,12 @@ export const commands: CommandList = {
         },
         {
           name: "restart",
-          summary: "start the daemon again, such as after an upgrade",
+          summary: "restart the daemon, for example after an upgrade",
           load: async () => (await import("./admin/stop-commands.ts")).restartCommand,
         },
         {
           name: "status",
-          summary: "show what the daemon is doing, on one page",
+          summary: "show the node's health, members and sync status",
           load: async () => (await import("./health/status.ts")).statusCommand,
         },
         {
@@ -44,7 +44,7 @@ export const commands: CommandList = {
         },
         {
           name: "doctor",
-          summary: "check the node and say how to fix it",
+          summary: "diagnose problems and suggest fixes",
           load: async () => (await import("./admin/commands.ts")).doctorCommand,
         },
         {
@@ -74,7 +74,7 @@ export const commands: CommandList = {
         },
         {
           name: "backup",
-          summary: "write the node and its state to a file",
+          summary: "back up the node's keys and state to a file",
           load: async () => (await import("./backup/commands.ts")).backupCommand,
         },
         {
@@ -89,7 +89,7 @@ export const commands: CommandList = {
       commands: [
         {
           name: "id",
-          summary: "show who this node is",
+          summary: "show this node's identity and addresses",
           load: async () => (await import("./members/commands.ts")).idCommand,
         },
         {
@@ -99,7 +99,7 @@ export const commands: CommandList = {
         },
         {
           name: "join",
-          summary: "join the network of a ticket",
+          summary: "join a network with a ticket",
           load: async () => (await import("./admin/networks.ts")).joinCommand,
         },
         {
@@ -114,7 +114,7 @@ export const commands: CommandList = {
         },
         {
           name: "network",
-          summary: "keep or use the root key, which makes owners",
+          summary: "export the root key, or recover ownership with it",
           load: async () => (await import("./members/recovery-commands.ts")).networkCommands,
         },
         {
@@ -124,7 +124,7 @@ export const commands: CommandList = {
         },
         {
           name: "ping",
-          summary: "measure the way to a member, and show whether it is relayed",
+          summary: "measure latency to a member, and show whether it is relayed",
           load: async () => (await import("./members/ping-command.ts")).pingCommand,
         },
       ],
@@ -139,17 +139,17 @@ export const commands: CommandList = {
         },
         {
           name: "record",
-          summary: "keep objects whose fields merge",
+          summary: "read and write records, which merge field by field",
           load: async () => (await import("./records/commands.ts")).recordCommands,
         },
         {
           name: "counter",
-          summary: "count on several nodes at once",
+          summary: "read and update replicated counters",
           load: async () => (await import("./counters/commands.ts")).counterCommands,
         },
         {
           name: "set",
-          summary: "keep sets of text elements",
+          summary: "read and update replicated sets",
           load: async () => (await import("./sets/commands.ts")).setCommands,
         },
         {
@@ -179,12 +179,12 @@ export const commands: CommandList = {
       commands: [
         {
           name: "council",
-          summary: "choose the members that decide by majority",
+          summary: "manage councils, the voters behind cas and lease",
           load: async () => (await import("./council/commands.ts")).councilCommands,
         },
         {
           name: "cas",
-          summary: "read and change values that all agree on, or refuse the change",
+          summary: "read and compare-and-swap linearizable values",
           load: async () => (await import("./council/commands.ts")).casCommands,
         },
         {
@@ -199,7 +199,7 @@ export const commands: CommandList = {
       commands: [
         {
           name: "service",
-          summary: "make local programs reachable for other members",
+          summary: "expose local services to other members",
           load: async () => (await import("./services/commands.ts")).serviceCommands,
         },
         {
@@ -209,7 +209,7 @@ export const commands: CommandList = {
         },
         {
           name: "event",
-          summary: "send and receive messages that are not stored",
+          summary: "publish and subscribe to ephemeral messages",
           load: async () => (await import("./events/commands.ts")).eventCommands,
         },
         {
@@ -219,12 +219,12 @@ export const commands: CommandList = {
         },
         {
           name: "schedule",
-          summary: "run a command at certain times",
+          summary: "run a command on a schedule",
           load: async () => (await import("./schedules/commands.ts")).scheduleCommands,
         },
         {
           name: "token",
-          summary: "let web applications use a namespace",
+          summary: "manage access tokens for web applications",
           load: async () => (await import("./web-apps/commands.ts")).tokenCommands,
         },
       ],
@@ -234,17 +234,17 @@ export const commands: CommandList = {
       commands: [
         {
           name: "run",
-          summary: "run a program on a member that allows it",
+          summary: "run a job on a member that accepts jobs",
           load: async () => (await import("./jobs/commands/run-command.ts")).runCommand,
         },
         {
           name: "jobs",
-          summary: "see what became of the programs that you ran",
+          summary: "list and inspect jobs",
           load: async () => (await import("./jobs/commands/jobs-commands.ts")).jobsCommands,
         },
         {
           name: "lend",
-          summary: "let members run programs on this machine",
+          summary: "let members run jobs on this machine",
           load: async () => (await import("./jobs/commands/lend-command.ts")).lendCommand,
         },
       ],
@@ -254,7 +254,7 @@ export const commands: CommandList = {
       commands: [
         {
           name: "testnet",
-          summary: "run a network of real daemons on this machine, with faults",
+          summary: "run a local test network and inject faults",
           load: async () => (await import("../../testnet/main.ts")).testnetCommands,
         },
         {
