@@ -1,11 +1,11 @@
 /**
- * Every command of README.md and docs/get-started.md is run as it stands there, in a folder and with data directories of its own.
+ * Runs every command of README.md and the introductory guides as written, in a folder and with data directories of its own.
  * Only these things are different: `coterie` is the program of this checkout, placeholders get real values, the npm scripts are run
  * by what they stand for, and traffic stays on this machine.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
@@ -45,8 +45,9 @@ class Reader {
   #ticket = "";
 
   constructor() {
+    mkdirSync(join(this.#folder, "photos"));
+    writeFileSync(join(this.#folder, "photos", "cat.jpg"), "a cat");
     writeFileSync(join(this.#folder, "notes.md"), "to do\n");
-    writeFileSync(join(this.#folder, "notify.sh"), "#!/bin/sh\n", { mode: 0o700 });
     writeFileSync(join(this.#folder, "FILE"), '{"key":"imported","value":{"cpu":2.0}}\n');
     onTestFinished(() => this.#stopDaemons());
   }
@@ -72,7 +73,7 @@ class Reader {
     } else if (command.startsWith("npx coterie ")) {
       await this.#toItsEnd(command);
     } else {
-      throw new Error(`README.md has a command that this test does not know: ${command}`);
+      throw new Error(`The page has a command that this test does not know: ${command}`);
     }
   }
 
@@ -113,7 +114,7 @@ class Reader {
   }
 
   async #toItsEnd(command: string): Promise<void> {
-    if (command.startsWith("npx coterie testnet partition")) {
+    if (command.startsWith("npx coterie testnet partition ")) {
       // people are slower than this test
       await this.#exitsWell("npx coterie testnet converge --dir ./my-testnet");
     }
@@ -180,6 +181,17 @@ test.each(["README.md", "docs/get-started.md"])(
     expect(blocks.flat().length).toBeGreaterThan(10);
     const reader = new Reader();
     for (const block of blocks) await reader.readBlock(block);
+  },
+  120_000,
+);
+
+test.each(["docs/guides/state.md", "docs/guides/files.md"])(
+  "every command in %s works on a running node",
+  async (page) => {
+    const blocks = blocksOf(readFileSync(join(root, page), "utf8"));
+    expect(blocks.flat().length).toBeGreaterThan(10);
+    const reader = new Reader();
+    for (const block of [["coterie up"], ...blocks]) await reader.readBlock(block);
   },
   120_000,
 );
