@@ -1,4 +1,4 @@
-/** Which entries supersede which, written down once more from docs/formats.md, without a look at the daemon's own. */
+/** Which entries supersede which, written down once more from docs/reference/formats, without a look at the daemon's own. */
 import { toHex } from "../src/core/hex.ts";
 import type { Written } from "./recorded-state.ts";
 

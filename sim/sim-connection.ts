@@ -183,7 +183,7 @@ export class Connection {
     });
   }
 
-  /** As src/host/net/pulse.ts: who gives no sign of life for long is dropped. */
+  /** As src/host/net/connections/keep-alive.ts: who gives no sign of life for long is dropped. */
   #pulse(delayMs: number): void {
     this.#cancelPulse = this.clock.after(delayMs * this.#wires.prng.between(0.9, 1.1), () => {
       if (this.#answers()) this.#pulse(netLimits.pingIntervalMs);

@@ -1,5 +1,5 @@
 /**
- * The `PubSub` port over simulated wires, as src/host/net/gossip-router.ts sets gossipsub up: a mesh of 3 to 8 peers a
+ * The `PubSub` port over simulated wires, as src/host/net/libp2p/gossipsub.ts sets gossipsub up: a mesh of 3 to 8 peers a
  * topic, small messages of one's own to all, no lazy gossip. A message is judged before it is relayed. Scores are left
  * out: whom to drop is for the driver here.
  */

@@ -1,6 +1,6 @@
 /**
  * The `Net` port of one process over simulated wires. Whom to dial again and when is decided by the daemon's own
- * src/host/net/redial.ts, and who is kept out by its bans.ts; the peers that a node may find (in the daemon by the DHT,
+ * src/host/net/connections/reconnect.ts, and who is kept out by its connection-gater.ts; the peers that a node may find (in the daemon by the DHT,
  * its book and its ticket) are given.
  */
 import { configLimits } from "../src/config/limits.ts";

@@ -50,7 +50,7 @@ export function testnetCommands(testnet: Command): void {
     )
     .option(
       "--nat <kinds>",
-      "put nodes behind routers: none, easy or hard for each node, such as none,easy (the last kind is for all others)",
+      "put nodes behind NAT: none, easy or hard for each node, such as none,easy (the last kind is for all others)",
       parseNat,
     )
     .option(
@@ -90,13 +90,13 @@ export function testnetCommands(testnet: Command): void {
     .run(exec);
   testnet
     .command("logs")
-    .summary("print what the daemon and the program of a node have logged")
+    .summary("print a node's daemon and program logs")
     .argument("<node>", "number of the node")
     .option("-f, --follow", "keep printing new records")
     .run(logs);
   testnet
     .command("run")
-    .summary("run a scenario file in a new testnet, and write a report with a picture")
+    .summary("run a scenario file in a new testnet, and write a report with a timeline")
     .argument("<file>", "a scenario (docs/reference/scenarios.md)")
     .option("--report <dir>", "folder of the report, JSON and SVG", "./coterie-report")
     .option("--keep", "leave the testnet running")

@@ -136,7 +136,7 @@ export type ListOptions = {
 
 export const ListQuery = Type.Object(
   {
-    prefix: Type.Optional(Type.String({ description: "only what begins with this" })),
+    prefix: Type.Optional(Type.String({ description: "only items with this prefix" })),
     after: Type.Optional(Type.String({ description: "`next` of the previous page" })),
     limit: Type.Optional(
       Type.Integer({ minimum: 1, maximum: limits.listItemsMax, description: "items of a page" }),

@@ -67,7 +67,7 @@ export function namespaceOption(): Option {
 }
 
 export function prefixOption(): Option {
-  return new Option("--prefix <prefix>", "only keys that begin with this");
+  return new Option("--prefix <prefix>", "only keys with this prefix");
 }
 
 export function keyTypeOption(): Option {
@@ -76,7 +76,7 @@ export function keyTypeOption(): Option {
 }
 
 export function limitOption(): Option {
-  return new Option("--limit <n>", "at most this many").argParser(parseCountOption);
+  return new Option("--limit <n>", "maximum number of results").argParser(parseCountOption);
 }
 
 /** Where a watch starts; undefined for changes from now on. Throws `USAGE`. */

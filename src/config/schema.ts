@@ -22,7 +22,7 @@ const configSchema = Type.Object({
   labels: Type.Record(Type.String(), Type.String(), {
     default: {},
     description:
-      "Labels of this node, such as os=linux; other members see them, and nothing relies on them",
+      "Labels of this node, such as os=linux; visible to other members, and never used for access control",
     ...reloadable,
   }),
   plugins: Type.Array(Type.String(), {
@@ -43,7 +43,7 @@ const configSchema = Type.Object({
     announce: Type.Array(Type.String(), {
       default: [],
       description:
-        "More addresses at which others reach this node, such as /ip4/203.0.113.1/tcp/4001 if a router forwards that port to it; tickets contain them",
+        "Additional addresses to advertise, such as /ip4/203.0.113.1/tcp/4001 if a router forwards that port to it; tickets contain them",
     }),
     rendezvousPort: Type.Boolean({
       default: true,
@@ -54,12 +54,12 @@ const configSchema = Type.Object({
       minimum: 0,
       maximum: 65_535,
       description:
-        "Port of the bulk transport, for large transfers and tunnels; 0 means any free one",
+        "TCP port for file transfers (service tunnels use network.listen); 0 means any free port",
     }),
     cost: Type.Enum(["auto", "free", "metered"], {
       default: "auto",
       description:
-        "Whether traffic costs money. While it is metered, files are only transferred if you ask for them; auto asks NetworkManager",
+        "Whether the connection is metered. If so, files are transferred only on request; auto asks NetworkManager",
       ...reloadable,
     }),
     mdns: Type.Boolean({
@@ -68,8 +68,7 @@ const configSchema = Type.Object({
     }),
     portMapping: Type.Boolean({
       default: true,
-      description:
-        "Ask the router by UPnP to let members from outside connect, while none of them can be reached otherwise",
+      description: "Request a UPnP port mapping while no member is reachable from outside",
     }),
     connectionsWanted: Type.Integer({
       default: configLimits.connectionsWanted,
@@ -81,7 +80,7 @@ const configSchema = Type.Object({
       default: configLimits.connectionsMax,
       minimum: 1,
       maximum: 10_000,
-      description: "Largest number of connections",
+      description: "Maximum number of connections",
     }),
   }),
   state: Type.Object({
@@ -96,7 +95,7 @@ const configSchema = Type.Object({
       minimum: 1,
       maximum: 3_650,
       description:
-        "How long deletions are kept for members that are away; the same on all nodes, or the shortest applies",
+        "Days to keep tombstones for offline members; the same on all nodes, or the shortest applies",
     }),
   }),
   sync: Type.Object({
@@ -125,7 +124,7 @@ const configSchema = Type.Object({
   files: Type.Object({
     quota: Type.String({
       default: "10GiB",
-      description: "Disk space for shared files: a hard limit",
+      description: "Hard limit on disk space for shared files, including this node's own",
       ...reloadable,
     }),
     uploadRate: Type.String({
@@ -160,7 +159,7 @@ const configSchema = Type.Object({
     listen: Type.String({
       default: "off",
       description:
-        "Address that serves metrics to Prometheus, such as 127.0.0.1:9464; or off. All who can reach it can read them",
+        "Address that serves metrics to Prometheus, such as 127.0.0.1:9464; or off. There is no authentication",
     }),
   }),
   web: Type.Object({

@@ -5,7 +5,7 @@
  *     "coterie1" base32(version 1, length 2, payload, checksum 6)
  *
  * The length distinguishes a truncated ticket from a damaged one, in all versions. Peers are listed apart from their
- * addresses because a node usually has several. Layout: docs/formats.md.
+ * addresses because a node usually has several. Layout: docs/reference/formats.
  */
 import { base32 } from "multiformats/bases/base32";
 import { concatBytes, decodeUtf8, encodeUtf8, BinaryReader, BinaryWriter } from "./codec.ts";

@@ -4,7 +4,7 @@
  *
  * A checkpoint is one entry that lists many small items of its own writer and supersedes them, so it needs no agreement
  * with others. Its range reaches from its first item to its last. It lists all live items of the writer in that range and
- * contains no older checkpoint, so no item is lost. Layout: docs/formats.md, "Values".
+ * contains no older checkpoint, so no item is lost. Layout: docs/reference/formats/state.md, "Values".
  */
 import { compareBytes, encodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { fromHex, toHex } from "../core/hex.ts";

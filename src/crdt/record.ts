@@ -2,7 +2,7 @@
  * Type `record` (class `perWriter`): named fields; for each field, the latest write wins. The entry of a writer has the fields that
  * it wrote, each with its timestamp, so concurrent edits of different fields merge, and nobody can write in the name of
  * another. A deletion opens an epoch: it removes all fields, also those that others edit concurrently. Layout:
- * docs/formats.md, "Values".
+ * docs/reference/formats/state.md, "Values".
  */
 import {
   badFormat,

@@ -1,6 +1,6 @@
 /**
  * Type `doc` (class `appendOnly`): a text that several members edit concurrently. Items are Yjs updates, and a checkpoint has the
- * updates of a range. Layout: docs/formats.md, "Documents".
+ * updates of a range. Layout: docs/reference/formats/state.md, "Documents".
  *
  * The text is the result of applying all live updates with Yjs in the order of (stamp, writer, index, hash). Honest updates
  * give the same result in any order, but malicious ones may not, so the order is fixed. A timestamp is larger than all that

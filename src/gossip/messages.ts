@@ -1,5 +1,5 @@
 /**
- * Gossip topics and messages; layouts in docs/formats.md, "Gossip".
+ * Gossip topics and messages; layouts in docs/reference/formats/wire.md, "Gossip".
  *
  * A small batch is sent as a whole bundle. For a larger one only an IHAVE
  * message is sent, with the signed header and the hash of the body, and receivers request the body from a peer that sent

@@ -1,5 +1,5 @@
 /**
- * Wire formats of the failure detector; layouts in docs/formats.md, "Membership".
+ * Wire formats of the failure detector; layouts in docs/reference/formats/wire.md, "Membership".
  *
  * - A member record is signed by the member itself, so any node can relay it and none can forge it. Of two records the one
  *   with the higher incarnation wins.

@@ -1,7 +1,7 @@
 /**
  * Member metadata: name, version and labels, which each member writes about itself as JSON to namespace `sys`, key
  * `members/<peer id>`. Anyone can write such an entry, so every field is checked and bounded when it is read. Layout:
- * docs/formats.md, "Values".
+ * docs/reference/formats/state.md, "Values".
  */
 import { decodeUtf8, encodeUtf8 } from "../core/codec.ts";
 import { toCoterieError } from "../core/errors.ts";

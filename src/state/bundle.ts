@@ -1,11 +1,11 @@
 /**
  * Bundles: a signed header with some or all of its entries, and the Merkle hashes of the others. Entries are only ever sent
  * in bundles, so a node that receives a single entry can verify it like one that receives the whole batch. Layout:
- * docs/formats.md, "Bundle".
+ * docs/reference/formats/state.md, "Bundle".
  *
  * Gossip splits the bundle of a whole batch into a head (what is signed) and a body (the entries). The body uses front
  * coding: each entry is written as its difference from the previous one, which saves about 14 bytes per register. Layout:
- * docs/formats.md, "Gossip".
+ * docs/reference/formats/wire.md, "Gossip".
  */
 import { badFormat, concatBytes, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { equals } from "uint8arrays/equals";

@@ -1,6 +1,6 @@
 /**
  * Entries: an entry is one write to one key. It is encoded as fields `(number varint, length varint, bytes)` in ascending
- * order, so that equal entries have equal bytes. Unknown fields are kept and forwarded. Layout: docs/formats.md, "Entry".
+ * order, so that equal entries have equal bytes. Unknown fields are kept and forwarded. Layout: docs/reference/formats/state.md, "Entry".
  */
 import { badFormat, compareBytes, decodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { isTypeLabel, writerBytes } from "../core/ids.ts";

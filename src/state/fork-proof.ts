@@ -1,5 +1,5 @@
 /**
- * Records about forked writers in namespace `sys`. Layout: docs/formats.md, "Forks".
+ * Records about forked writers in namespace `sys`. Layout: docs/reference/formats/state.md, "Forks".
  *
  * A fork proof has two signed headers of one writer with the same sequence number or timestamp. Its key contains the writer,
  * and only valid proofs are accepted under such a key, so nobody can overwrite or delete it.

@@ -1,6 +1,6 @@
 /**
  * Batch headers, which writers sign. `seq` and `prev` chain the headers of a writer in one namespace; `root` is the Merkle
- * root of the entries of the batch. Layout: docs/formats.md, "Header".
+ * root of the entries of the batch. Layout: docs/reference/formats/state.md, "Header".
  */
 import QuickLRU from "quick-lru";
 import {

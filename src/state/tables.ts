@@ -1,6 +1,6 @@
 /**
  * Keys of the rows in the store. The first byte is the table. Names of variable length end with a zero byte, which they
- * cannot contain, so rows are sorted by their parts. docs/formats.md, "Storage", lists all tables with their values.
+ * cannot contain, so rows are sorted by their parts. docs/reference/formats/storage.md, "Storage", lists all tables with their values.
  */
 import { concatBytes, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { hashBytes, writerBytes } from "../core/ids.ts";

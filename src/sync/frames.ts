@@ -1,5 +1,5 @@
 /**
- * Frames of a reconciliation session; layouts in docs/formats.md, "Reconciliation". The decoder throws `BAD_FORMAT` for
+ * Frames of a reconciliation session; layouts in docs/reference/formats/wire.md, "Reconciliation". The decoder throws `BAD_FORMAT` for
  * everything that the encoder cannot have written.
  */
 import {

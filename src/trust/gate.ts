@@ -8,7 +8,7 @@
  * removed one learns who removed it. It ends when both accept each other, or when a round brought nothing new. There are
  * three ranks, so that takes a few rounds at most.
  *
- * Layout: docs/formats.md, "Gate".
+ * Layout: docs/reference/formats/wire.md, "Gate".
  */
 import { badFormat, BinaryReader, BinaryWriter, bytesKey } from "../core/codec.ts";
 import { trustLimits } from "./limits.ts";

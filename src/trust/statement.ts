@@ -1,5 +1,5 @@
 /**
- * Signed statements about who belongs to a network. Layout: docs/formats.md, "Roster".
+ * Signed statements about who belongs to a network. Layout: docs/reference/formats/state.md, "Roster".
  *
  *  - A *grant* gives a key a rank and tags.
  *  - A *removal* takes all ranks below its issuer's from a key.

@@ -201,7 +201,7 @@ test("leaving a stream closes its connection", async () => {
 test("loading the client costs a program little: no schema library, and it exits at once after a call", async () => {
   await serveWith((_request, response) => response.end('{"name":"x"}'));
   if (server !== undefined) server.keepAliveTimeout = 60_000;
-  const module = new URL("../../src/api/client.ts", import.meta.url).href;
+  const module = new URL("../../src/api/client/client.ts", import.meta.url).href;
   const script = `
     import { createClient } from ${JSON.stringify(module)};
     const { name } = await createClient(${JSON.stringify(socketPath)}).request("GET /v1/status");

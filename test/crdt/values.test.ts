@@ -57,7 +57,7 @@ function listed(items: readonly { stamp: bigint; index: number; body: Uint8Array
   return out.finish();
 }
 
-/** The checkpoint's items by the rules of docs/formats.md, read naively; none unless all of it is right. */
+/** The checkpoint's items by the rules of docs/reference/formats, read naively; none unless all of it is right. */
 function modelItems({ entry, stamp, writer }: Placed, index: number): string[] {
   const name = (at: bigint, place: number, bytes: Uint8Array): string =>
     [

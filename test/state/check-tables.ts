@@ -1,5 +1,5 @@
 /**
- * Reads a whole store row by row, by the layout of docs/formats.md and not through the code under test, and holds
+ * Reads a whole store row by row, by the layout of docs/reference/formats and not through the code under test, and holds
  * every table against every other: nothing may be missing, stale or counted twice.
  */
 import { createHash } from "node:crypto";

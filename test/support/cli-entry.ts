@@ -1,7 +1,7 @@
 /** `bin/coterie.js` on the TypeScript sources, with stand-ins for the daemon and for work on a data directory. */
 import { registerHooks } from "node:module";
 
-const replaced = /^\.\.\/\.\.\/(?:daemon|setup|start-checks)\.ts$/;
+const replaced = /^\.\.\/\.\.\/daemon\/(?:daemon|setup|start-checks)\.ts$/;
 
 registerHooks({
   resolve: (specifier, context, next) =>

@@ -11,11 +11,11 @@ import { readRecord } from "../record/testnet.ts";
 export function checkCommand(testnet: Command): void {
   testnet
     .command("check")
-    .summary("check what the clients of a program were told")
+    .summary("check a client history against a consistency model")
     .description(
       "Reads a history, JSON lines in Jepsen's format, and names operations that contradict each other. The exit code is 1 if there are any.",
     )
-    .addArgument(new Argument("<model>", "what was tested").choices(modelNames))
+    .addArgument(new Argument("<model>", "consistency model").choices(modelNames))
     .argument("[file]", "the history; - reads it from stdin; by default, that of the testnet")
     .option("--last-reads", "only the last read of each process must be right")
     .examples("coterie testnet check leader", "coterie testnet check register history.jsonl")

@@ -16,10 +16,10 @@ import { defaultDir } from "../record/testnet.ts";
 
 export function stepCommands(testnet: Command): void {
   testnet.option("--dir <dir>", "folder of the testnet", defaultDir);
-  testnet.command("status").summary("show what the nodes are doing").run(status);
+  testnet.command("status").summary("show the nodes and active faults").run(status);
   testnet
     .command("partition")
-    .summary("cut groups of nodes from each other, or one way")
+    .summary("partition the network, in one or both directions")
     .description(
       "A single set is cut from all other nodes. A node in two groups is a bridge between them. 'A>B' cuts only what the nodes of set A send to those of set B.",
     )
@@ -32,22 +32,22 @@ export function stepCommands(testnet: Command): void {
     .run(partition);
   testnet
     .command("heal")
-    .summary("end the partition")
+    .summary("heal the partition")
     .option("--all", "end all faults: also start and resume nodes, and clear links")
     .run(heal);
   testnet
     .command("link")
-    .summary("slow down or break what two nodes send each other, or one way")
+    .summary("add latency, loss or other faults to a link")
     .description("The options replace those that the link had before.")
     .argument("[nodes...]", "two nodes such as 0 1, or '0>1'; without nodes, --clear clears all")
     .option("--latency <time>", "delay each way, such as 50ms", parseDurationOption)
-    .option("--jitter <time>", "random change of the delay, up or down", parseDurationOption)
+    .option("--jitter <time>", "random variation in latency", parseDurationOption)
     .option(
       "--loss <p>",
-      "share of packets that are lost, such as 0.1 or 10% (on loopback: that are late)",
+      "packet loss, such as 0.1 or 10% (on loopback: delayed instead)",
       parseProbability,
     )
-    .option("--rate <rate>", "bits a second, such as 512kbit or 1mbit", parseRate)
+    .option("--rate <rate>", "bandwidth limit, such as 512kbit or 1mbit", parseRate)
     .option("--stall", "keep connections open but transfer nothing")
     .option(
       "--reset <p>",
@@ -59,9 +59,9 @@ export function stepCommands(testnet: Command): void {
     .run(link);
   testnet
     .command("clock")
-    .summary("make the wall clock of a program wrong (needs up --clocks)")
+    .summary("skew a program's wall clock (needs up --clocks)")
     .description(
-      "Clocks that measure durations stay right. Programs that do not read the time through libc are refused.",
+      "Monotonic clocks are unaffected. Programs that do not read the time through libc are refused.",
     )
     .argument("[set]", `${setHelp}; without nodes, --clear corrects all`)
     .argument("[offset]", "such as +10s or -2m", parseClockOffset)
@@ -71,17 +71,13 @@ export function stepCommands(testnet: Command): void {
     .run(clock);
   testnet
     .command("kill")
-    .summary("kill -9 all that runs on these nodes")
+    .summary("kill -9 all processes on these nodes")
     .argument("<set>", setHelp)
     .run(kill);
-  testnet
-    .command("start")
-    .summary("start stopped nodes again")
-    .argument("<set>", setHelp)
-    .run(start);
+  testnet.command("start").summary("restart stopped nodes").argument("<set>", setHelp).run(start);
   testnet
     .command("pause")
-    .summary("suspend all that runs on these nodes (SIGSTOP)")
+    .summary("suspend all processes on these nodes (SIGSTOP)")
     .argument("<set>", setHelp)
     .run(pause);
   testnet

@@ -52,7 +52,7 @@ export function testCommand(testnet: Command): void {
       collectOption,
     )
     .addOption(
-      choiceOption("--model <model>", "what the history of the clients must be like", modelNames),
+      choiceOption("--model <model>", "consistency model to check the history against", modelNames),
     )
     .option("--seed <n>", "the same seed gives the same faults (random)", countTo(seedMax))
     .option(

@@ -29,9 +29,9 @@ const outageShare = 0.5;
 export function partitionTestCommand(testnet: Command): void {
   testnet
     .command("partition-test")
-    .summary("cut a new testnet in many ways under load, and check that nothing was lost")
+    .summary("partition a new testnet repeatedly under load, and check that nothing was lost")
     .description(
-      "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if no acknowledged write was lost, nothing deleted came back, and all nodes became equal.",
+      "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if no acknowledged write was lost, nothing deleted came back, and all nodes converged.",
     )
     .option("--rounds <n>", "how many partitions (20)", countTo(100_000))
     .option("--nodes <n>", "how many nodes, from 4 (5)", countTo(nodesMax))

@@ -43,7 +43,7 @@ const surplus = 1.1;
 export function soakCommand(testnet: Command): void {
   testnet
     .command("soak")
-    .summary("inject faults into a new testnet for hours, and check that nothing is lost or grows")
+    .summary("inject faults into a new testnet for hours, and check that nothing is lost or leaked")
     .description(
       "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if no acknowledged write was lost, nothing deleted came back, all nodes agreed at the end, no memory, disk space or file descriptor leaked, no process was left, and there were as many faults as wanted.",
     )

@@ -30,7 +30,7 @@ export const costs: Costs = {
   mergeMs: 0.2,
 };
 
-/** Of src/driver: a write waits for company, and what is relayed goes out before it is applied. */
+/** Of src/node.ts: a write waits for company, and what is relayed goes out before it is applied. */
 export const waits = { coalesceMs: 4, relayMs: 2 };
 
 /**

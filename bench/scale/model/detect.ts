@@ -1,6 +1,6 @@
 /**
  * Who notices a member's end, and when; and what it costs to look while nothing happens. The machines of
- * src/protocol/membership run unchanged. First nothing happens; then members are killed one after the other, as a
+ * src/membership run unchanged. First nothing happens; then members are killed one after the other, as a
  * process is (its system closes the connections); then others vanish, as a machine does whose power fails (silence);
  * at last every node stands still now and then, and nobody is dead.
  */

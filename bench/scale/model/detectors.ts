@@ -1,5 +1,5 @@
 /**
- * The machines that say who is alive (src/protocol/membership), one per node, with their frames and messages as bytes
+ * The machines that say who is alive (src/membership), one per node, with their frames and messages as bytes
  * over the simulated connections, and their timers as late as the node's processor is busy.
  */
 import { encodeUtf8 } from "../../../src/core/codec.ts";

@@ -1,5 +1,5 @@
 /**
- * One topic of gossipsub as src/host/net/gossip-router.ts sets it up: a mesh that a heartbeat keeps between 3 and 8 peers
+ * One topic of gossipsub as src/host/net/libp2p/gossipsub.ts sets it up: a mesh that a heartbeat keeps between 3 and 8 peers
  * (gossipsub v1.1, "Mesh maintenance"), small messages of one's own to all subscribers that are connected, no lazy
  * gossip. A message is judged before it is relayed. All nodes subscribe, and scores are left out: nobody misbehaves.
  */

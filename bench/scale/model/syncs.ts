@@ -1,4 +1,4 @@
-/** The reconciliation machines (src/protocol/sync) over real states, one of each per node, with their streams. */
+/** The reconciliation machines (src/sync) over real states, one of each per node, with their streams. */
 import { limits } from "../../../src/core/limits.ts";
 import type { PeerId } from "../../../src/core/ports.ts";
 import { peekBundle } from "../../../src/state/bundle.ts";

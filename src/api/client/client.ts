@@ -22,7 +22,7 @@ import { valueTypes } from "../plain-value.ts";
 
 export { type CallOptions, valueBody } from "./request.ts";
 
-const { Agent } = process.getBuiltinModule("node:http"); // see client-http.ts
+const { Agent } = process.getBuiltinModule("node:http"); // see http.ts
 
 type QueryInput<Query> = Query extends TObject
   ? {} extends Static<Query>

@@ -19,14 +19,14 @@ export function autostartCommands(autostart: Command): void {
     .command("on")
     .summary("start the daemon now and at each login")
     .description(
-      "Writes a systemd unit of the user on Linux, and a launchd agent on macOS. They start the daemon again if it fails. Each data directory has its own. If it has no node yet, this creates one; later starts do not, so nothing happens while its disk is not mounted.",
+      "Writes a systemd user unit on Linux, and a launchd agent on macOS. They restart the daemon if it fails. Each data directory has its own. If it has no node yet, this creates one; later starts do not, so nothing happens while its disk is not mounted.",
     )
     .examples("coterie autostart on")
     .run(turnOn);
   autostart
     .command("off")
     .summary("do not start the daemon at login any more")
-    .description("A running daemon goes on until coterie down.")
+    .description("A running daemon keeps running until coterie down.")
     .examples("coterie autostart off")
     .run(turnOff);
   autostart

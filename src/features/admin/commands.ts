@@ -21,7 +21,7 @@ export function doctorCommand(command: Command): void {
 export function repairCommand(command: Command): void {
   command
     .description(
-      "The daemon must be stopped. Keeps what can be read; the other members restore the rest as soon as the daemon runs. A daemon repairs its store by itself unless the file is truncated, as after an interrupted copy: then the whole file may still exist elsewhere.",
+      "The daemon must be stopped. Keeps what can be read; the other members restore the rest as soon as the daemon runs. A daemon repairs its store automatically unless the file is truncated, as after an interrupted copy: then the whole file may still exist elsewhere.",
     )
     .examples("coterie repair")
     .run(repair);
@@ -40,7 +40,7 @@ export function logsCommand(command: Command): void {
       choiceOption("--level <level>", "only records of this level and more severe ones", levels),
     )
     .option("--tail <n>", "only the last n records", parseCountOption)
-    .addOption(choiceOption("--set-level <level>", "set how much the daemon logs", levels))
+    .addOption(choiceOption("--set-level <level>", "set the daemon's log level", levels))
     .examples(
       "coterie logs --tail 20",
       "coterie logs --follow --level debug",

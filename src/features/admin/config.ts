@@ -45,7 +45,7 @@ export function configCommands(config: Command): void {
   config
     .command("unset")
     .summary("remove one setting from the configuration file")
-    .description("The setting gets its default again.")
+    .description("The setting reverts to its default.")
     .argument("<key>", "a key listed by coterie config show")
     .examples("coterie config unset labels.os")
     .run(unset);
@@ -56,7 +56,7 @@ export function configCommands(config: Command): void {
     .run(path);
   config
     .command("reload")
-    .summary("make the daemon read its configuration again")
+    .summary("reload the daemon's configuration")
     .description("Shows what changed, and what takes effect only after a restart.")
     .examples("coterie config reload")
     .run(reload);

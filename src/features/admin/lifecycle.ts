@@ -42,15 +42,9 @@ export function upCommand(command: Command): void {
     )
     .option("--name <name>", "name that others see; later starts keep it")
     .option("--no-create", "fail if there is no node yet, as when its disk is not mounted")
-    .option("--no-mdns", "use no multicast on the local network, to find members or the router")
+    .option("--no-mdns", "disable multicast discovery of members (mDNS) and routers (UPnP)")
     .addOption(
-      choiceOption("--log-level <level>", "how much to log", [
-        "error",
-        "warn",
-        "info",
-        "debug",
-        "trace",
-      ]),
+      choiceOption("--log-level <level>", "log level", ["error", "warn", "info", "debug", "trace"]),
     )
     .option("--lifeline", "exit when stdin ends before the line `release` (for programs)")
     .option("--enable-faults", "let the control API cut connections (for tests)")

@@ -9,7 +9,7 @@ import { unlockNode } from "./passphrase.ts";
 
 export function initCommand(command: Command): void {
   command
-    .description("`coterie up` does this by itself when the data directory is empty.")
+    .description("`coterie up` does this automatically when the data directory is empty.")
     .option("--name <name>", "name that others see (the host's name)")
     .option("--network <name>", "name of the new network")
     .examples("coterie init --name falcon --network home")

@@ -30,7 +30,7 @@ export function adminRoutes(context: FeatureContext) {
   return [
     ...healthRoutes(context),
     defineRoute("POST /v1/shutdown", {
-      summary: "Finish what is under way, tell the other members, and stop; answers before that",
+      summary: "Finish in-flight work, notify the other members, and stop; responds immediately",
       query: ShutdownQuery,
       response: { as: "json", schema: Ok },
       whileDraining: true,
@@ -41,7 +41,7 @@ export function adminRoutes(context: FeatureContext) {
       },
     }),
     defineRoute("GET /v1/shutdown", {
-      summary: "List what a shutdown that has begun waits for",
+      summary: "List the work that a shutdown is still draining",
       response: { as: "json", schema: Shutdown },
       handle: () => jsonReply({ waitingFor: [...daemon.waitingFor()] }),
     }),
@@ -55,12 +55,12 @@ export function adminRoutes(context: FeatureContext) {
       },
     }),
     defineRoute("GET /v1/config", {
-      summary: "Get the configuration in force, with the origin of each value",
+      summary: "Get the effective configuration, with the origin of each value",
       response: { as: "json", schema: ConfigView },
       handle: () => jsonReply({ items: daemon.settings().items }),
     }),
     defineRoute("POST /v1/config/reload", {
-      summary: "Reload the configuration file; answers with the changes",
+      summary: "Reload the configuration file; returns the changes",
       response: { as: "json", schema: ConfigReload },
       handle: async () => jsonReply(await daemon.reloadConfig()),
     }),

@@ -8,7 +8,7 @@ export const ShutdownQuery = Type.Object(
       Type.Integer({
         minimum: 0,
         maximum: adminLimits.shutdownDrainMsMax,
-        description: `time for work that is under way, ${adminLimits.shutdownDrainMs} by default`,
+        description: `drain timeout in ms, ${adminLimits.shutdownDrainMs} by default`,
       }),
     ),
     restart: Type.Optional(Type.Boolean({ description: "start the program again" })),

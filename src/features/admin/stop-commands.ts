@@ -13,9 +13,9 @@ import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
 export function downCommand(command: Command): void {
   command
     .description(
-      "The daemon accepts no more work, and first finishes service connections, file transfers and requests that are under way. What has not ended 5 s before --timeout (10 s) is cut. Ctrl-C stops it at once.",
+      "The daemon accepts no more work, and first drains service connections, file transfers and requests. Anything still running 5 s before --timeout (10 s) is cut. Ctrl-C stops it at once.",
     )
-    .option("--now", "do not wait for what is under way")
+    .option("--now", "do not drain connections and requests")
     .examples("coterie down", "coterie down --timeout 5m", "coterie down --now")
     .run(down);
 }
@@ -26,7 +26,7 @@ export function restartCommand(command: Command): void {
       "Stops the daemon as coterie down does, which may take half of --timeout, and starts it again with the same options, wherever it runs: in a terminal, in the background, under systemd or launchd, or in a container. Then it runs the installed version. The exit code is 4 if it is not ready, or not healthy, by --timeout (60 s).",
     )
     .option("--wait-healthy", "return when the node is healthy, as by coterie status --check")
-    .option("--now", "do not wait for what is under way")
+    .option("--now", "do not drain connections and requests")
     .examples("coterie restart", "coterie restart --wait-healthy")
     .run(restart);
 }

@@ -29,7 +29,7 @@ export function backupCommand(command: Command): void {
     .argument("[file]", "where to write; - is stdout")
     .option("--verify", "check an existing backup and show what it contains")
     .option("--to <folder>", "write a verified backup into this folder")
-    .option("--keep <n>", "leave only this many backups of this node in it", countTo(keepMax))
+    .option("--keep <n>", "number of this node's backups to retain there", countTo(keepMax))
     .option(
       "--every <time>",
       "write one now, and the next ones at this interval",

@@ -1,7 +1,7 @@
 /**
  * The file format of backups: the records of a node, then a checksum. It is written and read as a stream, so that
  * neither side holds more than one record. The last 32 bytes are the SHA-256 of everything before them, in this and all
- * later versions, so that any reader can tell a newer file from a damaged one. Layout: docs/formats.md, "Backup".
+ * later versions, so that any reader can tell a newer file from a damaged one. Layout: docs/reference/formats/storage.md, "Backup".
  */
 import { createHash } from "node:crypto";
 import type { NamespaceDigest } from "../../compat/namespace-digests.ts";

@@ -13,12 +13,12 @@ export function councilCommands(council: Command): void {
   council.synonyms({ new: "create", replace: "voters" });
   council
     .command("create")
-    .summary("let some members decide by majority")
+    .summary("create a council")
     .description(
       "A majority of the voters must be connected to decide anything: choose 3 or 5 members that are usually on. Admins and owners can do this.",
     )
     .argument("<name>", "main is used by default")
-    .option("--voters <members>", "names or peer ids, with commas")
+    .option("--voters <members>", "comma-separated names or peer ids")
     .option(
       "--replace",
       "replace a council that lost its majority for good; its registers are lost",
@@ -29,10 +29,10 @@ export function councilCommands(council: Command): void {
     .command("voters")
     .summary("replace the voters")
     .description(
-      "Needs a majority of both the old and the new voters. If it fails half way, run it again.",
+      "Needs a majority of both the old and the new voters. If it fails halfway, run it again.",
     )
     .argument("<name>", "the council")
-    .argument("<members>", "all new voters, with commas")
+    .argument("<members>", "all new voters, comma-separated")
     .examples("coterie council voters main falcon,owl,robin")
     .run(setVoters);
   council
@@ -112,7 +112,7 @@ export function casCommands(cas: Command): void {
       .option("--council <name>", `the council (${defaultCouncil})`);
   const ifVersion = ["--if-version <n>", "only if this is its version; 0: if it is new"] as const;
   add("get", "read a register")
-    .option("--stale", "ask one voter only, also without a majority")
+    .option("--stale", "allow a stale read from one voter, without a quorum")
     .description("The exit code is 1 if it has no value.")
     .examples("coterie cas get deployed", "coterie cas get deployed --stale --json")
     .run(get);
@@ -123,7 +123,7 @@ export function casCommands(cas: Command): void {
     .run((call, key: string, value: string, options: RegisterOptions) =>
       put(call, key, value, options),
     );
-  add("swap", "write a register if it has the expected value")
+  add("swap", "compare-and-swap a register")
     .argument("<old>", "the expected value")
     .argument("<new>", "the new value")
     .examples("coterie cas swap deployed v41 v42")

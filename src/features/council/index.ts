@@ -1,6 +1,6 @@
 /**
  * Decisions that need a majority: registers that are linearizable, and leases. A council of one to seven members decides; see
- * docs/internals/architecture.md, "Councils".
+ * docs/internals/coordination.md, "Councils".
  */
 import { plural } from "../../cli/format.ts";
 import { toHex } from "../../core/hex.ts";

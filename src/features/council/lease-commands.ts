@@ -37,28 +37,28 @@ export function leaseCommands(lease: Command): void {
   const token = ["--token <token>", "as coterie lease acquire printed it"] as const;
   add("run", "run a command on one machine at a time")
     .description(
-      "Waits for the lease, at most for --timeout, runs the command, and renews the lease meanwhile. If that is not possible, it ends the command before another machine can have the lease, and the exit code is 7. Otherwise it is that of the command. COTERIE_FENCE has the fencing number: a machine that slept or was paused may still run the command for a moment, so what it writes to should refuse numbers smaller than the largest it has seen.",
+      "Waits for the lease, at most for --timeout, runs the command, and renews the lease meanwhile. If that is not possible, it ends the command before another machine can have the lease, and the exit code is 7. Otherwise it is that of the command. COTERIE_FENCE holds the fencing token: a machine that slept or was paused may still run the command for a moment, so what it writes to should refuse numbers smaller than the largest it has seen.",
     )
     .argument("<command...>", "the program and its arguments, after --")
     .option(...ttl, parseDurationOption)
-    .option("--no-wait", "exit with 1 if another one has the lease")
+    .option("--no-wait", "exit with 1 if the lease is held")
     .examples(
       "coterie lease run migration -- ./migrate.sh",
       "coterie lease run printer --ttl 10s -- lp a.pdf",
     )
     .run(run);
-  add("acquire", "get a lease, if nobody has it")
+  add("acquire", "acquire a lease if it is free")
     .description(
-      "It ends by itself unless it is renewed. The exit code is 1 if another one has it.",
+      "The lease expires unless it is renewed. The exit code is 1 if it is already held.",
     )
     .option(...ttl, parseDurationOption)
     .examples("coterie lease acquire migration --ttl 5m --json")
     .run(acquire);
-  add("renew", "make a lease last for its whole time again")
+  add("renew", "renew a lease")
     .option(...token)
     .examples("coterie lease renew migration --token TOKEN")
     .run(renew);
-  add("release", "let others have a lease")
+  add("release", "release a lease")
     .option(...token)
     .examples("coterie lease release migration --token TOKEN")
     .run(release);

@@ -1,4 +1,4 @@
-/** What members ask voters, and the answers, as lines of JSON on a bulk channel. Layout: docs/formats.md, "Councils". */
+/** What members ask voters, and the answers, as lines of JSON on a bulk channel. Layout: docs/reference/formats/wire.md, "Councils". */
 import { type Static, Type } from "typebox";
 import { Floor, VoterAction, VoterState } from "./acceptor.ts";
 import { councilLimits } from "./limits.ts";

@@ -43,7 +43,7 @@ export type CouncilView = Static<typeof CouncilView>;
 
 const lease = {
   name: Type.String(),
-  fence: Type.Integer({ minimum: 1, description: "fencing number, which only grows" }),
+  fence: Type.Integer({ minimum: 1, description: "fencing token, which increases monotonically" }),
   ttlMs: Type.Integer({ description: "how long it lasts after each renewal" }),
 };
 
@@ -152,7 +152,7 @@ export function councilRoutes(
       },
     }),
     defineRoute("PUT /v1/councils/{council}/registers/{key}", {
-      summary: "Write a register of a council, if it is as expected",
+      summary: "Write a register of a council, with optional compare-and-swap",
       body: { as: "json", schema: RegisterRequest },
       response: { as: "json", schema: RegisterView },
       handle: async ({ params: { council, key }, body }) => {

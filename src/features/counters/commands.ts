@@ -27,7 +27,7 @@ export function counterCommands(counter: Command): void {
     .command("add")
     .summary("add to a counter")
     .description(
-      "Prints the value that this node then has. Additions on all nodes count, whenever they reach each other. A negative number subtracts.",
+      "Prints the new local value. Concurrent increments on all nodes are summed. A negative number subtracts.",
     )
     .argument("<key>", "key of the counter")
     .argument("[n]", "how much to add (1)")
@@ -53,11 +53,11 @@ export function counterCommands(counter: Command): void {
     .run(del);
   counter
     .command("ls")
-    .summary("list counters in the order of their keys")
+    .summary("list counters in key order")
     .addOption(namespaceOption())
     .addOption(prefixOption())
     .addOption(limitOption())
-    .option("-l, --long", "show the value, and who counted last and when")
+    .option("-l, --long", "show the value, and who last updated it and when")
     .examples("coterie counter ls --long")
     .run(ls);
 }

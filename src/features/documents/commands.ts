@@ -44,7 +44,7 @@ export function docCommands(doc: Command): void {
     .command("get")
     .summary("print a document")
     .description(
-      "A document is a text that several people can edit at the same time, also while disconnected. On a terminal, control characters are escaped.",
+      "A document is a text that several people can edit concurrently, even offline. On a terminal, control characters are escaped.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
@@ -54,7 +54,7 @@ export function docCommands(doc: Command): void {
   doc
     .command("export")
     .summary("write the current text of a document to a file")
-    .description("The file appears under its name only when it is complete.")
+    .description("The file is written atomically.")
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
     .option("-o, --output <file>", "write to a file instead of stdout")
@@ -74,7 +74,7 @@ export function docCommands(doc: Command): void {
     .run(watch);
   doc
     .command("ls")
-    .summary("list documents in the order of their keys")
+    .summary("list documents in key order")
     .addOption(namespaceOption())
     .addOption(prefixOption())
     .addOption(limitOption())

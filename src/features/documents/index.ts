@@ -1,6 +1,6 @@
 /**
  * Documents: texts that several members edit at the same time. Each edit is a Yjs update in the replicated state;
- * docs/formats.md, "Documents", has the format.
+ * docs/reference/formats/state.md, "Documents", has the format.
  */
 import type { Feature } from "../feature.ts";
 import { Documents } from "./documents.ts";

@@ -1,6 +1,6 @@
 /**
  * The message format of user events. The author signs each event together with the network and the time, so an event
- * cannot be replayed in another network or later than `eventLimits.ageMsMax`. Layout: docs/formats.md, "Event".
+ * cannot be replayed in another network or later than `eventLimits.ageMsMax`. Layout: docs/reference/formats/wire.md, "Event".
  */
 import { badFormat, decodeUtf8, encodeUtf8, BinaryReader, BinaryWriter } from "../../core/codec.ts";
 import { toHex } from "../../core/hex.ts";

@@ -83,7 +83,7 @@ export function shareCommands(share: Command): void {
     .run(ls);
   share
     .command("status")
-    .summary("show who has a share")
+    .summary("show which members hold a share")
     .argument("<name>", "name of the share")
     .examples("coterie share status photos")
     .run(status);
@@ -103,7 +103,7 @@ export function shareCommands(share: Command): void {
     .run(pin);
   share
     .command("unpin")
-    .summary("keep it only as long as other members need this copy")
+    .summary("remove a pin; the copy stays while needed for replication")
     .argument("<name|cid>", shareOrCid)
     .examples("coterie share unpin photos")
     .run(unpin);
@@ -117,13 +117,13 @@ export function shareCommands(share: Command): void {
     .run(verify);
   share
     .command("gc")
-    .summary("free the space of blocks that nothing needs")
-    .description("The daemon does this by itself over time; this command does all of it now.")
+    .summary("garbage-collect unreferenced blocks")
+    .description("The daemon does this in the background; this command does all of it now.")
     .examples("coterie share gc")
     .run(gc);
   share
     .command("diag")
-    .summary("find out why something cannot be fetched")
+    .summary("diagnose why content cannot be fetched")
     .argument("<name|cid>", shareOrCid)
     .examples("coterie share diag photos")
     .run(diag);

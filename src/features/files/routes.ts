@@ -172,7 +172,7 @@ function storeRoutes(files: () => Files) {
       handle: ({ body, signal }) => progressReply(files().importCar(body, signal)),
     }),
     defineRoute("POST /v1/blocks/collect", {
-      summary: "Delete all blocks that nothing needs",
+      summary: "Delete all unreferenced blocks",
       response: { as: "events", schema: progressSchema(CollectResult) },
       handle: ({ signal }) => progressReply(files().collect(signal)),
     }),

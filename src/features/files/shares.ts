@@ -1,5 +1,5 @@
 /**
- * Shares and their holders in the replicated state, in a namespace of their own (docs/formats.md, "Shares").
+ * Shares and their holders in the replicated state, in a namespace of their own (docs/reference/formats/state.md, "Shares").
  *
  * `name/<name>` is a multi-value register with the record of a share: if two members choose one name at the same time,
  * both shares stay visible. `held/<root>/<peer id>` is a register with which a member reports that it has a complete copy;

@@ -27,7 +27,7 @@ export function healthRoutes(context: FeatureContext) {
       handle: () => jsonReply(nodeStatus(context)),
     }),
     defineRoute("GET /v1/health", {
-      summary: "Tell in one sentence whether the node works, and list what is wrong",
+      summary: "Tell in one sentence whether the node is healthy, and list its problems",
       response: { as: "json", schema: Health },
       handle: () => jsonReply(judgeHealth(healthFacts(context))),
     }),

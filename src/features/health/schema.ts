@@ -46,7 +46,8 @@ export const Status = Type.Object(
       }),
     }),
     metered: Type.Boolean({
-      description: "whether traffic costs money, so that files are only transferred on demand",
+      description:
+        "whether the connection is metered, so that files are only transferred on demand",
     }),
     dht: Type.Object({ mode: Type.String(), routingTableSize: Count }),
     gossip: Type.Object({

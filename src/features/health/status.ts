@@ -19,7 +19,7 @@ import { limits } from "../../core/limits.ts";
 
 export function statusCommand(command: Command): void {
   command
-    .option("--check", "only say whether the node works; the exit code is 1 if not")
+    .option("--check", "run a health check; the exit code is 1 if unhealthy")
     .option("-w, --watch", "refresh until Ctrl-C")
     .option("--interval <time>", "time between refreshes (2s)", parseDurationOption)
     .examples("coterie status", "coterie status --check", "coterie status --watch --interval 1s")

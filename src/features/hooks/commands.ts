@@ -15,7 +15,7 @@ import { hookLimits } from "./limits.ts";
 import type { Hook, HookEvent, HookRequest } from "./routes.ts";
 
 const inputHelp =
-  "The command gets each event as a line of JSON on stdin. It runs on this node, in this folder and with this PATH, until `coterie on rm`. --timeout limits each run (60s). A run that fails is repeated. Running the same again changes the options.";
+  "The command gets each event as a line of JSON on stdin. It runs on this node, in this folder and with this PATH, until `coterie on rm`. --timeout limits each run (60s). Failed runs are retried. Adding the hook again updates its options.";
 
 const memberEvents = [
   ["member-joined", "run a command when a member joins, or is back after it was offline"],
@@ -30,7 +30,7 @@ const memberEvents = [
 
 const batchOption = [
   "--batch <n>",
-  "how many events one run may get (1)",
+  "maximum events per run (1)",
   countTo(hookLimits.batchMax),
 ] as const;
 
@@ -55,12 +55,10 @@ export function hookCommands(on: Command): void {
       .option(...batchOption)
       .examples(`coterie on ${event} -- ./notify.sh`);
   }
-  eventCommand(
-    on,
-    "health-changed",
-    "run a command when this node stops or starts to work",
-  ).examples("coterie on health-changed -- ./notify.sh");
-  eventCommand(on, "event", "run a command at each message of a topic")
+  eventCommand(on, "health-changed", "run a command when this node's health changes").examples(
+    "coterie on health-changed -- ./notify.sh",
+  );
+  eventCommand(on, "event", "run a command for each message on a topic")
     .option("--topic <topic>", "as in coterie event publish TOPIC")
     .examples("coterie on event --topic door -- ./ring.sh");
   on.command("ls")
@@ -68,7 +66,7 @@ export function hookCommands(on: Command): void {
     .examples("coterie on ls")
     .run(ls);
   on.command("rm")
-    .summary("remove a hook, and end its command if it runs")
+    .summary("remove a hook, and stop its running command")
     .argument("<name>", "as coterie on ls shows it")
     .examples("coterie on rm change")
     .run(rm);

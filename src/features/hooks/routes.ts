@@ -64,7 +64,7 @@ export const HookList = Type.Object({ hooks: Type.Array(Hook) }, { title: "Hooks
 export function hookRoutes(hooks: Hooks) {
   return [
     defineRoute("GET /v1/hooks", {
-      summary: "List the commands that this node runs when something happens",
+      summary: "List this node's hooks",
       response: { as: "json", schema: HookList },
       handle: () => jsonReply({ hooks: hooks.list() }),
     }),
@@ -75,7 +75,7 @@ export function hookRoutes(hooks: Hooks) {
       handle: async ({ body }) => jsonReply(await hooks.add(body.value)),
     }),
     defineRoute("DELETE /v1/hooks/{name}", {
-      summary: "Remove a hook, and end its command if it runs",
+      summary: "Remove a hook, and stop its running command",
       response: { as: "json", schema: Ok },
       handle: async ({ params: { name } }) => {
         await hooks.remove(name);

@@ -1,6 +1,6 @@
 /**
  * Jobs: runs programs on other members whose owners accept them, and theirs on this machine. See
- * docs/internals/architecture.md, "Jobs".
+ * docs/internals/coordination.md, "Jobs".
  */
 import { mkdir } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";

@@ -1,6 +1,6 @@
 /**
  * The messages between the member that submits jobs and a *worker*, a member that runs them. The submitter opens a channel to each
- * worker and keeps it open while it has jobs. Layout: docs/formats.md, "Jobs".
+ * worker and keeps it open while it has jobs. Layout: docs/reference/formats/wire.md, "Jobs".
  *
  * The worker first lists all that it knows of the submitter's jobs. So after a lost connection or a restart of either, both agree again:
  * the worker is told to forget what is not needed, and what it does not know runs again.

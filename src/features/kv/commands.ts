@@ -65,7 +65,7 @@ export function kvCommands(kv: Command): void {
   kv.command("put")
     .summary("write a key")
     .description(
-      "A value is UTF-8 text unless --json-value or --bytes is given, and at most 256 KiB. The command returns when the value is on this node's disk. A value that begins with a hyphen goes after --.\n\nWith --multi, the write replaces only the values that this node has seen; values written at the same time by others are kept beside it (see kv get --all). The same key with and without --multi is two keys.",
+      "A value is UTF-8 text unless --json-value or --bytes is given, and at most 256 KiB. The command returns when the value is on this node's disk. A value that begins with a hyphen goes after --.\n\nWith --multi, the write replaces only the values that this node has seen; concurrent values are kept beside it (see kv get --all). The same key with and without --multi is two keys.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .argument("[value]", "the value; - reads it from stdin")

@@ -16,7 +16,7 @@ import type { ExplainedEntry, ExplainedType, QuarantinedEntry } from "./explain.
 export function explainCommand(command: Command): void {
   command
     .description(
-      "Shows every live entry of the key, of every type: who wrote it and when, what it contains, and why it counts. Entries from the future that this node holds back are shown last.",
+      "Shows every live entry of the key, of every type: who wrote it and when, what it contains, and why it counts. Quarantined entries with future timestamps are shown last.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())

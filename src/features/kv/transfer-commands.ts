@@ -26,7 +26,7 @@ export function transferCommands(kv: Command): void {
     .run(importLines);
   kv.command("export")
     .summary("write all keys as JSON lines")
-    .description("The file appears under its name only when it is complete.")
+    .description("The file is written atomically.")
     .argument("[file]", "where to write; - or nothing is stdout")
     .addOption(namespaceOption())
     .addOption(prefixOption())

@@ -27,9 +27,9 @@ export function membersCommand(command: Command): void {
   command
     .description(
       [
-        "Lists the members, also as `members ls`. MEMBER is a name or peer id. Admins and owners decide about ranks below their own:",
-        "  remove MEMBER         take it out of the network, also while it is offline",
-        "  readmit MEMBER        take it back with its former rank, or grant again what became void",
+        "Lists the members, also as `members ls`. MEMBER is a name or peer id. Admins and owners manage ranks below their own:",
+        "  remove MEMBER         revoke its membership, even while it is offline",
+        "  readmit MEMBER        restore its former rank, or reissue a voided grant",
         "  promote MEMBER        make it an admin (owners only)",
         "  tag MEMBER [NAME=VALUE...]  replace its tags, on which access rules rely",
         "`forget MEMBER` only hides a member that failed or is offline, on this node, until it is alive again.",
@@ -46,10 +46,10 @@ export function membersCommand(command: Command): void {
     .option("--label <name=value>", "only members with this label (repeatable)", collectOption)
     .option(
       "--root-key",
-      "with remove and readmit: sign with the root key, which also decides about owners",
+      "with remove and readmit: sign with the root key, which is required for owners",
     )
     .option("--void", "with remove: also void the grants of an admin whose key may be stolen")
-    .option("--wait", "after a change: wait until all members have been online to hear of it")
+    .option("--wait", "after a change: wait until all members have received it")
     .examples(
       "coterie members",
       "coterie members --watch",

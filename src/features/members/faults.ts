@@ -13,7 +13,11 @@ export const LinkFaults = Type.Object(
     latencyMs: Type.Optional(Type.Number({ minimum: 0, maximum: 60_000 })),
     jitterMs: Type.Optional(Type.Number({ minimum: 0, maximum: 60_000 })),
     loss: Type.Optional(
-      Type.Number({ minimum: 0, maximum: 1, description: "probability that bytes are sent again" }),
+      Type.Number({
+        minimum: 0,
+        maximum: 1,
+        description: "probability of a simulated retransmission",
+      }),
     ),
     bitsPerSecond: Type.Optional(Type.Number({ minimum: 1_000, maximum: 1e12 })),
     stall: Type.Optional(

@@ -79,7 +79,7 @@ export const Invitations = Type.Object(
 );
 
 const RevokeRequest = Type.Object(
-  { id: Type.String({ minLength: 4, maxLength: 64, description: "the id or its beginning" }) },
+  { id: Type.String({ minLength: 4, maxLength: 64, description: "the id or a prefix of it" }) },
   { title: "RevokeRequest", additionalProperties: false },
 );
 

@@ -14,7 +14,7 @@ export function inviteCommand(command: Command): void {
       "Prints a ticket, as one word on stdout and on terminals as a QR code. Anyone who has it can join until it expires or is used up: send it over a private channel. `coterie invite ls` lists open invitations, `coterie invite revoke ID` ends one. Only admins and owners can invite.",
     )
     .addArgument(new Argument("[action]", "ls or revoke").choices(["ls", "revoke"]))
-    .argument("[id]", "the invitation's id, or its beginning")
+    .argument("[id]", "the invitation's id, or a prefix of it")
     .option("--uses <n>", "machines that can join with it (1)", parseCountOption)
     .option("--expires <time>", "time until it expires (24h)", parseDurationOption)
     .option("--admin", "make those who join admins; needs an owner")

@@ -14,7 +14,7 @@ const lostCodes: readonly string[] = ["UNREACHABLE", "TIMEOUT"];
 export function pingCommand(command: Command): void {
   command
     .description(
-      "Connects to the member if necessary. The path is `direct`, `punched` (direct, through the routers of both sides) or the member that relays the connection.",
+      "Connects to the member if necessary. The path is `direct`, `punched` (direct, by hole punching) or the member that relays the connection.",
     )
     .argument("<member>", "its name or peer id")
     .option("-c, --count <n>", "how many pings, one a second (4)", countTo(countMax))

@@ -38,7 +38,7 @@ export function recordCommands(record: Command): void {
     .command("set")
     .summary("set fields of a record")
     .description(
-      "NAME=TEXT sets a field to text, NAME:=JSON to a number, true, false, null, a list or an object. Other fields stay as they are. If members set different fields at the same time, all are kept; of the same field the latest write wins.",
+      "NAME=TEXT sets a field to text, NAME:=JSON to a number, true, false, null, a list or an object. Other fields stay as they are. If members set different fields at the same time, all are kept; within a field, the last writer wins.",
     )
     .argument("<key>", "key of the record, 1 to 1,024 bytes of text")
     .argument("<field...>", "NAME=TEXT or NAME:=JSON")
@@ -55,7 +55,7 @@ export function recordCommands(record: Command): void {
     .run(get);
   record
     .command("ls")
-    .summary("list records in the order of their keys")
+    .summary("list records in key order")
     .addOption(namespaceOption())
     .addOption(prefixOption())
     .addOption(limitOption())

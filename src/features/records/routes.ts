@@ -68,7 +68,7 @@ export function recordRoutes({
       },
     }),
     defineRoute("PATCH /v1/record/{ns}/{key}", {
-      summary: "Set and remove fields of a record, all at once; other fields stay as they are",
+      summary: "Set and remove fields of a record atomically; other fields stay as they are",
       body: { as: "json", schema: RecordChange },
       response: { as: "json", schema: WriteResult },
       handle: ({ params, body, signal }) => {

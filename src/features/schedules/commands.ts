@@ -11,7 +11,7 @@ export function scheduleCommands(schedule: Command): void {
   schedule.synonyms({ new: "add", start: "run" });
   schedule
     .command("add")
-    .summary("run a command at certain times")
+    .summary("add or replace a schedule")
     .description(
       "It runs on this node only, in this folder and with this PATH, until `coterie schedule rm`. Add it on several machines and name a council, and each time one of them runs it. --timeout limits each run (1h). Adding the same name again replaces the schedule.",
     )
@@ -21,14 +21,14 @@ export function scheduleCommands(schedule: Command): void {
     .option("--tz <zone>", "time zone of --cron, such as Europe/Berlin (UTC)")
     .option("--every <time>", "instead of --cron: such as 15m, 6h or 1d", parseLifetimeOption)
     .addOption(
-      choiceOption("--catch-up <rule>", "which missed runs are made up for", [
+      choiceOption("--catch-up <rule>", "which missed runs to catch up on", [
         "none",
         "last",
         "all",
       ]).default("last"),
     )
     .option("--council <name>", "let this council choose one machine for each run")
-    .option("--without-majority", "run also while the council has no majority")
+    .option("--without-majority", "run even if the council has no quorum")
     .examples(
       "coterie schedule add report --cron '30 2 * * *' --tz Europe/Berlin -- ./report.sh",
       "coterie schedule add report --cron '30 2 * * *' --council main -- ./report.sh",
@@ -42,13 +42,13 @@ export function scheduleCommands(schedule: Command): void {
   schedule
     .command("run")
     .summary("run the command of a schedule now, on this node")
-    .description("Waits for its end. If you interrupt this, the command goes on.")
+    .description("Waits for the command to exit. If you interrupt the wait, it keeps running.")
     .argument("<name>", "as coterie schedule ls shows it")
     .examples("coterie schedule run report")
     .run(runNow);
   schedule
     .command("rm")
-    .summary("remove a schedule, and end its command if it runs")
+    .summary("remove a schedule, and stop its running command")
     .argument("<name>", "as coterie schedule ls shows it")
     .examples("coterie schedule rm report")
     .run(rm);

@@ -43,7 +43,7 @@ const settings = {
     }),
   ),
   withoutMajority: Type.Optional(
-    Type.Boolean({ description: "run a tick also while the council cannot decide" }),
+    Type.Boolean({ description: "run a tick even if the council has no quorum" }),
   ),
 };
 
@@ -95,12 +95,12 @@ export const ScheduleList = Type.Object(
 export function scheduleRoutes(schedules: Schedules) {
   return [
     defineRoute("GET /v1/schedules", {
-      summary: "List the commands that this node runs at certain times",
+      summary: "List this node's schedules",
       response: { as: "json", schema: ScheduleList },
       handle: () => jsonReply({ schedules: schedules.list() }),
     }),
     defineRoute("PUT /v1/schedules/{name}", {
-      summary: "Run a command at certain times from now on; replaces the schedule of that name",
+      summary: "Run a command on a schedule; replaces the schedule of that name",
       body: { as: "json", schema: ScheduleSettings },
       response: { as: "json", schema: Schedule },
       handle: async ({ params: { name }, body }) =>
@@ -112,7 +112,7 @@ export function scheduleRoutes(schedules: Schedules) {
       handle: ({ params: { name } }) => jsonReply(schedules.run(name)),
     }),
     defineRoute("DELETE /v1/schedules/{name}", {
-      summary: "Remove a schedule, and end its command if it runs",
+      summary: "Remove a schedule, and stop its running command",
       response: { as: "json", schema: Ok },
       handle: async ({ params: { name } }) => {
         await schedules.remove(name);

@@ -25,7 +25,7 @@ export function serviceCommands(service: Command): void {
   });
   service
     .command("expose")
-    .summary("let members reach a local program by name")
+    .summary("expose a local program to members under a name")
     .description(
       "No member may connect unless --allow says so, not even this node. Running the command again replaces all settings, and closes the streams of members that are no longer allowed.",
     )
@@ -70,7 +70,7 @@ export function serviceCommands(service: Command): void {
       collectOption,
     )
     .addOption(
-      choiceOption("--policy <policy>", "how a provider is chosen (round-robin)", [
+      choiceOption("--policy <policy>", "load-balancing policy (round-robin)", [
         "round-robin",
         "least-connections",
         "latency",

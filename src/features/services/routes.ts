@@ -101,7 +101,7 @@ export const ServiceProvider = Type.Object(
       Type.Literal("failed"),
       Type.Literal("offline"),
     ]),
-    ejected: Type.Boolean({ description: "not used for a while after several failures" }),
+    ejected: Type.Boolean({ description: "temporarily ejected after repeated failures" }),
     open: Count,
     requests: Count,
     failures: Count,

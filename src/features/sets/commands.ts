@@ -18,7 +18,7 @@ export function setCommands(set: Command): void {
   set
     .command("add")
     .summary("add elements to a set")
-    .description("If an element is added and removed at the same time, it stays in the set.")
+    .description("An add wins over a concurrent remove.")
     .argument("<name>", "name of the set")
     .argument("<element...>", "text; together with the name at most 1,023 bytes")
     .addOption(namespaceOption())

@@ -13,7 +13,7 @@ type TraceOptions = NamespaceOptions & { readonly element?: string; readonly otl
 export function traceCommand(command: Command): void {
   command
     .description(
-      "Follows the latest write to the key through the network: when each member received it and from which peer, and when it was on disk there. Times count from the write and are corrected by the differences of the members' clocks.",
+      "Follows the latest write to the key through the network: when each member received it and from which peer, and when it was on disk there. Times count from the write and are corrected for clock offsets.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())

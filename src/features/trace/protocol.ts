@@ -1,6 +1,6 @@
 /**
  * The question that members ask each other about a batch, and its answer. The question is the header of the batch, so a member
- * learns only about batches that it has itself. Layout: docs/formats.md, "Trace".
+ * learns only about batches that it has itself. Layout: docs/reference/formats/wire.md, "Trace".
  */
 import {
   badFormat,

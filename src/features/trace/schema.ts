@@ -40,7 +40,7 @@ export const TracedMember = Type.Object(
       description: "its clock minus that of the node that was asked",
     }),
     clockErrorMs: Type.Union([Type.Number(), Type.Null()], {
-      description: "by how much the offset, and so its times, can be wrong at most",
+      description: "bound on the error of the offset, and so of its times",
     }),
   },
   { title: "TracedMember" },

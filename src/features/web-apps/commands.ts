@@ -15,11 +15,11 @@ export function tokenCommands(token: Command): void {
     )
     .argument("<name>", "what the token is for")
     .addOption(namespaceOption())
-    .option("--prefix <prefix>", "only keys that begin with this")
+    .option("--prefix <prefix>", "only keys with this prefix")
     .option("--read-only", "reads and watches only")
     .option(
       "--origin <address>",
-      "address of the pages that may use it (repeatable); without it, browsers cannot",
+      "allowed origin (repeatable); without it, browsers cannot",
       collectOption,
     )
     .option(
@@ -32,7 +32,7 @@ export function tokenCommands(token: Command): void {
   token.command("ls").summary("list tokens").examples("coterie token ls").run(ls);
   token
     .command("rm")
-    .summary("remove a token, and end its open streams")
+    .summary("revoke a token and close its open streams")
     .argument("<name>", "name of the token")
     .examples("coterie token rm board")
     .run(rm);

@@ -44,7 +44,7 @@ export function tokenRoutes(tokens: Tokens, server: WebServer | undefined) {
       },
     }),
     defineRoute("DELETE /v1/tokens/{name}", {
-      summary: "Remove a token, and end its open streams",
+      summary: "Revoke a token and close its open streams",
       response: { as: "json", schema: Ok },
       handle: async ({ params }) => {
         await tokens.remove(params.name);

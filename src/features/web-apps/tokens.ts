@@ -21,7 +21,7 @@ export const TokenTerms = Type.Object(
   {
     namespace: Type.String(),
     prefix: Type.Optional(
-      Type.String({ maxLength: limits.keyBytesMax, description: "only keys that begin with this" }),
+      Type.String({ maxLength: limits.keyBytesMax, description: "only keys with this prefix" }),
     ),
     readOnly: Type.Optional(Type.Boolean()),
     origins: Type.Optional(

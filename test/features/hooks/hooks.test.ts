@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { PeerId } from "../../../src/core/ports.ts";
 import { readPosition } from "../../../src/features/hooks/hook-runner.ts";
 import { Hooks } from "../../../src/features/hooks/hooks.ts";
@@ -248,12 +248,9 @@ test("each change of a member's status yields one event, also over a restart", a
 
 test("a change of the node's health is reported once it has lasted", async () => {
   let healthy = true;
-  const handle = () => ({ kind: "json", text: JSON.stringify({ healthy, summary: "x" }) });
-  const routes = [{ name: "GET /v1/health", handle }];
-  const features = () => new Map([["admin", { routes }]]);
   const clock = { ...hurriedClock(200), monotonicMs: () => systemClock.monotonicMs() * 200 };
   const scene = await startScene({ clock });
-  Object.assign(scene.context.daemon, { features });
+  vi.spyOn(scene.context.node, "writable", "get").mockImplementation(() => healthy);
   await scene.hooks.add(shell(scene, "health-changed", "cat >> seen"));
   for (const now of [false, true]) {
     healthy = now;

@@ -1,5 +1,5 @@
 /**
- * Every format of the state, of gossip and of the store, from fixed seeds; docs/formats.md describes the bytes.
+ * Every format of the state, of gossip and of the store, from fixed seeds; docs/reference/formats describes the bytes.
  *
  * vectors.json holds what this made when format version 1 was fixed. It never changes within a format version: what
  * differs from it is a defect of the program, not of the file, for the bytes lie in stores and are signed by others.

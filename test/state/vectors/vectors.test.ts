@@ -1,4 +1,4 @@
-/** The formats as they were fixed, and some of them once more by hand, from docs/formats.md and node:crypto alone. */
+/** The formats as they were fixed, and some of them once more by hand, from docs/reference/formats and node:crypto alone. */
 import { createHash, createPublicKey, verify } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 /**
- * Keys and values of the block index in the node's store (docs/formats.md, "Block index"). A key begins with the number of
+ * Keys and values of the block index in the node's store (docs/reference/formats/storage.md, "Block index"). A key begins with the number of
  * the table and the kind of the row.
  */
 import { concatBytes, BinaryReader, BinaryWriter } from "../../../core/codec.ts";

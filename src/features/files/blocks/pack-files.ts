@@ -2,7 +2,7 @@
  * Pack files `<id>.pack` (id: eight hexadecimal digits) in a folder. Each is written sequentially, and only read after that
  * until it is deleted. Appends must not overlap; reads may run at any time.
  *
- * A pack consists of records: a header of 52 bytes, then the block (docs/formats.md, "Pack files"). There are two checks. The
+ * A pack consists of records: a header of 52 bytes, then the block (docs/reference/formats/storage.md, "Pack files"). There are two checks. The
  * CRC-32 of header and block finds incomplete and damaged records at 5 GB/s, cheap enough for every read. The SHA-256 proves
  * that a block matches its CID; it is computed when a block arrives and by `coterie share verify`.
  */

@@ -1,5 +1,5 @@
 /**
- * The wire format of `/coterie/blocks/1.0.0` (docs/formats.md, "Blocks"). The client names blocks in the order in which it
+ * The wire format of `/coterie/blocks/1.0.0` (docs/reference/formats/wire.md, "Blocks"). The client names blocks in the order in which it
  * wants them. The server answers all of them in this order, in groups of a header and the blocks. It does not parse blocks or
  * walk DAGs, so a DAG that is made to be endless costs it nothing.
  */

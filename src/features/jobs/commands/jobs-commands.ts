@@ -8,7 +8,7 @@ import { printStreams } from "./print-job.ts";
 import type { JobView } from "../submitter/routes.ts";
 
 const idShown = 8;
-const idArgument = ["<job>", "its id, or the beginning of it"] as const;
+const idArgument = ["<job>", "job id, or a prefix of it"] as const;
 
 export function jobsCommands(jobs: Command): void {
   jobs.synonyms({ explain: "why", kill: "cancel", output: "logs", rm: "cancel" });
@@ -26,14 +26,14 @@ export function jobsCommands(jobs: Command): void {
     .run(show);
   jobs
     .command("logs")
-    .summary("print what the program of a job wrote")
+    .summary("print a job's output")
     .argument(...idArgument)
-    .option("-f, --follow", "go on until the job has ended")
+    .option("-f, --follow", "stream output until the job ends")
     .examples("coterie jobs logs -f 3f2a")
     .run(logs);
   jobs
     .command("cancel")
-    .summary("end a job")
+    .summary("cancel a job")
     .argument(...idArgument)
     .examples("coterie jobs cancel 3f2a")
     .run(cancel);

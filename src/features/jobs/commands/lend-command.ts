@@ -16,8 +16,8 @@ export function lendCommand(command: Command): void {
       "a name, a peer id, tag:KEY, tag:KEY=VALUE, or all (repeatable)",
       collectOption,
     )
-    .option("--cpus <n>", "how many CPUs all jobs get together (all)", countTo(jobLimits.cpusMax))
-    .option("--memory <size>", "how much memory they get (half)", parseBytesOption)
+    .option("--cpus <n>", "total CPUs for jobs (all)", countTo(jobLimits.cpusMax))
+    .option("--memory <size>", "total memory for jobs (half)", parseBytesOption)
     .addOption(
       choiceOption("--when <rule>", "when jobs run; otherwise they pause (idle)", [
         "idle",

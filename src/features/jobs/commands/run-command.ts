@@ -25,13 +25,13 @@ export function runCommand(command: Command): void {
   command
     .argument("<command...>", "the program and its arguments, after --")
     .option("--on <member>", "a name, a peer id, tag:KEY, tag:KEY=VALUE, or any (any)")
-    .option("--in <path|cid>", "what the program can read; - is stdin (repeatable)", collectOption)
+    .option("--in <path|cid>", "read-only input; - is stdin (repeatable)", collectOption)
     .option("--out <folder>", "where to put the files that it writes")
     .option("--replace", "replace files of the same names in that folder")
     .option("--each <folder>", "run the command once for each file of this folder")
-    .option("--cpus <n>", "how many CPUs it gets (1)", countTo(jobLimits.cpusMax))
-    .option("--memory <size>", "how much memory it gets (1GiB)", parseBytesOption)
-    .option("--retries <n>", "how often it runs again elsewhere if it fails (3)", parseCountOption)
+    .option("--cpus <n>", "CPU limit (1)", countTo(jobLimits.cpusMax))
+    .option("--memory <size>", "memory limit (1GiB)", parseBytesOption)
+    .option("--retries <n>", "retries on other members after a failure (3)", parseCountOption)
     .option("-d, --detach", "print the id of the job, and do not wait for it")
     .description(
       "Runs a program on a member whose owner allows it with coterie lend. It runs in an empty folder and without network. Files and folders given by --in are in that folder, and can only be read. --timeout limits how long the program runs (10m). With --each, {} is the name of the file and {.} the same without its extension. The exit code is that of the program. Ctrl-C cancels it.",

@@ -30,7 +30,7 @@ export function isLive({ state }: Attempt): boolean {
 export const Retries = Type.Integer({
   minimum: 0,
   maximum: jobLimits.retriesMax,
-  description: "how often a job that fails runs again, each time on another member",
+  description: "retries of a failed job, each on another member",
 });
 
 export const Job = Type.Object(

@@ -91,7 +91,7 @@ export function jobRoutes(deps: JobRoutesDeps) {
       },
     }),
     defineRoute("GET /v1/jobs/{id}", {
-      summary: "Get a job, by its id or the beginning of it",
+      summary: "Get a job, by its id or a prefix of it",
       response: { as: "json", schema: JobView },
       handle: ({ params: { id } }) => jsonReply(view(jobs.get(id))),
     }),
@@ -101,7 +101,7 @@ export function jobRoutes(deps: JobRoutesDeps) {
       handle: async ({ params: { id } }) => jsonReply(view(await jobs.cancel(id))),
     }),
     defineRoute("GET /v1/jobs/{id}/output", {
-      summary: "Get what the program of a job wrote",
+      summary: "Get a job's output",
       query: OutputQuery,
       response: { as: "bytes" },
       handle: ({ params: { id }, query: { follow = false, stream = "stdout" }, signal }) => ({

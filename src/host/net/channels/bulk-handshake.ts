@@ -1,7 +1,7 @@
 /**
  * The handshake of the bulk transport, on a stream of `/coterie/bulk/1.0.0`. The client names the purpose of the channel
  * and the IPs at which it reaches the server. The server answers with a port and a pre-shared key for a TLS socket, with
- * the stream itself, or with a refusal. Layout: docs/formats.md, "Bulk transport". A frame is its length (u16) and its body.
+ * the stream itself, or with a refusal. Layout: docs/reference/formats/wire.md, "Bulk transport". A frame is its length (u16) and its body.
  */
 import { isIP } from "node:net";
 import {

@@ -4,7 +4,7 @@
  * A node asks for the TXT record of a random name under a service name that all networks share. Each Coterie node answers
  * with its peer id and addresses, encrypted with a key of its network. All answers have the same size and no constant
  * part, so two answers of one machine cannot be linked by their content. The encryption also authenticates the name, so a
- * recorded answer is refused when it is sent again later or elsewhere. Layout: docs/formats.md.
+ * recorded answer is refused when it is sent again later or elsewhere. Layout: docs/reference/formats.
  */
 import type { PeerInfo } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";

@@ -1,6 +1,6 @@
 /**
  * What members ask of each other so that those behind routers can be reached. Each request is the first frame of a stream.
- * Layout: docs/formats.md, "Relays".
+ * Layout: docs/reference/formats/wire.md, "Relays".
  */
 import type { MessageStream } from "@libp2p/interface";
 import { lpStream } from "@libp2p/utils";
