@@ -153,8 +153,7 @@ test.each<[string, string[], (made: Made) => unknown]>([
   const client = await dial(made.listen);
   client.write("hello");
   await until("the stream is open", () => client.received === "hello");
-  void revoke(made);
-  await until("it is cut", () => client.over);
+  await Promise.all([revoke(made), until("it is cut", () => client.over)]);
 });
 
 test("a member loses access at once, though the new list cannot be saved", async () => {
