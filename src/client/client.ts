@@ -13,7 +13,10 @@ export type { InjectedFaults, LinkFaults } from "../features/members/faults.ts";
 export type { Invite } from "../features/members/invitations.ts";
 export type { Identity, Member, Members, Peer, Peers } from "../features/members/routes.ts";
 
-export type Client = ApiClient<ServedRoutes> & OldMethods;
+export type Client = RouteClient & OldMethods;
+
+/** A client without the deprecated methods. */
+export type RouteClient = ApiClient<ServedRoutes>;
 
 /** Talks to the daemon that listens on the socket (see `controlSocketPath`). Connects when it is first used. */
 export function createClient(socketPath: string | (() => string), options?: ClientOptions): Client {
