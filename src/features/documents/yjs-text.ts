@@ -9,6 +9,7 @@ import {
   clientOfUpdate,
   decodeDocUpdate,
   docRoot,
+  type DocStruct,
   encodeDocUpdate,
   isClientOf,
   sharedClientId,
@@ -84,7 +85,8 @@ export class YjsText {
 
   #applyOne(client: number, update: Uint8Array): DocApplyResult {
     try {
-      decodeDocUpdate(update, client);
+      for (const struct of decodeDocUpdate(update, client).structs)
+        this.#splitAtRightOrigin(struct);
     } catch (error) {
       if (error instanceof CoterieError) return "refused";
       throw error;
@@ -96,6 +98,19 @@ export class YjsText {
     store.pendingStructs = null;
     store.pendingDs = null;
     return "partly";
+  }
+
+  /**
+   * If a forged right origin precedes the origin in one run, Yjs splits off the origin after it has looked it up. The text
+   * would then depend on which runs are merged, and so on how updates were batched.
+   */
+  #splitAtRightOrigin({ origin, rightOrigin }: DocStruct): void {
+    if (origin === undefined || rightOrigin?.client !== origin.client) return;
+    const { client, clock } = rightOrigin;
+    if (clock > origin.clock || origin.clock >= Y.getState(this.#doc.store, client)) return;
+    this.#doc.transact((transaction) =>
+      Y.getItemCleanStart(transaction, Y.createID(client, clock)),
+    );
   }
 
   /**
@@ -169,7 +184,7 @@ export class YjsText {
         ranges.every(({ clock, length }) => has(owner, clock + length)),
       );
     if (!fits) throw doesNotFit();
-    this.#applyOne(docClient, bytes);
+    this.apply([{ client: docClient, update: bytes }]);
   }
 
   #checkSplices(splices: readonly Splice[]): void {

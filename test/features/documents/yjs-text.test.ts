@@ -92,6 +92,19 @@ describe("hostile updates", () => {
     );
   });
 
+  test("give one text whether or not Yjs has merged the run that holds both their neighbours", () => {
+    const b = { client: 2, clock: 1 };
+    const updates = [
+      { client: 2, update: updateOf(2, letter("a", 0, undefined, undefined)) },
+      { client: 2, update: updateOf(2, letter("b", 1, { client: 2, clock: 0 }, undefined)) },
+      { client: 1, update: updateOf(1, letter("!", 0, b, b)) },
+    ];
+    const [atOnce, slowly] = [new YjsText(), new YjsText()];
+    atOnce.apply(updates);
+    for (const update of updates) slowly.apply([update]);
+    expect([atOnce.toString(), slowly.toString()]).toEqual(["ab!", "ab!"]);
+  });
+
   test("leave no debt: what cannot be applied at its turn is not tried again", () => {
     const [x, y] = [new DocNode("x"), new DocNode("y")];
     const waits = updateOf(x.client, letter("!", 0, { client: y.client, clock: 0 }, undefined));
