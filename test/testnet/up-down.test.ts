@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { waitUntil } from "../../testnet/wait.ts";
 import { isRunning } from "../../testnet/processes/process.ts";
+import { changeRecord, createRecord } from "../../testnet/record/testnet.ts";
 import type { NodeReport } from "../../testnet/commands/status-report.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { outcomeOf, patient, Testnet } from "../support/testnet.ts";
@@ -95,4 +96,14 @@ test("an up that is interrupted takes everything with it", patient, async () => 
   expect(await outcome).toMatchObject({ code: 130 });
   expect(processes.filter(isRunning)).toEqual([]);
   expect(existsSync(testnet.dir)).toBe(false);
+});
+
+test("a command that is killed while it changes the record has made no other file", () => {
+  const dir = createRecord(temporaryFolder(), ["/ip4/127.0.0.1/tcp/0"]);
+  let files: string[] = [];
+  changeRecord(dir, (record) => {
+    files = readdirSync(dir);
+    return record;
+  });
+  expect(files.toSorted()).toEqual(["testnet.json", "testnet.lock"]);
 });

@@ -237,7 +237,8 @@ const waitMs = 10_000;
 function withRecordLock<T>(dir: string, work: () => T): T {
   const database = openDatabase(join(dir, "testnet.lock"), { timeout: waitMs });
   try {
-    database.exec("BEGIN IMMEDIATE");
+    // a journal file would outlive a killed command, and keep `down` from removing the folder
+    database.exec("PRAGMA journal_mode = MEMORY; BEGIN IMMEDIATE");
     return work();
   } finally {
     database.close();
