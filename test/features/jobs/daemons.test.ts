@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { exitCodes } from "../../../src/core/errors.ts";
-import { fillIn } from "../../../src/features/jobs/commands/job-requests.ts";
 import { start } from "../../support/cli-process.ts";
 import { runPiped } from "../../support/cli-terminal.ts";
 import { coterie } from "../../support/coterie-command.ts";
@@ -72,8 +71,8 @@ test("a command runs for each file of a folder, and their results become one fol
   const out = join(folder, "small");
   mkdirSync(photos);
   for (const name of ["a b.png", "c.png"]) writeFileSync(join(photos, name), name);
-  const script = 'mkdir all && cp "$0" "all/$1"';
-  const words = ["--each", photos, "--out", out, "--", "sh", "-c", script, "{}", "{.}.jpg"];
+  const script = 'mkdir all && cp {} "all/$0"';
+  const words = ["--each", photos, "--out", out, "--", "sh", "-c", script, "{.}.jpg"];
   expect(await run(...words)).toMatchObject({ code: 0 });
   expect(readFileSync(join(out, "all/a b.jpg"), "utf8")).toBe("a b.png");
   rmSync(join(out, "all/c.jpg"));
@@ -84,16 +83,6 @@ test("a command runs for each file of a folder, and their results become one fol
   writeFileSync(join(out, "all/a b.jpg"), "old");
   expect(await run("--replace", ...words)).toMatchObject({ code: 0 });
   expect(readFileSync(join(out, "all/a b.jpg"), "utf8")).toBe("a b.png");
-});
-
-test.each([
-  ["{}", "a{.}b.txt", "a{.}b.txt"],
-  ["{.}.jpg", "a{}b.txt", "a{}b.jpg"],
-  ["{}", "-rf", "./-rf"],
-  ["--name={}", "-rf", "--name=-rf"],
-  ["{.}", ".hidden", ".hidden"],
-])("%s with the file %s is %s", (word, name, filled) => {
-  expect(fillIn(word, name)).toBe(filled);
 });
 
 test("a result waits for a submitter that was killed", async () => {

@@ -8,6 +8,7 @@ import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { pathError } from "../../../host/files.ts";
 import { stdinName } from "../protocol.ts";
 import type { JobRequest } from "../submitter/submit.ts";
+import { commandFor, hasPlaceholder } from "./placeholders.ts";
 
 export type RequestOptions = {
   readonly on?: string;
@@ -66,7 +67,7 @@ export async function requestsOf(
     ...(timeout === undefined ? {} : { timeoutMs: timeout }),
   };
   if (each === undefined) return [{ ...common, command: [...words] }];
-  if (!words.some((word) => /\{\.?\}/.test(word))) {
+  if (!words.some(hasPlaceholder)) {
     throw new CoterieError("USAGE", "with --each, the command needs {} for the name of the file");
   }
   const entries = await readdir(each, { withFileTypes: true }).catch((error: unknown) => {
@@ -77,14 +78,7 @@ export async function requestsOf(
   return names.toSorted().map((name) => ({
     ...common,
     name,
-    command: words.map((word) => fillIn(word, name)),
+    command: commandFor(words, name),
     inputs: [{ path: resolve(each, name) }, ...common.inputs],
   }));
-}
-
-export function fillIn(word: string, name: string): string {
-  const stem = name.replace(/(?<=.)\.[^.]*$/, "");
-  const filled = word.replaceAll(/\{(\.?)\}/g, (_, dot: string) => (dot === "" ? name : stem));
-  // a file named -rf is not an option
-  return word.startsWith("{") && filled.startsWith("-") ? `./${filled}` : filled;
 }
