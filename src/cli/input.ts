@@ -190,7 +190,20 @@ export async function readTicket(
   const { env, stdin } = io;
   const ticket = given ?? env["COTERIE_TICKET"];
   if (ticket !== undefined && ticket !== "-") return ticket.trim();
-  if (lineOnly || stdin.isTTY === true) return (await readSecret(io, "Ticket: ")).trim();
+  if (stdin.isTTY === true) return askTicket(io);
+  if (lineOnly) return (await readSecret(io, "Ticket: ")).trim();
   const bytes = await readInput(readChunks("-", stdin), secretCharsMax, "a ticket");
   return Buffer.from(bytes).toString("utf8").trim();
+}
+
+/** Reads until the ticket is whole or a line is empty. Pasted lines that were left unread would go to the shell. */
+async function askTicket(io: Pick<Io, "stdin" | "stderr">): Promise<string> {
+  const { isPartialTicket } = await import("../core/ticket.ts");
+  let line = (await readSecret(io, "Ticket: ")).trim();
+  let ticket = line;
+  while (line !== "" && isPartialTicket(ticket)) {
+    line = (await readSecret(io, "> ")).trim();
+    ticket += line;
+  }
+  return ticket;
 }

@@ -64,7 +64,7 @@ export function encodeTicket(ticket: Ticket): string {
   return ticketPrefix + base32.baseEncode(concatBytes(body, ticketChecksum(body)));
 }
 
-/** Throws `BAD_TICKET` with the reason. Ignores spaces, line breaks and quotes around and inside the ticket. */
+/** Throws `BAD_TICKET` with the reason. Ignores spaces, line breaks and quotes, and punctuation around the ticket. */
 export function decodeTicket(text: string): Ticket {
   const bytes = decodeWord(text);
   const body = bytes.subarray(0, -ticketChecksumBytes);
@@ -79,6 +79,18 @@ export function decodeTicket(text: string): Ticket {
   return decodePayload(body.subarray(ticketHeaderBytes));
 }
 
+const cutShort = "the ticket is cut short";
+
+/** True if more characters could make the text a ticket. */
+export function isPartialTicket(text: string): boolean {
+  try {
+    decodeWord(text);
+    return false;
+  } catch (error) {
+    return error instanceof Error && error.message === cutShort;
+  }
+}
+
 function ticketChecksum(body: Uint8Array): Uint8Array {
   return sha256(concatBytes(domainTag("coterie/ticket"), body)).subarray(0, ticketChecksumBytes);
 }
@@ -90,10 +102,13 @@ function charsFor(bytes: number): number {
 /** Returns all bytes, including the checksum, after checking their number against the length in the header. */
 function decodeWord(text: string): Uint8Array {
   if (text.length > limits.ticketCharsMax) badTicket("this is too long to be a ticket");
-  const word = text.replace(/[\s\u200b"'`“”‘’«»<>]+/g, "").toLowerCase();
+  const word = text
+    .replace(/[\s\u200b"'`“”‘’«»<>]+/g, "")
+    .replace(/^[([]|[.,;:!?)\]]{1,3}$/g, "")
+    .toLowerCase();
   if (word === "") badTicket("the ticket is empty");
   if (!word.startsWith(ticketPrefix)) {
-    if (ticketPrefix.startsWith(word)) badTicket("the ticket is cut short");
+    if (ticketPrefix.startsWith(word)) badTicket(cutShort);
     badTicket(`this is not a Coterie ticket: it does not begin with "${ticketPrefix}"`);
   }
   const digits = word.slice(ticketPrefix.length);
@@ -102,7 +117,7 @@ function decodeWord(text: string): Uint8Array {
     badTicket(`the ticket is damaged: ${JSON.stringify(wrong)} is in no ticket`);
   }
   const wanted = digits.length < 8 ? Infinity : expectedChars(digits);
-  if (digits.length < wanted) badTicket("the ticket is cut short");
+  if (digits.length < wanted) badTicket(cutShort);
   if (digits.length > wanted) badTicket("the ticket is damaged: it has characters too many");
   return decodeDigits(digits);
 }

@@ -1,0 +1,26 @@
+import { PassThrough } from "node:stream";
+import { expect, test } from "vitest";
+import { readTicket } from "../../src/cli/input.ts";
+import { peerIdOf } from "../../src/core/ids.ts";
+import { encodeTicket } from "../../src/core/ticket.ts";
+
+const key = new Uint8Array(32).fill(1);
+const ticket = encodeTicket({
+  network: { id: key, name: "home", secret: key, epoch: 1 },
+  invitation: key,
+  addresses: [`/ip4/192.0.2.1/tcp/4001/p2p/${peerIdOf(key)}`],
+});
+
+test.each([
+  ["one line", ticket, ticket],
+  ["the lines of a mail", ticket.replaceAll(/.{60}(?=.)/g, "$&\r\n  "), ticket],
+  ["half a ticket and an empty line", `${ticket.slice(0, 60)}\n`, ticket.slice(0, 60)],
+  ["something else", "hello", "hello"],
+])("the prompt reads %s, and no further", async (_what, pasted, read) => {
+  const stdin = Object.assign(new PassThrough(), { isTTY: true });
+  stdin.write(`${pasted}\nnext\n`);
+  expect(await readTicket(undefined, { env: {}, stdin, stderr: new PassThrough() } as never)).toBe(
+    read,
+  );
+  expect(String(stdin.read())).toBe("next\n");
+});
