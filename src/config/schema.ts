@@ -10,7 +10,7 @@ import { renamedSettings, retiredSettings } from "../compat/settings.ts";
 import { limits } from "../core/limits.ts";
 import { nameProblem } from "../core/names.ts";
 import { parseTag, type Tags, tagsProblem } from "../core/tags.ts";
-import { parseByteSize } from "../core/units.ts";
+import { parseByteRate, parseByteSize } from "../core/units.ts";
 import type { TomlPath, TomlValue } from "./file.ts";
 import { parseIpEndpoint } from "./ip-endpoint.ts";
 import { configLimits } from "./limits.ts";
@@ -188,10 +188,10 @@ const valueProblems: Readonly<Record<string, (value: never) => string | undefine
   "node.name": (name: string) => nameProblem(name),
   "state.quota": stateQuotaProblem,
   "files.quota": sizeProblem,
-  "files.uploadRate": sizeProblem,
-  "files.downloadRate": sizeProblem,
-  "files.peerUploadRate": sizeProblem,
-  "files.peerDownloadRate": sizeProblem,
+  "files.uploadRate": rateProblem,
+  "files.downloadRate": rateProblem,
+  "files.peerUploadRate": rateProblem,
+  "files.peerDownloadRate": rateProblem,
   "services.gateway": gatewayProblem,
   "metrics.listen": (address: string) => endpointProblem(address, "127.0.0.1:9464"),
   "web.listen": (address: string) => endpointProblem(address, "127.0.0.1:8781"),
@@ -216,6 +216,11 @@ function endpointProblem(address: string, example: string): string | undefined {
 function sizeProblem(text: string): string | undefined {
   const isSize = parseByteSize(text) !== undefined;
   return isSize ? undefined : `${JSON.stringify(text)} is not a size such as 500MB or 10GiB`;
+}
+
+function rateProblem(text: string): string | undefined {
+  const isRate = (parseByteRate(text) ?? parseByteSize(text)) !== undefined;
+  return isRate ? undefined : `${JSON.stringify(text)} is not a rate such as 2MB/s or 10mbit`;
 }
 
 function stateQuotaProblem(text: string): string | undefined {

@@ -1,24 +1,30 @@
 /** Parses durations such as `30s` and sizes such as `10GiB`. */
 import { CoterieError } from "./errors.ts";
 
-const unitMs: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
+const timeUnits: readonly (readonly [spellings: RegExp, ms: number])[] = [
+  [/^(?:ms|msecs?|milliseconds?)$/, 1],
+  [/^(?:s|secs?|seconds?)$/, 1_000],
+  [/^(?:m|mins?|minutes?)$/, 60_000],
+  [/^(?:h|hrs?|hours?)$/, 3_600_000],
+  [/^(?:d|days?)$/, 86_400_000],
+];
 /** The longest delay of a Node timer, about 24 days. */
 const durationMsMax = 2 ** 31 - 1;
 
 /**
- * Returns milliseconds for `500ms`, `30s`, `2m`, `1h` or `7d`; `msMax` for more. Throws `USAGE` for anything else, such as 0 or a number
+ * Returns milliseconds for `500ms`, `5 min`, `1h30m` or `7d`; `msMax` for more. Throws `USAGE` for anything else, such as 0 or a number
  * without a unit.
  */
 export function parseDuration(text: string, name: string, msMax = durationMsMax): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text);
-  const ms = match === null ? Number.NaN : Number(match[1]) * unitMs[match[2]!]!;
-  if (!(ms >= 1)) {
+  let ms = 0;
+  const rest = text
+    .trim()
+    .replaceAll(/(\d+(?:\.\d+)?)\s*([a-z]+)\s*/gy, (_term, count: string, unit: string) => {
+      ms +=
+        Number(count) * (timeUnits.find(([spellings]) => spellings.test(unit))?.[1] ?? Number.NaN);
+      return "";
+    });
+  if (rest !== "" || !(ms >= 1)) {
     throw new CoterieError("USAGE", `${name} wants a time such as 500ms, 30s or 2m, not "${text}"`);
   }
   return Math.min(Math.round(ms), msMax);
@@ -40,8 +46,17 @@ const byteUnits: Readonly<Record<string, number>> = {
 export function parseByteSize(text: string): number | undefined {
   if (text === "0") return 0;
   const [, number, unit = ""] = /^(\d{1,15}(?:\.\d{1,6})?) ?([a-zA-Z]{1,3})$/.exec(text) ?? [];
-  const scale = byteUnits[unit.toLowerCase()];
+  // `1G` and `1Gi` are binary, as in systemd and Kubernetes respectively
+  const scale = byteUnits[unit.toLowerCase().replace(/^([kmgt])i?$/, "$1ib")];
   if (scale === undefined) return undefined;
   const bytes = Math.floor(Number(number) * scale);
   return Number.isSafeInteger(bytes) ? bytes : undefined;
+}
+
+/** Returns bytes per second for `2MB/s`, `512kbit`, `10 Mbps` or `10Mb/s`; undefined for anything else. */
+export function parseByteRate(text: string): number | undefined {
+  const bits = /^(.*[kmg])bit(?:\/s)?$/i.exec(text) ?? /^(.*[kmgKMG])b[p/]s$/.exec(text);
+  if (bits === null) return text.endsWith("/s") ? parseByteSize(text.slice(0, -2)) : undefined;
+  const count = parseByteSize(`${bits[1]}b`);
+  return count === undefined ? undefined : count / 8;
 }

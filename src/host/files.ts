@@ -100,13 +100,24 @@ export async function readTextFile(
       refuse("holds a secret, and others may read it", `run: chmod 600 ${path}`);
     }
     if (stat.size > fileBytesMax) refuse("is too large");
-    return decodeUtf8(await file.readFile());
+    const bytes = await file.readFile();
+    return encodingOf(bytes) === "utf-8" ? decodeUtf8(bytes) : decodeTextFile(bytes);
   } catch (error) {
     if (error instanceof CoterieError && error.code === options.code) throw error;
     return refuse(toCoterieError(error).message);
   } finally {
     await file.close();
   }
+}
+
+/** Decodes UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it. */
+export function decodeTextFile(bytes: Uint8Array): string {
+  return new TextDecoder(encodingOf(bytes)).decode(bytes);
+}
+
+function encodingOf([first, second]: Uint8Array): string {
+  if (first === 0xff && second === 0xfe) return "utf-16le";
+  return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
 }
 
 /** True if the mode gives group or others any permission. */

@@ -51,6 +51,9 @@ describe("durations on the command line", () => {
     ["500ms", 500],
     ["30s", 30_000],
     ["1.5m", 90_000],
+    ["5 min", 300_000],
+    ["1h30m", 5_400_000],
+    ["1 day 2 hours", 93_600_000],
     ["2h", 7_200_000],
     ["1d", 86_400_000],
     ["9999h", 2 ** 31 - 1],
@@ -58,7 +61,7 @@ describe("durations on the command line", () => {
     expect(parseDuration(text, "--timeout")).toBe(ms);
   });
 
-  test.each(["", "0", "80", "0s", "-1s", "abc", "1w", "1 s", "1e9s", "Infinity"])(
+  test.each(["", "0", "80", "0s", "-1s", "abc", "1w", "1h30", "1 month", "1M", "1e9s", "Infinity"])(
     "%j is refused",
     (text) => {
       expect(() => parseDuration(text, "--timeout")).toThrow(/--timeout wants a time such as/);

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { escapeText } from "../../src/cli/format.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
+import { decodeTextFile } from "../../src/host/files.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { parseScenario, type Scenario } from "../scenario/parse.ts";
 import { findFailure, isCheck, type ScenarioReport } from "../scenario/recorder.ts";
@@ -45,7 +46,7 @@ export async function run(
 function readScenario(file: string): Scenario {
   let text: string;
   try {
-    text = readFileSync(file, "utf8");
+    text = decodeTextFile(readFileSync(file));
   } catch (error) {
     const reason = `cannot read ${file}: ${toCoterieError(error).message}`;
     throw new CoterieError("NOT_FOUND", reason, {

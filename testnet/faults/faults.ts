@@ -1,6 +1,7 @@
 /** Link faults as people write them (`--latency 50ms`), and how the daemons are told of all faults. */
 import type { InjectedFaults, LinkFaults } from "../../src/client/client.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
+import { parseByteRate } from "../../src/core/units.ts";
 import { applyForwardedFaults } from "../loopback/forwarder-control.ts";
 import { applyPartition } from "../netns/firewall.ts";
 import { parseNodeSet } from "../record/node-set.ts";
@@ -107,12 +108,9 @@ function directionsBetween(from: readonly number[], to: readonly number[]): Link
   return all.length > 0 ? all : linkUsageError("a node has no link to itself");
 }
 
-const rateUnitBits: Readonly<Record<string, number>> = { kbit: 1e3, mbit: 1e6, gbit: 1e9 };
-
-/** Bits a second of `512kbit`, `1Mbit` or `2.5mbit`. Throws `USAGE`. */
+/** Bits a second of `512kbit`, `1Mbit` or `2MB/s`. Throws `USAGE`. */
 export function parseRate(text: string): number {
-  const match = /^(\d{1,6}(?:\.\d{1,3})?)(kbit|mbit|gbit)$/.exec(text.toLowerCase());
-  const bits = match === null ? 0 : Number(match[1]) * (rateUnitBits[match[2] ?? ""] ?? 0);
+  const bits = (parseByteRate(text) ?? 0) * 8;
   if (bits >= 1_000 && bits <= 1e12) return bits;
   return linkUsageError(`--rate wants bits a second such as 512kbit or 1mbit, not "${text}"`);
 }

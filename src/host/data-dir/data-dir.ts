@@ -38,7 +38,12 @@ function defaultDataDir(env: Environment): string {
 export function resolveDataDir(flag: string | undefined, env: Environment): string {
   const chosen = flag ?? (env["COTERIE_DATA_DIR"] || undefined);
   if (chosen === "") throw new CoterieError("USAGE", "--data-dir needs the name of a folder");
-  return chosen === undefined ? defaultDataDir(env) : resolve(chosen);
+  return chosen === undefined ? defaultDataDir(env) : resolve(expandHome(chosen));
+}
+
+/** Shells do not expand the `~` of `--data-dir=~/x`. A node that already lives in a folder named `~` stays there. */
+function expandHome(path: string): string {
+  return /^~(?:\/|$)/.test(path) && !existsSync(path) ? join(homedir(), path.slice(1)) : path;
 }
 
 /** Damaged files that repairs have replaced, in the folder of the store. */

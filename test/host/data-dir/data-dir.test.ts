@@ -28,6 +28,7 @@ describe("the data directory", () => {
   const usual = join(homedir(), ".local/share/coterie");
   test.each([
     ["the flag", "/a", { COTERIE_DATA_DIR: "/b", XDG_DATA_HOME: "/c" }, "/a"],
+    ["a flag with a tilde", "~/x", {}, join(homedir(), "x")],
     ["the variable", undefined, { COTERIE_DATA_DIR: "/b", XDG_DATA_HOME: "/c" }, "/b"],
     ["XDG_DATA_HOME", undefined, { COTERIE_DATA_DIR: "", XDG_DATA_HOME: "/c" }, "/c/coterie"],
     ["the default over a relative XDG path", undefined, { XDG_DATA_HOME: "c" }, usual],

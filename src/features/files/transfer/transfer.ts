@@ -4,7 +4,7 @@ import type { Config } from "../../../config/config.ts";
 import { BinaryReader } from "../../../core/codec.ts";
 import type { Hasher, PeerId, Random } from "../../../core/ports.ts";
 import { ByteRateLimiter, type ByteRateLimits } from "../../../core/token-bucket.ts";
-import { parseByteSize } from "../../../core/units.ts";
+import { parseByteRate, parseByteSize } from "../../../core/units.ts";
 import type { RunningNet } from "../../../host/net/types.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { type Blocks, discardingBlocks, orderedLinks } from "../blocks/cid.ts";
@@ -173,5 +173,5 @@ function rateLimits(total: string, perPeer: string): ByteRateLimits {
 
 /** Undefined, for no limit, if it is 0. */
 function bytesPerSecond(text: string): number | undefined {
-  return parseByteSize(text) || undefined;
+  return (parseByteRate(text) ?? parseByteSize(text)) || undefined;
 }
