@@ -1,7 +1,7 @@
 /** Checks a history against a model of what was tested. */
 import { CoterieError } from "../../src/core/errors.ts";
 import { checkCounter } from "./counter.ts";
-import { lineError, type Operation, parseHistory } from "./history.ts";
+import { isPair, lineError, type Operation, parseHistory, withIndependentKey } from "./history.ts";
 import { checkLeader } from "./leader.ts";
 import { checkLog } from "./log.ts";
 import { checkRegister } from "./register.ts";
@@ -36,9 +36,11 @@ export type HistoryVerdict = {
   readonly problems: readonly string[];
 };
 
-type CheckOptions = {
+export type CheckOptions = {
   /** Only the last read of each process counts, as for programs that promise to agree after a partition. */
   readonly lastReads?: boolean;
+  /** Each value is `[key, value]`. */
+  readonly independent?: boolean;
 };
 
 /**
@@ -48,21 +50,25 @@ type CheckOptions = {
 export function checkHistory(
   text: string,
   name: ModelName,
-  { lastReads = false }: CheckOptions = {},
+  { lastReads = false, independent = false }: CheckOptions = {},
 ): HistoryVerdict {
   const model: Model = models[name];
-  const operations = parseHistory(text);
+  const parsed = parseHistory(text);
+  const operations = independent ? parsed.map(withIndependentKey) : parsed;
   if (operations.length === 0) {
     throw new CoterieError("NOT_FOUND", "the history is empty, so nothing was checked", {
       hint: "clients append their operations to the file in COTERIE_HISTORY",
     });
   }
   for (const operation of operations) checkShape(operation, name, model);
+  checkValuesPresent(operations);
+  const looksIndependent = operations.some((one) => one.name === "read" && isPair(one.input));
+  const advice = looksIndependent ? "; if each value is [key, value], use --independent" : "";
   const considered = lastReads ? withoutEarlierReads(operations) : operations;
   const problems = [...Map.groupBy(considered, ({ key }) => key)].flatMap(([key, ofKey]) => {
     const problem = model.check(ofKey);
     if (problem === undefined) return [];
-    return [key === "" ? problem : `key ${key}: ${problem}`];
+    return [key === "" ? problem + advice : `key ${key}: ${problem}`];
   });
   return { operations: operations.length, problems };
 }
@@ -81,13 +87,22 @@ function checkShape(operation: Operation, name: ModelName, { operations }: Model
   const value = isRead ? operation.output : operation.input;
   if (hasShape(value, shape)) return;
   const line = isRead ? operation.endedAt : operation.startedAt;
-  throw lineError(line, `the "value" of "${operation.name}" must be a ${shape}`);
+  const range = shape === "number" ? " between -2^53 and 2^53" : "";
+  throw lineError(line, `the "value" of "${operation.name}" must be a ${shape}${range}`);
+}
+
+/** A missing value is null, so a history that has none at all could not fail. */
+function checkValuesPresent(operations: readonly Operation[]): void {
+  if (operations.some(({ input, output }) => input !== undefined || output !== undefined)) return;
+  const change = operations.find(({ name }) => name !== "read" && name !== "lead");
+  if (change === undefined) return;
+  throw lineError(change.startedAt, `"${change.name}" has no "value", nor has any other line`);
 }
 
 function hasShape(value: unknown, shape: Shape): boolean {
   if (shape === "number") return typeof value === "number";
   if (shape === "list") return Array.isArray(value);
-  return shape === "anything" || (Array.isArray(value) && value.length === 2);
+  return shape === "anything" || isPair(value);
 }
 
 function withoutEarlierReads(operations: readonly Operation[]): Operation[] {

@@ -1,7 +1,7 @@
 /**
  * Histories of a program under test: what its clients asked for, and what they were told.
  *
- * A history is a file of JSON lines in the format of Jepsen (https://github.com/jepsen-io/history): one event when a client begins
+ * A history is a file of JSON or EDN lines in the format of Jepsen (https://github.com/jepsen-io/history): one event when a client begins
  * an operation, and one when it has the outcome.
  *
  *     {"process": 0, "type": "invoke", "f": "write", "key": "x", "value": 3}
@@ -12,6 +12,7 @@
  * Lines are in the order of the events, so no clock is needed: clients append to one file.
  */
 import { CoterieError } from "../../src/core/errors.ts";
+import { type LargeInteger, parseLine } from "./history-line.ts";
 
 export type Operation = {
   readonly process: string;
@@ -29,10 +30,10 @@ export type Operation = {
 };
 
 type HistoryEvent = {
-  readonly process: string | number;
+  readonly process: string;
   readonly type: "invoke" | "ok" | "fail" | "info";
   readonly f: string;
-  readonly key?: string | number;
+  readonly key: string;
   readonly value?: unknown;
 };
 
@@ -40,14 +41,19 @@ type HistoryEvent = {
 export function parseHistory(text: string): Operation[] {
   const operations: Operation[] = [];
   const open = new Map<string, Operation>();
-  for (const [index, line] of text.split("\n").entries()) {
-    if (line.trim() === "") continue;
-    const { process, type, f: name, key = "", value } = parseEvent(line, index + 1);
-    const client = String(process);
+  for (const [index, written] of text.split("\n").entries()) {
+    // the lines may be the elements of an array
+    const line = written
+      .trim()
+      .replaceAll(/^\[|[,\]]$/g, "")
+      .trim();
+    if (line === "") continue;
+    const { process: client, type, f: name, key, value } = parseEvent(line, index + 1);
+    if (client === "nemesis") continue; // Jepsen's fault injector
     if (type === "invoke") {
       const last = open.get(client); // left open by a client that was killed and started again
       if (last !== undefined) last.endedAt = index + 1;
-      const begun = { process: client, name, key: String(key), input: value, output: undefined };
+      const begun = { process: client, name, key, input: value, output: undefined };
       const operation: Operation = { ...begun, outcome: "unknown", ...span(index + 1) };
       open.set(client, operation);
       operations.push(operation);
@@ -81,24 +87,43 @@ function span(startedAt: number): Pick<Operation, "startedAt" | "endedAt"> {
 function parseEvent(line: string, number: number): HistoryEvent {
   let event: Partial<HistoryEvent> | null;
   try {
-    event = JSON.parse(line) as Partial<HistoryEvent> | null;
+    event = parseLine(line) as Partial<HistoryEvent> | null;
   } catch {
-    throw lineError(number, "this is not JSON");
+    throw lineError(number, "this is not JSON or EDN with one event per line");
   }
-  const { process, type, f, key } = event ?? {};
-  if (!isName(process)) throw lineError(number, '"process" must be a number or a string');
+  const { type, f, value, key: givenKey = "" } = event ?? {};
+  const process = nameOf(event?.process);
+  if (process === undefined) throw lineError(number, '"process" must be a number or a string');
   if (type === undefined || !["invoke", "ok", "fail", "info"].includes(type)) {
     throw lineError(number, '"type" must be invoke, ok, fail or info');
   }
   if (typeof f !== "string") throw lineError(number, '"f" must name the operation');
-  if (key !== undefined && !isName(key)) {
-    throw lineError(number, '"key" must be a number or a string');
+  const key = nameOf(givenKey);
+  if (key === undefined) throw lineError(number, '"key" must be a number or a string');
+  const misspelt = Object.keys(event ?? {}).find((field) => /^v[alues]*$/i.test(field));
+  if (value === undefined && misspelt !== undefined) {
+    throw lineError(number, `"${f}" has no "value"; rename "${misspelt}"`);
   }
-  return event as HistoryEvent;
+  return { process, type, f, key, value };
 }
 
-function isName(value: unknown): value is string | number {
-  return typeof value === "string" || typeof value === "number";
+function nameOf(value: unknown): string | undefined {
+  if (typeof value === "string" || typeof value === "number") return String(value);
+  return (value as Partial<LargeInteger> | null | undefined)?.rawJSON;
+}
+
+export function isPair(value: unknown): value is [unknown, unknown] {
+  return Array.isArray(value) && value.length === 2;
+}
+
+/** Unpacks values of the form `[key, value]`, as `jepsen.independent` writes them. Throws `BAD_REQUEST` for others. */
+export function withIndependentKey(operation: Operation): Operation {
+  const { input, output, name, outcome, startedAt, endedAt } = operation;
+  const problem = 'with --independent, "value" must be [key, value]';
+  if (!isPair(input)) throw lineError(startedAt, problem);
+  if (name === "read" && outcome === "ok" && !isPair(output)) throw lineError(endedAt, problem);
+  const key = nameOf(input[0]) ?? JSON.stringify(input[0]);
+  return { ...operation, key, input: input[1], output: isPair(output) ? output[1] : undefined };
 }
 
 export function lineError(line: number, problem: string): CoterieError {

@@ -1,10 +1,11 @@
-import { text as readAll } from "node:stream/consumers";
+import { buffer } from "node:stream/consumers";
 import { Argument } from "commander";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { readChunks } from "../../src/cli/input.ts";
 import { exitCodes } from "../../src/core/errors.ts";
-import { checkHistory, type ModelName, modelNames } from "../checkers/check.ts";
+import { decodeTextFile } from "../../src/host/files.ts";
+import { checkHistory, type CheckOptions, type ModelName, modelNames } from "../checkers/check.ts";
 import { historyPath } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";
 
@@ -13,11 +14,12 @@ export function checkCommand(testnet: Command): void {
     .command("check")
     .summary("check a client history against a consistency model")
     .description(
-      "Reads a history, JSON lines in Jepsen's format, and names operations that contradict each other. The exit code is 1 if there are any.",
+      "Reads a history, JSON or EDN lines in Jepsen's format, and names operations that contradict each other. The exit code is 1 if there are any.",
     )
     .addArgument(new Argument("<model>", "consistency model").choices(modelNames))
     .argument("[file]", "the history; - reads it from stdin; by default, that of the testnet")
     .option("--last-reads", "only the last read of each process must be right")
+    .option("--independent", "each value is [key, value], as jepsen.independent writes it")
     .examples("coterie testnet check leader", "coterie testnet check register history.jsonl")
     .run(check);
 }
@@ -26,10 +28,10 @@ async function check(
   { io, out }: CommandContext,
   model: ModelName,
   file: string | undefined,
-  { dir, lastReads = false }: { readonly dir: string; readonly lastReads?: boolean },
+  { dir, ...options }: { readonly dir: string } & CheckOptions,
 ): Promise<number> {
-  const history = await readAll(readChunks(file ?? historyPath(readRecord(dir).dir), io.stdin));
-  const verdict = checkHistory(history, model, { lastReads });
+  const history = await buffer(readChunks(file ?? historyPath(readRecord(dir).dir), io.stdin));
+  const verdict = checkHistory(decodeTextFile(history), model, options);
   const { operations, problems } = verdict;
   if (out.json) await out.printJson(verdict);
   else if (problems.length === 0) await out.printLine(`${operations} operations, no contradiction`);
