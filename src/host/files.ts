@@ -8,6 +8,7 @@ import { link, open, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { decodeUtf8 } from "../core/codec.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../core/errors.ts";
+import { encodingOf } from "../core/text-file.ts";
 
 const privateMode = 0o600;
 const temporaryNamePattern = /^\..+\.[0-9a-f-]+\.tmp$/;
@@ -101,23 +102,15 @@ export async function readTextFile(
     }
     if (stat.size > fileBytesMax) refuse("is too large");
     const bytes = await file.readFile();
-    return encodingOf(bytes) === "utf-8" ? decodeUtf8(bytes) : decodeTextFile(bytes);
+    const encoding = encodingOf(bytes);
+    if (encoding === "utf-8") return decodeUtf8(bytes);
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch (error) {
     if (error instanceof CoterieError && error.code === options.code) throw error;
     return refuse(toCoterieError(error).message);
   } finally {
     await file.close();
   }
-}
-
-/** Decodes UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it. */
-export function decodeTextFile(bytes: Uint8Array): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes);
-}
-
-function encodingOf([first, second]: Uint8Array): string {
-  if (first === 0xff && second === 0xfe) return "utf-16le";
-  return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
 }
 
 /** True if the mode gives group or others any permission. */

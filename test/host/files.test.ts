@@ -97,7 +97,7 @@ describe("reading a file", () => {
     const place = (name: string): string => join(folder, name);
     mkdirSync(place("folder"), { mode: 0o700 });
     execFileSync("mkfifo", ["-m", "600", place("pipe")]);
-    writeFileSync(place("bytes"), Uint8Array.of(0xff, 0xfe), { mode: 0o600 });
+    writeFileSync(place("bytes"), Uint8Array.of(0xff, 0xfd), { mode: 0o600 });
     writeFileSync(place("book"), new Uint8Array(9 * 1024 * 1024), { mode: 0o600 });
     const reason = async (name: string): Promise<string> =>
       (await codedError(() => readTextFile(place(name), options), "BAD_IDENTITY")).message;

@@ -1,7 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { decodeTextFile, readTextFile } from "../../src/host/files.ts";
+import { decodeTextFile } from "../../src/core/text-file.ts";
+import { readTextFile } from "../../src/host/files.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const text = 'name = "café 🎉"\n';

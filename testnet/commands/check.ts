@@ -4,7 +4,7 @@ import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { readChunks } from "../../src/cli/input.ts";
 import { exitCodes } from "../../src/core/errors.ts";
-import { decodeTextFile } from "../../src/host/files.ts";
+import { decodeTextFile } from "../../src/core/text-file.ts";
 import { checkHistory, type CheckOptions, type ModelName, modelNames } from "../checkers/check.ts";
 import { historyPath } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";

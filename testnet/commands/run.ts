@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { escapeText } from "../../src/cli/format.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
-import { decodeTextFile } from "../../src/host/files.ts";
+import { decodeTextFile } from "../../src/core/text-file.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { parseScenario, type Scenario } from "../scenario/parse.ts";
 import { findFailure, isCheck, type ScenarioReport } from "../scenario/recorder.ts";
