@@ -93,6 +93,7 @@ export interface ScopeStores {
   remove(scope: string, generation?: number): Promise<void>;
 }
 
+/** Callers must not change the bytes that they get, which may be cached. */
 export interface StoreReader {
   get(key: Uint8Array): Uint8Array | undefined;
   /**

@@ -90,9 +90,14 @@ function readEntryCount(header: Uint8Array): number {
   return reader.u16();
 }
 
+/** A store may return the same array for an unchanged row. */
+let lastRecord: BatchRecord | undefined;
+
 export function readBatchRecord(store: StoreReader, batchNumber: number): BatchRecord | undefined {
   const row = store.get(batchRecordKey(batchNumber));
-  return row === undefined ? undefined : new BatchRecord(row);
+  if (row === undefined) return undefined;
+  if (lastRecord?.bundle !== row) lastRecord = new BatchRecord(row);
+  return lastRecord;
 }
 
 /** Returns the set of live entries of a batch. */

@@ -144,8 +144,11 @@ function pageCache(tx: StoreWriter, shard: string): NodeCache<PageNode> {
     key: (begins?: Uint8Array) => pageKey(shard, begins),
     end: pagesEnd(shard),
   };
-  const decode = (node: IndexNode, items: Uint8Array = new Uint8Array(0)): PageNode =>
-    Object.assign(node, { items, length: items.length });
+  const decode = (node: IndexNode, row: Uint8Array = new Uint8Array(0)): PageNode => {
+    const items = new Uint8Array(row.length + itemBytes); // a copy, with room for the usual change
+    items.set(row);
+    return Object.assign(node, { items, length: row.length });
+  };
   return new NodeCache(tx, rows, decode, ({ items, length }) => items.subarray(0, length));
 }
 

@@ -2,7 +2,7 @@
  * Keys of the rows in the store. The first byte is the table. Names of variable length end with a zero byte, which they
  * cannot contain, so rows are sorted by their parts. docs/reference/formats/storage.md, "Storage", lists all tables with their values.
  */
-import { concatBytes, BinaryReader, BinaryWriter } from "../core/codec.ts";
+import { BinaryReader, BinaryWriter, concatBytes, copyRange } from "../core/codec.ts";
 import { hashBytes, writerBytes } from "../core/ids.ts";
 import type { Bound } from "../core/ports.ts";
 import { mergeClasses, type MergeClass, type TimestampRange } from "./entry.ts";
@@ -257,12 +257,9 @@ export function keyAfter(key: Uint8Array): Uint8Array {
 
 /** Returns the first key after all keys with this prefix. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
-  const end = prefix.slice();
-  for (let index = end.length - 1; index >= 0; index--) {
-    if (end[index] !== 0xff) {
-      end[index]!++;
-      return end.subarray(0, index + 1);
-    }
-  }
-  return Uint8Array.of(0xff);
+  const last = prefix.findLastIndex((byte) => byte !== 0xff);
+  if (last < 0) return Uint8Array.of(0xff);
+  const end = copyRange(prefix, 0, last + 1);
+  end[last]!++;
+  return end;
 }

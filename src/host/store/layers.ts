@@ -8,25 +8,43 @@ import { damageError } from "./store-errors.ts";
 
 /** Many readers want only the first row, so pages start small. */
 const pageRows = { first: 4, growth: 4, max: 128 };
+const largeRowBytes = 4_096;
+const shortPagesMax = 4_096;
 
 export class Layers implements StoreWriter {
   readonly #database: Database;
   readonly #keys: KeyFilter;
-  /** The newest first. Replace the list to change it. */
-  memtables: readonly Memtable[];
+  #memtables: readonly Memtable[];
+  /** The last large row that was read from the database. */
+  #lastLarge: { readonly name: string; readonly value: Uint8Array } | undefined;
+  /** Ranges with at most one row in the database, by their start. Writing a key of most merge classes reads its range several times. */
+  readonly #shortPages = new Map<string, { readonly to: string; readonly rows: PageRow[] }>();
   /** Tombstones that range reads have stepped over. */
   skipped = 0;
 
   constructor(database: Database, memtables: readonly Memtable[], keys: KeyFilter) {
     this.#keys = keys;
     this.#database = database;
-    this.memtables = memtables;
+    this.#memtables = memtables;
+  }
+
+  /** The newest first. Replace the list to change it. */
+  get memtables(): readonly Memtable[] {
+    return this.#memtables;
+  }
+
+  set memtables(memtables: readonly Memtable[]) {
+    this.#memtables = memtables;
+    // a checkpoint may have changed the database
+    this.#lastLarge = undefined;
+    this.#shortPages.clear();
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
     if (!this.#keys.mayHave(key)) return undefined;
-    const value = this.#changed(bytesKey(key), 0);
-    return value === undefined ? this.#database.get(key) : (value ?? undefined);
+    const name = bytesKey(key);
+    const value = this.#changed(name, 0);
+    return value === undefined ? this.#stored(name, key) : (value ?? undefined);
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
@@ -52,7 +70,7 @@ export class Layers implements StoreWriter {
     while (left > 0 && from < to) {
       if (readUnder !== this.memtables || (page.length === 0 && !isLastPage)) {
         readUnder = this.memtables;
-        page = this.#database.page(keyBytes(from), keyBytes(to), reverse, wanted).toReversed();
+        page = this.#page(from, to, reverse, wanted).toReversed();
         isLastPage = page.length < wanted;
         wanted = Math.min(wanted * pageRows.growth, pageRows.max);
       }
@@ -78,6 +96,23 @@ export class Layers implements StoreWriter {
         yield { key, value };
       }
     }
+  }
+
+  /** Neighbouring keys have their entries in one batch, whose row would be read and checked again for each of them. */
+  #stored(name: string, key: Uint8Array): Uint8Array | undefined {
+    if (this.#lastLarge?.name === name) return this.#lastLarge.value;
+    const value = this.#database.get(key);
+    if (value !== undefined && value.length >= largeRowBytes) this.#lastLarge = { name, value };
+    return value;
+  }
+
+  #page(from: string, to: string, reverse: boolean, limit: number): readonly PageRow[] {
+    const known = this.#shortPages.get(from);
+    if (known?.to === to) return known.rows;
+    const rows = this.#database.page(keyBytes(from), keyBytes(to), reverse, limit);
+    if (this.#shortPages.size >= shortPagesMax) this.#shortPages.clear();
+    if (rows.length <= 1 && rows.length < limit) this.#shortPages.set(from, { to, rows });
+    return rows;
   }
 
   #changed(name: string, first: number): Uint8Array | null | undefined {

@@ -59,6 +59,21 @@ test("a flush that is not urgent waits for the next one", async () => {
   await store.close();
 });
 
+test("a large row that was read is not stale after a checkpoint", async () => {
+  const [folder, key] = [temporaryFolder(), Buffer.from("k")];
+  const first = openStore(folder);
+  first.transaction((tx) => tx.put(key, Buffer.alloc(5_000, 1)));
+  await first.close();
+  const store = openStore(folder, { memtableBytes: 1 });
+  expect(store.get(key)![0]).toBe(1);
+  store.transaction((tx) => tx.put(key, Buffer.alloc(5_000, 2)));
+  const [written] = listJournals(folder);
+  store.transaction((tx) => tx.put(Buffer.from("next"), key));
+  await expect.poll(() => listJournals(folder)).not.toContainEqual(written);
+  expect(store.get(key)![0]).toBe(2);
+  await store.close();
+});
+
 const keyOf = (index: number): Buffer => Buffer.from(String(index).padStart(8, "0"));
 
 test.each([0.99, 0.5, 0.01, 0.001])(
