@@ -17,6 +17,8 @@ import { World } from "./world.ts";
 const activeMs = 40_000;
 /** Longer than the time between full scans, and between two checks of history. */
 const hourMs = 3_700_000;
+/** A usual run makes under 20,000. */
+const callsMax = 500_000;
 const writingCalls = new Set(["write", "link", "copy", "mkdir", "symlink"]);
 const kinds: readonly Platform[] = ["linux", "linux", "linux", "macos", "windows", "fat"];
 
@@ -38,6 +40,7 @@ class FolderSimulation {
   readonly #rollsBack: boolean;
   #isHealed = false;
   #actions = 0;
+  #calls = 0;
 
   constructor(seed: number, { print }: SimulationOptions) {
     this.#world = new World(seed);
@@ -183,6 +186,10 @@ class FolderSimulation {
 
   #beforeCall(machine: Machine, call: string, words: readonly string[]): void {
     const [prng, chances] = [this.#prng, this.#chances];
+    if (++this.#calls > callsMax) {
+      this.#ledger.violations.add("4: an engine never rests");
+      fail("EIO");
+    }
     const isReading = ["stat", "list", "read", "readLink", "freeBytes"].includes(call);
     const touched = words.filter((word) => typeof word === "string");
     if (!isReading && call !== "flush") this.#note(machine, `${call} ${touched.join(" ")}`);

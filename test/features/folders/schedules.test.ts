@@ -480,6 +480,19 @@ test("a reader's edit is listed, never sent, and moved aside when an update arri
   ]);
 });
 
+test("a reader that has replaced a directory by a file rests, and names what cannot arrive", async () => {
+  const { ann, bob, settle } = await group({ "d/x": "old" }, {}, { mayWrite: false });
+  remove(bob, "d");
+  save(bob, "d", "a file");
+  await settle();
+  let calls = 0;
+  bob.beforeCall = () => void (++calls > 5_000 && fail("EIO"));
+  save(ann, "d/x", "new");
+  await settle();
+  expect(calls).toBeLessThan(5_000);
+  expect(Object.keys(problemsOf(bob)).toSorted()).toEqual(["d", "d/x"]);
+});
+
 test("a log that never rests still arrives", async () => {
   const { world, ann, bob } = await group({ log: "" });
   for (let length = 1; length < 150; length++) {

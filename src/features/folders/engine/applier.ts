@@ -108,8 +108,8 @@ export class Applier {
     if (outcome.kind === "no-download") downloads.keepOnly(path);
     if (outcome.kind === "not-empty") return this.#keepDirectory(task);
     if (outcome.kind !== "failed") return backlog.add(path, folderLimits.restMs);
-    // a directory that could not be made or was removed meanwhile
-    backlog.addParentOf(path);
+    // its directory may be missing; only once, since examining that can bring the path back at once
+    if (!backlog.problems.has(path)) backlog.addParentOf(path);
     backlog.report(path, "error", outcome.reason);
   }
 
