@@ -194,6 +194,7 @@ export const times: Attack = {
       const entries = [register(own(attacker, `at ${ms}`), "v"), register("contested", `${ms}`)];
       const batch = batchOf(attacker, { seq: seq++, stamp: stampOf(ms), entries });
       everywhere(attacker, batch);
+      if (ms === 1) continue; // reconciliation rightly takes an old entry, which may never have been sent
       for (const victim of attacker.victims) await push(attacker, victim, [batch.bundle()]);
     }
   },
