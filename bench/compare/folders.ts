@@ -12,7 +12,7 @@ import { requireThat } from "../measurement.ts";
 import { writeRandomFile } from "../speed/files.ts";
 import { memoryMiB } from "../speed/group.ts";
 import { timed } from "../speed/runs.ts";
-import type { Comparison, Measure, Row } from "./comparison.ts";
+import { type Comparison, type Measure, type Row, startProgram } from "./comparison.ts";
 import { idleCpuSeconds } from "./groups.ts";
 import { startSyncthings } from "./syncthing.ts";
 
@@ -211,10 +211,26 @@ function saving(title: string, what: string, delayS: number): Comparison {
   });
 }
 
+/** Not Coterie: the least that a pair of Node processes uses while each probes the other once a second. */
+const idleFloor: Comparison = {
+  ...comparison("idle-floor", [time("Idle CPU per minute of two bare Node processes")], (pair) =>
+    sleep(30_000).then(() => idleCpuSeconds(pair.pids)),
+  ),
+  async ours(_folder, stack) {
+    const program = join(import.meta.dirname, "bare-peer.ts");
+    const pids = ["listen", "connect"].map(
+      (role) => startProgram(stack, process.execPath, [program, role]).pid!,
+    );
+    await sleep(30_000);
+    return idleCpuSeconds(pids);
+  },
+};
+
 export const folders: readonly Comparison[] = [
   smallFiles,
   largeFile,
   manyFiles,
+  idleFloor,
   saving("save", "From saving a file until it arrives", 10),
   saving("quick-save", "The same, with Syncthing's shortest watcher delay", 1),
 ];

@@ -1,6 +1,6 @@
 /**
  * Transfers over a slow link, shaped by the kernel, between nodes whose firewalls admit only the main port. Needs Linux, tc and nft.
- * `npm run bench -- slow-link [--kbit 256] [--mb 4] [--work file|import] [--open-ports] [--json]`
+ * `npm run bench -- slow-link [--kbit 256] [--mb 4] [--work file|import|folder] [--open-ports] [--json]`
  */
 import { parseArgs } from "node:util";
 import { transferOverSlowLink } from "../../test/host/net/slow-link.ts";
@@ -10,7 +10,7 @@ const { values } = parseArgs({
   options: {
     kbit: { type: "string", multiple: true, default: ["1000", "256"] },
     mb: { type: "string", default: "4" },
-    work: { type: "string", multiple: true, default: ["file", "import"] },
+    work: { type: "string", multiple: true, default: ["file", "import", "folder"] },
     "open-ports": { type: "boolean", default: false },
     json: { type: "boolean", default: false },
   },
@@ -19,8 +19,8 @@ const { values } = parseArgs({
 async function* measure(): AsyncGenerator<Measurement> {
   const bytes = Number(values.mb) * 1e6;
   for (const kbit of values.kbit.map(Number)) {
-    for (const work of values.work) {
-      const link = { kbit, bytes, isImport: work === "import", hasFirewall: !values["open-ports"] };
+    for (const work of values.work as ("file" | "import" | "folder")[]) {
+      const link = { kbit, bytes, work, hasFirewall: !values["open-ports"] };
       const { ms, putsMs, suspicions, sentBytes } = await withTemporaryFolder((folder) =>
         transferOverSlowLink(folder, link),
       );

@@ -98,7 +98,7 @@ export class Folder {
 
   /**
    * True if other members supply the latest and the largest files that were changed here, which are the last to be
-   * downloaded.
+   * downloaded. Rejects if a transfer fails.
    */
   async isBackedUp(signal: AbortSignal): Promise<boolean> {
     const self = this.#context.identity.peer;
@@ -116,11 +116,10 @@ export class Folder {
     const wanted = Array.from(missing, (hash) => ({ hash, length: 0 }));
     const take = async (blocks: readonly FetchedBlock[]) =>
       blocks.forEach(({ hash }) => missing.delete(hash));
-    const fetched = blockSource(this.#context, this.held!).fetch(wanted, take, signal);
-    return fetched.then(
-      () => missing.size === 0,
-      () => false,
-    );
+    const source = blockSource(this.#context, this.held!);
+    if (wanted.length > 0 && source.problem() === undefined)
+      await source.fetch(wanted, take, signal);
+    return missing.size === 0;
   }
 
   /** Throws why there is none. */

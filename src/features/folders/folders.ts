@@ -150,8 +150,11 @@ export class Folders {
       const self = this.#context.identity.peer;
       const others = policy?.holders().filter((peer) => peer !== self) ?? [];
       const force = options.force || held?.access !== "write" || !held.current.isReady;
-      if (!force && others.length > 0 && !(await folder.isBackedUp(options.signal)))
-        throw unsent(folder);
+      const isBackedUp = (): Promise<boolean> =>
+        folder.isBackedUp(options.signal).catch((error: unknown) => {
+          throw unsent(folder, ` (${toCoterieError(error).message})`);
+        });
+      if (!force && others.length > 0 && !(await isBackedUp())) throw unsent(folder);
       const isSpare =
         held?.access !== "write" || others.some((peer) => policy!.isReadyWriter(peer));
       if (held && policy && isSpare && hasOnlyPaths(held.current.state)) {
@@ -241,8 +244,8 @@ export class Folders {
   }
 }
 
-function unsent({ name }: Folder): CoterieError {
-  return new CoterieError("CONFLICT", `other members may lack changes to ${name}`, {
+function unsent({ name }: Folder, cause = ""): CoterieError {
+  return new CoterieError("CONFLICT", `other members may lack changes to ${name}${cause}`, {
     hint: "try again when another member is online and up to date, or add --force",
   });
 }

@@ -7,7 +7,7 @@ export const folderLimits = {
   fileBytesMax: 2 ** 40,
   linkBytesMax: 1 * KiB,
   /** Paths that are examined, published or changed together. Other members work on one batch while this node makes the next. */
-  batchPaths: 256,
+  batchPaths: 512,
   /** Files that are fetched together, for a few round trips in all. */
   downloadFiles: 1_024,
   /** Larger files are hashed and downloaded one at a time, beside the small ones. */

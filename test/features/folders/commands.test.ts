@@ -9,6 +9,7 @@ import type { DaemonProcess } from "../../support/daemon-process.ts";
 import { nodeCommand } from "../../support/fake-programs.ts";
 import { joinFolder, settled, soon, treeOf, write } from "./folder-of-test.ts";
 import { pairOfFile } from "./pair-of-file.ts";
+import { needsUnix } from "../../support/skipping.ts";
 
 const pair = pairOfFile();
 const at = (...parts: string[]) => join(pair.folder, ...parts);
@@ -113,6 +114,48 @@ test("restore puts back a version, and fetches a deleted file from another membe
   expect(await run(one, "restore", at("My Nötes", "never"))).toMatchObject(
     refusal(1, "no such earlier version"),
   );
+});
+
+test("restore names a version that no member has any more", async () => {
+  const { one, other } = pair;
+  write(at("b"), { once: "first" });
+  await expect.poll(() => treeOf(at("My Nötes"))["once"], soon).toBe("first");
+  rmSync(at("b", "once"));
+  await expect.poll(() => existsSync(at("My Nötes", "once")), soon).toBe(false);
+  rmSync(at("My Nötes", ".coterie", "history"), { recursive: true });
+  await Promise.all([settled(one, name), settled(other, name)]);
+  expect(await run(other, "restore", at("b", "once"))).toMatchObject(
+    refusal(1, "not restored: once: no member that is online has this version"),
+  );
+});
+
+test("explain shows a control character in a name as text", async () => {
+  needsUnix("control characters in file names");
+  const { other } = pair;
+  const path = at("b", "red\u001b[31m");
+  write(at("My Nötes"), { "red\u001b[31m": "old" });
+  await expect.poll(() => existsSync(path), soon).toBe(true);
+  await settled(other, name);
+  await json(other, "pause", name);
+  write(at("My Nötes"), { "red\u001b[31m": "one's" });
+  await settled(pair.one, name);
+  write(at("b"), { "red\u001b[31m": "other's" });
+  await json(other, "resume", name);
+  await expect
+    .poll(async () => (await run(other, "explain", path)).out, soon)
+    .toContain("became red");
+  expect((await run(other, "explain", path)).out).not.toContain("\u001b");
+});
+
+test("a removed .coterie stops the folder until it is confirmed", async () => {
+  const { other } = pair;
+  await settled(other, name);
+  rmSync(at("b", ".coterie"), { recursive: true });
+  await expect.poll(async () => (await run(other, "status")).out, soon).toContain("is missing");
+  await json(other, "confirm");
+  write(at("b"), { afterwards: "a" });
+  await expect.poll(() => treeOf(at("My Nötes"))["afterwards"], soon).toBe("a");
+  await settled(other, name);
 });
 
 test("a moved directory continues where it was", async () => {

@@ -94,7 +94,7 @@ describe("paths", () => {
 
 test("ignore rules have gitignore's syntax, and can lift the defaults but not `.git`", () => {
   const rules = new IgnoreRules(
-    "build/\r\n/top\r\n*.log\r\n!keep.log\r\nu\u0308\r\n!*~\r\n!.git\r\n*ignore",
+    "build/\r/top\r\n*.log\r\n!keep.log\r\nu\u0308\r\n!*~\r\n!.git\r\n*ignore",
   );
   const paths = [
     "build/x",

@@ -6,14 +6,11 @@ import { transferOverSlowLink } from "./slow-link.ts";
 
 skipAllFor(await namespacesRefusal());
 
-test.for([
-  ["a file", false],
-  ["an import", true],
-] as const)(
-  "%s crosses a slow link once, writes overtake it, and nobody is suspected",
-  async ([, isImport], context) => {
+test.for(["file", "import", "folder"] as const)(
+  "the %s crosses a slow link once, writes overtake it, and nobody is suspected",
+  async (work, context) => {
     needsProgram(context, "/usr/sbin/nft");
-    const link = { kbit: 1_000, bytes: 2e6, isImport, hasFirewall: true };
+    const link = { kbit: 1_000, bytes: 2e6, work, hasFirewall: true };
     const { suspicions, sentBytes, putsMs } = await transferOverSlowLink(temporaryFolder(), link);
     expect(suspicions).toBe(0);
     expect(sentBytes).toBeLessThan(1.7 * link.bytes);

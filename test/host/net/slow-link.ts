@@ -1,10 +1,12 @@
 /** Two daemons in network namespaces, on a link whose rate the kernel limits. */
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { enterNamespaceWords, holdNamespaces } from "../../../testnet/netns/namespaces.ts";
+import { joinFolder, treeOf, write } from "../../features/folders/folder-of-test.ts";
 import { coterieJson } from "../../support/coterie-command.ts";
 import { connected, joining } from "../../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../../support/daemon-process.ts";
@@ -12,8 +14,8 @@ import { type DaemonProcess, launchDaemon, until } from "../../support/daemon-pr
 type SlowLink = {
   readonly kbit: number;
   readonly bytes: number;
-  /** Transfers keys of 1,000 bytes instead of a shared file. */
-  readonly isImport?: boolean;
+  /** A shared file, keys of 1,000 bytes, or a folder with one large file and small ones. */
+  readonly work: keyof typeof works;
   /** Only the main port is open. */
   readonly hasFirewall: boolean;
 };
@@ -21,6 +23,7 @@ type SlowLink = {
 const firewall = `nft 'add table inet f; add chain inet f in { type filter hook input priority 0; };
   add rule inet f in tcp dport != 4001 tcp flags & (syn | ack) == syn drop'`;
 const patienceMs = 600_000;
+const works = { file: shareFile, import: importKeys, folder: syncFolder };
 
 /** Meanwhile the sender writes a key every half second. */
 export async function transferOverSlowLink(folder: string, link: SlowLink) {
@@ -44,7 +47,7 @@ export async function transferOverSlowLink(folder: string, link: SlowLink) {
     const [from, to] = daemons as [DaemonProcess, DaemonProcess];
     await connected(from, to);
     const startedMs = performance.now();
-    const transfer = (link.isImport ? importKeys : shareFile)(folder, link.bytes, from, to);
+    const transfer = works[link.work](folder, link.bytes, from, to);
     const [ms, putsMs] = await Promise.all([
       transfer.then(() => Math.round(performance.now() - startedMs)),
       putUntil(transfer, from, to),
@@ -81,6 +84,18 @@ async function importKeys(_folder: string, bytes: number, from: DaemonProcess, t
     return state.namespaces.some(({ name, values }) => name === "bulk" && values === lines.length);
   };
   await until("all keys have arrived", hasAll, patienceMs);
+}
+
+async function syncFolder(folder: string, bytes: number, from: DaemonProcess, to: DaemonProcess) {
+  const [original, copy] = [join(folder, "original"), join(folder, "copy")];
+  const small = Array.from({ length: 50 }, (_, at) => [`${at}`, randomBytes(bytes / 200)]);
+  write(original, { large: randomBytes(0.75 * bytes), ...Object.fromEntries(small) });
+  await from.client.request("POST /v1/folders/{name}", { name: "f", json: { path: original } });
+  await joinFolder(to, "f", copy);
+  const wanted = treeOf(original);
+  const hasAll = () => readdirSync(copy).length === readdirSync(original).length;
+  await until("all files have arrived", async () => hasAll(), patienceMs);
+  if (!isDeepStrictEqual(treeOf(copy), wanted)) throw new Error("the copy differs");
 }
 
 async function putUntil(end: Promise<unknown>, from: DaemonProcess, to: DaemonProcess) {

@@ -37,7 +37,7 @@ export async function add(
 }
 
 function directoryOf(given: string): string {
-  if (given === "") throw new CoterieError("USAGE", "the directory is an empty word");
+  if (given === "") throw new CoterieError("USAGE", "the path of the directory is empty");
   return resolve(expandHome(given));
 }
 

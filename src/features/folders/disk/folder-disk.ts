@@ -33,6 +33,9 @@ export type Hashed =
   | { readonly kind: "changed" }
   | { readonly kind: "unknown"; readonly reason: string };
 
+/** What is in a directory. `twins` are names that differ from another one only in their Unicode form. */
+export type Scanned = { children: [string, Found][]; twins: string[]; problem?: string };
+
 type BlockPlace = { readonly path: string; readonly offset: number };
 export type BlockRequest = Omit<Block, "offset"> & {
   /** While a file has this `stat`, its blocks are not hashed again. */
@@ -119,8 +122,11 @@ export class FolderDisk {
     return { found, markers: this.markers().filter((marker) => before.includes(marker)) };
   }
 
-  /** What is in a directory. `twins` are names that differ from another one only in their Unicode form. */
-  scan(path: string): { children: [string, Found][]; twins: string[]; problem?: string } {
+  scan(directories: readonly string[]): Scanned[] {
+    return directories.map((path) => this.#scan(path));
+  }
+
+  #scan(path: string): Scanned {
     const listing = this.#listings.list(path);
     if (listing.kind === "absent") return { children: [], twins: [] };
     if (listing.kind === "unknown") return { children: [], twins: [], problem: listing.reason };

@@ -4,7 +4,7 @@
  */
 import { type CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { folderLimits } from "../limits.ts";
-import { hasSameBytes } from "../model/content.ts";
+import { absent, hasSameBytes } from "../model/content.ts";
 import { ignoreFile } from "../model/paths.ts";
 import { joinVectors } from "../model/vector.ts";
 import { liveVersions } from "../store/versions.ts";
@@ -160,7 +160,7 @@ export class Engine {
     return this.#request(async () => {
       const [base, live] = [index.base(path), liveVersions(state, path)];
       const vector = joinVectors([...live, ...(base ? [base] : [])].map((each) => each.vector));
-      index.setBase(path, { ...(base ?? baseFor(this.#deps, { kind: "deleted" }, [])), vector });
+      index.setBase(path, { ...(base ?? baseFor(this.#deps, absent, [])), vector });
       deletions.release(path);
       backlog.add(path);
     });

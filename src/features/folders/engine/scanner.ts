@@ -1,5 +1,6 @@
 /** Finds the paths that may have changed on the disk, by notifications and by comparing directories with the index. */
 import { isSameStat } from "../disk/file-system.ts";
+import type { Scanned } from "../disk/folder-disk.ts";
 import type { Found } from "../disk/listings.ts";
 import type { Watcher } from "../disk/watcher.ts";
 import { folderLimits } from "../limits.ts";
@@ -20,6 +21,8 @@ type ScannerDeps = EngineDeps & {
 
 /** A burst of notifications is over after this much quiet. */
 const calmMs = 1_000;
+/** Waking the disk thread costs as much as listing a small directory. */
+const directoriesPerRequest = 8;
 
 export class Scanner {
   /** Why the folder is scanned each minute instead of being watched, if it is. */
@@ -96,14 +99,22 @@ export class Scanner {
 
   /** Scans until the backlog has a batch. */
   async step(): Promise<void> {
-    const { backlog } = this.#deps;
+    const { backlog, disk, index } = this.#deps;
     await this.#lookAtNotified();
-    let left: number = folderLimits.batchPaths;
-    for (const [directory, at] of this.#queue) {
-      if (backlog.readyCount >= folderLimits.batchPaths || left-- === 0) return;
-      this.#queue.delete(directory);
-      if (at !== undefined) await this.#scan(directory, at);
-      else for (const [path] of this.#deps.index.children(directory)) backlog.add(path);
+    for (let left: number = folderLimits.batchPaths; left > 0; left -= directoriesPerRequest) {
+      if (backlog.readyCount >= folderLimits.batchPaths || this.#queue.size === 0) return;
+      const present: string[] = [];
+      for (const [directory, at] of this.#queue.entries().take(directoriesPerRequest)) {
+        this.#queue.delete(directory);
+        if (at === undefined) for (const [path] of index.children(directory)) backlog.add(path);
+        else {
+          this.#watcher.watch(directory, at);
+          present.push(directory);
+        }
+      }
+      for (const [at, found] of (await disk.scan(present)).entries()) {
+        this.#compare(present[at]!, found);
+      }
     }
   }
 
@@ -135,10 +146,8 @@ export class Scanner {
     return found.kind === "directory" || isSameStat(base.stat, found.stat);
   }
 
-  async #scan(directory: string, at: string): Promise<void> {
+  #compare(directory: string, { children, twins, problem }: Scanned): void {
     const { backlog, disk, index, rules } = this.#deps;
-    this.#watcher.watch(directory, at);
-    const { children, twins, problem } = await disk.scan(directory);
     if (problem !== undefined) {
       this.#problems.set(directory, [[directory, { kind: "error", reason: problem }]]);
       return this.#deps.wake(); // the next pass notices if the whole disk is gone
@@ -149,7 +158,8 @@ export class Scanner {
       const base = bases.get(path);
       const isDirectory = found.kind === "directory";
       const isIgnored = rules().ignores(path, isDirectory);
-      const reason = isIgnored ? undefined : pathProblem(path, disk.isWindows);
+      const reason =
+        isIgnored || base !== undefined ? undefined : pathProblem(path, disk.isWindows);
       if (reason !== undefined) impossible.push([path, reason]);
       if (isIgnored || reason !== undefined) continue;
       bases.delete(path);

@@ -19,7 +19,7 @@ export class Patterns {
   #questions = 0;
 
   constructor(text: string) {
-    this.#text = text.normalize();
+    this.#text = text.normalize().replaceAll(/\r\n?/g, "\n");
   }
 
   matches(path: string, isDirectory = false): boolean {

@@ -1,4 +1,4 @@
-import { concatBytes, decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
+import { BinaryWriter, decodeUtf8 } from "../../../core/codec.ts";
 import type { Store } from "../../../core/ports.ts";
 import { prefixEnd } from "../../../state/tables.ts";
 
@@ -15,11 +15,11 @@ export const folderTables = {
 /** Rows with text keys and JSON values. Changes join the open transaction, if there is one. */
 export class JsonTable<Value> {
   readonly #store: Store;
-  readonly #table: Uint8Array;
+  readonly #table: number;
 
   constructor(store: Store, table: number) {
     this.#store = store;
-    this.#table = Uint8Array.of(table);
+    this.#table = table;
   }
 
   get(key: string): Value | undefined {
@@ -31,7 +31,7 @@ export class JsonTable<Value> {
   set(key: string, value: Value | undefined): void {
     this.#store.transaction((tx) => {
       if (value === undefined) tx.remove(this.#keyOf(key));
-      else tx.put(this.#keyOf(key), encodeUtf8(JSON.stringify(value)));
+      else tx.put(this.#keyOf(key), new BinaryWriter().text(JSON.stringify(value)).finish());
     });
   }
 
@@ -44,6 +44,6 @@ export class JsonTable<Value> {
   }
 
   #keyOf(key: string): Uint8Array {
-    return concatBytes(this.#table, encodeUtf8(key));
+    return new BinaryWriter().u8(this.#table).text(key).finish();
   }
 }
