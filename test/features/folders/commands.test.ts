@@ -130,7 +130,7 @@ test("restore names a version that no member has any more", async () => {
 });
 
 test("explain shows a control character in a name as text", async () => {
-  needsUnix("control characters in file names");
+  needsUnix("special files");
   const { other } = pair;
   const path = at("b", "red\u001b[31m");
   write(at("My Nötes"), { "red\u001b[31m": "old" });
