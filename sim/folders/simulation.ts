@@ -150,9 +150,14 @@ class FolderSimulation {
     if (backup === undefined) return;
     // what another writer has must survive
     const others = this.#world.machines.filter((other) => other !== machine && other.mayWrite);
-    const elsewhere = new Set(others.flatMap((other) => Object.values(treeOf(other))));
-    for (const [, { data }] of machine.files.walk())
-      if (!elsewhere.has(data)) this.#ledger.giveUp(data);
+    const trees = others.map(treeOf);
+    for (const [path, { data }] of machine.files.walk()) {
+      // moving a file to an ignored path deletes it elsewhere
+      const copies = trees.flatMap((tree) =>
+        this.#workload.ignores ? tree[path] : Object.values(tree),
+      );
+      if (!copies.includes(data)) this.#ledger.giveUp(data);
+    }
     this.#note(machine, "ROLLBACK");
     machine.files.flushDirectories();
     machine.files.root = backup;

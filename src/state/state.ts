@@ -322,6 +322,13 @@ export class State {
     return outcomes;
   }
 
+  /** Continues under a new nonce, so that no causal context takes later writes for successors of the earlier ones. */
+  renewWriter(): void {
+    const nonce = this.#options.random.bytes(nonceBytes);
+    this.#store.transaction((tx) => tx.put(metaKeys.writer, nonce));
+    this.#own.changeNonce(nonce);
+  }
+
   /** Returns retirements of this node's writers that were not written before it stopped. */
   missingForkRecords(): Entry[] {
     return missingRetirements(this.#store, this.#own);

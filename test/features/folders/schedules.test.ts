@@ -358,6 +358,21 @@ describe("the disk", () => {
     everywhere(trees().map(withoutTags), { x: "new", y: "y" });
   });
 
+  test("that is rolled back does not overwrite what it wrote since, and no longer has", async () => {
+    const { bob, settle, trees } = await group({ old: "old" });
+    const backup = bob.files.clone();
+    save(bob, "x", "since");
+    await settle();
+    bob.files.root = backup;
+    save(bob, "x/y", "y");
+    bob.running!.engine.rescan();
+    await settle();
+    void bob.running!.engine.confirm();
+    await settle();
+    const kept = { old: "old", x: "/", "x/y": "y", "x.conflict": "since" };
+    everywhere(trees().map(withoutTags), kept);
+  });
+
   test("that refuses one file names it, takes the others, and tries again", async () => {
     const { world, ann, bob, settle } = await group({ x: "old" });
     bob.beforeCall = (name, words) => void (name === "rename" && words[1] === "x" && fail("EBUSY"));
@@ -491,6 +506,17 @@ test("a reader that has replaced a directory by a file rests, and names what can
   await settle();
   expect(calls).toBeLessThan(5_000);
   expect(Object.keys(problemsOf(bob)).toSorted()).toEqual(["d", "d/x"]);
+});
+
+test("a deleted directory goes once the ignored files that kept it are gone", async () => {
+  const { world, ann, bob, settle } = await group({ "d/x": "x" });
+  save(bob, "d/.DS_Store", "ignored");
+  remove(ann, "d");
+  await settle();
+  expect(treeOf(bob)).toEqual({ d: "/", "d/.DS_Store": "ignored" });
+  remove(bob, "d/.DS_Store");
+  await world.run(3_700_000);
+  expect([treeOf(ann), treeOf(bob)]).toEqual([{}, {}]);
 });
 
 test("a log that never rests still arrives", async () => {

@@ -56,7 +56,7 @@ export class Marker {
 
   /** Starts over with whatever the directory has. */
   async join(): Promise<void> {
-    const { clock, disk, index } = this.#deps;
+    const { clock, disk, index, state } = this.#deps;
     // above the counter of every earlier marker
     this.#counter = Math.max(Math.floor(clock.wallMs()), index.meta?.counter ?? 0) + 1;
     if ((await disk.inspect([""])).found[0]?.kind !== "directory") {
@@ -64,6 +64,7 @@ export class Marker {
         hint: "if it was moved, run: coterie folder join NAME DIRECTORY",
       });
     }
+    state.renewWriter(); // the directory may lack versions that this node wrote
     await index.reset();
     await index.store.flushed();
     await disk.createMarker(this.name);

@@ -167,6 +167,8 @@ export class Scanner {
       if (isDirectory) this.#queue.set(path, found.at);
     }
     for (const path of bases.keys()) backlog.add(path);
+    // a deleted directory may have stayed for files that are gone now
+    if (children.length === 0 && directory !== "") backlog.add(directory);
     if (impossible.length === 0) return void this.#problems.delete(directory);
     this.#problems.set(
       directory,
