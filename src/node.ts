@@ -48,6 +48,7 @@ import { LocalReplica } from "./sync/local-replica.ts";
 import { Recency } from "./sync/recency.ts";
 import { SyncRunner } from "./sync/runner.ts";
 import { Roster } from "./trust/roster.ts";
+import type { HistoryLimits } from "./state/history.ts";
 
 export type NodeDeps = {
   readonly clock: Clock;
@@ -71,6 +72,8 @@ export type NodeDeps = {
   readonly probeIntervalMs?: () => number;
   /** How long deletions are kept; `limits.gracePeriodMs` by default. */
   readonly gracePeriodMs?: () => number;
+  /** Of each store. Without them, no history is kept. */
+  readonly historyLimits?: HistoryLimits;
   readonly scopeStores: ScopeStores;
 };
 
@@ -136,6 +139,7 @@ export class Node implements Replication {
       unshared: state.unshared,
       reconcile: () => this.#reconcile(),
     });
+    if (deps.historyLimits) state.keepHistory(deps.historyLimits, clock.wallMs());
     const gracePeriodMs = deps.gracePeriodMs ?? (() => limits.gracePeriodMs);
     const recency = new Recency({ ...shared, gracePeriodMs, replication: this });
     const isOutdated = (wallMs: number): boolean => recency.isOutdated(wallMs);

@@ -156,6 +156,12 @@ export async function readSecret(
   return readFirstLine(stdin, secretCharsMax, "this");
 }
 
+/** Throws `ABORTED` unless the answer is yes. */
+export async function confirm(io: Pick<Io, "stdin" | "stderr">, question: string): Promise<void> {
+  const answer = await readSecret(io, `${question} [y/N] `);
+  if (!/^y(?:es)?$/i.test(answer.trim())) throw new CoterieError("ABORTED", "nothing was changed");
+}
+
 /** As `readSecret`, but a terminal does not show what is typed. */
 export async function readPassphrase(
   io: Pick<Io, "stdin" | "stderr">,

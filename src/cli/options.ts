@@ -2,7 +2,8 @@
 import { InvalidArgumentError, Option } from "commander";
 import { defaultNamespace } from "../core/ids.ts";
 import { CoterieError } from "../core/errors.ts";
-import { parseByteSize, parseDuration } from "../core/units.ts";
+import { durationMs, parseByteSize, parseDuration } from "../core/units.ts";
+import { isoTime } from "./format.ts";
 
 /** Milliseconds, as long as timers can wait. */
 export function parseDurationOption(text: string): number {
@@ -20,6 +21,18 @@ function parseTime(text: string, msMax?: number): number {
   } catch {
     throw new InvalidArgumentError("It must be a time such as 500ms, 30s or 2m.");
   }
+}
+
+/** A duration before now, or an ISO date, in local time unless it has a zone. */
+export function parsePastTime(text: string): number {
+  const agoMs = durationMs(text.replace(/\s*ago$/, ""));
+  if (agoMs !== undefined) return Date.now() - agoMs;
+  const [, day, time = "00:00"] =
+    /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d.*))?$/.exec(text.trim()) ?? [];
+  const at = Date.parse(`${day}T${time}`);
+  // Date takes February 30 for a day in March
+  if (!Number.isNaN(at) && isoTime(Date.parse(day!)).startsWith(day!)) return at;
+  throw new InvalidArgumentError("write a time such as 2h, 3d, 2026-12-24 or 2026-12-24T18:00");
 }
 
 export function parseBytesOption(text: string): number {

@@ -99,6 +99,16 @@ const configSchema = Type.Object({
       description:
         "Days to keep tombstones for offline members; the same on all nodes, or the shortest applies",
     }),
+    historyDays: Type.Integer({
+      default: 7,
+      minimum: 0,
+      maximum: 3_650,
+      description: "Days to keep replaced and deleted values for kv undo; 0 turns the history off",
+    }),
+    historySize: Type.String({
+      default: "64MiB",
+      description: "Disk space for that history, and again for each private namespace",
+    }),
   }),
   sync: Type.Object({
     intervalMs: Type.Integer({
@@ -196,6 +206,7 @@ export type Config = Static<typeof configSchema>;
 const valueProblems: Readonly<Record<string, (value: never) => string | undefined>> = {
   "node.name": (name: string) => nameProblem(name),
   "state.quota": stateQuotaProblem,
+  "state.historySize": sizeProblem,
   "files.quota": sizeProblem,
   "files.uploadRate": rateProblem,
   "files.downloadRate": rateProblem,

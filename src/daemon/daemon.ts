@@ -223,6 +223,10 @@ class RunningNode {
       probeIntervalMs: () =>
         machine.isOnBattery ? limits.probeIntervalOnBatteryMs : limits.probeIntervalMs,
       gracePeriodMs: () => config.state.gracePeriodDays * 86_400_000,
+      historyLimits: {
+        ageMs: config.state.historyDays * 86_400_000,
+        bytes: parseByteSize(config.state.historySize) ?? 0,
+      },
     });
     net.onFlood((peer) =>
       node.penalize(peer, { code: "OVERLOADED", reason: "it sent far more requests than it may" }),

@@ -6,6 +6,7 @@ import { peerIdOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Metrics, PeerId, Random, ScopeStores, Store } from "../core/ports.ts";
 import { verifyBundle } from "../state/bundle.ts";
+import type { HistoryLimits } from "../state/history.ts";
 import type { Replication } from "../state/local-writes.ts";
 import { State } from "../state/state.ts";
 import { metaKey } from "../state/tables.ts";
@@ -20,6 +21,7 @@ export type ScopeCopyDeps = {
   readonly identity: Identity;
   readonly stores: ScopeStores;
   readonly id: ScopeId;
+  readonly historyLimits?: HistoryLimits;
   readonly policy: () => Policy | undefined;
 };
 
@@ -61,6 +63,7 @@ export class ScopeCopy {
         accepts: ({ namespace, author }, from) =>
           namespace === scopeNamespace && (mayWrite(from) || mayWrite(peerIdOf(author))),
       });
+      if (deps.historyLimits) this.state.keepHistory(deps.historyLimits, deps.clock.wallMs());
     } catch (error) {
       void store.close();
       throw error;

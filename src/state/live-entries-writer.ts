@@ -6,6 +6,7 @@ import type { VerifiedBundle, VerifiedEntry } from "./bundle.ts";
 import { deletionKey, deletionRow, isCollectable, readHorizon } from "./deletions.ts";
 import { isScattered, isWorthCopying } from "./entry-copies.ts";
 import { type Entry, mergeClasses } from "./entry.ts";
+import type { History } from "./history.ts";
 import { entriesSupersededBy, type LiveEntry } from "./live-entries.ts";
 import { LeafSet } from "./merkle.ts";
 import { ValueCounter } from "./namespaces.ts";
@@ -43,9 +44,11 @@ export class LiveEntriesWriter {
   readonly #values: ValueCounter;
   readonly #batches: BatchLogWriter;
   readonly #horizon: bigint;
+  readonly #history: History;
 
   /** For `own` see `BatchLogWriter`. */
-  constructor(tx: StoreWriter, index: RangeIndexWriter, own: LocalWriter) {
+  constructor(tx: StoreWriter, index: RangeIndexWriter, own: LocalWriter, history: History) {
+    this.#history = history;
     this.#tx = tx;
     this.#index = index;
     this.#values = new ValueCounter(tx);
@@ -106,7 +109,10 @@ export class LiveEntriesWriter {
       ? []
       : entriesSupersededBy(this.#tx, keyRef, { key, entry, writer, stamp, hash }, incoming);
     if (overwritten === undefined) return false;
-    for (const row of overwritten) this.#remove(row, incoming);
+    for (const row of overwritten) {
+      if (entry.class === mergeClasses.lastWriterWins) this.#history.record(this.#tx, row, stamp);
+      this.#remove(row, incoming);
+    }
     const locator = { batchNumber, index };
     this.#index.insert(shard, { ts: descendingTimestamp(stamp), id: hash }, locator);
     if (!isDeletion) this.#values.add(namespace, 1);

@@ -36,6 +36,7 @@ import {
 import { removeEntries, saveCollected } from "./deletions.ts";
 import type { Entry } from "./entry.ts";
 import { detectForks, missingRetirements } from "./fork-detector.ts";
+import { History, type HistoryLimits } from "./history.ts";
 import { HybridClock, nextTimestamp, timestampLimit, timestampMs } from "./hybrid-clock.ts";
 import { stateLimits } from "./limits.ts";
 import {
@@ -123,6 +124,7 @@ export class State {
   readonly #provenForks = new QuickLRU<string, true>({ maxSize: stateLimits.forkMemoryMax });
   readonly unshared: UnsharedWrites;
   readonly quota: Quota;
+  readonly history: History;
   readonly #skipped: SkippedNumbers;
   /** Of the last write, if that was committed. */
   #index: RangeIndexWriter | undefined;
@@ -135,6 +137,7 @@ export class State {
     this.#store = options.store;
     const { quotaBytes = () => Number.POSITIVE_INFINITY } = options;
     this.quota = new Quota(options.store, quotaBytes, options.isQuotaShared);
+    this.history = new History(options.store);
     const meta = openStoreMetadata(options.store, options.random, options.origin);
     this.#skipped = meta.skipped;
     this.#boundaries = new BoundaryHasher(meta.salt);
@@ -153,6 +156,12 @@ export class State {
       if (!this.unshared.exist) forgetFormerWriters(this.#store, this.#own);
     });
     options.roster?.add([...storedStatements(this.#store, options.network)]);
+  }
+
+  /** Without this call it records none, as for reading a backup. */
+  keepHistory(limits: HistoryLimits, wallMs: number): void {
+    const nowMs = Math.max(wallMs, timestampMs(this.clock.last) + 1);
+    unlessReadOnly(() => this.history.start(limits, nowMs));
   }
 
   listen(events: StateEvents): void {
@@ -372,7 +381,7 @@ export class State {
   ): LiveEntriesWriter {
     this.#index = undefined;
     skipBatchNumbers(tx, this.#skipped); // the disk may have been full at the start
-    return new LiveEntriesWriter(tx, index, this.#own);
+    return new LiveEntriesWriter(tx, index, this.#own, this.history);
   }
 
   /** Updates the fields after a commit, and calls the listener. */

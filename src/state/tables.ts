@@ -20,6 +20,8 @@ export const tables = {
   deletions: 17,
   versions: 18,
   usage: 19,
+  history: 20,
+  historyQueue: 21,
 } as const;
 
 export const schemaVersion = 5;

@@ -23,16 +23,29 @@ class Screen extends Writable {
 
 type Outcome = { readonly code: number; readonly out: string; readonly err: string };
 
-async function runHere(words: readonly string[], folder: string, isTTY: boolean): Promise<Outcome> {
+async function runHere(
+  words: readonly string[],
+  folder: string,
+  isTTY: boolean,
+  typed?: string,
+): Promise<Outcome> {
   const stdout = new Screen(isTTY);
   const stderr = new Screen(isTTY);
   const env = { COTERIE_DATA_DIR: folder };
-  const io = { stdin: Readable.from([]), stdout, stderr, env, script: "" } as unknown as Io;
+  const stdin =
+    typed === undefined
+      ? Readable.from([])
+      : Object.assign(Readable.from([Buffer.from(typed)]), { isTTY });
+  const io = { stdin, stdout, stderr, env, script: "" } as unknown as Io;
   return { code: await main(words, commands, io), out: stdout.text, err: stderr.text };
 }
 
-export function runOnTerminal(words: readonly string[], folder: string): Promise<Outcome> {
-  return runHere(words, folder, true);
+export function runOnTerminal(
+  words: readonly string[],
+  folder: string,
+  typed?: string,
+): Promise<Outcome> {
+  return runHere(words, folder, true, typed);
 }
 
 /** As a child process would, but without the price of one. */

@@ -23,6 +23,8 @@ import {
 } from "../../cli/options.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { type DeleteOptions, deletePrefix } from "./delete-prefix.ts";
+import { historyCommands } from "./history-commands.ts";
 import { transferCommands } from "./transfer-commands.ts";
 import { watchCommand } from "./watch-command.ts";
 import type { MultiItem } from "./multi-values.ts";
@@ -39,6 +41,7 @@ export function kvCommands(kv: Command): void {
     load: "import",
     read: "get",
     restore: "import",
+    revert: "undo",
     scan: "ls",
     show: "get",
     subscribe: "watch",
@@ -82,11 +85,17 @@ export function kvCommands(kv: Command): void {
     )
     .run(put);
   kv.command("del")
-    .summary("delete a key")
-    .argument("<key>", "1 to 1,024 bytes of text")
+    .summary("delete a key, or all keys with a prefix")
+    .argument("[key]", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
+    .option("--prefix <prefix>", "delete all keys with this prefix, after asking")
+    .option("-y, --yes", "do not ask")
     .option("--multi", "the key was written with --multi")
-    .examples("coterie kv del hello", "coterie kv del owner --multi")
+    .examples(
+      "coterie kv del hello",
+      "coterie kv del owner --multi",
+      "coterie kv del --prefix tmp/",
+    )
     .run(del);
   kv.command("ls")
     .summary("list keys in order")
@@ -97,6 +106,7 @@ export function kvCommands(kv: Command): void {
     .option("--multi", "list the keys written with --multi")
     .examples("coterie kv ls", "coterie kv ls --prefix config/ --long")
     .runWithPrefix(ls);
+  historyCommands(kv);
   watchCommand(kv);
   transferCommands(kv);
 }
@@ -195,10 +205,15 @@ async function put(
 }
 
 async function del(
-  { client, out }: CommandContext,
-  key: string,
-  { namespace: ns, multi }: MultiOptions,
+  call: CommandContext,
+  key: string | undefined,
+  options: DeleteOptions & { readonly prefix?: string },
 ): Promise<void> {
+  const [{ client, out }, { namespace: ns, multi, prefix }] = [call, options];
+  if (key === undefined && prefix !== undefined) return deletePrefix(call, prefix, options);
+  if (key === undefined || prefix !== undefined) {
+    throw new CoterieError("USAGE", "give either a key or --prefix");
+  }
   const result = multi
     ? await client.request("DELETE /v1/multi/{ns}/{key}", { ns, key })
     : await client.request("DELETE /v1/kv/{ns}/{key}", { ns, key });

@@ -1,6 +1,8 @@
 /** Keys with values: registers and multi-value keys, with import, export, `watch` and `explain` for keys of all types. */
 import type { Feature } from "../feature.ts";
 import { explainRoutes } from "./explain.ts";
+import { pruneHistories } from "./history-pruner.ts";
+import { historyRoutes } from "./history-routes.ts";
 import { importExportRoutes } from "./import.ts";
 import { multiValueRoutes } from "./multi-values.ts";
 import { registerRoutes } from "./routes.ts";
@@ -15,10 +17,11 @@ export function kvRoutes(context: Parameters<Feature["start"]>[0]) {
     ...snapshotRoutes(context),
     ...watchRoutes(context),
     ...explainRoutes(context),
+    ...historyRoutes(context),
   ];
 }
 
 export const feature: Feature = {
   name: "kv",
-  start: (context) => ({ routes: kvRoutes(context) }),
+  start: (context) => ({ routes: kvRoutes(context), stop: pruneHistories(context) }),
 };

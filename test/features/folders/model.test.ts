@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { parsePastTime } from "../../../src/features/folders/commands/file-commands.ts";
+import { parsePastTime } from "../../../src/cli/options.ts";
 import { buildHashLists, hashOf, levelSizes } from "../../../src/features/folders/model/content.ts";
 import { IgnoreRules } from "../../../src/features/folders/model/ignore-rules.ts";
 import { mergeLines } from "../../../src/features/folders/model/merge-lines.ts";

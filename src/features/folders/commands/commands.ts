@@ -1,7 +1,7 @@
 import { Option } from "commander";
 import type { Command } from "../../../cli/command.ts";
-import { collectList, collectOption } from "../../../cli/options.ts";
-import { conflicts, explain, history, keep, parsePastTime, restore } from "./file-commands.ts";
+import { collectList, collectOption, parsePastTime } from "../../../cli/options.ts";
+import { conflicts, explain, history, keep, restore } from "./file-commands.ts";
 import { add, confirm, join, leave, setPaused } from "./membership-commands.ts";
 import { ls, status } from "./status-commands.ts";
 

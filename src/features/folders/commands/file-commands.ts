@@ -1,11 +1,9 @@
 /** The commands about versions of files. */
-import { InvalidArgumentError } from "commander";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanAgo, humanBytes, isoTime, plural } from "../../../cli/format.ts";
 import { ProgressLine } from "../../../cli/output.ts";
 import type { Column } from "../../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../../core/errors.ts";
-import { durationMs } from "../../../core/units.ts";
 import type { Conflicts, FileHistory } from "../schema.ts";
 import { findFolders, findPath } from "./find-folder.ts";
 
@@ -79,18 +77,6 @@ export async function history(call: CommandContext, given: string): Promise<void
   if (out.json) return out.printJson(found);
   if (found.versions.length === 0) return out.noteOnTerminal("no earlier versions");
   return out.printTable(historyColumns, found.versions);
-}
-
-/** A duration before now, or an ISO date, in local time unless it has a zone. */
-export function parsePastTime(text: string): number {
-  const agoMs = durationMs(text.replace(/\s*ago$/, ""));
-  if (agoMs !== undefined) return Date.now() - agoMs;
-  const [, day, time = "00:00"] =
-    /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d.*))?$/.exec(text.trim()) ?? [];
-  const at = Date.parse(`${day}T${time}`);
-  // Date takes February 30 for a day in March
-  if (!Number.isNaN(at) && isoTime(Date.parse(day!)).startsWith(day!)) return at;
-  throw new InvalidArgumentError("write a time such as 2h, 3d, 2026-12-24 or 2026-12-24T18:00");
 }
 
 export async function restore(

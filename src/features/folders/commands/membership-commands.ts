@@ -1,7 +1,7 @@
 /** Adding, joining, pausing and leaving folders. */
 import { basename, resolve } from "node:path";
 import type { CommandContext } from "../../../cli/context.ts";
-import { readSecret } from "../../../cli/input.ts";
+import { confirm as askToConfirm } from "../../../cli/input.ts";
 import { quote } from "../../../cli/next-steps.ts";
 import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
 import { expandHome } from "../../../host/data-dir/data-dir.ts";
@@ -86,9 +86,7 @@ export async function join(
     out.note(
       `${quotePath(path)} has files.${sent} Those that differ from the folder's are kept as conflict copies.`,
     );
-    if (!/^y(?:es)?$/i.test((await readSecret(io, "Continue? [y/N] ")).trim())) {
-      throw new CoterieError("ABORTED", "nothing was changed");
-    }
+    await askToConfirm(io, "Continue?");
     return request(true);
   });
   out.noteUnlessJson(`Joined ${folder.name}, created by ${folder.creator}.`);

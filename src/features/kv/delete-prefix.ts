@@ -1,0 +1,61 @@
+/** `kv del --prefix`. It deletes the very keys that it asked about, and none that were created meanwhile. */
+import type { CommandContext } from "../../cli/context.ts";
+import { escapeText, humanCount, plural } from "../../cli/format.ts";
+import { confirm } from "../../cli/input.ts";
+import { listPages } from "../../cli/listing.ts";
+import type { NamespaceOptions } from "../../cli/options.ts";
+import { ProgressLine } from "../../cli/output.ts";
+import { CoterieError } from "../../core/errors.ts";
+
+export type DeleteOptions = NamespaceOptions & { readonly multi?: boolean; readonly yes?: boolean };
+
+const shownKeys = 5;
+const keysPerRequest = 256;
+
+export async function deletePrefix(
+  call: CommandContext,
+  prefix: string,
+  { namespace: ns, multi = false, yes = false }: DeleteOptions,
+): Promise<void> {
+  const { client, io, out } = call;
+  if (prefix === "" && yes) {
+    throw new CoterieError("USAGE", "the prefix is empty, as from an unset variable", {
+      hint: "to delete every key, run this on a terminal without --yes",
+    });
+  }
+  const keys: string[] = [];
+  const pages = listPages<{ key: string }>({ prefix }, (query) =>
+    client.request(multi ? "GET /v1/multi/{ns}" : "GET /v1/kv/{ns}", { ns, query }),
+  );
+  for await (const { items } of pages) for (const { key } of items) keys.push(key);
+  if (keys.length > 0 && !yes) await ask(call, keys);
+  const progress = new ProgressLine(io.stderr);
+  try {
+    for (let at = 0; at < keys.length; at += multi ? 1 : keysPerRequest) {
+      progress.show(() => `deleted ${humanCount(at)} of ${plural(keys.length, "key")}`);
+      if (multi) await client.request("DELETE /v1/multi/{ns}/{key}", { ns, key: keys[at]! });
+      else {
+        const ops = keys
+          .slice(at, at + keysPerRequest)
+          .map((key) => ({ key, delete: true as const }));
+        await client.request("POST /v1/kv/{ns}", { ns, json: { ops } });
+      }
+    }
+  } finally {
+    progress.clear();
+  }
+  if (out.json) await out.printJson({ deleted: keys.length });
+  else out.note(`deleted ${plural(keys.length, "key")}`);
+}
+
+async function ask({ io, out }: CommandContext, keys: readonly string[]): Promise<void> {
+  const count = plural(keys.length, "key");
+  if (io.stdin.isTTY !== true) {
+    throw new CoterieError("USAGE", `this would delete ${count} on every member`, {
+      hint: "list them with coterie kv ls --prefix, and add --yes to delete them",
+    });
+  }
+  for (const key of keys.slice(0, shownKeys)) out.note(`  ${escapeText(key)}`);
+  if (keys.length > shownKeys) out.note(`  and ${humanCount(keys.length - shownKeys)} more`);
+  await confirm(io, `Delete ${count} on every member?`);
+}

@@ -1,0 +1,137 @@
+/** `kv history` and `kv undo`. */
+import { InvalidArgumentError } from "commander";
+import type { Command } from "../../cli/command.ts";
+import type { CommandContext } from "../../cli/context.ts";
+import {
+  escapeText,
+  humanAgo,
+  humanCount,
+  isoTime,
+  plural,
+  shortPeerId,
+  valueText,
+} from "../../cli/format.ts";
+import { listPages, printListing } from "../../cli/listing.ts";
+import {
+  namespaceOption,
+  type NamespaceOptions,
+  parsePastTime,
+  prefixOption,
+} from "../../cli/options.ts";
+import { ProgressLine } from "../../cli/output.ts";
+import { type Column, truncate } from "../../cli/table.ts";
+import { CoterieError, exitCodes } from "../../core/errors.ts";
+import type { KeyUndo, KeyVersion } from "./history-routes.ts";
+
+export function historyCommands(kv: Command): void {
+  kv.command("history")
+    .summary("list the earlier values of a key")
+    .description(
+      "Lists the values that this node has had, the latest first. Each node keeps replaced and deleted values for 7 days, up to 64 MiB (settings state.historyDays and state.historySize). Keys written with --multi have no history.",
+    )
+    .argument("<key>", "1 to 1,024 bytes of text")
+    .addOption(namespaceOption())
+    .examples("coterie kv history hello")
+    .run(history);
+  kv.command("undo")
+    .summary("write the previous value of a key again")
+    .description(
+      "An undo is a new write, so it reaches every member, and a second undo takes it back. A key that this node did not have before is deleted.\n\nWith --since, keys get the values that they had at that time. Exits with 5 if some were left alone, because the history is too short or they were written meanwhile.",
+    )
+    .argument("[key]", "1 to 1,024 bytes of text")
+    .addOption(namespaceOption())
+    .addOption(prefixOption())
+    .option("--since <time>", "undo all writes since then: 10m, 2026-12-24T18:00", parsePastTime)
+    .option("--to <stamp>", "bring back this version of kv history", parseStamp)
+    .option("--dry-run", "show what would change, and write nothing")
+    .examples("coterie kv undo hello", "coterie kv undo --prefix config/ --since 10m --dry-run")
+    .run(undo);
+}
+
+function parseStamp(text: string): string {
+  if (/^[0-9a-f]{16}$/i.test(text)) return text.toLowerCase();
+  throw new InvalidArgumentError("It must be a stamp that coterie kv history shows.");
+}
+
+const valueColumns = 60;
+const shownValue = (version: KeyVersion): string =>
+  version.deleted ? "(deleted)" : valueText(version);
+
+async function history(call: CommandContext, key: string, options: NamespaceOptions) {
+  const { client, out } = call;
+  const found = await client.request("GET /v1/history/{ns}/{key}", { ns: options.namespace, key });
+  if (out.json) return out.printJson(found);
+  const { members } = out.tty ? await client.request("GET /v1/members") : { members: [] };
+  const nameOf = ({ author }: KeyVersion): string =>
+    members.find(({ peerId }) => peerId === author)?.name ?? shortPeerId(author);
+  const columns: Column<KeyVersion>[] = [
+    { title: "STAMP", plain: ({ stamp }) => stamp },
+    {
+      title: "WRITTEN",
+      plain: ({ writtenAt }) => isoTime(writtenAt),
+      human: ({ writtenAt }) => humanAgo(writtenAt, Date.now()),
+    },
+    { title: "AUTHOR", plain: ({ author }) => author, human: nameOf },
+    { title: "VALUE", plain: shownValue, widthMax: valueColumns },
+  ];
+  await out.printTable(columns, found.versions);
+  if (found.truncated) out.note("Older versions are not shown; kv undo --since reaches them.");
+}
+
+type UndoOptions = NamespaceOptions & {
+  readonly prefix?: string;
+  readonly since?: number;
+  readonly to?: string;
+  readonly dryRun?: boolean;
+};
+
+async function undo(call: CommandContext, key: string | undefined, options: UndoOptions) {
+  const { namespace: ns, prefix, since, to, dryRun = false } = options;
+  if (to !== undefined && (since !== undefined || key === undefined)) {
+    throw new CoterieError("USAGE", "--to needs a key, and excludes --since");
+  }
+  if (key === undefined && prefix !== undefined && since !== undefined) {
+    return undoPrefix(call, ns, { prefix, since, dryRun });
+  }
+  if (key === undefined || prefix !== undefined) {
+    throw new CoterieError("USAGE", "give either a key, or both --prefix and --since", {
+      hint: "for example: coterie kv undo --prefix config/ --since 10m --dry-run",
+    });
+  }
+  const query = { dryRun, ...(since !== undefined && { since }), ...(to !== undefined && { to }) };
+  const done = await call.client.request("POST /v1/undo/{ns}/{key}", { ns, key, query });
+  if (call.out.json) await call.out.printJson(done);
+  else await call.out.printLine(escapeText(undoText(done, dryRun)));
+  return done.action === "changed" ? exitCodes.partial : exitCodes.ok;
+}
+
+function undoText({ key, action, version }: KeyUndo, dryRun: boolean): string {
+  if (action === "delete") return `${dryRun ? "would delete" : "deleted"} ${key}`;
+  if (action === "none") return `nothing to undo for ${key}`;
+  if (action === "unknown") return `left ${key}: this node's history does not reach back that far`;
+  if (action === "changed") return `left ${key}: it was written meanwhile`;
+  const value = truncate(valueText(version!), valueColumns);
+  return `${dryRun ? "would restore" : "restored"} ${key}: ${value}`;
+}
+
+async function undoPrefix(
+  call: CommandContext,
+  ns: string,
+  query: { readonly prefix: string; readonly since: number; readonly dryRun: boolean },
+): Promise<number> {
+  const counts = { restore: 0, delete: 0, none: 0, unknown: 0, changed: 0 };
+  const progress = new ProgressLine(call.io.stderr);
+  const pages = listPages({}, async ({ after }) => {
+    if (after !== undefined) progress.show(() => `at ${truncate(escapeText(after), valueColumns)}`);
+    const page = await call.client
+      .request("POST /v1/undo/{ns}", { ns, query: { ...query, ...(after && { after }) } })
+      .finally(() => progress.clear());
+    for (const { action } of page.items) counts[action]++;
+    return page;
+  });
+  await printListing(call, pages, (item) => undoText(item, query.dryRun));
+  const left = counts.unknown + counts.changed;
+  const summary = `${plural(counts.restore, "key")} restored, ${humanCount(counts.delete)} deleted, ${humanCount(left)} left alone`;
+  call.out.noteUnlessJson(query.dryRun ? `dry run: ${summary}; nothing was written` : summary);
+  return left > 0 ? exitCodes.partial : exitCodes.ok;
+}

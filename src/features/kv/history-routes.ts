@@ -1,0 +1,156 @@
+import { type Static, Type } from "typebox";
+import { defineRoute, type Reply } from "../../api/route.ts";
+import { keyParam } from "../../api/router.ts";
+import { PageEnd, WrittenValue } from "../../api/schema.ts";
+import { CoterieError } from "../../core/errors.ts";
+import { peerIdOf } from "../../core/ids.ts";
+import { decodeValue, valueProperty } from "../../core/value.ts";
+import type { PastEntry } from "../../state/history.ts";
+import { timestampMs, timestampText } from "../../state/hybrid-clock.ts";
+import { type OpenNamespace, openNamespace, type ResolverContext } from "../namespace-resolver.ts";
+import { planUndo, registersAfter, type Undo, undoWrite, versionsOf } from "./history.ts";
+
+/** One answer ends after so many versions or keys, or so many bytes of values. */
+const answerMax = { items: 1_000, bytes: 4 * 1024 * 1024 };
+
+const exactly = { additionalProperties: false };
+const KeyVersion = Type.Object(
+  { deleted: Type.Boolean(), ...WrittenValue.properties },
+  { title: "KeyVersion" },
+);
+export type KeyVersion = Static<typeof KeyVersion>;
+const KeyHistory = Type.Object(
+  {
+    key: Type.String(),
+    versions: Type.Array(KeyVersion, { description: "the latest first" }),
+    truncated: Type.Boolean({ description: "true if this node has older versions too" }),
+  },
+  { title: "KeyHistory" },
+);
+const KeyUndo = Type.Object(
+  {
+    key: Type.String(),
+    action: Type.Enum(["restore", "delete", "none", "unknown", "changed"], {
+      description:
+        "none: it has that value; unknown: the history is too short; changed: it was written meanwhile, and is left alone",
+    }),
+    version: Type.Union([KeyVersion, Type.Null()], { description: "null if there was none" }),
+  },
+  { title: "KeyUndo" },
+);
+export type KeyUndo = Static<typeof KeyUndo>;
+const UndoPage = Type.Object({ items: Type.Array(KeyUndo), next: PageEnd }, { title: "UndoPage" });
+
+const dryRun = Type.Optional(Type.Boolean({ description: "write nothing" }));
+const since = Type.Integer({ minimum: 0, description: "undo what was written from then, Unix ms" });
+const to = Type.String({ pattern: "^[0-9a-f]{16}$", description: "the stamp of a version" });
+const UndoQuery = Type.Object(
+  { to: Type.Optional(to), since: Type.Optional(since), dryRun },
+  exactly,
+);
+const UndoPrefixQuery = Type.Object(
+  { prefix: Type.Optional(Type.String()), since, after: Type.Optional(Type.String()), dryRun },
+  exactly,
+);
+
+export function historyRoutes(context: ResolverContext) {
+  const open = (params: { readonly ns: string }, writes: boolean): OpenNamespace => {
+    const place = openNamespace(context, params, writes ? "write" : "read");
+    if (place.state.history.isOn) return place;
+    throw new CoterieError("REFUSED", "this node keeps no history", {
+      hint: "use another member, or a backup; the setting state.historyDays turns it on",
+    });
+  };
+  return [
+    defineRoute("GET /v1/history/{ns}/{key}", {
+      summary: "List the versions that this node has had of a key",
+      response: { as: "json", schema: KeyHistory },
+      handle: ({ params }) => {
+        const key = keyParam(params);
+        const all = versionsOf(open(params, false), key);
+        const { items, isCut } = firstOf(all, (version) => version.body);
+        if (items.length === 0) throw noSuchKey();
+        const versions = items.map(versionText).join();
+        return json(`{"key":${JSON.stringify(key)},"versions":[${versions}],"truncated":${isCut}}`);
+      },
+    }),
+    defineRoute("POST /v1/undo/{ns}/{key}", {
+      summary: "Write the previous value of a key again, or an earlier one",
+      query: UndoQuery,
+      response: { as: "json", schema: KeyUndo },
+      handle: async ({ params, query, signal }) => {
+        const place = open(params, !query.dryRun);
+        const undo = planUndo(place, keyParam(params), query);
+        if (undo.action === "unknown") throw undo.current ? tooShort() : noSuchKey();
+        return json((await carryOut(place, [undo], query, signal))[0]!);
+      },
+    }),
+    defineRoute("POST /v1/undo/{ns}", {
+      summary: "Give keys the values that they had at a time; one page of keys for each request",
+      query: UndoPrefixQuery,
+      response: { as: "json", schema: UndoPage },
+      handle: async ({ params, query, signal }) => {
+        const place = open(params, !query.dryRun);
+        const all = registersAfter(place, query.prefix ?? "", query.after);
+        const plans = all.map(({ keyRef }) => planUndo(place, keyRef.key, query));
+        const { items, isCut } = firstOf(plans, ({ version }) => version?.body);
+        const changes = items.filter(({ action }) => action !== "none");
+        const texts = await carryOut(place, changes, query, signal);
+        const next = JSON.stringify(isCut ? items.at(-1)!.key : null);
+        return json(`{"items":[${texts.join()}],"next":${next}}`);
+      },
+    }),
+  ];
+}
+
+/** Returns each as a `KeyUndo`. */
+async function carryOut(
+  { node, namespace }: OpenNamespace,
+  plans: readonly Undo[],
+  options: { readonly dryRun?: boolean },
+  signal: AbortSignal,
+): Promise<string[]> {
+  const writing = plans.filter(({ action }) => action === "restore" || action === "delete");
+  const unwritten = new Set(options.dryRun ? [] : writing);
+  const writes = Array.from(unwritten, (undo) => undoWrite(undo, () => unwritten.delete(undo)));
+  if (writes.length > 0) await node.write(namespace, writes, signal);
+  return plans.map((undo) => {
+    const head = { key: undo.key, action: unwritten.has(undo) ? "changed" : undo.action };
+    const version = undo.version === undefined ? "null" : versionText(undo.version);
+    return `${JSON.stringify(head).slice(0, -1)},"version":${version}}`;
+  });
+}
+
+function firstOf<Item>(all: Iterable<Item>, bodyOf: (item: Item) => Uint8Array | undefined) {
+  const items: Item[] = [];
+  let bytes = 0;
+  for (const item of all) {
+    if (items.length >= answerMax.items || bytes >= answerMax.bytes) return { items, isCut: true };
+    items.push(item);
+    bytes += bodyOf(item)?.length ?? 0;
+  }
+  return { items, isCut: false };
+}
+
+/** A `KeyVersion`, with a JSON value as it was written. */
+function versionText({ author, stamp, body }: PastEntry): string {
+  const origin = JSON.stringify({
+    deleted: body === undefined,
+    author: peerIdOf(author),
+    stamp: timestampText(stamp),
+    writtenAt: timestampMs(stamp),
+  });
+  return body === undefined ? origin : `{${valueProperty(decodeValue(body))},${origin.slice(1)}`;
+}
+
+const json = (text: string): Reply => ({ kind: "json", text });
+
+const noSuchKey = (): CoterieError =>
+  new CoterieError("NOT_FOUND", "there is no such key", {
+    hint: "history covers the keys of kv put, without --multi",
+  });
+
+const tooShort = (): CoterieError =>
+  new CoterieError("NOT_FOUND", "this node's history has no earlier value of the key", {
+    hint: "try another member, or read a backup with: coterie export --from-backup FILE",
+  });
