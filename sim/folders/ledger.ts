@@ -96,6 +96,7 @@ export class Ledger {
         !isBack ||
         path === ignoreFile ||
         isConflictCopy(path) ||
+        machine.running!.engine.problemOf(path.normalize())?.kind === "impossible" ||
         this.mayReturn.has(path.normalize())
       )
         continue;

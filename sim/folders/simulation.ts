@@ -226,7 +226,9 @@ class FolderSimulation {
     const world = this.#world;
     this.#isHealed = true;
     await world.run(20_000);
-    for (let round = 0; round < 3; round++) {
+    let isKeeping = false;
+    for (let round = 0; round < 3 || (isKeeping && round < 8); round++) {
+      isKeeping = false; // giving up a child can uncover a lost version of its parent
       for (const machine of world.machines) {
         const { engine } = machine.running!;
         if (engine.failure instanceof UnknownDirectory && !this.#rollsBack) {
@@ -235,8 +237,9 @@ class FolderSimulation {
         void engine.confirm();
         const lost = engine.problems().filter(([, { kind }]) => kind === "waiting");
         const mayLackSources = this.#rollsBack || this.#workload.ignores;
-        if (round === 2 && mayLackSources && machine.mayWrite) {
+        if (round >= 2 && mayLackSources && machine.mayWrite) {
           for (const [path] of lost) void engine.keep(path);
+          isKeeping ||= lost.length > 0;
         }
       }
       await world.run(round === 1 ? 100_000 : hourMs);

@@ -373,6 +373,23 @@ describe("the disk", () => {
     everywhere(trees().map(withoutTags), kept);
   });
 
+  test("that fails while a file is put in place does not pass the user's edit off as that file", async () => {
+    const { ann, bob, settle, trees } = await group({});
+    let isLinked = false;
+    bob.beforeCall = (name, words) => {
+      if (isLinked && (name === "unlink" || name === "flush")) fail("EIO");
+      isLinked ||= name === "link" && words[1] === "x";
+    };
+    save(ann, "x", "ann");
+    await settle();
+    save(bob, "x", "bob");
+    remove(bob, "x");
+    bob.beforeCall = () => undefined;
+    await settle();
+    await settle();
+    everywhere(trees(), { x: "ann" });
+  });
+
   test("that refuses one file names it, takes the others, and tries again", async () => {
     const { world, ann, bob, settle } = await group({ x: "old" });
     bob.beforeCall = (name, words) => void (name === "rename" && words[1] === "x" && fail("EBUSY"));

@@ -50,9 +50,11 @@ export class Applier {
 
   /** Settles the intents of an interrupted `apply`. A base advances only if the disk has the result. */
   async recover(): Promise<void> {
-    const { backlog, disk, index, marker, observer } = this.#deps;
+    const { backlog, disk, downloads, index, marker, observer } = this.#deps;
     const intents = [...index.intents.entries()];
     if (intents.length === 0) return;
+    // a download that was linked into place may have been edited there, so it is checked again
+    for (const [path] of intents) downloads.keepOnly(path);
     const parents = await disk.inspect([...new Set(intents.map(([path]) => parentOf(path)))]);
     marker.verify(parents.markers);
     const spelled = parents.found.flatMap((found) => (found.kind === "directory" ? found.at : []));
