@@ -226,20 +226,22 @@ class FolderSimulation {
     const world = this.#world;
     this.#isHealed = true;
     await world.run(20_000);
-    let isKeeping = false;
-    for (let round = 0; round < 3 || (isKeeping && round < 8); round++) {
-      isKeeping = false; // giving up a child can uncover a lost version of its parent
+    const lostOn = ({ running }: Machine): string[] =>
+      [...running!.engine.problems()].flatMap(([path, { kind }]) =>
+        kind === "waiting" ? path : [],
+      );
+    const hasLost = (): boolean => world.machines.some((machine) => lostOn(machine).length > 0);
+    // giving up a child can uncover a lost version of its parent
+    for (let round = 0; round < 3 || (round < 8 && hasLost()); round++) {
       for (const machine of world.machines) {
         const { engine } = machine.running!;
         if (engine.failure instanceof UnknownDirectory && !this.#rollsBack) {
           this.#ledger.violations.add(`4: ${machine.name} has stopped: ${engine.failure.message}`);
         }
         void engine.confirm();
-        const lost = engine.problems().filter(([, { kind }]) => kind === "waiting");
         const mayLackSources = this.#rollsBack || this.#workload.ignores;
         if (round >= 2 && mayLackSources && machine.mayWrite) {
-          for (const [path] of lost) void engine.keep(path);
-          isKeeping ||= lost.length > 0;
+          for (const path of lostOn(machine)) void engine.keep(path);
         }
       }
       await world.run(round === 1 ? 100_000 : hourMs);
