@@ -30,6 +30,7 @@ const slowTests = [
   "test/features/jobs/hostile-jobs.test.ts",
   "test/features/namespaces/daemons.test.ts",
   "test/host/net/slow-link.test.ts",
+  "test/recovery-guide.test.ts",
   "test/host/net/process.test.ts",
   "test/host/net/discovery/rejoin.test.ts",
   "test/host/platform/other-systems.test.ts",

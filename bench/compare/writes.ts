@@ -6,7 +6,7 @@ import { connected, joining } from "../../test/support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../../test/support/daemon-process.ts";
 import { memoryMiB } from "../speed/group.ts";
 import { timed, times } from "../speed/runs.ts";
-import { type Comparison, startProgram } from "./comparison.ts";
+import { type Comparison, type Measure, startProgram } from "./comparison.ts";
 import { base64, etcdAt, etcdLeader, etcdMembers, etcdWords } from "./etcd.ts";
 import { call, countKeys, open, type Seen } from "./http.ts";
 
@@ -28,11 +28,14 @@ export const watchOn = async (socketPath: string): Promise<Seen> =>
   countKeys(await open({ socketPath }, "GET /v1/watch/default?cursor=0"));
 
 /** Rates count until the watcher has everything. */
-async function measure({ pid, seen, put, putAll }: Cluster): Promise<number[]> {
-  let written = 0;
+async function measure(
+  { pid, seen, put, putAll }: Cluster,
+  keys = randomKey,
+  written = 0,
+): Promise<number[]> {
   const nextKey = (): string => {
     written++;
-    return randomKey();
+    return keys();
   };
   const rateOf = async (work: () => Promise<unknown>): Promise<number> => {
     const before = written;
@@ -51,6 +54,35 @@ async function measure({ pid, seen, put, putAll }: Cluster): Promise<number[]> {
   return [putMs, seenMs, concurrent, bulk, memoryMiB(pid).rss];
 }
 
+async function threeDaemons(
+  folder: string,
+  stack: AsyncDisposableStack,
+  through: string[] = [],
+): Promise<Cluster> {
+  const daemons: DaemonProcess[] = [];
+  for (const name of ["a", "b", "c"]) {
+    const words = ["--name", name, ...(daemons[0] ? await joining(daemons[0]) : [])];
+    const daemon = stack.adopt(
+      await launchDaemon({ dataDir: join(folder, name), words, through }),
+      ({ kill }) => kill(),
+    );
+    for (const other of daemons) await connected(other, daemon);
+    daemons.push(daemon);
+  }
+  const { pid, socketPath } = daemons[0]!.info;
+  return {
+    pid,
+    seen: await watchOn(daemons[1]!.info.socketPath),
+    put: (key) => putTo(socketPath, key),
+    putAll: (keys) =>
+      call(
+        { socketPath },
+        "POST /v1/kv/default",
+        JSON.stringify({ ops: keys.map((key) => ({ key, valueBase64: base64(value) })) }),
+      ),
+  };
+}
+
 export const writes: Comparison = {
   name: "writes",
   peer: "etcd",
@@ -62,30 +94,7 @@ export const writes: Comparison = {
     { what: "Entries in requests of 100", unit: "/s", required: 1.5, goal: 4 },
     { what: "RSS after that load", unit: "MiB", required: 2.5, goal: 1.5 },
   ],
-  async ours(folder, stack) {
-    const daemons: DaemonProcess[] = [];
-    for (const name of ["a", "b", "c"]) {
-      const words = ["--name", name, ...(daemons[0] ? await joining(daemons[0]) : [])];
-      const daemon = stack.adopt(
-        await launchDaemon({ dataDir: join(folder, name), words }),
-        ({ kill }) => kill(),
-      );
-      for (const other of daemons) await connected(other, daemon);
-      daemons.push(daemon);
-    }
-    const { pid, socketPath } = daemons[0]!.info;
-    return measure({
-      pid,
-      seen: await watchOn(daemons[1]!.info.socketPath),
-      put: (key) => putTo(socketPath, key),
-      putAll: (keys) =>
-        call(
-          { socketPath },
-          "POST /v1/kv/default",
-          JSON.stringify({ ops: keys.map((key) => ({ key, valueBase64: base64(value) })) }),
-        ),
-    });
-  },
+  ours: async (folder, stack) => measure(await threeDaemons(folder, stack)),
   async theirs(folder, stack) {
     const members = etcdMembers.map((index) =>
       startProgram(stack, "etcd", etcdWords(folder, index)),
@@ -107,6 +116,31 @@ export const writes: Comparison = {
         ),
     });
   },
+};
+
+/** Writes new keys, and then overwrites each of them. Only that adds to the history. */
+const writeTwice =
+  (historyDays: number): Measure =>
+  async (folder, stack) => {
+    const setting = ["env", `COTERIE_STATE_HISTORY_DAYS=${historyDays}`];
+    const cluster = await threeDaemons(folder, stack, setting);
+    const keys: string[] = [];
+    const created = await measure(cluster, () => keys[keys.push(randomKey()) - 1]!);
+    const again = keys.values();
+    const overwritten = await measure(cluster, () => again.next().value!, keys.length);
+    return [...created.slice(0, -1), ...overwritten.slice(0, -1)];
+  };
+
+export const history: Comparison = {
+  name: "history",
+  peer: "without history",
+  rows: ["new keys", "overwriting"].flatMap((kind) =>
+    writes.rows.slice(0, -1).map(({ what, unit }) => {
+      return { what: `${what}: ${kind}`, unit, required: unit === "/s" ? 0.9 : 1.1 };
+    }),
+  ),
+  ours: writeTwice(7),
+  theirs: writeTwice(0),
 };
 
 const etcdPut = (key: string): object => ({ key: base64(key), value: base64(value) });
