@@ -52,7 +52,9 @@ const valuesOn = async ({ client }: DaemonProcess) => {
 const has = (daemon: DaemonProcess, values: object) =>
   expect.poll(() => valuesOn(daemon), soon).toEqual(values);
 const membersOf = async ({ client }: DaemonProcess) =>
-  (await client.request("GET /v1/members")).members.map(({ name }) => name).toSorted();
+  (await client.request("GET /v1/members")).members
+    .flatMap(({ name, rank }) => (rank ? name : []))
+    .toSorted();
 const knows = (daemon: DaemonProcess, ...names: string[]) =>
   expect.poll(() => membersOf(daemon), soon).toEqual(names);
 
