@@ -536,6 +536,23 @@ test("a deleted directory goes once the ignored files that kept it are gone", as
   expect([treeOf(ann), treeOf(bob)]).toEqual([{}, {}]);
 });
 
+test("a file is not forgotten if its directory came and went without a notification", async () => {
+  const { world, ann, bob, settle, trees } = await group({ "d/x": "old" });
+  remove(bob, "d");
+  await settle();
+  const notify = ann.files.onChange;
+  ann.files.onChange = () => undefined;
+  save(ann, "d/x", "new");
+  void ann.running!.engine.keep("d/x");
+  await settle();
+  expect(treeOf(bob)["d/x"]).toBe("new");
+  ann.running!.index.setBase("d", undefined);
+  remove(ann, "d");
+  ann.files.onChange = notify;
+  await world.run(3_700_000);
+  expect(trees().map((tree) => tree["d/x"])).toEqual([undefined, undefined]);
+});
+
 test("a log that never rests still arrives", async () => {
   const { world, ann, bob } = await group({ log: "" });
   for (let length = 1; length < 150; length++) {

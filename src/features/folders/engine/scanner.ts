@@ -38,6 +38,8 @@ export class Scanner {
   readonly #appeared = new Set<string>();
   /** By directory: what in it cannot have a key. */
   readonly #problems = new Map<string, [string, Problem][]>();
+  /** During a full scan: the directories that `#findOrphans` has yet to check. */
+  #parents: Iterator<string, void> | undefined;
   #scannedMs = 0;
   #burst = { events: 0, lastMs: 0 };
   #cancelCalm: (() => void) | undefined;
@@ -55,7 +57,7 @@ export class Scanner {
   }
 
   get isScanning(): boolean {
-    return this.#queue.size + this.#notified.size > 0;
+    return this.#queue.size + this.#notified.size > 0 || this.#parents !== undefined;
   }
 
   get hasRestingPaths(): boolean {
@@ -69,6 +71,7 @@ export class Scanner {
   scanAll(): void {
     this.#scannedMs = this.#deps.clock.monotonicMs();
     this.watchProblem = undefined;
+    this.#parents = this.#deps.index.parents();
     this.add("", "");
   }
 
@@ -101,6 +104,7 @@ export class Scanner {
   async step(): Promise<void> {
     const { backlog, disk, index } = this.#deps;
     await this.#lookAtNotified();
+    this.#findOrphans();
     for (let left: number = folderLimits.batchPaths; left > 0; left -= directoriesPerRequest) {
       if (backlog.readyCount >= folderLimits.batchPaths || this.#queue.size === 0) return;
       const present: string[] = [];
@@ -122,6 +126,18 @@ export class Scanner {
     this.#cancelCalm?.();
     this.#resting.stop();
     this.#watcher.close();
+  }
+
+  /** A file can get a base before its directory does. If the directory is removed meanwhile, no scan leads to that file. */
+  #findOrphans(): void {
+    const { backlog, index } = this.#deps;
+    for (let left: number = folderLimits.batchPaths; left > 0 && this.#parents; left--) {
+      const { done, value: parent } = this.#parents.next();
+      if (done === true) this.#parents = undefined;
+      else if (parent !== "" && index.base(parent)?.content.kind !== "directory") {
+        for (const [path] of index.children(parent)) backlog.add(path);
+      }
+    }
   }
 
   /** Most notifications are about the engine's own changes, which this drops cheaply. */

@@ -118,6 +118,15 @@ export class FolderIndex {
     }
   }
 
+  /** The directories that have a child with a base. */
+  *parents(): Generator<string> {
+    for (let key = this.#bases.seek(""); key !== undefined;) {
+      const parent = key.slice(0, key.indexOf("\0"));
+      yield parent;
+      key = this.#bases.seek(`${parent}\u0001`);
+    }
+  }
+
   *allBases(): Generator<Base> {
     for (const [, base] of this.#bases.entries()) yield base;
   }

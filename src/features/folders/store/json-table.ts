@@ -35,6 +35,13 @@ export class JsonTable<Value> {
     });
   }
 
+  /** The first key that is not before this one. */
+  seek(key: string): string | undefined {
+    const range = { from: this.#keyOf(key), to: prefixEnd(this.#keyOf("")), limit: 1 };
+    const [row] = this.#store.range(range);
+    return row && decodeUtf8(row.key.subarray(1));
+  }
+
   /** In the order of their keys. */
   *entries(prefix = ""): Generator<[key: string, value: Value]> {
     const from = this.#keyOf(prefix);
