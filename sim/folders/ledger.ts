@@ -22,8 +22,8 @@ export class Ledger {
   /** Those that a user put there more than once, which may rightly return. */
   readonly #placements = new Map<string, number>();
   /**
-   * Paths where an old content may rightly stay. A change of the mode is an edit, which beats a deletion; and a file that is hidden by
-   * another spelling of its name is sent again when that one goes.
+   * Contents and paths that may rightly stay. A change of the mode is an edit, which follows a rename and beats a deletion; and a file that
+   * is hidden by another spelling of its name is sent again when that one goes.
    */
   readonly mayReturn = new Set<string>();
   #tokens = 0;
@@ -97,6 +97,7 @@ export class Ledger {
         path === ignoreFile ||
         isConflictCopy(path) ||
         machine.running!.engine.problemOf(path.normalize())?.kind === "impossible" ||
+        this.mayReturn.has(data) ||
         this.mayReturn.has(path.normalize())
       )
         continue;

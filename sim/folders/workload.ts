@@ -73,7 +73,7 @@ export class Workload {
     }
     if (roll > 9) return this.#save(machine, path, inode.data);
     files.chmod(path, inode.mode ^ 0o111);
-    this.#ledger.mayReturn.add(path.normalize());
+    this.#ledger.mayReturn.add(inode.data);
     return "chmod";
   }
 
