@@ -56,6 +56,14 @@ export function counterAdd(key: string, by: bigint): DeferredWrite {
   return counterAddSums(key, by < 0n ? { added: 0n, taken: -by } : { added: by, taken: 0n });
 }
 
+/** Adds the difference to the value that this node has. Writes nothing if there is none. */
+export function counterSet(key: string, value: bigint): DeferredWrite {
+  return counterWrite(key, (live, at) => {
+    const held = readCounter(key, live)?.value;
+    return held === value ? undefined : counterAdd(key, value - (held ?? 0n)).make(live, at);
+  });
+}
+
 function counterAddSums(key: string, by: CounterSums): DeferredWrite {
   const make: DeferredWrite["make"] = (live, { writer }) => {
     let sums: CounterSums = { added: 0n, taken: 0n };

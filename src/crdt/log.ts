@@ -252,6 +252,51 @@ function comparePositions(a: LogPosition, b: LogPosition): number {
   return compareBytes(a.writer, b.writer) || a.index - b.index;
 }
 
+export type LogPageSize = { readonly items: number; readonly bytes: number };
+
+/** Yields all items in order. Each page is read in one go, so writes and checkpoints may come between pages. */
+export function* logPages(state: State, keyRef: KeyRef, size: LogPageSize): Generator<LogItem[]> {
+  for (let page = logPage(state, keyRef, size); page.length > 0;) {
+    yield page;
+    page = logPage(state, keyRef, size, page.at(-1));
+  }
+}
+
+/** Returns the first items after another. Each writer's entries are read until they are beyond the page. */
+function logPage(state: State, keyRef: KeyRef, size: LogPageSize, after?: LogItem): LogItem[] {
+  let page: LogItem[] = [];
+  let bytes = 0;
+  /** The first item that did not fit. */
+  let end: LogItem | undefined;
+  const isWithin = (item: LogItem): boolean =>
+    (after === undefined || compareItems(item, after) > 0) &&
+    (end === undefined || compareItems(item, end) < 0);
+  const trim = (): void => {
+    const sorted = page.toSorted(compareItems);
+    [page, bytes] = [[], 0];
+    for (const item of sorted) {
+      if (page.length > 0 && compareItems(item, page.at(-1)!) === 0) continue;
+      if (page.length >= size.items || bytes >= size.bytes) return void (end = item);
+      page.push(item);
+      bytes += item.body.length;
+    }
+  };
+  for (const rows of ["checkpoints", "items"] as const) {
+    for (const writer of writersOf(state.store, keyRef, rows)) {
+      for (const row of state.live(keyRef, { rows, writer, from: after?.stamp ?? 0n })) {
+        if (end !== undefined && (row.range?.from ?? row.stamp) > end.stamp) break;
+        for (const item of itemsOf(row).filter(isWithin)) {
+          page.push(item);
+          bytes += item.body.length;
+        }
+        if (page.length > 1.25 * size.items || bytes > 2 * size.bytes) trim();
+      }
+    }
+  }
+  trim();
+  return page;
+}
+
 export type TailOptions = {
   readonly limit: number;
   /** Size of all bodies. One item is returned even if it is larger. */

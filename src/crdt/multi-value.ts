@@ -119,6 +119,27 @@ export function multiValueWrite(
   return causalWrite(multiValueType, key, body, state.live(multiValueKeyRef(namespace, key)));
 }
 
+/**
+ * Replaces all live values by concurrent ones, given with the latest first. All entries have the context of the first, so none
+ * supersedes another. If the first is not made, the others are not either.
+ */
+export function multiValuesWrite(
+  state: State,
+  namespace: string,
+  key: string,
+  values: readonly Value[],
+): DeferredWrite[] {
+  let first: Entry | undefined;
+  return values.toReversed().map((value, index) => {
+    const write = multiValueWrite(state, namespace, key, value);
+    const make: DeferredWrite["make"] = (live, at) =>
+      index === 0
+        ? (first = write.make(live, at))
+        : first && { ...first, body: encodeValue(value) };
+    return { ...write, make };
+  });
+}
+
 export function getMultiValue(
   state: State,
   namespace: string,

@@ -15,6 +15,7 @@ import {
   logCompact,
   logDelete,
   logKeyRef,
+  logPages,
   LogTail,
   logType,
   parsePosition,
@@ -280,4 +281,36 @@ describe("a log", () => {
       await codedError(() => parsePosition(wrong), "BAD_CURSOR");
     }
   });
+});
+
+test("pages of any size have each item once and in order, across writers and checkpoints", () => {
+  const [a, b] = twoNodes();
+  for (let count = 0; count < 60; count++) {
+    const node = count % 7 < 4 ? a : b;
+    node.writeBatch(
+      logAppend("k", text(`${count}`)),
+      logAppend("k", text("x".repeat(count % 5 === 0 ? 100 : 1))),
+    );
+    if (count % 3 === 0) meet(a, b);
+    if (count === 40) for (const each of [a, b]) each.write(logCompact("k"));
+  }
+  meet(a, b);
+  const keyRef = logKeyRef(ns, "k");
+  expect([...a.state.live(keyRef, { rows: "checkpoints" })]).toHaveLength(2);
+  const all = a.log(1_000);
+  expect(all).toHaveLength(120);
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 1, max: 130 }),
+      fc.integer({ min: 1, max: 999 }),
+      (items, bytes) => {
+        const pages = [...logPages(a.state, keyRef, { items, bytes })];
+        expect(pages.flat().map(({ body }) => Buffer.from(body.subarray(1)).toString())).toEqual(
+          all,
+        );
+        expect(Math.max(...pages.map(({ length }) => length))).toBeLessThanOrEqual(items);
+      },
+    ),
+    { numRuns: 25 },
+  );
 });
