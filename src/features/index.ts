@@ -6,6 +6,7 @@ import { feature as council } from "./council/index.ts";
 import { feature as counters } from "./counters/index.ts";
 import { feature as documents } from "./documents/index.ts";
 import { feature as events } from "./events/index.ts";
+import { feature as exportAndImport } from "./export/index.ts";
 import { feature as files } from "./files/index.ts";
 import { feature as folders } from "./folders/index.ts";
 import { feature as hooks } from "./hooks/index.ts";
@@ -30,6 +31,7 @@ export const builtInFeatures: readonly Feature[] = [
   counters,
   documents,
   events,
+  exportAndImport,
   files,
   folders,
   hooks,

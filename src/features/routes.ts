@@ -4,6 +4,7 @@ import type { councilRoutes } from "./council/routes.ts";
 import type { counterRoutes } from "./counters/routes.ts";
 import type { documentRoutes } from "./documents/routes.ts";
 import type { eventRoutes } from "./events/routes.ts";
+import type { exportRoutes } from "./export/routes.ts";
 import type { filesRoutes } from "./files/routes.ts";
 import type { folderRoutes } from "./folders/routes.ts";
 import type { hookRoutes } from "./hooks/routes.ts";
@@ -34,6 +35,7 @@ export type Routes = ReturnType<
   | typeof counterRoutes
   | typeof documentRoutes
   | typeof eventRoutes
+  | typeof exportRoutes
   | typeof faultRoutes
   | typeof filesRoutes
   | typeof folderRoutes

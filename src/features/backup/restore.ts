@@ -147,13 +147,7 @@ async function restoreInto(
         paths.restoring,
         protect("network.json", networkFile(content, identity)),
       );
-      const { files, ...restored } = await restoreStore(paths, backup, content, identity);
-      if (content.info.privateNamespaces !== undefined) {
-        await using scopes = new ScopeRestorer(paths, identity);
-        await readRecords(backup, content, (record) => {
-          if (record.kind === "scope") scopes.add(record.scope, record.bundles);
-        });
-      }
+      const { files, ...restored } = await restoreStores(paths, backup, content, identity);
       await restoreFiles(
         paths,
         files,
@@ -231,6 +225,23 @@ const timestampMsMax = 2 ** 48;
 const removedAtOnce = 1_000;
 
 type Filled = ReturnType<StoreMigration["finish"]>;
+
+/** Writes the state and the private namespaces into new stores, and closes them. */
+export async function restoreStores(
+  paths: DataDirPaths,
+  backup: BackupFile,
+  content: BackupContent,
+  identity: Identity,
+): Promise<Restored & Filled> {
+  const restored = await restoreStore(paths, backup, content, identity);
+  if (content.info.privateNamespaces !== undefined) {
+    await using scopes = new ScopeRestorer(paths, identity);
+    await readRecords(backup, content, (record) => {
+      if (record.kind === "scope") scopes.add(record.scope, record.bundles);
+    });
+  }
+  return restored;
+}
 
 async function restoreStore(
   paths: DataDirPaths,

@@ -1,0 +1,83 @@
+/** Exports a backup in this process, from a copy of its state in a temporary folder. */
+import { rmSync } from "node:fs";
+import { mkdtemp } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { CoterieError } from "../../core/errors.ts";
+import { fileError } from "../../host/files.ts";
+import { createLog } from "../../host/log.ts";
+import { createMetrics } from "../../host/metrics.ts";
+import { systemClock, systemRandom } from "../../host/system.ts";
+import { scopeNamespace } from "../../scopes/genesis.ts";
+import type { State } from "../../state/state.ts";
+import type { OnProgress } from "../backup/backup-file.ts";
+import { UnpackedBackup } from "../backup/unpacked-backup.ts";
+import { Documents } from "../documents/documents.ts";
+import { createDocWorker } from "../documents/worker-client.ts";
+import { exportLines, type Source } from "./exporter.ts";
+import type { Selection } from "./selection.ts";
+
+/** Checks the whole backup before the first line. Throws `BAD_BACKUP`, `STORE_VERSION`, `BAD_NAMESPACE`, and errors of the store. */
+export async function* exportBackup(
+  file: string,
+  selection: Selection,
+  onProgress: OnProgress,
+): AsyncGenerator<Uint8Array, void> {
+  using folder = await temporaryFolder();
+  await using backup = await UnpackedBackup.open(file, folder.path, onProgress).catch(explainFull);
+  const { info, state, scopes } = backup;
+  const documents = readOnlyDocuments(state);
+  const sourceOf = (shownAs: string): Source => {
+    const isPrivate = shownAs.startsWith("@");
+    const held = isPrivate ? scopes.get(shownAs) : state;
+    if (held === undefined) {
+      const hint = `its private namespaces: ${[...scopes.keys()].join(", ") || "none"}`;
+      throw new CoterieError("BAD_NAMESPACE", `${file} has no ${shownAs}`, { hint });
+    }
+    const namespace = isPrivate ? scopeNamespace : shownAs;
+    const own = documents.of({ state: held, node: noWrites });
+    const readDocument = async (key: string) => (await own.get(namespace, key))?.text;
+    return { shownAs, state: held, namespace, readDocument };
+  };
+  try {
+    const names = selection.namespaces ?? [...state.namespaces(), ...scopes.keys()];
+    const origin = { network: info.network.name, node: info.name, atMs: info.createdAt };
+    const input = { origin, sources: names.map(sourceOf), selection, clock: systemClock };
+    for await (const lines of exportLines(input)) yield Buffer.from(lines);
+  } finally {
+    await documents.stop();
+  }
+}
+
+/** Also removed if the process exits, as it does when its output is closed. */
+async function temporaryFolder(): Promise<Disposable & { readonly path: string }> {
+  const path = await mkdtemp(join(tmpdir(), "coterie-export-")).catch((error: unknown) => {
+    throw fileError("write", tmpdir(), error);
+  });
+  const remove = (): void => {
+    process.off("exit", remove);
+    rmSync(path, { recursive: true, force: true });
+  };
+  process.on("exit", remove);
+  return { path, [Symbol.dispose]: remove };
+}
+
+function explainFull(cause: unknown): never {
+  if (!(cause instanceof CoterieError) || cause.code !== "STORE_FULL") throw cause;
+  throw new CoterieError("STORE_FULL", `${tmpdir()} has no room to unpack the backup`, {
+    hint: "set TMPDIR, or TEMP on Windows, to a folder on another disk",
+    cause,
+  });
+}
+
+const noWrites = {
+  write: () => Promise.reject(new CoterieError("REFUSED", "a backup can only be read")),
+  onChange: () => () => undefined,
+};
+
+function readOnlyDocuments(state: State): Documents {
+  const clock = systemClock;
+  const { log } = createLog({ clock, level: "error", format: "text", write: () => undefined });
+  const host = { clock, log, random: systemRandom, metrics: createMetrics() };
+  return new Documents({ ...host, state, node: noWrites, thread: createDocWorker() });
+}

@@ -1,0 +1,135 @@
+import { stat } from "node:fs/promises";
+import type { Command } from "../../cli/command.ts";
+import type { CommandContext } from "../../cli/context.ts";
+import { escapeJson, humanBytes, plural } from "../../cli/format.ts";
+import { openOutputFile, type OutputFile } from "../../cli/output-file.ts";
+import { type Output, ProgressLine } from "../../cli/output.ts";
+import { stopSignals } from "../../cli/stop-signals.ts";
+import { decodeUtf8 } from "../../core/codec.ts";
+import { abortable, raceSignal } from "../../core/concurrency.ts";
+import { CoterieError } from "../../core/errors.ts";
+import { type LineBytes, LineSplitter } from "../../core/line-splitter.ts";
+import type { ExportEnd } from "./format.ts";
+import { exportLimits } from "./limits.ts";
+import { queryOf, type SelectionOptions, withSelectionOptions } from "./selection-options.ts";
+import { selectionOf } from "./selection.ts";
+
+export function exportCommand(command: Command): void {
+  withSelectionOptions(command)
+    .description(
+      "Writes keys of all types, from every namespace that this node may read, for `coterie import` in this network or another. Private namespaces are included, unencrypted: only you can read the file, and it appears under its name only when it is complete. Membership, shares and synced folders are left out, and named on stderr.\n\nWith --from-backup, it reads a backup instead. This needs no daemon, no network and no passphrase.",
+    )
+    .argument("[file]", "where to write; - or nothing is stdout")
+    .option("--from-backup <backup>", "read this file, written by coterie backup")
+    .examples(
+      "coterie export all.jsonl",
+      "coterie export --namespace app --type counter,set | wc -l",
+      "coterie export --from-backup node.backup --prefix greeting old.jsonl",
+    )
+    .run(exportState);
+}
+
+type ExportOptions = SelectionOptions & { readonly fromBackup?: string };
+type Written = ExportEnd & { readonly bytes: number };
+
+async function exportState(
+  call: CommandContext,
+  given: string | undefined,
+  options: ExportOptions,
+): Promise<number | undefined> {
+  const file = given === "-" ? undefined : given;
+  await refuseToOverwrite(options.fromBackup, file);
+  const progress = new ProgressLine(call.io.stderr);
+  const sink = file === undefined ? stdoutSink(call.out) : await openOutputFile(file, 0o600);
+  const stop = stopSignals(); // so that the unpacked backup and the partial file are removed
+  let written: Written;
+  try {
+    const chunks = await exportChunks(call, options, progress, stop);
+    const isOnScreen = file === undefined && call.out.tty;
+    written = await copyExport(chunks, async (chunk, soFar) => {
+      if (isOnScreen) progress.clear();
+      else progress.show(soFar);
+      await raceSignal(sink.write(chunk), stop);
+    });
+    await sink.finish();
+  } catch (error) {
+    await sink.abort();
+    if (stop.aborted) return stop.reason as number;
+    throw error;
+  } finally {
+    progress.clear();
+  }
+  await printResult(call.out, file, written);
+  return undefined;
+}
+
+async function refuseToOverwrite(backup?: string, file?: string): Promise<void> {
+  if (backup === undefined || file === undefined) return;
+  // why one cannot be opened is told when it is
+  const [from, to] = await Promise.all(
+    [backup, file].map((path) => stat(path, { bigint: true }).catch(() => undefined)),
+  );
+  if (from === undefined || from.ino === 0n || from.ino !== to?.ino || from.dev !== to.dev) return;
+  throw new CoterieError("USAGE", `${file} is the backup itself`, { hint: "name another file" });
+}
+
+function stdoutSink(out: Output): OutputFile {
+  const decoder = new TextDecoder();
+  return {
+    write: (chunk) =>
+      out.write(out.tty ? escapeJson(decoder.decode(chunk, { stream: true })) : chunk),
+    finish: async () => undefined,
+    abort: async () => undefined,
+  };
+}
+
+async function exportChunks(
+  call: CommandContext,
+  options: ExportOptions,
+  progress: ProgressLine,
+  stop: AbortSignal,
+): Promise<AsyncIterable<Uint8Array>> {
+  const query = queryOf(options);
+  if (options.fromBackup === undefined)
+    return abortable(call.client.streamBytes("GET /v1/export", { query }), stop);
+  const { exportBackup } = await import("./backup-export.ts");
+  return exportBackup(options.fromBackup, selectionOf(query), ({ bytes, of }) => {
+    stop.throwIfAborted();
+    progress.show(() => `reading ${humanBytes(bytes)} of ${humanBytes(of)}`);
+  });
+}
+
+/** Resolves only if the export is complete. */
+async function copyExport(
+  chunks: AsyncIterable<Uint8Array>,
+  write: (chunk: Uint8Array, soFar: () => string) => Promise<void>,
+): Promise<Written> {
+  const splitter = new LineSplitter(exportLimits.lineBytesMax);
+  let [bytes, lines] = [0, 0];
+  let last: LineBytes;
+  for await (const chunk of chunks) {
+    bytes += chunk.length;
+    for (last of splitter.push(chunk)) lines++;
+    await write(chunk, () => `${plural(lines, "line")}, ${humanBytes(bytes)}`);
+  }
+  const { end, entries, leftOut } = last === undefined ? {} : JSON.parse(decodeUtf8(last));
+  if (end === true) return { entries, bytes, leftOut };
+  throw new CoterieError("UNREACHABLE", "the daemon stopped before the end of the export");
+}
+
+async function printResult(out: Output, file: string | undefined, written: Written): Promise<void> {
+  const { entries, bytes, leftOut } = written;
+  if (file !== undefined && out.json) await out.printJson({ file, ...written });
+  else if (file !== undefined) {
+    out.note(`wrote ${plural(entries, "entry", "entries")}, ${humanBytes(bytes)}, to ${file}`);
+  }
+  for (const [reason, all] of Map.groupBy(leftOut, (each) => each.reason)) {
+    out.noteUnlessJson(`left out: ${all.map(({ namespace }) => namespace).join(", ")} (${reason})`);
+  }
+  const failed = leftOut.find((each) => each.failed);
+  if (failed === undefined) return;
+  throw new CoterieError(
+    "PARTIAL",
+    `the export lacks data of ${failed.namespace}: ${failed.reason}`,
+  );
+}

@@ -1,0 +1,114 @@
+/** Reads an export as it arrives. A line that fails is reported, and the others are written. */
+import { isUtf8 } from "node:buffer";
+import { decodeUtf8 } from "../../core/codec.ts";
+import { CoterieError } from "../../core/errors.ts";
+import { type LineBytes, LineSplitter } from "../../core/line-splitter.ts";
+import { checkVersion, type Item, type ParsedLine, parseLine } from "./format.ts";
+import { addFailure, type ImportReport } from "./import-report.ts";
+import { ItemWriter, type ItemWriterDeps } from "./item-writer.ts";
+import { exportLimits } from "./limits.ts";
+import type { Selection } from "./selection.ts";
+
+export class Importer {
+  readonly #selection: Selection;
+  readonly #report: ImportReport;
+  readonly #writer: ItemWriter;
+  #line = 0;
+  /** Lines since the header. */
+  #entries = 0;
+  #at: "start" | "items" | "end" = "start";
+
+  constructor(deps: ItemWriterDeps, selection: Selection, report: ImportReport) {
+    this.#selection = selection;
+    this.#report = report;
+    this.#writer = new ItemWriter(deps, report);
+  }
+
+  /** Settles when no write is under way. Throws `BAD_FORMAT` if the file is truncated or no export, and errors of the upload. */
+  async run(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const splitter = new LineSplitter(exportLimits.lineBytesMax);
+    for await (const chunk of chunks) await this.#addLines(splitter.push(chunk));
+    await this.#addLines(splitter.end());
+    await this.#writer.flush();
+    if (this.#at === "start") throw new CoterieError("BAD_FORMAT", "it is empty");
+    if (this.#at === "items") throw truncated(this.#line);
+  }
+
+  async #addLines(lines: Iterable<LineBytes>): Promise<void> {
+    for (const bytes of lines) {
+      this.#line++;
+      const line = this.#parse(bytes);
+      if (line === undefined) continue;
+      if (line.kind === "header") await this.#begin(line.version);
+      else if (line.kind === "end") this.#end(line.entries);
+      else if (this.#isSelected(line.namespace, line.item)) {
+        if (!this.#writer.fits(line.namespace, line.item)) await this.#writer.flush();
+        this.#writer.add(this.#line, bytes!.length, line.namespace, line.item);
+      } else this.#report.skipped++;
+    }
+  }
+
+  /** Undefined for a line that is blank or invalid. */
+  #parse(bytes: LineBytes): ParsedLine | undefined {
+    let line: ParsedLine | undefined;
+    try {
+      const text = textOf(bytes).trim(); // also of a byte order mark
+      if (text === "") return undefined;
+      line = parseLine(text);
+    } catch (error) {
+      if (this.#at !== "start") addFailure(this.#report, this.#line, error);
+    }
+    if (this.#at === "start" && line?.kind !== "header") throw notAnExport(bytes, line);
+    if (line === undefined || line.kind === "item") this.#entries++;
+    return line;
+  }
+
+  /** A file may hold several exports, one after the other. */
+  async #begin(version: unknown): Promise<void> {
+    await this.#writer.flush();
+    if (this.#at === "items") throw truncated(this.#line - 1);
+    checkVersion(version);
+    this.#writer.forgetLogs();
+    this.#at = "items";
+    this.#entries = 0;
+  }
+
+  #end(entries = 0): void {
+    this.#at = "end";
+    this.#report.removed += Math.max(0, entries - this.#entries);
+  }
+
+  #isSelected(namespace: string, { type, key }: Item): boolean {
+    const { namespaces, types, prefix } = this.#selection;
+    const isNamed = namespaces?.includes(namespace) ?? true;
+    return isNamed && types.includes(type) && key.startsWith(prefix);
+  }
+}
+
+function textOf(bytes: LineBytes): string {
+  if (bytes === undefined) {
+    throw new CoterieError("TOO_LARGE", `a line is at most ${exportLimits.lineBytesMax} bytes`);
+  }
+  if (isUtf8(bytes)) return decodeUtf8(bytes);
+  throw new CoterieError("BAD_FORMAT", "not UTF-8", {
+    hint: "save the file as UTF-8, or export it again",
+  });
+}
+
+function truncated(line: number): CoterieError {
+  return new CoterieError("BAD_FORMAT", `it is truncated after line ${line}`, {
+    hint: "import the complete file, which skips what is here already",
+  });
+}
+
+function notAnExport(bytes: LineBytes, line: ParsedLine | undefined): CoterieError {
+  const message = "it does not begin with the header of an export";
+  const start = Buffer.from(bytes?.subarray(0, 16) ?? []).toString();
+  const hint =
+    line !== undefined
+      ? "keep the first and the last line when you edit an export"
+      : start.startsWith("coterie backup")
+        ? "if it is a backup, run: coterie export --from-backup FILE"
+        : "for keys and values in other formats, run: coterie kv import FILE";
+  return new CoterieError("BAD_FORMAT", message, { hint });
+}

@@ -1,0 +1,10 @@
+/** `coterie export` and `coterie import`: keys of all types and namespaces as JSON lines, also for another network. */
+import { feature as documents } from "../documents/index.ts";
+import type { Feature } from "../feature.ts";
+import { exportRoutes } from "./routes.ts";
+
+export const feature: Feature = {
+  name: "export",
+  needs: [documents],
+  start: (context) => ({ routes: exportRoutes(context) }),
+};

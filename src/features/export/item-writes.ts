@@ -1,0 +1,62 @@
+/** Writes that make a key equal to an item. They compare inside their transaction, and write nothing if it is equal already. */
+import { equals } from "uint8arrays/equals";
+import type { Value } from "../../core/value.ts";
+import { counterSet } from "../../crdt/counter.ts";
+import { multiValuesWrite, readMultiValue } from "../../crdt/multi-value.ts";
+import { readRecord, recordChange } from "../../crdt/record.ts";
+import { registerEntry } from "../../crdt/register.ts";
+import { setAdd } from "../../crdt/set.ts";
+import { decodeEntry, entryBytesUpperBound } from "../../state/entry.ts";
+import { anyBody, type DeferredWrite, type KeyEntries } from "../../state/write.ts";
+import type { OpenNamespace } from "../namespace-resolver.ts";
+import type { Item } from "./format.ts";
+
+export function itemWrites(
+  { state, namespace }: OpenNamespace,
+  item: Exclude<Item, { type: "log" | "doc" }>,
+): DeferredWrite[] {
+  const { key } = item;
+  switch (item.type) {
+    case "register":
+      return [registerWrite(key, item.value)];
+    case "counter":
+      return [counterSet(key, item.value)];
+    case "set":
+      return [unless(anyBody, setAdd(state, namespace, key, item.element))];
+    case "record": {
+      const hasFields = (live: KeyEntries): boolean => {
+        const held = new Map(readRecord(key, live)?.fields.map(({ name, value }) => [name, value]));
+        return item.fields.every(({ name, value }) => isSameValue(value, held.get(name)));
+      };
+      return [unless(hasFields, recordChange(state, namespace, key, item.fields))];
+    }
+    default: {
+      const hasValues = (live: KeyEntries): boolean => {
+        const held = readMultiValue(key, live)?.values ?? [];
+        return (
+          held.length === item.values.length &&
+          held.every(({ value }, index) => isSameValue(value, item.values[index]))
+        );
+      };
+      const [first, ...others] = multiValuesWrite(state, namespace, key, item.values);
+      return [unless(hasValues, first!), ...others];
+    }
+  }
+}
+
+function registerWrite(key: string, value: Value): DeferredWrite {
+  const entry = registerEntry(key, value);
+  const make: DeferredWrite["make"] = ([live]) => {
+    const body = live && decodeEntry(live.encoded).body;
+    return body !== undefined && equals(body, entry.body!) ? undefined : entry;
+  };
+  return { class: entry.class, type: entry.type, key, bytes: entryBytesUpperBound(entry), make };
+}
+
+function unless(isEqual: (live: KeyEntries) => boolean, write: DeferredWrite): DeferredWrite {
+  return { ...write, make: (live, at) => (isEqual(live) ? undefined : write.make(live, at)) };
+}
+
+function isSameValue(value: Value, other: Value | undefined): boolean {
+  return value.kind === other?.kind && equals(value.bytes, other.bytes);
+}

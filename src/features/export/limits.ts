@@ -1,0 +1,21 @@
+const KiB = 1024;
+const MiB = 1024 * KiB;
+
+export const exportLimits = {
+  /** Holds the largest document, even if each of its characters is escaped. */
+  lineBytesMax: 32 * MiB,
+  /** Of a log, read at a time. */
+  logPage: { items: 1_024, bytes: 1 * MiB },
+  /** Lines that an import holds in memory and writes together. */
+  groupLines: 2_048,
+  groupBytes: 1 * MiB,
+  /** Documents that an import edits at a time, so that they share a flush. */
+  groupDocuments: 32,
+  /** Logs for which an import remembers what it has matched. */
+  logsRemembered: 256,
+  /** For an interrupted import to finish its last writes. */
+  turnMs: 20_000,
+  retryMs: 50,
+  progressMs: 250,
+  errorsReported: 20,
+} as const;
