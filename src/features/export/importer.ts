@@ -96,9 +96,13 @@ function textOf(bytes: LineBytes): string {
 }
 
 function truncated(line: number): CoterieError {
-  return new CoterieError("BAD_FORMAT", `it is truncated after line ${line}`, {
-    hint: "import the complete file, which skips what is here already",
-  });
+  return new CoterieError(
+    "BAD_FORMAT",
+    `it is truncated after line ${line}, or its end is damaged`,
+    {
+      hint: "import the complete file, which skips what is here already",
+    },
+  );
 }
 
 function notAnExport(bytes: LineBytes, line: ParsedLine | undefined): CoterieError {
