@@ -1,37 +1,179 @@
-import { readInput } from "../../cli/input.ts";
-import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
-import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { asUtf8 } from "../../core/text-file.ts";
-import { sliceElements } from "../../core/value.ts";
+/**
+ * Turns the file of `kv import` into the JSON lines that the daemon takes. JSON lines are streamed. Other formats are read into
+ * memory and checked first, so that a refused file writes nothing.
+ */
+import { basename } from "node:path";
+import { humanBytes } from "../../cli/format.ts";
+import { badFormat } from "../../core/codec.ts";
+import { CoterieError } from "../../core/errors.ts";
+import type { ConvertedLines } from "./formats/converted-lines.ts";
+import { recode, requireText } from "./formats/encoding.ts";
+import { readEnv, startsLikeEnv } from "./formats/env.ts";
+import { isObject, linesOfArray, parseDocuments, readObject, tryJson } from "./formats/json.ts";
+import { Lookahead } from "./formats/lookahead.ts";
+import {
+  haveBase64Values,
+  isConsulEntry,
+  isEtcdEntry,
+  isEtcdResponse,
+  readConsul,
+  readEtcd,
+} from "./formats/store-exports.ts";
+import { readTable, startsLikeTable } from "./formats/table.ts";
+import type { FileOptions, ImportFormat } from "./import-options.ts";
 import { kvLimits } from "./limits.ts";
 
-/** Passes on JSON lines, and turns an array into one line for each element. Throws `BAD_FORMAT` or `TOO_LARGE`. */
-export async function* asJsonLines(file: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const chunks = asUtf8(file);
-  for await (const chunk of chunks) {
-    const start = Buffer.from(chunk).toString().trimStart();
-    if (start.startsWith("[")) {
-      const rest = await readInput(
-        chunks,
-        kvLimits.importArrayBytesMax,
-        "an array, unlike JSON lines,",
-      );
-      yield linesOfArray(decodeUtf8(Buffer.concat([chunk, rest])));
-      return;
+export type ImportFile = {
+  readonly lines: Uint8Array | AsyncIterable<Uint8Array>;
+  readonly warnings?: readonly string[];
+  /** What to try if the daemon refuses every line. */
+  readonly hint?: string;
+};
+
+/** Throws `BAD_FORMAT`, `TOO_LARGE` or `USAGE`. `path` helps to tell the format. */
+export async function openImportFile(
+  source: AsyncIterable<Uint8Array>,
+  path: string,
+  { format, encoding }: FileOptions,
+): Promise<ImportFile> {
+  const file = new Lookahead(recode(source, encoding));
+  try {
+    const head = (await file.readFirstLine()).toString().trimStart();
+    const first = tryJson(head.split("\n", 1)[0]!);
+    if (isExportHeader(first)) {
+      throw new CoterieError("BAD_FORMAT", "this file is from coterie export, and has all types", {
+        hint: "read it with: coterie import FILE",
+      });
     }
-    yield chunk;
-    if (start !== "") yield* chunks;
+    if (format === "jsonl" && !head.startsWith("[")) return { lines: file.all() };
+    if (format === undefined && isEntry(first)) {
+      const complete = head.split("\n", kvLimits.importHeadLines).map(tryJson).filter(isObject);
+      return { lines: file.all(), warnings: base64Warnings(complete) };
+    }
+    const bytes = await file.readUpTo(kvLimits.importFileBytesMax);
+    const text = bytes.toString();
+    if (format === undefined && hasBadFirstLine(text, path)) return { lines: file.all() };
+    if (bytes.length > kvLimits.importFileBytesMax) throw tooLarge();
+    requireText(bytes);
+    return format === undefined ? detect(text, path) : read(text, format);
+  } catch (error) {
+    await file.close();
+    throw error;
   }
 }
 
-/** Works on the text, so that large numbers keep their digits. */
-function linesOfArray(text: string): Uint8Array {
-  try {
-    JSON.parse(text);
-  } catch (error) {
-    const message = `the array is not valid JSON: ${toCoterieError(error).message}`;
-    throw new CoterieError("BAD_FORMAT", message, { hint: "nothing was written" });
+function tooLarge(): CoterieError {
+  const max = humanBytes(kvLimits.importFileBytesMax);
+  return new CoterieError("TOO_LARGE", `a file that is not JSON lines is at most ${max}`, {
+    hint: "split it, or convert it to JSON lines",
+  });
+}
+
+function isExportHeader(line: unknown): boolean {
+  return isObject(line) && line["format"] === "coterie-export";
+}
+
+function isEntry(line: unknown): boolean {
+  return isObject(line) && /^key,value(?:Base64)?$/.test(Object.keys(line).toSorted().join());
+}
+
+/** JSON lines remain JSON lines if the first one is bad: the daemon reports it, and writes the others. */
+function hasBadFirstLine(text: string, path: string): boolean {
+  const start = text.trimStart();
+  if (/^(?:\[|\{[ \t\r]*\n)/.test(start) || formatOfName(path) !== undefined) return false;
+  if (startsLikeEnv(text) || tryJson(text) !== undefined) return false;
+  for (const [line] of text.matchAll(/^[ \t]*\{[^\n]*/gm)) if (isEntry(tryJson(line))) return true;
+  return false;
+}
+
+function formatOfName(path: string): "table" | "env" | undefined {
+  const name = basename(path).toLowerCase();
+  if (/\.[ct]sv$/.test(name)) return "table";
+  return /^\.env\b|\.env$/.test(name) ? "env" : undefined;
+}
+
+function read(text: string, format: ImportFormat): ImportFile {
+  if (text.trim() === "") return { lines: new Uint8Array() };
+  if (format === "csv" || format === "tsv") return converted(readTable(text, format));
+  if (format === "env") return converted(readEnv(text));
+  const documents = parseDocuments(text);
+  if (format === "consul") return converted(readConsul(documents));
+  if (format === "etcd") return converted(readEtcd(documents, true));
+  if (documents.length > 1) return badFormat("the file has more than one JSON document");
+  if (!Array.isArray(documents[0])) return converted(readObject(text));
+  return { lines: linesOfArray(text), hint: entriesHint };
+}
+
+const entriesHint =
+  'an entry is {"key": ..., "value": ...}; for base64 values give --format consul or --format etcd';
+
+function converted(lines: ConvertedLines): ImportFile {
+  return { lines: lines.finish(), warnings: lines.warnings };
+}
+
+function detect(text: string, path: string): ImportFile {
+  const named = formatOfName(path);
+  const startsLikeJson = /^\s*[[{]/.test(text);
+  if (text.trim() === "") return { lines: new Uint8Array() };
+  if (startsLikeJson && (named === undefined || tryJson(text) !== undefined))
+    return detectJson(text);
+  if (named === "env" || (named === undefined && startsLikeEnv(text))) return read(text, "env");
+  if (named === "table" || startsLikeTable(text)) return converted(readTable(text));
+  return refusedLines(
+    text,
+    "the format was not recognised; see --format in coterie kv import --help",
+  );
+}
+
+function detectJson(text: string): ImportFile {
+  const startsLikeEntry = /^\s*\{[ \t]*"(?:key|value|valueBase64)"/.test(text);
+  const firstLine = text.trimStart().split("\n", 1)[0]!;
+  if (startsLikeEntry && tryJson(firstLine) === undefined && tryJson(text) === undefined) {
+    return refusedLines(text, entriesHint);
   }
-  const elements = sliceElements(text).map(({ from, to }) => text.slice(from, to));
-  return encodeUtf8(elements.map((each) => each.replaceAll(/[\r\n][ \t]*/g, "")).join("\n"));
+  const documents = parseDocuments(text);
+  const entries = documents.flat();
+  if (entries.length > 0 && entries.every(isConsulEntry)) return converted(readConsul(documents));
+  if (entries.length > 0 && entries.every((each) => isEtcdResponse(each) || isEtcdEntry(each))) {
+    return converted(readEtcd(documents, false));
+  }
+  const [document] = documents;
+  if (Array.isArray(document)) return { ...read(text, "json"), warnings: base64Warnings(document) };
+  if (documents.length > 1 || !isObject(document)) return refusedLines(text, entriesHint);
+  const asObject = "give --format json to make each of its properties a key";
+  if (hasKeyProperty(document)) {
+    return refusedLines(text, `an object with "key" is taken for one entry; ${asObject}`);
+  }
+  const list = Object.entries(document).find(([, value]) => [value].flat().some(hasKeyAndValue));
+  if (list === undefined) return converted(readObject(text));
+  throw new CoterieError(
+    "BAD_FORMAT",
+    `the keys may be those within ${JSON.stringify(list[0])}, or the object's own`,
+    {
+      hint: `import only that part, or ${asObject}`,
+    },
+  );
+}
+
+function hasKeyProperty(value: unknown): boolean {
+  return isObject(value) && ("key" in value || "Key" in value);
+}
+
+function hasKeyAndValue(value: unknown): boolean {
+  return (
+    isObject(value) &&
+    hasKeyProperty(value) &&
+    Object.keys(value).some((name) => /^(?:value|nodes)/i.test(name))
+  );
+}
+
+/** Lines that are no entries still go to the daemon, since programs read its report of them. */
+function refusedLines(text: string, hint: string): ImportFile {
+  return { lines: Buffer.from(text), hint };
+}
+
+function base64Warnings(entries: readonly unknown[]): string[] {
+  return haveBase64Values(entries)
+    ? ["the values look like base64, but are stored as written; --format consul decodes them"]
+    : [];
 }

@@ -177,7 +177,7 @@ function otherFormatError(firstLine: Uint8Array): CoterieError | undefined {
   const start = Buffer.from(firstLine.subarray(0, 64)).toString().trim();
   const filter = start.startsWith("[") ? "'.[]'" : start === "{" ? "." : undefined;
   if (filter === undefined) return undefined;
-  const message = `JSON lines are expected: one object per line; convert it with: jq -c ${filter}`;
+  const message = `JSON lines are expected: one object per line; coterie kv import reads other formats, such as Consul's. Convert plain keys and values with: jq -c ${filter}`;
   return new CoterieError("BAD_FORMAT", message);
 }
 

@@ -3,8 +3,11 @@ const KiB = 1024;
 export const kvLimits = {
   /** Live entries of one type shown by `explain`; all are counted. */
   explainEntriesMax: 256,
-  /** An array is read into memory. */
-  importArrayBytesMax: 32 * KiB * KiB,
+  /** A file that is not JSON lines is read into memory. */
+  importFileBytesMax: 32 * KiB * KiB,
+  /** The beginning of a file, which shows its format and has the header of a table. */
+  importHeadLines: 50,
+  importHeadChars: 1024 * KiB,
   importGroupOps: 256,
   importGroupBytes: 256 * KiB,
   importGroupsInFlight: 8,

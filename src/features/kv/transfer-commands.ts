@@ -1,33 +1,47 @@
+import { Readable } from "node:stream";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeJson, humanBytes, humanCount, humanDuration, plural } from "../../cli/format.ts";
 import { readChunks } from "../../cli/input.ts";
 import { writeChunksToFile } from "../../cli/output-file.ts";
-import { namespaceOption, type NamespaceOptions, prefixOption } from "../../cli/options.ts";
+import {
+  choiceOption,
+  namespaceOption,
+  type NamespaceOptions,
+  prefixOption,
+} from "../../cli/options.ts";
 import { type Output, ProgressLine } from "../../cli/output.ts";
 import { CoterieError, isErrorCode, toCoterieError } from "../../core/errors.ts";
-import { asJsonLines } from "./import-file.ts";
+import { type FileOptions, importFormats } from "./import-options.ts";
 import type { ImportProgress } from "./import-progress.ts";
 
 /** `kv import` and `kv export`. */
 export function transferCommands(kv: Command): void {
   kv.command("import")
-    .summary("write many keys from JSON lines")
+    .summary("write many keys from JSON, CSV, .env, Consul or etcd")
     .description(
-      'Each line is {"key": ..., "value": ...}, or {"key": ..., "valueBase64": ...} for bytes. Refused lines are counted, and the first ones are shown. The exit code is 5 if some lines were refused, and 1 if all were.\n\nWith --atomic, up to 128 lines (1 MiB) are written in one signed batch or not at all; nodes that receive the whole batch see all of them at once.',
+      'Reads JSON lines, a JSON object, CSV or TSV with the columns key and value, .env files, and the output of "consul kv export" and "etcdctl get --prefix -w json". The format is detected, also on stdin.\n\nIn JSON lines, each line is {"key": ..., "value": ...}, or {"key": ..., "valueBase64": ...} for bytes; an array of such objects works too. Refused lines are counted, and the first ones are shown. The exit code is 5 if some lines were refused, and 1 if all were. A file in another format is checked first, and writes nothing if it has an error.\n\nWith --atomic, up to 128 lines (1 MiB) are written in one signed batch or not at all; nodes that receive the whole batch see all of them at once.',
     )
-    .argument("<file>", "JSON lines, or an array of such objects; - reads stdin")
+    .argument("<file>", "the file to read; - reads stdin")
     .addOption(namespaceOption())
+    .addOption(
+      choiceOption("--format <format>", "format of the file, if it is ambiguous", importFormats),
+    )
+    .option("--encoding <name>", "encoding of a file that is not UTF-8, such as windows-1252")
     .option("--atomic", "write all lines or none")
     .examples(
       "coterie kv import data.jsonl",
+      "coterie kv import settings.csv --encoding windows-1252",
+      "consul kv export | coterie kv import -",
       "generate | coterie kv import -",
       "coterie kv import move.jsonl --atomic",
     )
     .run(importLines);
   kv.command("export")
     .summary("write all keys as JSON lines")
-    .description("Counters, sets and other types are left out. The file is written atomically.")
+    .description(
+      "Counters, sets and other types are left out; coterie export writes all types. The file is written atomically.",
+    )
     .argument("[file]", "where to write; - or nothing is stdout")
     .addOption(namespaceOption())
     .addOption(prefixOption())
@@ -78,7 +92,7 @@ async function noteOtherTypes(
     }
   }
   if (found.length > 0)
-    out.note(`warning: not exported: ${found.join(", ")}; a backup has all types`);
+    out.note(`warning: not exported: ${found.join(", ")}; coterie export writes all types`);
 }
 
 async function exportToStdout(out: Output, chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -93,16 +107,25 @@ function importRate(lines: number, startedAt: number): string {
   return `${humanCount(Math.round(lines / seconds))} lines/s`;
 }
 
+type Advice = { readonly hint?: string };
+
 /** Of an atomic import it is one refusal, whatever it is. */
-function atomicFailure({ errors }: ImportProgress): CoterieError {
+function atomicFailure({ errors }: ImportProgress, advice: Advice): CoterieError {
   const first = errors[0];
   const code = isErrorCode(first?.code) ? first.code : "BAD_FORMAT";
   const reason = first === undefined ? "" : `: line ${first.line}: ${first.message}`;
-  return new CoterieError(code, `nothing was written${reason}`);
+  return new CoterieError(
+    code,
+    `nothing was written${reason}`,
+    code === "BAD_FORMAT" ? advice : {},
+  );
 }
 
 /** `PARTIAL` when some lines were written; else the first refusal's own code, with exit code 1 all the same. */
-function importFailure({ lines, failed, written, errors }: ImportProgress): CoterieError {
+function importFailure(
+  { lines, failed, written, errors }: ImportProgress,
+  advice: Advice,
+): CoterieError {
   const first = errors[0];
   const reason = first === undefined ? "" : `, first at line ${first.line}: ${first.message}`;
   return written > 0
@@ -110,22 +133,38 @@ function importFailure({ lines, failed, written, errors }: ImportProgress): Cote
         "PARTIAL",
         `${humanCount(failed)} of ${plural(lines, "line")} refused${reason}`,
       )
-    : new CoterieError("BAD_FORMAT", `all of ${plural(lines, "line")} refused${reason}`);
+    : new CoterieError(
+        "BAD_FORMAT",
+        `all of ${plural(lines, "line")} refused${reason}`,
+        first?.code === "BAD_FORMAT" ? advice : {},
+      );
 }
 
 async function importLines(
   { client, out, io }: CommandContext,
   file: string,
-  { namespace: ns, atomic = false }: NamespaceOptions & { readonly atomic?: boolean },
+  {
+    namespace: ns,
+    atomic = false,
+    ...options
+  }: NamespaceOptions & FileOptions & { readonly atomic?: boolean },
 ): Promise<void> {
   const startedAt = performance.now();
+  // other kv commands start faster without the parsers
+  const { openImportFile } = await import("./import-file.ts");
+  const {
+    lines,
+    warnings = [],
+    ...advice
+  } = await openImportFile(readChunks(file, io.stdin), file, options);
+  for (const warning of warnings) out.note(`warning: ${warning}`);
   const progress = new ProgressLine(io.stderr);
   let last: ImportProgress | undefined;
   try {
     for await (const now of client.stream("POST /v1/import/{ns}", {
       ns,
       type: "application/x-ndjson",
-      body: asJsonLines(readChunks(file, io.stdin)),
+      body: lines instanceof Uint8Array ? Readable.from([lines]) : lines,
       query: { atomic },
     })) {
       last = now;
@@ -149,5 +188,5 @@ async function importLines(
     for (const { line, code, message } of last.errors)
       out.note(`line ${line}: ${message} (${code})`);
   }
-  if (last.failed > 0) throw atomic ? atomicFailure(last) : importFailure(last);
+  if (last.failed > 0) throw atomic ? atomicFailure(last, advice) : importFailure(last, advice);
 }

@@ -1,0 +1,62 @@
+/** The text of an imported file. A legacy encoding is never guessed: the same bytes are valid in most of them. */
+import { isUtf8 } from "node:buffer";
+import { badFormat, encodeUtf8 } from "../../../core/codec.ts";
+import { CoterieError } from "../../../core/errors.ts";
+import { asUtf8, encodingOf } from "../../../core/text-file.ts";
+
+/** The chunks as UTF-8. A byte order mark overrides `encoding`. Throws `USAGE` or `BAD_FORMAT`. */
+export function recode(
+  chunks: AsyncIterable<Uint8Array>,
+  encoding?: string,
+): AsyncGenerator<Uint8Array> {
+  return asUtf8(encoding === undefined ? chunks : fromEncoding(chunks, encoding));
+}
+
+async function* fromEncoding(
+  chunks: AsyncIterable<Uint8Array>,
+  encoding: string,
+): AsyncGenerator<Uint8Array> {
+  const decoder = decoderFor(encoding);
+  const convert = (chunk?: Uint8Array): Uint8Array => {
+    try {
+      return encodeUtf8(decoder.decode(chunk, { stream: chunk !== undefined }));
+    } catch {
+      return badFormat(`the file is not valid ${decoder.encoding}`);
+    }
+  };
+  let isMarked: boolean | undefined;
+  for await (const chunk of chunks) {
+    isMarked ??= encodingOf(chunk) !== "utf-8" || Buffer.from(chunk).indexOf("\ufeff") === 0;
+    yield isMarked ? chunk : convert(chunk);
+  }
+  yield convert();
+}
+
+function decoderFor(encoding: string): InstanceType<typeof TextDecoder> {
+  try {
+    return new TextDecoder(encoding, { fatal: true });
+  } catch {
+    throw new CoterieError("USAGE", `unknown encoding ${JSON.stringify(encoding)}`, {
+      hint: "try one such as windows-1252, windows-1251, macintosh, shift_jis or utf-16le",
+    });
+  }
+}
+
+/** Throws `BAD_FORMAT` with the likely cause unless the bytes are UTF-8 text. */
+export function requireText(bytes: Buffer): void {
+  if (bytes.includes(0)) {
+    const start = bytes.subarray(0, 4).toString("latin1");
+    const isWide = start.includes("\0");
+    throw new CoterieError("BAD_FORMAT", "the file has NUL bytes, so it is not UTF-8 text", {
+      hint: isWide
+        ? `save it as UTF-8, or give --encoding utf-16${start.startsWith("\0") ? "be" : "le"} if it is UTF-16`
+        : "save a spreadsheet as CSV UTF-8, and unpack a compressed file",
+    });
+  }
+  if (isUtf8(bytes)) return;
+  const lines = bytes.toString("latin1").split(/\r\n?|\n/);
+  const line = lines.findIndex((each) => !isUtf8(Buffer.from(each, "latin1"))) + 1;
+  throw new CoterieError("BAD_FORMAT", `line ${line} is not UTF-8`, {
+    hint: "save the file as UTF-8, or name its encoding, as in --encoding windows-1252",
+  });
+}

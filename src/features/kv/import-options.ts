@@ -1,0 +1,5 @@
+export const importFormats = ["jsonl", "json", "csv", "tsv", "env", "consul", "etcd"] as const;
+export type ImportFormat = (typeof importFormats)[number];
+
+/** What the user says about the file of `kv import`. */
+export type FileOptions = { readonly format?: ImportFormat; readonly encoding?: string };
