@@ -111,12 +111,19 @@ function converted(lines: ConvertedLines): ImportFile {
   return { lines: lines.finish(), warnings: lines.warnings };
 }
 
+const beforeJson = /^\s*(?:(?:\/[/*]|#|```)[^\n]*\n\s*)+[[{]/;
+
 function detect(text: string, path: string): ImportFile {
   const named = formatOfName(path);
   const startsLikeJson = /^\s*[[{]/.test(text);
   if (text.trim() === "") return { lines: new Uint8Array() };
   if (startsLikeJson && (named === undefined || tryJson(text) !== undefined))
     return detectJson(text);
+  if (named === undefined && beforeJson.test(text.slice(0, kvLimits.importHeadChars))) {
+    throw new CoterieError("BAD_FORMAT", "a comment or a code fence precedes the JSON", {
+      hint: "remove it",
+    });
+  }
   if (named === "env" || (named === undefined && startsLikeEnv(text))) return read(text, "env");
   if (named === "table" || startsLikeTable(text)) return converted(readTable(text));
   return refusedLines(
@@ -129,7 +136,8 @@ function detectJson(text: string): ImportFile {
   const startsLikeEntry = /^\s*\{[ \t]*"(?:key|value|valueBase64)"/.test(text);
   const firstLine = text.trimStart().split("\n", 1)[0]!;
   if (startsLikeEntry && tryJson(firstLine) === undefined && tryJson(text) === undefined) {
-    return refusedLines(text, entriesHint);
+    const hasCrEnds = /\}\r+\{/.test(firstLine);
+    return refusedLines(text, hasCrEnds ? "its lines end with CR; save it with LF" : entriesHint);
   }
   const documents = parseDocuments(text);
   const entries = documents.flat();
@@ -159,6 +167,7 @@ function hasKeyProperty(value: unknown): boolean {
   return isObject(value) && ("key" in value || "Key" in value);
 }
 
+/** An entry, or a directory of etcd's version 2. */
 function hasKeyAndValue(value: unknown): boolean {
   return (
     isObject(value) &&

@@ -6,7 +6,8 @@ import { ConvertedLines, countLineEnds } from "./converted-lines.ts";
 
 const blankOrComment = /[ \t]*(?:#[^\n]*)?\n/y;
 const assignment = /[ \t]*(?:export[ \t]+)?([^\s=#"',;]+)[ \t]*=/y;
-const doubleQuoted = /[ \t]*"([^"\\]*(?:\\[^][^"\\]*)*)"[ \t]*(?:#[^\n]*)?\n/y;
+/** No value has room for more escapes, and millions would overflow the stack. */
+const doubleQuoted = /[ \t]*"([^"\\]*(?:\\[^][^"\\]*){0,262144})"[ \t]*(?:#[^\n]*)?\n/y;
 const singleQuoted = /[ \t]*'([^']*)'[ \t]*(?:#[^\n]*)?\n/y;
 const unquoted = /(?![ \t]*["'`])([^\n]*)\n/y;
 const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };

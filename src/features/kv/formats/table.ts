@@ -21,7 +21,7 @@ const columnName = (cell: string): string => cell.trim().toLowerCase();
 const keyColumn = (columns: readonly string[]): number =>
   columns.indexOf(columns.includes("key") ? "key" : "name");
 
-/** Whether the first lines have a header, or one of them has a delimiter. */
+/** Whether the first lines have a delimiter. */
 export function startsLikeTable(text: string): boolean {
   return /[,;\t|]/.test(firstLines(text).join(""));
 }
@@ -50,7 +50,7 @@ export function readTable(text: string, format?: "csv" | "tsv"): ConvertedLines 
     }
     if (columns.every((name, at) => name === columnName(cells[at] ?? ""))) {
       lines.warnings.push(`skipped line ${line}, which repeats the header`);
-    } else lines.addText(line, cells[key]!, cells[value]!);
+    } else lines.addText(line, cells[key]!.trim(), cells[value]!);
   });
   return lines;
 }
