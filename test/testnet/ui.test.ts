@@ -29,7 +29,8 @@ test(
     const testnet = await startTestnet(3);
     const page = await openPage(testnet);
     const press = async (button: string, ...nodes: number[]): Promise<void> => {
-      for (const node of nodes) await page.getByLabel(`node-${node}`).press("Space");
+      for (const node of nodes)
+        await page.getByRole("checkbox", { name: `node-${node}` }).press("Space");
       await page.getByRole("button", { name: button }).press("Enter");
       await page.getByRole("status").getByText(`coterie testnet ${button}`).waitFor();
     };
@@ -43,7 +44,7 @@ test(
     expect(testnet.record.partition).toBeNull();
 
     await press("pause", 1);
-    await page.getByText("paused").waitFor();
+    await page.getByText("paused", { exact: true }).waitFor();
     await press("resume", 1);
     await press("kill", 0, 1);
     expect(testnet.record.nodes.map(nodeState)).toEqual(["stopped", "stopped", "running"]);
@@ -53,6 +54,54 @@ test(
     await page.getByText("select nodes first").waitFor();
   },
 );
+
+test("a key diverges in a partition and merges, by keyboard", patient, async (context) => {
+  context.skip(chromiumProblem !== undefined, chromiumProblem);
+  const page = await openPage(await startTestnet(3));
+  const { keyboard } = page;
+  const values = (): Promise<string[]> => page.locator(".node .value").allTextContents();
+  const expectValues = (...texts: string[]) =>
+    expect.poll(values, { timeout: 30_000 }).toEqual(texts);
+  /** Tab selects the text of a field, so typing replaces it. */
+  const write = async (key: string, value: string, node: number): Promise<void> => {
+    await page.getByRole("textbox", { name: "Key" }).selectText();
+    await keyboard.insertText(key);
+    await keyboard.press("Tab");
+    await keyboard.insertText(value);
+    await keyboard.press("Tab");
+    await keyboard.press("Home");
+    for (let step = 0; step < node; step++) await keyboard.press("ArrowDown");
+    await keyboard.press("Tab");
+    await keyboard.press("Enter");
+  };
+  const press = async (button: string, node: number): Promise<void> => {
+    await page.getByRole("checkbox", { name: `node-${node}` }).press("Space");
+    await page.getByRole("button", { name: button }).press("Enter");
+    await page.getByRole("status").getByText(`coterie testnet ${button}`).waitFor();
+  };
+  const key = "../a?b=<i>&c#%";
+  const markup = '<img src="x"><b>$(id)</b>';
+  await page.getByText("No node has this key.").waitFor();
+
+  await press("partition", 2);
+  await write(key, "left", 1);
+  await expectValues("left", "left", "not set");
+  await write(key, markup, 2);
+  await expectValues("left", "left", markup);
+  await page.getByText("The nodes disagree: this key has 2 versions.").waitFor();
+  expect(await page.locator("main :is(img, b, i)").count()).toBe(0);
+
+  await press("heal", 2);
+  await expectValues(markup, markup, markup);
+  await page.getByText("Every node has the same value.").waitFor();
+
+  await press("pause", 1);
+  await write(key, "lost", 1);
+  await page.getByText("node 1 is not running").waitFor();
+  await expectValues(markup, markup);
+  await write("k".repeat(1_025), "lost", 0);
+  await page.locator(".problem").getByText("a key is at most 1024 bytes").waitFor();
+});
 
 test("nodes are cut off from their own side of a partition", () => {
   const nodes = Array.from({ length: 6 }, (_, index) => ({ index })) as never;

@@ -20,6 +20,8 @@ export type NodeReport = {
 export type TestnetView = {
   readonly dir: string;
   readonly nodes: readonly NodeView[];
+  /** False if the nodes run only a program, and so have no keys. */
+  readonly hasDaemons: boolean;
   /** Indexes of nodes. Those in different groups cannot reach each other; null if all can. */
   readonly partition: readonly (readonly number[])[] | null;
   /** Cuts in one direction and faults of links, for people to read. */
@@ -31,3 +33,12 @@ export type Action = (typeof actions)[number];
 
 /** The command that did the same. */
 export type ActionResult = { readonly command: string };
+
+/** The value of a key on one node. */
+export type NodeValue = {
+  readonly index: number;
+  /** Shortened for display; null if the node does not have the key. */
+  readonly text: string | null;
+  /** Nodes with equal hashes have the same value. */
+  readonly hash: string;
+};

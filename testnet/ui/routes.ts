@@ -1,4 +1,4 @@
-/** What the page of `coterie testnet ui` may call: a stream of updates, and the commands that inject and end faults. */
+/** What the page of `coterie testnet ui` may call: a stream of updates, keys, and the commands that inject and end faults. */
 import { Type } from "typebox";
 import { eventStream, jsonReply } from "../../src/api/reply.ts";
 import { defineRoute } from "../../src/api/route.ts";
@@ -9,6 +9,7 @@ import { nodesMax } from "../processes/launch.ts";
 import { runStep } from "../commands/steps.ts";
 import { commandFor, readRecord } from "../record/testnet.ts";
 import type { TestnetRecord } from "../record/schema.ts";
+import { keyRoutes } from "./key-routes.ts";
 import { type Action, actions, type ActionResult } from "./messages.ts";
 import { watchTestnet } from "./watch-testnet.ts";
 
@@ -47,7 +48,7 @@ export function testnetRoutes(call: CommandContext, dir: string) {
       handle: async ({ body }) => jsonReply(await run(action, body.value.nodes)),
     });
   });
-  return [updates, ...commands];
+  return [updates, ...commands, ...keyRoutes(dir)];
 }
 
 function wordsOf(action: Action, nodes: readonly number[], record: TestnetRecord): string[] {

@@ -8,7 +8,7 @@ import type { TestnetRecord } from "../record/schema.ts";
 import type { NodeReport, TestnetView } from "./messages.ts";
 
 const intervalMs = 1_000;
-const answerMsMax = 2_000;
+export const answerMsMax = 2_000;
 
 /** Yields the testnet at first, and when something has changed. */
 export async function* watchTestnet(dir: string, signal: AbortSignal): AsyncGenerator<TestnetView> {
@@ -33,6 +33,7 @@ async function readTestnet(testnet: LiveTestnet): Promise<TestnetView> {
   return {
     dir: testnet.dir,
     nodes: await Promise.all(nodes),
+    hasDaemons: record.nodes.some(({ socketPath }) => socketPath !== null),
     partition: record.partition,
     linkFaults: linkFaults(record),
   };

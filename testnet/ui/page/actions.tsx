@@ -1,11 +1,9 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { createPageClient } from "../../../src/pages/shared/client.ts";
 import { plural } from "../../../src/pages/shared/format.ts";
 import { type Action, actions } from "../messages.ts";
-import type { TestnetRoutes } from "../routes.ts";
+import { client } from "./client.ts";
 
-const client = createPageClient<TestnetRoutes>();
 /** Daemons take seconds to start. */
 const timeoutMs = 120_000;
 

@@ -5,7 +5,9 @@ import { useUpdates } from "../../../src/pages/shared/use-updates.ts";
 import type { TestnetView } from "../messages.ts";
 import { Actions } from "./actions.tsx";
 import { Groups } from "./groups.tsx";
+import { KeyForm } from "./key-form.tsx";
 import { dataVersions, summarize } from "./summary.ts";
+import { useValues } from "./values.tsx";
 
 export function App(): JSX.Element {
   const { state: testnet, connection } = useUpdates<TestnetView | undefined>(
@@ -13,6 +15,8 @@ export function App(): JSX.Element {
     (_before, update) => update as TestnetView,
   );
   const [selected, setSelected] = useState<ReadonlySet<number>>(new Set());
+  const [key, setKey] = useState("greeting");
+  const values = useValues(key, testnet?.nodes ?? []);
   const summary = testnet === undefined ? undefined : summarize(testnet);
   return (
     <main>
@@ -25,9 +29,18 @@ export function App(): JSX.Element {
       />
       {testnet !== undefined && (
         <>
+          {testnet.hasDaemons && (
+            <KeyForm
+              nodes={testnet.nodes}
+              shownKey={key}
+              showKey={setKey}
+              verdict={values.verdict}
+            />
+          )}
           <Groups
             testnet={testnet}
             versions={dataVersions(testnet.nodes)}
+            values={values.byNode}
             selected={selected}
             select={setSelected}
           />

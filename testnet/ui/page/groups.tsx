@@ -1,17 +1,19 @@
 import type { JSX } from "preact";
 import { plural } from "../../../src/pages/shared/format.ts";
 import type { NodeView, TestnetView } from "../messages.ts";
+import { type ShownValue, Value } from "./values.tsx";
 
 type Selection = ReadonlySet<number>;
 type Props = {
   readonly testnet: TestnetView;
   readonly versions: ReadonlyMap<number, string>;
+  readonly values: ReadonlyMap<number, ShownValue>;
   readonly selected: Selection;
   readonly select: (nodes: Selection) => void;
 };
 
 /** All nodes, in one box for each side of the partition. A node on several sides is in the box of the first. */
-export function Groups({ testnet, versions, selected, select }: Props): JSX.Element {
+export function Groups({ testnet, versions, values, selected, select }: Props): JSX.Element {
   const { nodes, partition } = testnet;
   const groupOf = (index: number): number =>
     partition?.findIndex((group) => group.includes(index)) ?? 0;
@@ -31,6 +33,7 @@ export function Groups({ testnet, versions, selected, select }: Props): JSX.Elem
                 key={node.index}
                 node={node}
                 version={isEqual ? undefined : versions.get(node.index)}
+                value={values.get(node.index)}
                 isBridge={isInSeveral(partition, node.index)}
                 isSelected={selected.has(node.index)}
                 select={(isSelected) => select(changed(selected, [node], isSelected))}
@@ -79,12 +82,14 @@ type NodeProps = {
   readonly node: NodeView;
   /** Undefined if all nodes have the same data. */
   readonly version: string | undefined;
+  /** Undefined if the node did not answer. */
+  readonly value: ShownValue | undefined;
   readonly isBridge: boolean;
   readonly isSelected: boolean;
   readonly select: (isSelected: boolean) => void;
 };
 
-function Node({ node, version, isBridge, isSelected, select }: NodeProps): JSX.Element {
+function Node({ node, version, value, isBridge, isSelected, select }: NodeProps): JSX.Element {
   const { name, state, report } = node;
   return (
     <label class="node">
@@ -100,6 +105,7 @@ function Node({ node, version, isBridge, isSelected, select }: NodeProps): JSX.E
         )}
         {state === "running" && report === null && <small>no answer</small>}
         {isBridge && <small>in several groups</small>}
+        {value !== undefined && <Value value={value} />}
       </span>
     </label>
   );
