@@ -4,12 +4,9 @@ import { useRequest } from "../../../src/pages/shared/use-request.ts";
 import type { NodeValue, NodeView } from "../messages.ts";
 import { client } from "./client.ts";
 
-/** `colour` is the same for equal values. */
+/** `colour` is the same for equal values; those beyond the palette of style.css are grey. */
 export type ShownValue = NodeValue & { readonly colour: number };
 export type Values = { readonly byNode: ReadonlyMap<number, ShownValue>; readonly verdict: string };
-
-/** As many as style.css has. */
-const colours = 4;
 
 /** Reads the key again whenever the data of a node changes. */
 export function useValues(key: string, nodes: readonly NodeView[]): Values {
@@ -21,7 +18,8 @@ export function useValues(key: string, nodes: readonly NodeView[]): Values {
   );
   const values = reply?.key === key ? reply.nodes : [];
   const hashes = [...new Set(values.map(({ hash }) => hash))];
-  const shown = values.map((value) => ({ ...value, colour: hashes.indexOf(value.hash) % colours }));
+  const coloured = [...new Set(values.flatMap(({ text, hash }) => (text ? [hash] : [])))];
+  const shown = values.map((value) => ({ ...value, colour: coloured.indexOf(value.hash) }));
   return {
     byNode: new Map(shown.map((value) => [value.index, value])),
     verdict: problem ?? compare(values, hashes.length, nodes.length),
