@@ -161,7 +161,11 @@ test.each<[string, string | Buffer, RegExp]>([
   ["a", etcd('{"key":"YQ=="}'), /--keys-only.*--format etcd/],
   ["a", etcd('{"key":"/w==","value":"YQ=="}'), /entry 1: the key is binary/],
   ["a", "app/host\nnas\n", /not recognised.*--format/],
-  ["a", '{"format":"coterie-export","version":1}\n{"key":"a","value":1}', /coterie import/],
+  [
+    "a",
+    '{"format":"coterie-export","version":1}\n{"key":"a","value":1}',
+    /from coterie export.* import FILE/,
+  ],
 ])("refusal %# names its cause and writes nothing", async (command, content, cause) => {
   const { code, err, keys } = await load(command, content);
   expect({ err, keys }).toEqual({ err: expect.stringMatching(cause), keys: "" });

@@ -23,7 +23,7 @@ const keyColumn = (columns: readonly string[]): number =>
 
 /** Whether the first lines have a delimiter. */
 export function startsLikeTable(text: string): boolean {
-  return /[,;\t|]/.test(firstLines(text).join(""));
+  return /^sep=|[,;\t|]/.test(firstLines(text).join(""));
 }
 
 /** Without a header, only the user knows whether the first row is data: `format` is what they gave. */
