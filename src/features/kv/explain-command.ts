@@ -1,13 +1,7 @@
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import {
-  escapeText,
-  humanBytes,
-  humanDuration,
-  isoTime,
-  plural,
-  shortPeerId,
-} from "../../cli/format.ts";
+import { escapeText, humanBytes, humanDuration, isoTime, plural } from "../../cli/format.ts";
+import { memberNames, type NameOf } from "../../cli/member-names.ts";
 import { namespaceOption, type NamespaceOptions } from "../../cli/options.ts";
 import type { Output } from "../../cli/output.ts";
 import type { Column } from "../../cli/table.ts";
@@ -41,39 +35,43 @@ function entryDetails({ epoch, contextWriters, range }: ExplainedEntry): string 
 
 type WrittenEntry = Pick<ExplainedEntry, "author" | "writtenAt" | "counter" | "ageMs" | "bytes">;
 
-const writtenColumns: readonly Column<WrittenEntry>[] = [
-  { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => shortPeerId(author) },
+const writtenColumns = (nameOf: NameOf): readonly Column<WrittenEntry>[] => [
+  { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => nameOf(author) },
   { title: "STAMP", plain: writtenAtText },
   { title: "AGE", plain: ({ ageMs }) => String(ageMs), human: ({ ageMs }) => humanDuration(ageMs) },
   { title: "SIZE", plain: ({ bytes }) => String(bytes), human: ({ bytes }) => humanBytes(bytes) },
 ];
 
 /** Rows of a list read alone elsewhere, so each says of which type it is. */
-function entryColumns(type: string, out: Output): readonly Column<ExplainedEntry>[] {
+function entryColumns(
+  type: string,
+  out: Output,
+  nameOf: NameOf,
+): readonly Column<ExplainedEntry>[] {
   const typed: Column<ExplainedEntry> = { title: "TYPE", plain: () => type };
   return [
     ...(out.tty ? [] : [typed]),
-    ...writtenColumns,
+    ...writtenColumns(nameOf),
     { title: "SAYS", plain: ({ says }) => says },
     { title: "", plain: entryDetails },
   ];
 }
 
-const quarantineColumns: readonly Column<QuarantinedEntry>[] = [
+const quarantineColumns = (nameOf: NameOf): readonly Column<QuarantinedEntry>[] => [
   { title: "HELD BACK", plain: ({ type }) => `held ${type}`, human: ({ type }) => type },
-  ...writtenColumns,
+  ...writtenColumns(nameOf),
   {
     title: "DUE IN",
     plain: ({ dueInMs }) => String(dueInMs),
     human: ({ dueInMs }) => humanDuration(dueInMs),
   },
-  { title: "FROM", plain: ({ from }) => from, human: ({ from }) => shortPeerId(from) },
+  { title: "FROM", plain: ({ from }) => from, human: ({ from }) => nameOf(from) },
 ];
 
-async function printType(explained: ExplainedType, out: Output): Promise<void> {
+async function printType(explained: ExplainedType, out: Output, nameOf: NameOf): Promise<void> {
   const { type, class: entryClass, why, count, entries } = explained;
   if (out.tty) await out.printLine(escapeText(`${type} (class ${entryClass}): ${why}`));
-  await out.printTable(entryColumns(type, out), entries);
+  await out.printTable(entryColumns(type, out, nameOf), entries);
   if (count > entries.length)
     out.note(`${plural(count, "live entry", "live entries")} of it in all`);
   if (out.tty) await out.printLine("");
@@ -87,7 +85,9 @@ async function explain(
   const query = element === undefined ? {} : { element };
   const found = await client.request("GET /v1/explain/{ns}/{key}", { ns, key, query });
   if (out.json) return out.printJson(found);
-  for (const type of found.types) await printType(type, out);
-  if (found.quarantined.length > 0) await out.printTable(quarantineColumns, found.quarantined);
+  const nameOf = memberNames(out.tty ? (await client.request("GET /v1/members")).members : []);
+  for (const type of found.types) await printType(type, out, nameOf);
+  if (found.quarantined.length > 0)
+    await out.printTable(quarantineColumns(nameOf), found.quarantined);
   if (found.types.length + found.quarantined.length === 0) out.note("this key has no entries");
 }

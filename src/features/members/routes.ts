@@ -53,6 +53,9 @@ export const Peer = Type.Object(
     rttMs: RttMs,
     bytesIn: Type.Number({ minimum: 0, description: "over the connections that are open now" }),
     bytesOut: Type.Number({ minimum: 0 }),
+    outOfSyncForMs: Type.Optional(
+      Type.Number({ description: "0 if its state is in sync; absent until they were compared" }),
+    ),
   },
   { title: "Peer" },
 );
@@ -145,8 +148,13 @@ export function memberRoutes(context: FeatureContext) {
   const { net, members, network } = context;
   const networkId = toHex(network.id);
   const nameOf = (peer: PeerId): string | null => members.name(peer) ?? null;
+  const syncOf = (peer: PeerId): Pick<Peer, "outOfSyncForMs"> => {
+    const outOfSyncForMs = context.node.outOfSyncForMs(peer);
+    return outOfSyncForMs === undefined ? {} : { outOfSyncForMs };
+  };
   const withNames = ({ relay, ...peer }: ConnectedPeer): Peer => ({
     ...peer,
+    ...syncOf(peer.peerId),
     name: nameOf(peer.peerId),
     relay: relay === null ? null : { peerId: relay, name: nameOf(relay) },
   });

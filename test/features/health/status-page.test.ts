@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { limits } from "../../../src/core/limits.ts";
 import { displayWidth, noPaint } from "../../../src/cli/table.ts";
-import { statusPage } from "../../../src/features/health/status.ts";
+import { statusPage } from "../../../src/features/health/status-details.ts";
 import { fakeHealth, fakeStatus, peerA } from "../../support/canned-answers.ts";
 
 const look = { columns: 80, rows: 24, now: 1_700_000_003_000, paint: noPaint };

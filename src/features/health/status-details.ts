@@ -1,0 +1,188 @@
+/** The details of `coterie status`: all of its piped output, on 80 columns and 23 lines, and what `--verbose` adds on a terminal. */
+import type { Health, Status } from "./schema.ts";
+import {
+  escapeText,
+  humanAgo,
+  humanBytes,
+  humanCount,
+  humanDuration,
+  plural,
+} from "../../cli/format.ts";
+import { padEnd, type Paint, truncate } from "../../cli/table.ts";
+import { wrap } from "../../cli/wrap.ts";
+import { summaryText } from "../folders/summary-text.ts";
+import { isInVerdict, problemsOf } from "./status-problems.ts";
+
+const titleColumns = 10;
+const itemsMax = 2;
+
+export type PageLayout = {
+  readonly columns: number;
+  readonly rows: number;
+  readonly now: number;
+  readonly paint: Paint;
+};
+
+type StatusRow = { readonly title: string; readonly text: string; readonly warning?: true };
+
+function listRow(title: string, items: readonly string[], none: string): StatusRow[] {
+  if (items.length === 0) return [{ title, text: none }];
+  const shown = items.slice(0, items.length > itemsMax + 1 ? itemsMax : itemsMax + 1);
+  const rows = shown.map((text, index) => ({ title: index === 0 ? title : "", text }));
+  const rest = items.length - shown.length;
+  return rest === 0 ? rows : [...rows, { title: "", text: `and ${rest} more (--json has all)` }];
+}
+
+function connectionsText({ connections, relayedConnections, reachability }: Status): string {
+  const relayed = relayedConnections === 0 ? "" : `, ${relayedConnections} of them relayed`;
+  const { relays } = reachability;
+  const through = relays.length === 0 ? "" : `; others reach this node via ${relays.join(", ")}`;
+  return `${connections} connected${relayed}${through}`;
+}
+
+function memberText({ members }: Status): string {
+  return (["alive", "suspect", "failed", "offline"] as const)
+    .filter((status) => status === "alive" || members[status] > 0)
+    .map((status) => `${humanCount(members[status])} ${status}`)
+    .join(", ");
+}
+
+function stateRows({ state }: Status): StatusRow[] {
+  const width = Math.max(...state.namespaces.map(({ name }) => name.length), 0);
+  const namespaces = state.namespaces.map(
+    ({ name, values }) => `${name.padEnd(width)}  ${plural(values, "value")}`,
+  );
+  return [
+    {
+      title: "state",
+      text: `${plural(state.entries, "entry", "entries")}, digest ${state.digest.slice(0, 32)}`,
+    },
+    ...listRow("", namespaces, "no namespaces yet"),
+  ];
+}
+
+function folderRows({ folders }: Status): StatusRow[] {
+  const lines = (folders?.list ?? []).map((folder) => `${folder.name}: ${summaryText(folder)}`);
+  return lines.length === 0 ? [] : listRow("folders", lines, "");
+}
+
+function privateRows({ namespaces, folders }: Status): StatusRow[] {
+  const ofFolders = new Set(folders?.list.map(({ name }) => `@${name}`));
+  const lines = (namespaces?.held ?? [])
+    .filter(({ name }) => !ofFolders.has(name))
+    .map(({ name, access, copy, readyCopies, connected, inSync }) => {
+      if (access === "none") return `${name}: no access`;
+      const copies = plural(readyCopies, "ready copy", "ready copies");
+      const agreement =
+        connected === 0 ? "no other connected" : `in sync with ${inSync} of ${connected}`;
+      return `${name}: ${access}${copy === "ready" ? "" : ", filling"}; ${copies}; ${agreement}`;
+    });
+  return lines.length === 0 ? [] : listRow("private", lines, "");
+}
+
+function clockText({ clock }: Status): string {
+  if (clock.offsetMs === null) return "not compared with peers yet";
+  const offset = Math.round(clock.offsetMs);
+  if (offset === 0) return "as the peers' clocks";
+  return `${humanDuration(Math.abs(offset))} ${offset > 0 ? "ahead of" : "behind"} the peers' clocks`;
+}
+
+function filesText({ files, bulk, metered }: Status): string {
+  const channels = `${plural(bulk.direct, "channel")} on sockets, ${bulk.libp2p} over libp2p`;
+  const usage =
+    files === null
+      ? "cannot be used; `share ls` says why"
+      : `${humanBytes(files.liveBytes)} of ${humanBytes(files.quotaBytes)}`;
+  return `${metered ? "wait, since the network is metered; " : ""}${usage}; ${channels}`;
+}
+
+function servicesText({ services: { exposed, forwards, open, gateway } }: Status): string {
+  const doors = gateway === null ? "gateway off" : `gateway ${gateway}`;
+  return `${exposed} exposed, ${plural(open, "stream")} open; ${plural(forwards, "forward")}; ${doors}`;
+}
+
+function jobsRows({ jobs: { lent, unfinished } }: Status): StatusRow[] {
+  if (lent + unfinished === 0) return [];
+  const text = `${plural(lent, "job")} on this machine; ${unfinished} of this node unfinished`;
+  return [{ title: "jobs", text }];
+}
+
+/** Warnings that the summary does not already contain, the most severe first. */
+function warningRows(health: Health, status: Status): StatusRow[] {
+  const messages = problemsOf(health, status)
+    .map(({ message }) => message)
+    .filter((message) => !isInVerdict(health, message));
+  return messages.length === 0
+    ? []
+    : [{ title: "warning", text: messages.join("; "), warning: true }];
+}
+
+function statusRows(status: Status, lastEqual: string): StatusRow[] {
+  const { sync, dht, process } = status;
+  const self = `/p2p/${status.peerId}`;
+  return [
+    { title: "peer", text: status.peerId },
+    {
+      title: "network",
+      text: `${status.network.name}, id ${status.network.id.slice(0, 16)}, ${status.membership.rank ?? "not admitted"}`,
+    },
+    { title: "data", text: status.dataDir },
+    ...listRow(
+      "listening",
+      status.addresses.map((address) => address.replace(self, "")),
+      "on no address",
+    ),
+    {
+      title: "peers",
+      text: `${connectionsText(status)}; DHT ${dht.mode}, routing table ${dht.routingTableSize}`,
+    },
+    { title: "members", text: memberText(status) },
+    ...stateRows(status),
+    {
+      title: "sync",
+      text:
+        `${lastEqual}; ${plural(sync.sessions, "session")}, ` +
+        `${humanBytes(sync.bytesIn)} in, ${humanBytes(sync.bytesOut)} out`,
+    },
+    ...folderRows(status),
+    ...privateRows(status),
+    { title: "files", text: filesText(status) },
+    { title: "services", text: servicesText(status) },
+    ...jobsRows(status),
+    { title: "clock", text: clockText(status) },
+    {
+      title: "process",
+      text:
+        `pid ${process.pid}, memory ${humanBytes(process.rssBytes)}, CPU ${humanDuration(process.cpuMs)}, ` +
+        `longest pause ${humanDuration(process.loopDelayMaxMs)}`,
+    },
+  ];
+}
+
+/** Unlike the piped page, these lines are wrapped, so that paths and ids are whole. */
+export function detailLines(status: Status, { columns, now, paint }: PageLayout): string[] {
+  const { lastEqualAt } = status.sync;
+  const lastEqual =
+    lastEqualAt === null ? "no peers yet" : `last in sync ${humanAgo(lastEqualAt, now)}`;
+  return statusRows(status, lastEqual).flatMap(({ title, text }) =>
+    wrap(escapeText(text), columns - titleColumns).map(
+      (line, index) => paint("dim", padEnd(index === 0 ? title : "", titleColumns)) + line,
+    ),
+  );
+}
+
+export function statusPage(health: Health, status: Status, look: PageLayout): string[] {
+  const verdict = truncate(escapeText(health.summary), look.columns);
+  const head = `${escapeText(status.name)}, up ${humanDuration(status.uptimeMs)}, coterie ${escapeText(status.version)}`;
+  const lastEqual = `equal to a peer ${humanAgo(status.sync.lastEqualAt, look.now)}`;
+  const rows = [...warningRows(health, status), ...statusRows(status, lastEqual)];
+  const lines = rows.map(({ title, text, warning }) => {
+    const cut = truncate(escapeText(text), look.columns - titleColumns);
+    return `${look.paint("dim", padEnd(title, titleColumns))}${warning ? look.paint("yellow", cut) : cut}`;
+  });
+  return [
+    look.paint(health.healthy ? "green" : "red", verdict),
+    look.paint("bold", truncate(head, look.columns)),
+    ...lines,
+  ].slice(0, look.rows - 1);
+}
