@@ -18,6 +18,8 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { parseByteSize } from "../core/units.ts";
 import type { Clock, Log } from "../core/ports.ts";
+import { KeyBringer } from "./bring-keys.ts";
+import { LiveJoin } from "./live-join.ts";
 import { Drain } from "./drain.ts";
 import { underWay } from "../features/reporting.ts";
 import { startFeatures } from "./start-features.ts";
@@ -242,6 +244,21 @@ class RunningNode {
       name: "membership",
       stop: () => membership.goOffline(),
     });
+    const keys = new KeyBringer({ paths, node, state, clock: this.#clock, log: this.log });
+    this.#started.push({ name: "keys of the previous network", stop: () => keys.stop() });
+    keys.start();
+    const { onJoin } = this.#options;
+    const joins =
+      onJoin &&
+      new LiveJoin({
+        paths,
+        state,
+        keys,
+        openNode,
+        onJoin,
+        config: () => this.#config.config,
+        stopped: this.stopped,
+      });
     const plugins = await loadPlugins(config.plugins, dataDir);
     const available = [...builtInFeatures, ...plugins.map(({ feature }) => feature)];
     const features = await startFeatures(available, {
@@ -271,6 +288,7 @@ class RunningNode {
         shutdown:
           this.#options.onShutdown ?? ((ms) => void this.drain.run(ms).then(() => this.stop())),
         restart: this.#options.onRestart ?? refuseRestart,
+        ...(joins && { joins }),
         waitingFor: () => this.drain.waitingFor,
       },
     });

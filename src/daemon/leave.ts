@@ -10,20 +10,21 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { copyFile, mkdir } from "node:fs/promises";
 import { basename, join } from "node:path";
-import type { NetworkRecord } from "../core/network-file.ts";
+import type { NetworkKeys, PeerId } from "../core/ports.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { fileError } from "../host/files.ts";
 import { readIdentity } from "../host/data-dir/node-files.ts";
 import { systemClock } from "../host/system.ts";
 import { otherSchemaOf } from "../migrations/index.ts";
 import { migrateSchema4 } from "../migrations/schema-4.ts";
+import type { State } from "../state/state.ts";
 import { openState } from "./open-state.ts";
 import { syncFolder } from "../host/platform/flush.ts";
 import { rename } from "../host/platform/rename.ts";
 
 /** All files that belong to one node of one network, in the order in which they move. */
-function nodeFiles(paths: DataDirPaths): string[] {
-  const { network, ...rest } = paths;
+export function nodeFiles(paths: DataDirPaths): string[] {
+  const { network, joining: _joining, ...rest } = paths;
   const { root, config, configLock, passphrase, restoring, lock, lockPid, left, leaving } = rest;
   const others = [root, config, configLock, passphrase, restoring, lock, lockPid, left, leaving];
   return [network, ...Object.values(rest).filter((path) => !others.includes(path))];
@@ -35,11 +36,15 @@ export function hasRemains(paths: DataDirPaths): boolean {
   return existsSync(paths.leaving) || existsSync(paths.store);
 }
 
+/** The name of the next folder in `left/`. */
+export function leftFolderName(): string {
+  return new Date(systemClock.wallMs()).toISOString().replaceAll(":", "-");
+}
+
 /** Moves the node's files, and returns their new folder. The caller holds the lock. */
-export async function moveNode(paths: DataDirPaths): Promise<string> {
+export async function moveNode(paths: DataDirPaths, name = leftFolderName()): Promise<string> {
   const { root, leaving, left } = paths;
-  const time = new Date(systemClock.wallMs()).toISOString().replaceAll(":", "-");
-  const folder = join(left, time);
+  const folder = join(left, name);
   try {
     await mkdir(leaving, { recursive: true, mode: 0o700 });
     await mkdir(left, { recursive: true, mode: 0o700 });
@@ -65,8 +70,13 @@ const ownEntriesMax = 16;
 /**
  * True if nobody would miss the network: it was created here, no other member has ever joined, and there are no keys, files, services,
  * hooks, schedules, tokens or private namespaces, not even deleted ones, and nothing was lent. A node that joined by a ticket is never unused.
+ * `running` is the state of the node if it runs in this process.
  */
-export async function isUnused(paths: DataDirPaths, record: NetworkRecord): Promise<boolean> {
+export async function isUnused(
+  paths: DataDirPaths,
+  network: NetworkKeys,
+  running?: State,
+): Promise<boolean> {
   if (!existsSync(paths.rootKey)) return false;
   const { hooks, lending, schedules, scopes, services, tokens } = paths;
   if ([hooks, lending, schedules, scopes, services, tokens].some(existsSync)) return false;
@@ -77,20 +87,25 @@ export async function isUnused(paths: DataDirPaths, record: NetworkRecord): Prom
   }
   const identity = await readIdentity(paths);
   if (identity === undefined) return false;
+  if (running !== undefined) return hasOnlyOwnEntries(running, identity.peer);
   if (otherSchemaOf(paths) === 4) await migrateSchema4(paths, () => undefined);
-  const { store, state } = openState({ paths, identity, network: record.keys });
+  const { store, state } = openState({ paths, identity, network });
   try {
-    const own = `members/${identity.peer}`;
-    const changes = state.changesAfter(0n, ownEntriesMax);
-    return (
-      changes.length < ownEntriesMax &&
-      changes.filter(({ keyRef }) => keyRef.namespace === "roster").length <= 1 &&
-      changes.every(({ keyRef: { namespace, key } }) => {
-        if (namespace === "roster") return true;
-        return namespace === "sys" && (key === own || key.startsWith(`${own}/`));
-      })
-    );
+    return hasOnlyOwnEntries(state, identity.peer);
   } finally {
     await store.close();
   }
+}
+
+function hasOnlyOwnEntries(state: State, self: PeerId): boolean {
+  const own = `members/${self}`;
+  const changes = state.changesAfter(0n, ownEntriesMax);
+  return (
+    changes.length < ownEntriesMax &&
+    changes.filter(({ keyRef }) => keyRef.namespace === "roster").length <= 1 &&
+    changes.every(({ keyRef: { namespace, key } }) => {
+      if (namespace === "roster") return true;
+      return namespace === "sys" && (key === own || key.startsWith(`${own}/`));
+    })
+  );
 }

@@ -25,6 +25,11 @@ export type NodeOptions = {
   /** As `onShutdown`, for `coterie restart`. By default that is refused. Rejects if the program cannot be started again. */
   readonly onRestart?: (drainMs: number) => Promise<void>;
   /**
+   * Called when a client has asked the node to join a network, as `coterie join` does. The program must stop the node, call `finish`,
+   * and open the node again, with the name that `finish` resolves with. By default joining is refused.
+   */
+  readonly onJoin?: (finish: () => Promise<string>) => void;
+  /**
    * Called when the node cannot continue, since its store has failed. By default the node stops. `isRepairable`: the next start
    * repairs the store.
    */

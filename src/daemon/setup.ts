@@ -26,6 +26,7 @@ import { decodeTicket, type Ticket } from "../core/ticket.ts";
 import type { NetworkKeys } from "../core/ports.ts";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../host/data-dir/data-dir.ts";
 import { hasRemains, isUnused, moveNode } from "./leave.ts";
+import { isHalfReplaced, settleReplacement } from "./replace-node.ts";
 import { readTextFile, removeTemporaryFiles, writeFileAtomic } from "../host/files.ts";
 import { acquireLock, withLockFile } from "../host/data-dir/lock.ts";
 import {
@@ -154,12 +155,12 @@ export async function joinNode(options: {
 }
 
 async function leaveUnused(paths: DataDirPaths, record: NetworkRecord): Promise<LeftNetwork> {
-  if (!(await isUnused(paths, record))) throw alreadyInitialisedError(paths, record.keys);
+  if (!(await isUnused(paths, record.keys))) throw usedNetworkError(paths, record.keys);
   return { name: record.keys.name, keptIn: await moveNode(paths) };
 }
 
 /** What a ticket changes in the record of its network; the known record itself when it stays. */
-function applyTicket(
+export function applyTicket(
   known: NetworkRecord | undefined,
   { network, invitation }: Ticket,
 ): { outcome: JoinOutcome; record: NetworkRecord } {
@@ -230,6 +231,7 @@ export async function ensureNode(options: {
   readonly create?: boolean;
 }): Promise<{ node: LoadedNode; created: boolean }> {
   const { dataDir, name, create = true } = options;
+  if (isHalfReplaced(dataDirPaths(dataDir))) await withLock(dataDir, async () => undefined);
   try {
     const node = await loadNode(dataDir);
     if (name !== undefined) await withLock(dataDir, (paths) => ensureConfig(paths, name));
@@ -288,7 +290,7 @@ async function readConfigFile(paths: DataDirPaths): Promise<TomlFile | undefined
 }
 
 /** Makes the configuration file if there is none, sets the node's name if one is given, and returns the name. */
-function ensureConfig(paths: DataDirPaths, name: string | undefined): Promise<string> {
+export function ensureConfig(paths: DataDirPaths, name: string | undefined): Promise<string> {
   return withLockFile(paths.configLock, async () => {
     const known = await readConfigFile(paths);
     const file = known ?? { path: paths.config, text: defaultConfigText() };
@@ -299,13 +301,18 @@ function ensureConfig(paths: DataDirPaths, name: string | undefined): Promise<st
   });
 }
 
-async function withLock<T>(dataDir: string, work: (paths: DataDirPaths) => Promise<T>): Promise<T> {
+/** Runs the work under the lock of the data directory, after completing what an interruption has left there. */
+export async function withLock<T>(
+  dataDir: string,
+  work: (paths: DataDirPaths) => Promise<T>,
+): Promise<T> {
   prepareDataDir(dataDir);
   const lock = await acquireLock(dataDir);
   try {
     await removeTemporaryFiles(dataDir);
     const paths = dataDirPaths(dataDir);
     if (existsSync(paths.restoring)) throw partialRestoreError(dataDir);
+    await settleReplacement(paths);
     if (hasRemains(paths)) await moveNode(paths);
     return await work(paths);
   } finally {
@@ -320,10 +327,21 @@ function partialRestoreError(dataDir: string): CoterieError {
   });
 }
 
-function alreadyInitialisedError({ root }: DataDirPaths, { name, id }: NetworkKeys): CoterieError {
+/** For a node that would leave a network in use, without being told what to do with its keys. */
+export function usedNetworkError(paths: DataDirPaths, network: NetworkKeys): CoterieError {
+  const hint =
+    "to switch networks, run: coterie join --bring-keys; or: coterie join --set-aside; both keep its data, as coterie leave does";
+  return alreadyInitialisedError(paths, network, hint);
+}
+
+function alreadyInitialisedError(
+  { root }: DataDirPaths,
+  { name, id }: NetworkKeys,
+  hint = "start it with: coterie up; to create another network, first run: coterie leave",
+): CoterieError {
   const network = `network ${JSON.stringify(name)} (${toHex(id).slice(0, 12)})`;
   return new CoterieError("ALREADY_INITIALISED", `${root} already is a node of ${network}`, {
-    hint: "start it with: coterie up; to join another network, first run: coterie leave",
+    hint,
   });
 }
 
@@ -333,7 +351,7 @@ function notInitialisedError(dataDir: string): CoterieError {
   });
 }
 
-function nodeInfoOf(
+export function nodeInfoOf(
   { root }: DataDirPaths,
   { peer }: Identity,
   name: string,

@@ -17,6 +17,7 @@ import type { MemberList } from "../membership/members.ts";
 import type { Membership } from "../membership/membership.ts";
 import type { Node } from "../node.ts";
 import type { State } from "../state/state.ts";
+import type { Joins } from "./admin/join-schema.ts";
 import type { ContentStore } from "./content-store.ts";
 
 export type Feature<Api = unknown> = {
@@ -102,6 +103,8 @@ export type DaemonControl = {
   shutdown(drainMs: number): void;
   /** As `shutdown`, but then starts the program again. Rejects if this process cannot do that. */
   restart(drainMs: number): Promise<void>;
+  /** Moves the node into the network of a ticket; absent if this process cannot do that. */
+  readonly joins?: Joins;
   /** What a shutdown waits for. */
   waitingFor(): readonly string[];
   features(): ReadonlyMap<string, RunningFeature>;

@@ -331,13 +331,10 @@ function notStarted(): never {
 }
 
 const rejoin = "join again as a new member: coterie down; coterie leave; coterie join";
-const newTicket = "get a new one from an admin, then run: coterie down; coterie join";
+const newTicket = "get a new one from an admin, then run: coterie join";
 
 const explanations: Readonly<Record<RefusalReason, readonly [message: string, hint: string]>> = {
-  stranger: [
-    "this node is no member of the network",
-    "join with a ticket: coterie down; coterie join",
-  ],
+  stranger: ["this node is no member of the network", "join with a ticket: coterie join"],
   removed: ["this node was removed from the network", `ask an admin to readmit it, or ${rejoin}`],
   waiting: [
     "this node was admitted by an admin who has been removed",
@@ -355,6 +352,12 @@ const explanations: Readonly<Record<RefusalReason, readonly [message: string, hi
   expired: ["the ticket has expired", newTicket],
   usedUp: ["the ticket was used by others", newTicket],
 };
+
+/** True if the text of a refusal says that asking again with the same ticket is futile. */
+export function isFinalRefusal(text: string): boolean {
+  const reasons = ["removed", "revoked", "expired", "usedUp"] as const;
+  return reasons.some((reason) => text.startsWith(explanations[reason][0]));
+}
 
 function refusalError(result: GateResult): CoterieError {
   if (result.admitted) throw new Error("this peer was admitted");

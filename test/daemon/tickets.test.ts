@@ -36,8 +36,7 @@ test("a ticket for one machine admits the first, and tells the second why not", 
   await until("it is refused", async () => (await membershipOf(second)).problem !== null);
   expect(await membershipOf(second)).toEqual({
     rank: null,
-    problem:
-      "the ticket was used by others; get a new one from an admin, then run: coterie down; coterie join",
+    problem: "the ticket was used by others; get a new one from an admin, then run: coterie join",
   });
   const { members } = await owner.client.request("GET /v1/members");
   expect(members.map(({ name }) => name).toSorted()).toEqual(["first", "owner"]);

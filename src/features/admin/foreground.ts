@@ -14,12 +14,22 @@ import { systemClock } from "../../host/system.ts";
 import { adminLimits } from "./limits.ts";
 import { startLogOf } from "./start-log.ts";
 
-type ProcessOptions = Omit<NodeOptions, "log" | "onShutdown" | "onRestart" | "onFailure"> & {
+type ProcessOptions = Omit<
+  NodeOptions,
+  "log" | "onShutdown" | "onRestart" | "onJoin" | "onFailure"
+> & {
   /** Stop when standard input ends before it said `release`. */
   readonly lifeline: boolean;
   /** Rejects if this process could not start the program again. */
   readonly checkRestart: () => Promise<void>;
+  /** Gets the name of the node after it has joined a network. */
+  readonly onJoined?: (name: string) => void;
 };
+
+/** Why a node is stopped while its process may go on. */
+type Interruption =
+  | { readonly isRepairable: boolean }
+  | { readonly finishJoin: () => Promise<string> };
 
 /** A disk that damages the store again and again should be replaced. */
 const repairsMax = 3;
@@ -27,10 +37,10 @@ const repairsMax = 3;
 /**
  * Runs a node until this process is told to stop. If its store is damaged, the node starts again, which repairs it. If the store
  * fails for another reason, the process ends, so that a supervisor starts it again. Resolves with the exit code, or with
- * `restart` if a client asked for that. Throws if the node cannot start.
+ * `restart` if a client asked for that. A node that joins a network starts again in this process, which no supervisor notices. Throws if the node cannot start.
  */
 export async function runUntilStopped(
-  { lifeline, checkRestart, ...options }: ProcessOptions,
+  { lifeline, checkRestart, onJoined, ...options }: ProcessOptions,
   onReady: (info: ReadyInfo) => void,
 ): Promise<number | "restart"> {
   let node: OpenNode | undefined;
@@ -59,17 +69,21 @@ export async function runUntilStopped(
       onShutdown(withinMs, true);
     };
     const { ticket, ...others } = options;
-    for (let repairs = 0; ; repairs++) {
-      const failure = Promise.withResolvers<{ readonly isRepairable: boolean }>();
+    let { settings = {} } = options;
+    for (let repairs = 0; ;) {
+      const isFirst: boolean = node === undefined;
+      const interruption = Promise.withResolvers<Interruption>();
       node = await openNode({
         ...others,
-        ...(repairs === 0 && ticket !== undefined ? { ticket } : {}),
+        settings,
+        ...(isFirst && ticket !== undefined ? { ticket } : {}),
         log: process.stderr,
         onShutdown,
         onRestart,
-        onFailure: (isRepairable) => failure.resolve({ isRepairable }),
+        onJoin: (finishJoin) => interruption.resolve({ finishJoin }),
+        onFailure: (isRepairable) => interruption.resolve({ isRepairable }),
       });
-      if (repairs === 0) {
+      if (isFirst) {
         onReady(node.info);
         flushCompileCache(); // for daemons that start while this one runs
         stopCollecting = collectBuffersEarly(); // not before: changed flags of V8 void that cache
@@ -80,9 +94,11 @@ export async function runUntilStopped(
         sleepWatcher = new SleepWatcher({ env: environmentForPrograms(), log, onSleep });
         if (!lifeline) sleepWatcher.start(); // a testnet says itself when a node sleeps
       }
-      const end = await Promise.race([signals.stopRequested, failure.promise]);
-      const why = typeof end === "string" ? end : "the store has failed";
-      node.log.info("leaving", { why });
+      const end = await Promise.race([signals.stopRequested, interruption.promise]);
+      const isJoining = typeof end !== "string" && "finishJoin" in end;
+      const cause = isJoining ? "coterie join" : "the store has failed";
+      node.log.info("leaving", { why: typeof end === "string" ? end : cause });
+      if (isJoining) await node.drain(adminLimits.shutdownDrainMs);
       if (typeof end === "string") {
         await node.drain(drainMs);
         // systemd counts from here, and expects the process to end
@@ -92,7 +108,17 @@ export async function runUntilStopped(
       await node.stop();
       cancelForce();
       if (typeof end === "string") return restarts ? "restart" : exitCodes.ok;
-      if (!end.isRepairable || repairs === repairsMax) return exitCodes.error;
+      if (!isJoining) {
+        if (!end.isRepairable || repairs++ === repairsMax) return exitCodes.error;
+        continue;
+      }
+      try {
+        const name = await end.finishJoin();
+        if ("node.name" in settings) settings = { ...settings, "node.name": name };
+        onJoined?.(name);
+      } catch (error) {
+        node.log.error("the join failed", { reason: toCoterieError(error).message });
+      }
     }
   } finally {
     stopCollecting?.();

@@ -21,7 +21,7 @@ import { migrateNode, otherSchemaOf } from "../../migrations/index.ts";
 import type { ReadyInfo } from "../../daemon/node-options.ts";
 import { dataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
 import { waitForExit } from "../../host/process/process-tree.ts";
-import { leftText } from "./networks.ts";
+import { leftText } from "./node-text.ts";
 import { askPassphrase, unlockNode } from "./passphrase.ts";
 import { checkRestart, startAgain } from "./start-again.ts";
 import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
@@ -81,6 +81,7 @@ async function runInForeground(call: CommandContext, options: UpOptions): Promis
   const { runUntilStopped } = await import("./foreground.ts");
   const settings = settingsOf(options);
   const { dataDir, io } = call;
+  let nextOptions = options;
   const node = {
     dataDir,
     create: options.create,
@@ -88,6 +89,9 @@ async function runInForeground(call: CommandContext, options: UpOptions): Promis
     enableFaults,
     lifeline,
     checkRestart: () => checkRestart(dataDir, io.script),
+    onJoined: (name: string) => {
+      if (options.name !== undefined) nextOptions = { ...options, name };
+    },
   };
   const end = await runUntilStopped(ticket === undefined ? node : { ...node, ticket }, (info) => {
     io.stdout.write(readyText(call, info));
@@ -95,7 +99,7 @@ async function runInForeground(call: CommandContext, options: UpOptions): Promis
   if (end !== "restart") return end;
   const isReleased = !lifeline || io.stdin.destroyed; // see `watchParentProcess`
   const words = [...(call.out.json ? ["--json"] : []), ...(isReleased ? [] : ["--lifeline"])];
-  return startAgain(io.script, [...upArguments(call, options), ...words]);
+  return startAgain(io.script, [...upArguments(call, nextOptions), ...words]);
 }
 
 async function ticketOf(
@@ -268,7 +272,7 @@ const admissionPollMs = 50;
  * Says whether an admin has admitted this node, as soon as that is known. Resolves with false if none has after a few seconds.
  * A node that joins may have been removed before, which it learns from the first member that it reaches.
  */
-async function reportAdmission(call: CommandContext, isJoining: boolean): Promise<boolean> {
+export async function reportAdmission(call: CommandContext, isJoining: boolean): Promise<boolean> {
   const { client, out } = call;
   const deadline = performance.now() + admissionMs;
   for (;;) {

@@ -1,10 +1,17 @@
-/** Commands that make a data directory a node of a network, or take it out of one. The daemon must be stopped. */
+/** Commands that make a data directory a node of a network, or take it out of one. Only `join` works while the daemon runs. */
+import { Option } from "commander";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
-import { readTicket } from "../../cli/input.ts";
+import { readSecret, readTicket } from "../../cli/input.ts";
 import { runnableCommands } from "../../cli/next-steps.ts";
-import type { LeftNetwork, NodeInfo } from "../../daemon/setup.ts";
+import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
+import type { Opener } from "../../daemon/switch-network.ts";
+import { lockHolder } from "../../host/data-dir/lock.ts";
+import { joinRunning } from "./join-running.ts";
+import { joinMessages, printNode, printPrevious } from "./node-text.ts";
+import type { JoinRequest, KeysChoice } from "./join-schema.ts";
+import { adminLimits } from "./limits.ts";
 import { unlockNode } from "./passphrase.ts";
 
 export function initCommand(command: Command): void {
@@ -19,11 +26,17 @@ export function initCommand(command: Command): void {
 export function joinCommand(command: Command): void {
   command
     .description(
-      "Asks for the ticket, or reads it from stdin or from COTERIE_TICKET. On the command line, other users of the machine could read it. Start the daemon afterwards. A network that was created here and never used is left for the new one; to leave any other, run `coterie leave` first.",
+      "Asks for the ticket, or reads it from stdin or from COTERIE_TICKET. On the command line, other users of the machine could read it. A running daemon switches to the new network; otherwise, start it afterwards.\n\nIf the node has a network in use, this asks what to do with its keys. The node stays in that network until the new one has admitted it, for which it waits until --timeout (30 s). Its data is then kept in a folder, as by `coterie leave`. Only plain keys of public namespaces are brought along, and none that the new network has or has deleted. The exit code is 5 if the node has joined but is not admitted yet, or if keys are still to be copied.",
     )
     .argument("[ticket]", "the output of coterie invite; asked for if it is missing")
     .option("--name <name>", "name that others see (the host's name)")
-    .examples("coterie join", "coterie join < ticket.txt")
+    .addOption(
+      new Option("--bring-keys", "copy this node's keys into the new network").conflicts(
+        "setAside",
+      ),
+    )
+    .option("--set-aside", "leave this node's keys in the folder of the old network")
+    .examples("coterie join", "coterie join < ticket.txt", "coterie join --bring-keys < ticket.txt")
     .run(join);
 }
 
@@ -47,34 +60,72 @@ async function init(
     ...(name === undefined ? {} : { name }),
     ...(network === undefined ? {} : { networkName: network }),
   });
-  await printNodeInfo(call, "created", info);
+  if (call.out.json) return call.out.printJson(info);
+  await printNode(call, "created", info);
+  return call.out.printLine(`Next: ${call.commandLine("up")}`);
 }
 
-const joinMessages = {
-  joined: "joined",
-  merged: "added the ticket's addresses for",
-  renewed: "updated the secret of",
-} as const;
+type JoinOptions = {
+  readonly name?: string;
+  readonly bringKeys?: boolean;
+  readonly setAside?: boolean;
+};
 
 async function join(
   call: CommandContext,
   given: string | undefined,
-  { name }: { readonly name?: string },
-): Promise<void> {
-  await unlockNode(call);
-  const ticket = await readTicket(given, call.io);
-  const { joinNode } = await import("../../daemon/setup.ts");
-  const info = await joinNode({
-    dataDir: call.dataDir,
-    ticket,
+  { name, bringKeys, setAside }: JoinOptions,
+): Promise<number> {
+  const isRunning = lockHolder(call.dataDir) !== undefined;
+  if (!isRunning) await unlockNode(call);
+  const request: JoinRequest = {
+    ticket: await readTicket(given, call.io),
+    timeoutMs: Math.round(call.timeoutMs(adminLimits.admissionMs)),
     ...(name === undefined ? {} : { name }),
-  });
-  await printNodeInfo(call, joinMessages[info.outcome], info);
+  };
+  const attempt = isRunning ? joinRunning : joinStopped;
+  if (bringKeys || setAside) {
+    return attempt(call, { ...request, keys: bringKeys ? "bring" : "set-aside" });
+  }
+  try {
+    return await attempt(call, request);
+  } catch (thrown) {
+    const { code, message } = toCoterieError(thrown);
+    if (code !== "ALREADY_INITIALISED" || call.io.stdin.isTTY !== true) throw thrown;
+    call.out.note(`${message}.`);
+    return attempt(call, { ...request, keys: await askAboutKeys(call) });
+  }
+}
+
+async function askAboutKeys({ io, out }: CommandContext): Promise<KeysChoice> {
+  out.note("It will leave that network, and keep its data in a folder. What about its keys?");
+  out.note("  b  bring them: all members can read them; the new network's values stay");
+  out.note("  s  set them aside");
+  for (;;) {
+    const answer = (await readSecret(io, "b, s, or Enter to cancel: ")).trim().toLowerCase();
+    if (/^b(?:ring)?$/.test(answer)) return "bring";
+    if (/^s(?:et aside)?$/.test(answer)) return "set-aside";
+    if (answer === "") throw new CoterieError("ABORTED", "cancelled; nothing was changed");
+  }
+}
+
+async function joinStopped(call: CommandContext, request: JoinRequest): Promise<number> {
+  const { joinStoppedNode } = await import("../../daemon/switch-network.ts");
+  const openNode: Opener = async (options) =>
+    (await import("../../daemon/daemon.ts")).openNode(options);
+  const { previous, ...info } = await joinStoppedNode(call.dataDir, request, openNode);
+  if (call.out.json) await call.out.printJson({ ...info, ...previous });
+  else {
+    await printNode(call, joinMessages[info.outcome], info);
+    if (previous !== undefined) await printPrevious(call, previous);
+    await call.out.printLine(`Next: ${call.commandLine("up")}`);
+  }
   if (info.outcome === "merged") {
     call.out.noteUnlessJson(
       `if this node was removed from the network, first run: ${call.commandLine("leave")}`,
     );
   }
+  return exitCodes.ok;
 }
 
 async function leave(call: CommandContext): Promise<void> {
@@ -88,25 +139,4 @@ async function leave(call: CommandContext): Promise<void> {
   );
   await out.printLine(`Next: ${call.commandLine("join")}`);
   return out.printLine(`To return: ${runnableCommands("coterie up", io, keptIn)}`);
-}
-
-async function printNodeInfo(
-  call: CommandContext,
-  did: string,
-  info: NodeInfo & { readonly left?: LeftNetwork },
-): Promise<void> {
-  const { out } = call;
-  if (out.json) return out.printJson(info);
-  const { name, network, peerId, dataDir } = info;
-  await out.printLine(`${did} network ${escapeText(network.name)} as ${escapeText(name)}`);
-  await out.printLine(`  peer     ${peerId}`);
-  await out.printLine(`  network  ${network.id}`);
-  await out.printLine(`  data     ${escapeText(dataDir)}`);
-  if (info.left !== undefined) await out.printLine(`  left     ${leftText(info.left)}`);
-  return out.printLine(`Next: ${call.commandLine("up")}`);
-}
-
-/** For people who join a network although they have one. */
-export function leftText({ name, keptIn }: LeftNetwork): string {
-  return `network ${escapeText(name)}, which was not used; kept in ${escapeText(keptIn)}`;
 }

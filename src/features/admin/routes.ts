@@ -2,9 +2,11 @@ import { Type } from "typebox";
 import { eventStream, jsonReply } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
+import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { FeatureContext } from "../feature.ts";
 import { healthRoutes } from "../health/routes.ts";
+import { JoinAnswer, JoinProgress, JoinRequest, type Joins } from "./join-schema.ts";
 import { adminLimits } from "./limits.ts";
 import {
   ConfigReload,
@@ -27,6 +29,12 @@ const LogQuery = Type.Object(
 
 export function adminRoutes(context: FeatureContext) {
   const { daemon } = context;
+  const joins = (): Joins => {
+    if (daemon.joins !== undefined) return daemon.joins;
+    throw new CoterieError("BAD_RUNTIME", "this node runs inside another program", {
+      hint: "stop that program, then run: coterie join",
+    });
+  };
   return [
     ...healthRoutes(context),
     defineRoute("POST /v1/shutdown", {
@@ -44,6 +52,18 @@ export function adminRoutes(context: FeatureContext) {
       summary: "List the work that a shutdown is still draining",
       response: { as: "json", schema: Shutdown },
       handle: () => jsonReply({ waitingFor: [...daemon.waitingFor()] }),
+    }),
+    defineRoute("POST /v1/join", {
+      summary:
+        "Join the network of a ticket; responds when the node is admitted, and then starts it again in that network",
+      body: { as: "json", schema: JoinRequest },
+      response: { as: "json", schema: JoinAnswer },
+      handle: async ({ body, signal }) => jsonReply(await joins().start(body.value, signal)),
+    }),
+    defineRoute("GET /v1/join", {
+      summary: "Get the progress of a join, and what became of the keys of the previous network",
+      response: { as: "json", schema: JoinProgress },
+      handle: async () => jsonReply(await joins().progress()),
     }),
     defineRoute("POST /v1/sleep", {
       summary:

@@ -55,7 +55,7 @@ function unresponsiveError(call: CommandContext, cause: CoterieError): CoterieEr
 }
 
 /** True if the request did not reach a daemon, or its answer did not come back. */
-function isAbsent(error: unknown): boolean {
+export function isAbsent(error: unknown): boolean {
   const codes: readonly ErrorCode[] = ["NOT_RUNNING", "TIMEOUT", "UNREACHABLE", "SHUTTING_DOWN"];
   return codes.includes(toCoterieError(error).code);
 }

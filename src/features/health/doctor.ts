@@ -271,7 +271,7 @@ function checkIdentity({ hasCopy }: DaemonDiagnostics): CheckResult {
 }
 
 const unreachableRemedy =
-  "check the network and firewalls, or get a new ticket and run: coterie down; coterie join";
+  "check the network and firewalls, or get a new ticket and run: coterie join";
 
 function checkPeers({ connections, othersKnown, refusal }: DaemonDiagnostics): CheckResult {
   if (connections > 0) return ok(`${connections} connected`);

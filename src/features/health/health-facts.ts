@@ -32,7 +32,7 @@ export function refusalOf({
     const tried = new Set(ofTicket.map((address) => address.replace(/\/p2p\/.*/, "")));
     return {
       message: `no member has answered yet at ${[...tried].join(", ")}`,
-      hint: "check whether this machine can reach one of these; if all are behind a router, forward a port, set network.announce there, and use a new ticket: coterie down; coterie join",
+      hint: "check whether this machine can reach one of these; if all are behind a router, forward a port, set network.announce there, and use a new ticket: coterie join",
     };
   }
   return {

@@ -3,7 +3,8 @@ import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { humanDuration, isoTime } from "../../cli/format.ts";
 import { collectOption, parseCountOption, parseDurationOption } from "../../cli/options.ts";
-import type { Column } from "../../cli/table.ts";
+import type { Output } from "../../cli/output.ts";
+import { type Column, displayWidth } from "../../cli/table.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { formatTags } from "../../core/tags.ts";
 import type { InvitationInfo } from "./invitations.ts";
@@ -11,7 +12,7 @@ import type { InvitationInfo } from "./invitations.ts";
 export function inviteCommand(command: Command): void {
   command
     .description(
-      "Prints a ticket, as one word on stdout and on terminals as a QR code. Anyone who has it can join until it expires or is used up: send it over a private channel. `coterie invite ls` lists open invitations, `coterie invite revoke ID` ends one. Only admins and owners can invite.",
+      "Prints a ticket, as one word on stdout and as a QR code on terminals that have room for both. Anyone who has it can join until it expires or is used up: send it over a private channel. `coterie invite ls` lists open invitations, `coterie invite revoke ID` ends one. Only admins and owners can invite.",
     )
     .addArgument(new Argument("[action]", "ls or revoke").choices(["ls", "revoke"]))
     .argument("[id]", "the invitation's id, or a prefix of it")
@@ -23,6 +24,7 @@ export function inviteCommand(command: Command): void {
       "tag of those who join, for access rules (repeatable)",
       collectOption,
     )
+    .option("--qr", "print the QR code even if the terminal is too small for it")
     .examples(
       "coterie invite",
       "coterie invite --uses 5 --expires 1h --tag team=red",
@@ -35,6 +37,7 @@ export function inviteCommand(command: Command): void {
 type InviteOptions = {
   readonly uses?: number;
   readonly expires?: number;
+  readonly qr?: boolean;
   readonly admin?: boolean;
   readonly tag?: readonly string[];
 };
@@ -43,7 +46,7 @@ async function invite(
   call: CommandContext,
   action: "ls" | "revoke" | undefined,
   invitation: string | undefined,
-  { uses, expires, admin, tag = [] }: InviteOptions,
+  { uses, expires, admin, qr = false, tag = [] }: InviteOptions,
 ): Promise<void> {
   const { client, out } = call;
   if (action === "ls") return listInvitations(call);
@@ -57,24 +60,39 @@ async function invite(
   const answer = await client.request("POST /v1/invite", { query });
   if (out.json) return out.printJson(answer);
   const { ticket, network, invitation: terms } = answer;
-  await out.printLine(ticket);
-  if (out.tty) {
-    const { renderUnicodeCompact } = await import("uqr");
-    await out.printLine(renderUnicodeCompact(ticket.toUpperCase()));
-  }
   const machines = terms.uses === 1 ? "One machine" : `${terms.uses} machines`;
   const left = humanDuration(terms.expiresAt - Date.now());
-  out.note(
-    `${machines} can join network ${network.name} with this ticket within ${left}: run \`coterie up --join\` there and enter it.`,
-  );
+  const notes = [
+    `${machines} can join network ${network.name} with this ticket within ${left}: run \`coterie up --join\` there, or \`coterie join\` if its daemon runs, and enter it.`,
+  ];
   const open = await openFolders(call);
-  if (open.length > 0) out.note(`Every member can join these folders: ${open.join(", ")}.`);
-  const { rootKey } = await client.request("GET /v1/network/root-key");
-  if (rootKey !== null) {
-    out.noteOnTerminal(
+  if (open.length > 0) notes.push(`Every member can join these folders: ${open.join(", ")}.`);
+  if (out.tty && (await client.request("GET /v1/network/root-key")).rootKey !== null) {
+    notes.push(
       `The root key of the network is still on this disk. Write it down, in case this machine is lost: ${call.commandLine("network root-key")}`,
     );
   }
+  if (out.tty || qr) {
+    const { renderUnicodeCompact } = await import("uqr");
+    const code = renderUnicodeCompact(ticket.toUpperCase());
+    const codeLines = code.split("\n");
+    // before the ticket, which then stays on the screen
+    if (qr || fitsScreen(out, codeLines, [ticket, ...notes])) {
+      (out.tty ? call.io.stdout : call.io.stderr).write(`${code}\n`);
+    } else notes.push("The QR code needs a larger window, or --qr.");
+  }
+  await out.printLine(ticket);
+  for (const note of notes) out.note(note);
+}
+
+/** True if the picture does not wrap, and leaves room for the text and the prompt. */
+function fitsScreen(
+  { columns, rows }: Output,
+  picture: readonly string[],
+  text: readonly string[],
+): boolean {
+  const textRows = text.reduce((sum, line) => sum + Math.ceil(displayWidth(line) / columns), 0);
+  return displayWidth(picture[0] ?? "") <= columns && picture.length + textRows < rows;
 }
 
 /** None if the daemon is of a version without folders. */

@@ -91,6 +91,10 @@ export type DataDirPaths = {
   readonly left: string;
   /** The next one of them, while its files are being moved. */
   readonly leaving: string;
+  /** Data directory of the node that replaces this one, until its network has admitted it. */
+  readonly joining: string;
+  /** Which node this one has replaced, and what became of its keys. */
+  readonly joined: string;
 };
 
 export function dataDirPaths(root: string): DataDirPaths {
@@ -122,6 +126,8 @@ export function dataDirPaths(root: string): DataDirPaths {
     lockPid: join(root, "lock.pid"),
     left: join(root, "left"),
     leaving: join(root, "leaving"),
+    joining: join(root, "joining"),
+    joined: join(root, "joined.json"),
   };
 }
 

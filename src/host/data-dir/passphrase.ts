@@ -54,6 +54,11 @@ export async function unlock(paths: DataDirPaths, passphrase: string): Promise<v
   unlockedKeys.set(paths.passphrase, await unwrapKey(paths.passphrase, text, passphrase));
 }
 
+/** Lets this process read the files in `copy`, which has a copy of the node's `passphrase.key`. */
+export async function unlockCopy(paths: DataDirPaths, copy: DataDirPaths): Promise<void> {
+  if (hasPassphrase(paths)) unlockedKeys.set(copy.passphrase, await keyOf(paths));
+}
+
 /** Returns the key in the text of a `passphrase.key`. Throws `BAD_PASSPHRASE`. */
 export async function unwrapKey(
   path: string,
