@@ -69,7 +69,11 @@ export class KeyBringer {
     const oldNode = await loadNode(keptIn);
     const brought = await withLock(keptIn, async () => {
       const { store, state } = openState(oldNode);
-      return this.#copy(state, oldNode.paths).finally(() => store.close());
+      try {
+        return await this.#copy(state, oldNode.paths);
+      } finally {
+        await store.close();
+      }
     });
     await writePrevious(paths.joined, { ...previous, brought });
     const { copied, skipped, notCopied } = brought;

@@ -18,7 +18,8 @@ import { decodeTicket, encodeTicket } from "../../src/core/ticket.ts";
 import { openNode } from "../../src/daemon/daemon.ts";
 import type { OpenNode } from "../../src/daemon/node-options.ts";
 import { writePrevious } from "../../src/daemon/replace-node.ts";
-import { configSet, ensureNode, joinNode, loadNode } from "../../src/daemon/setup.ts";
+import { configSet, ensureNode, joinNode, loadNode, readConfig } from "../../src/daemon/setup.ts";
+import { admitSuccessor } from "../../src/daemon/switch-network.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { setPassphrase } from "../../src/host/data-dir/passphrase.ts";
 import { runOnTerminal, runPiped } from "../support/cli-terminal.ts";
@@ -123,9 +124,9 @@ test("a running node with an unused network joins without a question", async () 
 });
 
 test.each([
-  ["--bring-keys", "ours"],
-  ["--set-aside", undefined],
-])("a stopped node with a passphrase joins with %s", async (flag, value) => {
+  ["--bring-keys", "bring", "ours"],
+  ["--set-aside", "set-aside", undefined],
+])("a stopped node with a passphrase resumes a join with %s", async (flag, keys, value) => {
   const dataDir = newDir();
   const key = `stopped${flag}`;
   const old = await nodeOfTest(dataDir);
@@ -134,7 +135,12 @@ test.each([
   await configSet(dataDir, "network.mdns", "false");
   await configSet(dataDir, "network.listen", "127.0.0.1:0");
   await setPassphrase(dataDirPaths(dataDir), "sesame");
-  expect(await runPiped(["join", await newTicket(), flag], dataDir)).toMatchObject({ code: 0 });
+  // an attempt that was interrupted after it had used up the ticket
+  const ticket = await newTicket();
+  const { config } = await readConfig(dataDir);
+  await admitSuccessor({ paths: dataDirPaths(dataDir), config, openNode }, { ticket });
+  const { code, out } = await runPiped(["join", ticket, flag, "--json"], dataDir);
+  expect([code, JSON.parse(out)]).toMatchObject([0, { keys, network: host.info.network }]);
   expect(readFileSync(join(dataDir, "identity.key"), "utf8")).toMatch(/^coterie-encrypted/);
   const node = await nodeOfTest(dataDir);
   await node.untilInSync(25_000);
