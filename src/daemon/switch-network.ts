@@ -23,17 +23,17 @@ import { ensureConfig, joinNode, nodeInfoOf, readConfig, withLock } from "./setu
 /** `openNode`, which uses this module itself. */
 export type Opener = (options: NodeOptions) => Promise<OpenNode>;
 
-type Joined = Awaited<ReturnType<typeof joinNode>> & { readonly previous?: PreviousNetwork };
+export type Joined = Awaited<ReturnType<typeof joinNode>> & { readonly previous?: PreviousNetwork };
 
-/** As `joinNode`, but a request that says what to do with the keys also leaves a network that is in use. */
-export async function joinStoppedNode(
+/** As `joinNode`, but also leaves a network that is in use. */
+export async function switchStoppedNode(
   dataDir: string,
   request: JoinRequest,
   openNode: Opener,
 ): Promise<Joined> {
   const { network } = decodeTicket(request.ticket);
-  if (request.keys !== undefined) await migrateNode(dataDir, () => undefined);
-  const known = request.keys && (await readNetwork(dataDirPaths(dataDir)));
+  await migrateNode(dataDir, () => undefined);
+  const known = await readNetwork(dataDirPaths(dataDir));
   if (known === undefined || equals(known.keys.id, network.id)) {
     return joinNode({ dataDir, ...request });
   }

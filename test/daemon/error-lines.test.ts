@@ -21,6 +21,8 @@ beforeAll(async () => {
     launchDaemon({ dataDir: dirOf("theirs") }),
   ]);
   ({ ticket: ticketOfTheirs } = await theirs.client.request("POST /v1/invite"));
+  // a network in use is not left without a question
+  await coterie(["kv", "put", "k", "v"], { dataDir: dirOf("ours") });
 });
 
 afterAll(async () => {

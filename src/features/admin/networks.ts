@@ -6,7 +6,7 @@ import { escapeText } from "../../cli/format.ts";
 import { readSecret, readTicket } from "../../cli/input.ts";
 import { runnableCommands } from "../../cli/next-steps.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
-import type { Opener } from "../../daemon/switch-network.ts";
+import type { Joined } from "../../daemon/switch-network.ts";
 import { lockHolder } from "../../host/data-dir/lock.ts";
 import { joinRunning } from "./join-running.ts";
 import { joinMessages, printNode, printPrevious } from "./node-text.ts";
@@ -109,11 +109,17 @@ async function askAboutKeys({ io, out }: CommandContext): Promise<KeysChoice> {
   }
 }
 
+async function joinDataDir(dataDir: string, request: JoinRequest): Promise<Joined> {
+  if (request.keys === undefined) {
+    return (await import("../../daemon/setup.ts")).joinNode({ dataDir, ...request });
+  }
+  const { switchStoppedNode } = await import("../../daemon/switch-network.ts");
+  const { openNode } = await import("../../daemon/daemon.ts");
+  return switchStoppedNode(dataDir, request, openNode);
+}
+
 async function joinStopped(call: CommandContext, request: JoinRequest): Promise<number> {
-  const { joinStoppedNode } = await import("../../daemon/switch-network.ts");
-  const openNode: Opener = async (options) =>
-    (await import("../../daemon/daemon.ts")).openNode(options);
-  const { previous, ...info } = await joinStoppedNode(call.dataDir, request, openNode);
+  const { previous, ...info } = await joinDataDir(call.dataDir, request);
   if (call.out.json) await call.out.printJson({ ...info, ...previous });
   else {
     await printNode(call, joinMessages[info.outcome], info);
