@@ -22,7 +22,7 @@ export class Ledger {
   /** Those that a user put there more than once, which may rightly return. */
   readonly #placements = new Map<string, number>();
   /**
-   * Contents and paths that may rightly stay. A change of the mode is an edit, which follows a rename and beats a deletion; and a file that
+   * Contents and paths that may rightly stay. A change of the mode is an edit, which follows a rename and beats a deletion; and a path that
    * is hidden by another spelling of its name is sent again when that one goes.
    */
   readonly mayReturn = new Set<string>();
@@ -98,7 +98,7 @@ export class Ledger {
         isConflictCopy(path) ||
         machine.running!.engine.problemOf(path.normalize())?.kind === "impossible" ||
         this.mayReturn.has(data) ||
-        this.mayReturn.has(path.normalize())
+        this.mayReturn.has(path.normalize().split("/")[0]!)
       )
         continue;
       this.violations.add(

@@ -152,11 +152,8 @@ class FolderSimulation {
     const others = this.#world.machines.filter((other) => other !== machine && other.mayWrite);
     const trees = others.map(treeOf);
     for (const [path, { data }] of machine.files.walk()) {
-      // moving a file to an ignored path deletes it elsewhere
-      const copies = trees.flatMap((tree) =>
-        this.#workload.ignores ? tree[path] : Object.values(tree),
-      );
-      if (!copies.includes(data)) this.#ledger.giveUp(data);
+      // at another path, its deletion may be published before the move is
+      if (!trees.some((tree) => tree[path] === data)) this.#ledger.giveUp(data);
     }
     this.#note(machine, "ROLLBACK");
     machine.files.flushDirectories();
