@@ -159,9 +159,9 @@ export class State {
   }
 
   /** Without this call it records none, as for reading a backup. */
-  keepHistory(limits: HistoryLimits, wallMs: number): void {
+  keepHistory(bounds: HistoryLimits, wallMs: number): void {
     const nowMs = Math.max(wallMs, timestampMs(this.clock.last) + 1);
-    unlessReadOnly(() => this.history.start(limits, nowMs));
+    unlessReadOnly(() => this.history.start(bounds, nowMs));
   }
 
   listen(events: StateEvents): void {

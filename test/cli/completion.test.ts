@@ -16,7 +16,17 @@ test("first words and subcommands are offered", async () => {
   const names = commands.groups.flatMap((group) => group.commands.map(({ name }) => name));
   expect(await offered("")).toEqual(expect.arrayContaining(names));
   expect(await offered("st")).toEqual(["status"]);
-  expect(await offered("kv", "")).toEqual(["get", "put", "del", "ls", "watch", "import", "export"]);
+  expect(await offered("kv", "")).toEqual([
+    "get",
+    "put",
+    "del",
+    "ls",
+    "history",
+    "undo",
+    "watch",
+    "import",
+    "export",
+  ]);
   expect(await offered("help", "kv", "p")).toEqual(["put"]);
   expect(await offered("testnet", "")).toContain("chaos");
 });

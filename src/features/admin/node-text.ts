@@ -49,6 +49,7 @@ export async function printPrevious(
     `  left     network ${left.name}; all its data is kept in ${left.keptIn}`,
     ...(keys === "set-aside" ? [] : brought === undefined ? pending : broughtLines(brought)),
     `To read the old data: ${runnableCommands("coterie up", io, left.keptIn)}`,
+    "To bring all of it here, run coterie export there, and coterie import here.",
   ];
   for (const line of lines) await out.printLine(escapeText(line));
 }

@@ -6,7 +6,7 @@ import { wrap } from "../../cli/wrap.ts";
 import type { Member, Peer } from "../../client/client.ts";
 import { statusText } from "../../core/status-text.ts";
 import { summaryText } from "../folders/summary-text.ts";
-import type { Health, Status } from "./schema.ts";
+import type { DoctorCheck, Health, Status } from "./schema.ts";
 import type { PageLayout } from "./status-details.ts";
 import { problemsOf } from "./status-problems.ts";
 
@@ -15,6 +15,7 @@ export type Overview = {
   readonly status: Status;
   readonly members: readonly Member[];
   readonly peers: readonly Peer[];
+  readonly checks?: readonly DoctorCheck[];
 };
 
 /** `runnable` is that of `CommandContext`. */
@@ -159,9 +160,9 @@ function folderLines({ folders }: Status, { columns, paint, runnable }: Layout):
   return rest > 0 ? [...lines, runnable(`and ${rest} more: coterie folder ls`)] : lines;
 }
 
-function problemLines({ health, status }: Overview, look: Layout): string[] {
+function problemLines({ health, status, checks }: Overview, look: Layout): string[] {
   const { columns, paint, runnable } = look;
-  const all = problemsOf(health, status);
+  const all = problemsOf(health, status, checks);
   if (all.length === 0) return [];
   const lines = all
     .slice(0, problemsMax)

@@ -1,20 +1,24 @@
 /** Everything that `coterie status` warns of, each with its fix. */
 import { humanDuration, plural } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
-import type { Health, HealthProblem, Status } from "./schema.ts";
+import type { DoctorCheck, Health, HealthProblem, Status } from "./schema.ts";
 
 /** A warning is shown when no more namespaces than this can be created. */
 const namespacesLeftMin = limits.namespacesMax / 8;
 
-const askDoctor = "for the fix, run: coterie doctor";
+export const askDoctor = "for the fix, run: coterie doctor";
 
 export function isInVerdict({ summary }: Health, message: string): boolean {
   return summary.toLowerCase().includes(message.toLowerCase());
 }
 
 /** The most severe first. */
-export function problemsOf({ problems }: Health, status: Status): HealthProblem[] {
-  const list = [...problems, ...stateProblems(status), ...featureProblems(status)];
+export function problemsOf(
+  { problems }: Health,
+  status: Status,
+  checks: readonly DoctorCheck[] = [],
+): HealthProblem[] {
+  const list = [...problems, ...stateProblems(status), ...featureProblems(status, checks)];
   if (status.faultsEnabled) {
     const hint = "unless this is a test, start the daemon without --enable-faults";
     list.push({ message: "fault injection is enabled", hint });
@@ -49,15 +53,17 @@ function stateProblems({ state, sync, clock }: Status): HealthProblem[] {
   return list;
 }
 
-/** The status has the fixes of folders only. */
-function featureProblems(status: Status): HealthProblem[] {
+/** The status has the fixes of folders only. The others are in the checks of `doctor`. */
+function featureProblems(status: Status, checks: readonly DoctorCheck[]): HealthProblem[] {
   const { files, services, hooks, schedules, council, namespaces, folders } = status;
   const hints = new Map<string, string>(
     folders?.list.flatMap(({ name, warnings }) =>
       warnings.map(({ message, hint }) => [`folder ${name}: ${message}`, hint] as const),
     ),
   );
+  const remedyOf = (message: string): string | null | undefined =>
+    checks.find(({ detail }) => detail.includes(message))?.remedy;
   return [files, services, hooks, schedules, council, namespaces, folders]
     .flatMap((part) => part?.problems ?? [])
-    .map((message) => ({ message, hint: hints.get(message) ?? askDoctor }));
+    .map((message) => ({ message, hint: hints.get(message) ?? remedyOf(message) ?? askDoctor }));
 }

@@ -5,6 +5,7 @@ import { parseDurationOption } from "../../cli/options.ts";
 import { checkHealth } from "./check-command.ts";
 import { detailLines, statusPage } from "./status-details.ts";
 import { overviewLines } from "./status-overview.ts";
+import { askDoctor, problemsOf } from "./status-problems.ts";
 
 export function statusCommand(command: Command): void {
   command
@@ -51,7 +52,12 @@ async function pageLines(call: CommandContext, verbose: boolean): Promise<string
   const [{ members }, { peers }] = lists;
   const screen = { ...look, columns: Math.min(out.columns, pageColumnsMax), rows: out.rows };
   const runnable = (text: string): string => call.runnable(text);
-  const overview = overviewLines({ health, status, members, peers }, { ...screen, runnable });
+  const lacksFix = problemsOf(health, status).some(({ hint }) => hint === askDoctor);
+  const { checks } = lacksFix ? await client.request("GET /v1/doctor") : { checks: [] };
+  const overview = overviewLines(
+    { health, status, members, peers, checks },
+    { ...screen, runnable },
+  );
   return verbose ? [...overview, "", ...detailLines(status, screen)] : overview;
 }
 
