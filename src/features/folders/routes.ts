@@ -7,6 +7,7 @@ import type { FeatureContext } from "../feature.ts";
 import { checkPath, conflictsOf, explain } from "./explain.ts";
 import type { Folder } from "./folder.ts";
 import type { Folders } from "./folders.ts";
+import { originalOf, resolveConflict } from "./resolve.ts";
 import { historyOf, restore } from "./restore.ts";
 import * as schema from "./schema.ts";
 import { detailsOf, listOf } from "./views.ts";
@@ -86,7 +87,23 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
     defineRoute("GET /v1/folders/{name}/conflicts", {
       summary: "List a folder's conflict copies, unresolved versions and merges",
       response: { as: "json", schema: schema.Conflicts },
-      handle: ({ params }) => jsonReply(conflictsOf(context, folders.get(params.name))),
+      handle: ({ params }) => {
+        const conflicts = conflictsOf(context, folders.get(params.name)).conflicts.map((each) =>
+          each.kind === "copy" ? { ...each, original: originalOf(each.path) } : each,
+        );
+        return jsonReply({ conflicts });
+      },
+    }),
+    defineRoute("POST /v1/folders/{name}/resolve", {
+      summary:
+        "Keep either a conflict copy or its original; the other goes to the folder's history",
+      body: { as: "json", schema: schema.ResolveRequest },
+      response: { as: "json", schema: Ok },
+      handle: async ({ params, body: { value }, signal }) => {
+        const request = { ...value, path: checkPath(value.path) };
+        await resolveConflict(folders.get(params.name), request, signal);
+        return jsonReply({ ok: true });
+      },
     }),
     defineRoute("GET /v1/folders/{name}/explain", {
       summary: "Tell who changed a path, and why its version won",

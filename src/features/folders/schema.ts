@@ -125,6 +125,7 @@ export const Conflicts = Type.Object(
         kind: Type.Enum(["copy", "loser", "merge"], {
           description: "a conflict copy, versions that are not resolved yet, or a merged text",
         }),
+        original: Type.Optional(Type.String({ description: "of a copy: the path that it lost" })),
         authors: Type.Array(Type.String()),
         at: Time,
       }),
@@ -134,6 +135,17 @@ export const Conflicts = Type.Object(
   { title: "FolderConflicts" },
 );
 export type Conflicts = Static<typeof Conflicts>;
+
+export const ResolveRequest = Type.Object(
+  {
+    path: Type.String({ ...PathInFolder, description: "of the conflict copy" }),
+    keep: Type.Enum(["original", "copy"], {
+      description: "the version that has the original's name afterwards",
+    }),
+  },
+  { title: "FolderResolve", additionalProperties: false },
+);
+export type ResolveRequest = Static<typeof ResolveRequest>;
 
 export const RestoreRequest = Type.Object(
   {
