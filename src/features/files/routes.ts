@@ -5,6 +5,7 @@ import { defineRoute, type Reply } from "../../api/route.ts";
 import { jsonReply } from "../../api/reply.ts";
 import { Ok } from "../../api/schema.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
+import { EntriesQuery, FolderEntries, listEntries } from "./entries.ts";
 import type { AddOptions, Files } from "./files.ts";
 import { fileLimits } from "./limits.ts";
 import {
@@ -130,6 +131,13 @@ function contentRoutes(files: () => Files) {
       summary: "Get the content of a file",
       response: { as: "bytes" },
       handle: ({ params: { what }, signal }) => bytesReply(bytesType, files().cat(what, signal)),
+    }),
+    defineRoute("GET /v1/files/{what}/entries", {
+      summary: "List a shared folder, or a directory in it; fetches the share if necessary",
+      query: EntriesQuery,
+      response: { as: "json", schema: FolderEntries },
+      handle: async ({ params: { what }, query, signal }) =>
+        jsonReply(await listEntries(files(), what, query, signal)),
     }),
     defineRoute("GET /v1/files/{what}/car", {
       summary: "Export a file or folder as a CAR file, version 1",
