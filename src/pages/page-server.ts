@@ -1,14 +1,14 @@
 /**
  * The HTTP server of a page for the browser of this machine's user, on a port of 127.0.0.1.
  *
- * All paths begin with a random id, which is also the path of the cookie: browsers send cookies of 127.0.0.1 to all ports, but only
- * to this path. The address holds a one-time token in its fragment, which browsers do not send. The page exchanges it for the
- * cookie of a session (sessions.ts). With a session, it can call the routes that it was given, and no others.
+ * All paths begin with a random id. The address holds a one-time token in its fragment, which browsers do not send. The page
+ * exchanges it for a session (sessions.ts), with which it can call the routes that it was given, and no others. A link cannot carry
+ * the session, so the page asks for a one-time address for each download.
  */
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
-import { sendError, sendReply } from "../api/reply.ts";
+import { jsonReply, sendError, sendReply } from "../api/reply.ts";
 import { createBodyMemoryLimiter, readBody } from "../api/request-body.ts";
 import type { Route } from "../api/route.ts";
 import { createRouter, isStreamRoute, type RouteMatch } from "../api/router.ts";
@@ -20,21 +20,26 @@ import type { Clock, Log, Metrics, Random } from "../core/ports.ts";
 import { isOwnConnection } from "../host/platform/connection-owner.ts";
 import { type PageFile, readPageFiles } from "./page-files.ts";
 import {
+  attachmentHeaders,
+  bearerOf,
   checkHost,
   checkOwnPage,
   checkSameOrigin,
-  cookieValue,
   securityHeaders,
 } from "./request-rules.ts";
 import { Sessions } from "./sessions.ts";
+import { Tokens } from "./tokens.ts";
 
-const cookieName = "coterie-ui";
 const connectionsMax = 64;
-/** A page has one, and another for a document that is edited there. */
+/** A page has one, and another for each download and for a document that is edited there. */
 const streamsMax = 16;
 const requestMs = 10_000;
+/** Below the ports of outgoing connections on all systems, so that none of those has the port after a restart. */
+const ports = { first: 20_000, count: 10_000, tries: 8 };
 
-/** What it takes to serve open pages again after a restart. */
+type Download = { readonly match: RouteMatch; readonly name: string };
+
+/** What it takes to serve the same address and browsers after a restart. */
 export type SavedPage = {
   readonly port: number;
   readonly root: string;
@@ -50,13 +55,14 @@ export type PageServerDeps = {
   readonly folder: string;
   /** Everything that the page may call. */
   readonly routes: () => readonly Route[];
-  /** Called with each new session. */
+  /** Called when the sessions change. */
   readonly save?: (page: SavedPage) => Promise<void>;
 };
 
 export class PageServer {
   readonly #deps: PageServerDeps;
   readonly #sessions: Sessions;
+  readonly #downloads: Tokens<Download>;
   readonly #reserveBodyMemory = createBodyMemoryLimiter(limits.controlBodyBytesMax);
   /** Whether connections belong to the user of this process. */
   readonly #owned = new WeakMap<Socket, Promise<boolean>>();
@@ -69,31 +75,32 @@ export class PageServer {
   constructor(deps: PageServerDeps) {
     this.#deps = deps;
     this.#sessions = new Sessions(deps.clock, deps.random);
+    this.#downloads = new Tokens(deps.clock, deps.random);
     this.#root = `/${toHex(deps.random.bytes(8))}/`;
   }
 
   /** Returns an address with a new token. Starts the server if it does not run. */
   async createAddress(): Promise<string> {
-    this.#starting ??= this.#start(0);
-    try {
-      await this.#starting;
-    } catch (error) {
-      this.#starting = undefined;
-      throw error;
-    }
+    const { random } = this.#deps;
+    const others = Array.from({ length: ports.tries }, () => {
+      return ports.first + Math.floor(random.float() * ports.count);
+    });
+    await this.#startOnce(this.#port === 0 ? others : [this.#port, ...others]);
     return `http://${this.#address}${this.#root}#${this.#sessions.createToken()}`;
   }
 
-  /** Serves the pages that were open before a restart. Throws if their port is in use; the next address is then a new one. */
+  /**
+   * Serves the address from before a restart. If its port is in use, it throws and ends the sessions, since whoever has the port can
+   * get them from a browser. `createAddress` tries that port again.
+   */
   async resume({ port, root, sessions }: SavedPage): Promise<void> {
-    this.#starting = this.#start(port);
+    [this.#port, this.#root] = [port, root];
     try {
-      await this.#starting;
+      await this.#startOnce([port]);
     } catch (error) {
-      this.#starting = undefined;
+      await this.#save();
       throw error;
     }
-    this.#root = root;
     this.#sessions.restore(sessions);
   }
 
@@ -110,13 +117,22 @@ export class PageServer {
     return `127.0.0.1:${this.#port}`;
   }
 
-  async #start(port: number): Promise<Server> {
+  async #startOnce(candidates: readonly number[]): Promise<void> {
+    this.#starting ??= this.#start(candidates);
+    try {
+      await this.#starting;
+    } catch (error) {
+      this.#starting = undefined;
+      throw error;
+    }
+  }
+
+  async #start(candidates: readonly number[]): Promise<Server> {
     this.#files = await readPageFiles(this.#deps.folder);
     const server = createServer({ headersTimeout: requestMs, requestTimeout: requestMs });
     server.maxConnections = connectionsMax;
     server.on("request", (request, response) => void this.#handle(request, response));
-    server.listen(port, "127.0.0.1");
-    await once(server, "listening");
+    await listenOnFirstFree(server, candidates);
     this.#port = (server.address() as AddressInfo).port;
     this.#deps.log.info("the page of the network is served", { address: this.#address });
     return server;
@@ -152,8 +168,23 @@ export class PageServer {
     const file = this.#files.get(path === "" ? "index.html" : path);
     if (method === "GET" && file !== undefined) return sendFile(response, file);
     await this.#checkOwner(request.socket);
-    if (method === "POST" && path === "session") return this.#openSession(headers, response);
-    this.#checkSession(request);
+    if (method === "GET") checkSameOrigin(headers, this.#address);
+    else checkOwnPage(headers, this.#address);
+    const reply = (value: unknown) =>
+      sendReply(response, jsonReply(value), this.#deps.clock, signal);
+    const [name, secret] = [`${method} ${path}`, bearerOf(headers)];
+    if (name === "POST session") return reply({ session: await this.#openSession(secret) });
+    const [, token] = /^GET downloads\/(.*)/.exec(name) ?? [];
+    if (token !== undefined) return this.#sendDownload(token, request, response, signal);
+    if (!this.#sessions.isOpen(secret)) {
+      throw new CoterieError("REFUSED", "there is no session", { hint: "run: coterie ui" });
+    }
+    if (name === "DELETE session") {
+      this.#sessions.close(secret);
+      await this.#save();
+      return reply({ ok: true });
+    }
+    if (name.startsWith("POST downloads?")) return reply({ url: this.#offerDownload(path) });
     const match = createRouter(this.#deps.routes())(method, `/${path}`);
     return isStreamRoute(match.route)
       ? this.#sendStream(match, request, response, signal)
@@ -169,29 +200,46 @@ export class PageServer {
     throw new CoterieError("REFUSED", "the page is for the user who runs coterie only");
   }
 
-  /** Exchanges the token in the `Authorization` header for a session. */
-  async #openSession(headers: IncomingMessage["headers"], response: ServerResponse): Promise<void> {
-    checkOwnPage(headers, this.#address);
-    const session = this.#sessions.exchange(headers.authorization?.replace(/^Bearer /, "") ?? "");
+  async #openSession(token: string): Promise<string> {
+    const session = this.#sessions.exchange(token);
     if (session === undefined) {
       throw new CoterieError("REFUSED", "the address has been used, or has expired");
     }
+    await this.#save();
+    return session;
+  }
+
+  async #save(): Promise<void> {
     const page = { port: this.#port, root: this.#root, sessions: this.#sessions.list() };
     await this.#deps.save?.(page).catch((error: unknown) => {
       const reason = toCoterieError(error).message;
-      this.#deps.log.info("this page needs a new address after a restart", { reason });
+      this.#deps.log.info("the page's sessions could not be saved for a restart", { reason });
     });
-    const cookie = `${cookieName}=${session}; Path=${this.#root}; HttpOnly; SameSite=Strict`;
-    response.writeHead(204, { "set-cookie": cookie, "cache-control": "no-store" });
-    response.end();
   }
 
-  /** Throws `REFUSED`. What changes something must come from the page itself, by the browser's word. */
-  #checkSession({ method, headers }: IncomingMessage): void {
-    if (method === "GET") checkSameOrigin(headers, this.#address);
-    else checkOwnPage(headers, this.#address);
-    if (this.#sessions.isOpen(cookieValue(headers, cookieName))) return;
-    throw new CoterieError("REFUSED", "there is no session", { hint: "run: coterie ui" });
+  /** The query has the `target` of a route that replies with bytes, and the `name` of the file. */
+  #offerDownload(path: string): string {
+    const query = new URLSearchParams(path.slice(path.indexOf("?")));
+    const match = createRouter(this.#deps.routes())("GET", query.get("target") ?? "");
+    if (match.route.response.as !== "bytes") {
+      throw new CoterieError("BAD_REQUEST", "only files can be downloaded");
+    }
+    return `downloads/${this.#downloads.create({ match, name: query.get("name") ?? "download" })}`;
+  }
+
+  #sendDownload(
+    token: string,
+    request: IncomingMessage,
+    response: ServerResponse,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const download = this.#downloads.take(token);
+    if (download === undefined) {
+      const hint = "start the download again on the page";
+      throw new CoterieError("REFUSED", "the address has been used, or has expired", { hint });
+    }
+    response.setHeaders(new Map(Object.entries(attachmentHeaders(download.name))));
+    return this.#sendStream(download.match, request, response, signal);
   }
 
   async #callRoute(
@@ -204,7 +252,8 @@ export class PageServer {
     const memory = this.#reserveBodyMemory();
     try {
       const body = await readBody(request, route.body, memory, signal);
-      const reply = await route.handle({ params, query, body, headers: {}, signal });
+      const headers = { accept: request.headers.accept };
+      const reply = await route.handle({ params, query, body, headers, signal });
       await sendReply(response, reply, this.#deps.clock, signal);
     } finally {
       memory.release();
@@ -226,6 +275,20 @@ export class PageServer {
     } finally {
       this.#streams--;
     }
+  }
+}
+
+/** Throws the error of the last port. */
+async function listenOnFirstFree(
+  server: Server,
+  [port, ...others]: readonly number[],
+): Promise<void> {
+  server.listen(port, "127.0.0.1");
+  try {
+    await once(server, "listening");
+  } catch (error) {
+    if (others.length === 0) throw error;
+    await listenOnFirstFree(server, others);
   }
 }
 

@@ -3,8 +3,8 @@
  * any program of this machine can connect to it.
  *
  * - `Host` must be the address itself. A foreign name that resolves to 127.0.0.1 (DNS rebinding) is refused.
- * - Data needs the cookie of a session, and must not be requested by a page of another origin. Another port of 127.0.0.1 is another
- *   origin, but the same site, so that `SameSite=Strict` alone would let its requests carry the cookie.
+ * - Data needs a session in `Authorization`, and must not be requested by a page of another origin. A cookie would not do: browsers
+ *   send those of 127.0.0.1 to all its ports, and so to other users' servers.
  * - Requests that change something must also name this origin in `Origin`, which pages cannot set.
  */
 import type { IncomingHttpHeaders } from "node:http";
@@ -33,17 +33,25 @@ export function checkOwnPage(headers: IncomingHttpHeaders, address: string): voi
   }
 }
 
-/** The value of a cookie; empty without one. */
-export function cookieValue({ cookie = "" }: IncomingHttpHeaders, name: string): string {
-  const pairs = cookie.split(";").map((pair) => pair.trim());
-  return pairs.find((pair) => pair.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
+/** The secret in the `Authorization` header; empty without one. */
+export function bearerOf({ authorization = "" }: IncomingHttpHeaders): string {
+  return authorization.replace(/^Bearer /, "");
+}
+
+/** Makes the browser save a response under this name (RFC 8187), and never show or run it. */
+export function attachmentHeaders(name: string): Readonly<Record<string, string>> {
+  const escaped = Buffer.from(name).toString("hex").replaceAll(/../g, "%$&");
+  return {
+    "content-disposition": `attachment; filename*=UTF-8''${escaped}`,
+    "content-security-policy": "default-src 'none'; frame-ancestors 'none'; sandbox",
+  };
 }
 
 /** Sent with every response. The page may load nothing from elsewhere, and no other page may frame it. */
 export const securityHeaders = {
   "content-security-policy":
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
   "cross-origin-opener-policy": "same-origin",
   "cross-origin-resource-policy": "same-origin",
   "referrer-policy": "no-referrer",

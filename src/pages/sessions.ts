@@ -1,63 +1,49 @@
-/** One-time tokens, and the sessions that browsers get in exchange for them. Both are 32 random bytes. */
+/** The sessions that browsers get in exchange for one-time tokens. A session is 32 random bytes; only its SHA-256 is kept here. */
+import { hash } from "node:crypto";
 import { toHex } from "../core/hex.ts";
 import type { Clock, Random } from "../core/ports.ts";
+import { Tokens } from "./tokens.ts";
 
-const tokenMsMax = 5 * 60_000;
-const tokensMax = 16;
 const sessionsMax = 16;
 
+const hashOf = (session: string): string => hash("sha256", session, "hex");
+
 export class Sessions {
-  readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #random: Pick<Random, "bytes">;
-  /** With the time at which each expires. */
-  readonly #tokens = new Map<string, number>();
-  readonly #sessions = new Set<string>();
+  readonly #tokens: Tokens<true>;
+  #hashes: readonly string[] = [];
 
   constructor(clock: Pick<Clock, "monotonicMs">, random: Pick<Random, "bytes">) {
-    this.#clock = clock;
     this.#random = random;
+    this.#tokens = new Tokens(clock, random);
   }
 
   createToken(): string {
-    const token = this.#secret();
-    this.#tokens.set(token, this.#clock.monotonicMs() + tokenMsMax);
-    removeOldest(this.#tokens, tokensMax);
-    return token;
+    return this.#tokens.create(true);
   }
 
   /** Returns a new session for a valid token, which is then void. */
   exchange(token: string): string | undefined {
-    const expiresMs = this.#tokens.get(token);
-    this.#tokens.delete(token);
-    if (expiresMs === undefined || expiresMs < this.#clock.monotonicMs()) return undefined;
-    const session = this.#secret();
-    this.#sessions.add(session);
-    removeOldest(this.#sessions, sessionsMax);
+    if (this.#tokens.take(token) === undefined) return undefined;
+    const session = toHex(this.#random.bytes(32));
+    this.restore([hashOf(session)]);
     return session;
   }
 
   isOpen(session: string): boolean {
-    return this.#sessions.has(session);
+    return this.#hashes.includes(hashOf(session));
   }
 
-  /** The oldest first. */
-  list(): string[] {
-    return [...this.#sessions];
+  close(session: string): void {
+    this.#hashes = this.#hashes.filter((each) => each !== hashOf(session));
   }
 
-  restore(sessions: readonly string[]): void {
-    for (const session of sessions) this.#sessions.add(session);
-    removeOldest(this.#sessions, sessionsMax);
+  /** The hashes, the oldest first. */
+  list(): readonly string[] {
+    return this.#hashes;
   }
 
-  #secret(): string {
-    return toHex(this.#random.bytes(32));
-  }
-}
-
-function removeOldest(items: Map<string, number> | Set<string>, countMax: number): void {
-  for (const item of items.keys()) {
-    if (items.size <= countMax) return;
-    items.delete(item);
+  restore(hashes: readonly string[]): void {
+    this.#hashes = [...this.#hashes, ...hashes].slice(-sessionsMax);
   }
 }

@@ -38,25 +38,34 @@ function openSession(url: URL): Promise<Response> {
 
 test("a page opens although the disk is full", async () => {
   const server = createServer(() => Promise.reject(new CoterieError("STORE_FULL", "it is full")));
-  expect((await openSession(new URL(await server.createAddress()))).status).toBe(204);
+  expect((await openSession(new URL(await server.createAddress()))).status).toBe(200);
 });
 
-test("an open page stays connected over a restart, unless its port is in use", async () => {
+test("the address and sessions outlast a restart, but sessions end if another program has the port", async () => {
   const saved: SavedPage[] = [];
   const save = async (page: SavedPage): Promise<void> => void saved.push(page);
   const before = createServer(save);
   const url = new URL(await before.createAddress());
   const opened = await openSession(url);
-  const headers = { cookie: opened.headers.get("set-cookie")!.split(";")[0]! };
+  const { session } = (await opened.json()) as { session: string };
+  expect(JSON.stringify(saved)).not.toContain(session);
+  const headers = { authorization: `Bearer ${session}`, connection: "close" };
   const status = async (): Promise<number> =>
     (await fetch(new URL("v1/ping", url), { headers })).status;
   expect(await status()).toBe(200);
 
   const rival = createServer(save);
   await expect(rival.resume(saved[0]!)).rejects.toThrow("EADDRINUSE");
-  expect(new URL(await rival.createAddress()).pathname).not.toBe(url.pathname);
+  expect(saved[1]).toEqual({ ...saved[0], sessions: [] });
+  const another = createServer(save);
+  await expect(another.resume(saved[0]!)).rejects.toThrow("EADDRINUSE");
+  expect(new URL(await another.createAddress()).port).not.toBe(url.port);
 
   await before.stop();
+  expect((await rival.createAddress()).split("#")[0]).toBe(url.origin + url.pathname);
+  expect(await status()).toBe(403);
+
+  await rival.stop();
   await createServer(save).resume(saved[0]!);
   expect(await status()).toBe(200);
 });

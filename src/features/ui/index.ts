@@ -1,4 +1,4 @@
-/** A page that shows the network in a browser on this machine. It is served once `coterie ui` has asked for its address. */
+/** A page that shows and manages the network in a browser on this machine. It is served from the first `coterie ui` on. */
 import { toCoterieError } from "../../core/errors.ts";
 import { PageServer } from "../../pages/page-server.ts";
 import type { Feature, FeatureContext } from "../feature.ts";
@@ -21,13 +21,13 @@ export const feature: Feature = {
   },
 };
 
-/** Pages that were open before a restart stay connected. Without them, everything else works. */
-async function resumePage(server: PageServer, { clock, log, paths }: FeatureContext) {
+/** Keeps bookmarks and open pages working. Without them, everything else works. */
+async function resumePage(server: PageServer, { log, paths }: FeatureContext) {
   try {
-    const saved = await readSavedPage(paths.page, clock);
+    const saved = await readSavedPage(paths.page);
     if (saved !== undefined) await server.resume(saved);
   } catch (error) {
     const reason = toCoterieError(error).message;
-    log.info("open pages need a new address: coterie ui", { reason });
+    log.info("the page is not served until you run: coterie ui", { reason });
   }
 }

@@ -1,10 +1,13 @@
-/** What the daemon sends to the page: one message per second at most, with what has changed. Used by both, so it imports nothing. */
+/** What the daemon sends to the page: one message per second at most, with what has changed. Used by both, so it imports only types. */
+import type { FolderSummary, PrivateNamespaceSummary } from "../../api/schema.ts";
 
 export type NodeView = {
   readonly peerId: string;
   readonly name: string;
   readonly network: string;
   readonly version: string;
+  /** The user's home directory. */
+  readonly home: string;
   /** Changes with every write. */
   readonly digest: string;
   readonly namespaces: readonly { readonly name: string; readonly values: number }[];
@@ -23,6 +26,7 @@ export type MemberView = {
   /** Unix ms; null unless it is offline. */
   readonly offlineSince: number | null;
   readonly rank: string | null;
+  readonly tags: Readonly<Record<string, string>>;
   readonly self: boolean;
   readonly connected: boolean;
   readonly rttMs: number | null;
@@ -32,6 +36,8 @@ export type MemberView = {
 
 export type ShareView = {
   readonly name: string;
+  /** Its CID. */
+  readonly root: string;
   readonly kind: "file" | "folder";
   readonly bytes: number;
   readonly copies: number;
@@ -39,6 +45,14 @@ export type ShareView = {
   readonly copiesMax: number;
   readonly isHere: boolean;
   readonly isContested: boolean;
+};
+
+/** A folder that this node has not joined. */
+export type OtherFolderView = {
+  readonly name: string;
+  readonly creator: string;
+  readonly access: string;
+  readonly isOpen: boolean;
 };
 
 export type ServiceView = {
@@ -65,6 +79,9 @@ export type Sections = {
   readonly members: MemberView;
   readonly shares: ShareView;
   readonly services: ServiceView;
+  readonly folders: FolderSummary;
+  readonly otherFolders: OtherFolderView;
+  readonly namespaces: PrivateNamespaceSummary;
 };
 export type SectionName = keyof Sections;
 

@@ -4,7 +4,12 @@ import { defineRoute } from "../../api/route.ts";
 import type { PageServer } from "../../pages/page-server.ts";
 
 export const PageAddress = Type.Object(
-  { url: Type.String({ description: "works in one browser, once, within five minutes" }) },
+  {
+    url: Type.String({
+      description:
+        "signs one browser in, within five minutes; without its fragment, it can be bookmarked",
+    }),
+  },
   { title: "PageAddress" },
 );
 export type PageAddress = Static<typeof PageAddress>;

@@ -1,4 +1,5 @@
 /** Observes the network for an open page: reads it once a second, or less often if it is large, and yields the differences. */
+import { homedir } from "node:os";
 import { CoterieError } from "../../core/errors.ts";
 import { systemNamespaces } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
@@ -66,6 +67,7 @@ export function nodeView({ config, net, network, state }: FeatureContext): NodeV
     name: config().node.name,
     network: network.name,
     version,
+    home: homedir(),
     digest: stateHash(state).digest,
     namespaces: names
       .filter((name) => !systemNamespaces.includes(name))
@@ -74,22 +76,28 @@ export function nodeView({ config, net, network, state }: FeatureContext): NodeV
 }
 
 async function readNetwork(api: LocalApi, node: NodeView): Promise<Change[]> {
-  const [health, { members }, shares, { services }] = await Promise.all([
-    api.request("GET /v1/health"),
-    api.request("GET /v1/members"),
-    listShares(api),
-    api.request("GET /v1/services"),
-  ]);
+  const [health, { members }, shares, { services }, { folders, others }, { namespaces }] =
+    await Promise.all([
+      api.request("GET /v1/health"),
+      api.request("GET /v1/members"),
+      listShares(api),
+      api.request("GET /v1/services"),
+      api.request("GET /v1/folders"),
+      api.request("GET /v1/namespaces"),
+    ]);
   return [
     ["node", "", node],
     ["health", "", health],
     ...members.map((member): Change => ["members", member.peerId, memberView(member)]),
-    ...shares.map(({ owner: _owner, root: _root, holders: _holders, ...share }): Change => {
-      return ["shares", share.name, share];
+    ...shares.map(({ owner: _owner, holders: _holders, ...share }): Change => {
+      return ["shares", `${share.root} ${share.name}`, share];
     }),
     ...services.map(({ name: service, providers, healthy, url }): Change => {
       return ["services", service, { name: service, providers, healthy, url }];
     }),
+    ...folders.map((folder): Change => ["folders", folder.name, folder]),
+    ...others.map((folder): Change => ["otherFolders", folder.name, folder]),
+    ...namespaces.map((namespace): Change => ["namespaces", namespace.id, namespace]),
   ];
 }
 
@@ -112,6 +120,7 @@ function memberView(member: MemberView): MemberView {
     status,
     offlineSince,
     rank,
+    tags: member.tags,
     self,
     connected,
     rttMs: rttMs === null ? null : Math.max(1, Math.round(rttMs)),

@@ -22,7 +22,7 @@ export function Headline(props: Props): JSX.Element {
       <h1 aria-live="polite">{text}</h1>
       {connection === "refused" && (
         <p>
-          Each address works once. Run <code>{command}</code> for another one.
+          Run <code>{command}</code> in a terminal, and open the address that it prints.
         </p>
       )}
       {connection === "lost" && (
@@ -36,5 +36,5 @@ export function Headline(props: Props): JSX.Element {
 const unconnected = {
   connecting: { tone: "unknown", text: "Connecting..." },
   lost: { tone: "bad", text: "Coterie does not answer." },
-  refused: { tone: "bad", text: "This address is no longer valid." },
+  refused: { tone: "bad", text: "This browser is not signed in." },
 } as const;

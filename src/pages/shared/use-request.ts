@@ -1,33 +1,64 @@
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { toCoterieError } from "../../core/errors.ts";
 
-export type Result<Reply> = { readonly reply?: Reply; readonly problem?: string };
+export type Problem = { readonly problem?: string; readonly hint?: string | undefined };
+export type Result<Reply> = Problem & { readonly reply?: Reply };
 
-const pauseMs = 1_000;
+const pauseMs = 250;
+const changes = new EventTarget();
+
+/** Repeats the requests of everything on the page, after the user has changed something. */
+export function refresh(): void {
+  changes.dispatchEvent(new Event("change"));
+}
+
+export function problemOf(thrown: unknown): Problem {
+  const { code, message, hint } = toCoterieError(thrown);
+  if (code !== "NOT_RUNNING") return { problem: message, hint };
+  return { problem: "Coterie does not answer", hint: "start it with: coterie up" };
+}
 
 /**
- * Calls `load` when `dependencies` change, at most once a second while they keep changing. The earlier reply is shown until the new one
- * arrives.
+ * Calls `load` when `dependencies` change, on `refresh`, and with `everyMs` also that long after each reply while the page is visible.
+ * The earlier reply is shown until the new one arrives.
  */
 export function useRequest<Reply>(
   load: (signal: AbortSignal) => Promise<Reply>,
   dependencies: readonly unknown[],
+  everyMs?: number,
 ): Result<Reply> {
-  const [result, setResult] = useState<Result<Reply> & { readonly at?: number }>({});
+  const [result, setResult] = useState<Result<Reply>>({});
+  const beganMs = useRef(-Infinity);
   useEffect(() => {
-    const closed = new AbortController();
-    const waitMs = Math.max(0, (result.at ?? 0) + pauseMs - performance.now());
-    const show = (found: Result<Reply>): void => {
-      if (!closed.signal.aborted) setResult({ ...found, at: performance.now() });
-    };
-    const timer = setTimeout(() => {
-      load(closed.signal).then(
-        (reply) => show({ reply }),
-        (error: Error) => show({ problem: error.message }),
-      );
-    }, waitMs);
-    return () => {
+    let closed = new AbortController();
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const stop = (): void => {
       clearTimeout(timer);
       closed.abort();
+    };
+    const poll = (): void => {
+      if (everyMs !== undefined)
+        timer = setTimeout(() => (document.hidden ? poll() : run()), everyMs);
+    };
+    const run = (): void => {
+      stop();
+      const { signal } = (closed = new AbortController());
+      const show = (found: Result<Reply>): void => {
+        if (signal.aborted) return;
+        setResult(found);
+        poll();
+      };
+      beganMs.current = performance.now();
+      load(signal).then(
+        (reply) => show({ reply }),
+        (error: unknown) => show(problemOf(error)),
+      );
+    };
+    timer = setTimeout(run, Math.max(0, beganMs.current + pauseMs - performance.now()));
+    changes.addEventListener("change", run);
+    return () => {
+      changes.removeEventListener("change", run);
+      stop();
     };
   }, dependencies);
   return result;

@@ -1,7 +1,13 @@
 import { useEffect, useState } from "preact/hooks";
+import type { UntypedClient } from "../../api/client/request.ts";
+import { toCoterieError } from "../../core/errors.ts";
+import { createPageClient } from "./client.ts";
 
-/** `refused`: there is no session. `lost`: the server does not answer; the browser tries again. */
+/** `refused`: there is no session. `lost`: the server does not answer; the page tries again. */
 export type Connection = "connecting" | "live" | "lost" | "refused";
+
+const retryMs = 1_000;
+const client = createPageClient() as UntypedClient;
 
 /**
  * Follows the stream `v1/updates` while the page is visible. A hidden page has no connection, and costs the server nothing. `apply`
@@ -14,29 +20,38 @@ export function useUpdates<State>(
   const [state, setState] = useState(initial);
   const [connection, setConnection] = useState<Connection>("connecting");
   useEffect(() => {
-    let source: EventSource | undefined;
-    const close = (): void => {
-      source?.close();
-      source = undefined;
+    let closed = new AbortController();
+    const read = async (signal: AbortSignal): Promise<Connection> => {
+      try {
+        for await (const update of client.stream("GET /v1/updates", { signal })) {
+          setConnection("live");
+          setState((before) => apply(before, update));
+        }
+        return "lost";
+      } catch (error) {
+        return toCoterieError(error).code === "REFUSED" ? "refused" : "lost";
+      }
     };
-    const follow = (): void => {
-      close();
-      if (document.hidden) return;
-      const opened = new EventSource("v1/updates");
-      source = opened;
-      opened.addEventListener("message", ({ data }: MessageEvent<string>) => {
-        setConnection("live");
-        setState((before) => apply(before, JSON.parse(data)));
-      });
-      opened.addEventListener("error", () => {
-        setConnection(opened.readyState === EventSource.CLOSED ? "refused" : "lost");
-      });
+    const follow = async (signal: AbortSignal): Promise<void> => {
+      while (!signal.aborted) {
+        const end = await read(signal);
+        if (!signal.aborted) setConnection(end);
+        if (end === "refused") return;
+        await new Promise((resolve) => void setTimeout(resolve, retryMs));
+      }
     };
-    follow();
-    document.addEventListener("visibilitychange", follow);
+    const restart = (): void => {
+      closed.abort();
+      closed = new AbortController();
+      if (!document.hidden) void follow(closed.signal);
+    };
+    restart();
+    document.addEventListener("visibilitychange", restart);
+    addEventListener("storage", restart); // another tab has signed in or out
     return () => {
-      document.removeEventListener("visibilitychange", follow);
-      close();
+      document.removeEventListener("visibilitychange", restart);
+      removeEventListener("storage", restart);
+      closed.abort();
     };
   }, []);
   return { state, connection };

@@ -1,24 +1,14 @@
 /** The page of `coterie ui`. */
 import { join } from "node:path";
-import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { until } from "../../support/daemon-process.ts";
 import { launchOne, type Setup } from "./setup.ts";
+import { testAccessToPage } from "./ui-access.ts";
+import { testFlows } from "./ui-flows.ts";
+import { press, signIn } from "./ui-page.ts";
 
 export function testPage(setup: () => Setup): void {
-  /** A page with its address, and everything that the browser complained about. */
-  async function openPage(): Promise<{ page: Page; url: string; complaints: string[] }> {
-    const context = await setup().browser.newContext();
-    const page = await context.newPage();
-    const complaints: string[] = [];
-    page.on("pageerror", (error) => complaints.push(error.message));
-    page.on("console", (line) => {
-      if (line.type() === "error") complaints.push(line.text());
-    });
-    const { url } = await setup().one.daemon.client.request("POST /v1/ui");
-    await page.goto(url);
-    return { page, url, complaints };
-  }
+  const openPage = (view?: string) => signIn(setup(), view);
 
   function write(key: string, body: string): Promise<unknown> {
     const { client } = setup().other.daemon;
@@ -35,6 +25,7 @@ export function testPage(setup: () => Setup): void {
     await page.getByRole("row", { name: "other alive" }).waitFor();
     expect(page.url()).not.toContain("#");
 
+    await page.getByRole("link", { name: "Keys" }).press("Enter");
     await write("greeting", "<img src=x onerror=alert(1)>");
     await page.getByRole("row", { name: "<img src=x onerror=alert(1)>" }).waitFor();
     await page.getByRole("button", { name: "greeting" }).press("Enter");
@@ -56,7 +47,7 @@ export function testPage(setup: () => Setup): void {
     const json = { base: "", text: "to do: <b>buy milk</b>" };
     await client.request("POST /v1/doc/{ns}/{key}/merge", { ns, key: "notes", json });
 
-    const { page, complaints } = await openPage();
+    const { page, complaints } = await openPage("keys?ns=board");
     for (const [key, contents] of [
       ["fruits", "apple"],
       ["diary", "it rains"],
@@ -76,9 +67,8 @@ export function testPage(setup: () => Setup): void {
         json: { base, text },
       });
     await merge("", "first\nlast\n");
-    const { page } = await openPage();
-    await page.getByRole("button", { name: "plan" }).click();
-    await page.getByRole("button", { name: "Edit" }).click();
+    const { page } = await openPage("keys?ns=board&key=plan");
+    await press(page, "Edit");
     const area = page.getByRole("textbox", { name: "plan" });
     const hasText = (text: string) => until(text, async () => (await area.inputValue()) === text);
     await hasText("first\nlast\n");
@@ -103,17 +93,9 @@ export function testPage(setup: () => Setup): void {
     await area.waitFor({ state: "detached" });
   });
 
-  test("a used address shows what to do", async () => {
-    const { url } = await openPage();
-    const stranger = await (await setup().browser.newContext()).newPage();
-    await stranger.goto(url);
-    await stranger.getByText("This address is no longer valid.").waitFor();
-    expect(await stranger.getByText("coterie ui").count()).toBe(1);
-  });
-
   test("a hidden page closes its stream", async () => {
     const { page } = await openPage();
-    await page.getByRole("row", { name: "other alive" }).waitFor();
+    await page.getByRole("link", { name: "Keys" }).press("Enter");
     let streams = 1;
     page.on("request", (request) => (streams += Number(request.url().endsWith("/v1/updates"))));
     page.on(
@@ -131,4 +113,7 @@ export function testPage(setup: () => Setup): void {
     await page.getByRole("button", { name: "while-hidden" }).waitFor();
     expect(streams).toBe(1);
   });
+
+  testFlows(setup);
+  testAccessToPage(setup);
 }

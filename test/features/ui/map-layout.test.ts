@@ -11,6 +11,7 @@ function group(count: number, failed = 0): MemberView[] {
       status: isFailed ? "failed" : "alive",
       offlineSince: null,
       rank: "member",
+      tags: {},
       self: index === 0,
       connected: index > 0 && !isFailed,
       rttMs: index === 0 || isFailed ? null : index,

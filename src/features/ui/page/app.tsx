@@ -1,65 +1,87 @@
 import type { JSX } from "preact";
+import { useEffect, useMemo } from "preact/hooks";
+import { closeSession } from "../../../pages/shared/client.ts";
 import { useUpdates } from "../../../pages/shared/use-updates.ts";
 import type { Update } from "../messages.ts";
-import { KeyPanel } from "./key-panel.tsx";
-import { LogPanel } from "./log-panel.tsx";
-import { MemberMap } from "./member-map.tsx";
-import { MemberTable } from "./member-table.tsx";
+import { AccessView } from "./access-view.tsx";
+import { linkTo, useAddress, type ViewProps } from "./address.ts";
+import { Dialogs, openForm } from "./dialogs.tsx";
+import { FoldersView } from "./folders-view.tsx";
+import { HealthView } from "./health-view.tsx";
+import { JobsView } from "./jobs-view.tsx";
+import { KeysView } from "./keys-view.tsx";
+import { MembersView } from "./members-view.tsx";
+import { withDistinctNames } from "./names.ts";
 import { applyUpdate, emptyNetwork } from "./network.ts";
-import { ServicePanel } from "./service-panel.tsx";
-import { SharePanel } from "./share-panel.tsx";
+import { Overview } from "./overview.tsx";
+import { Button } from "./parts.tsx";
+import { SharesView } from "./shares-view.tsx";
 import { Verdict } from "./verdict.tsx";
+
+type View = readonly [name: string, title: string, view: (props: ViewProps) => JSX.Element];
+
+const views: readonly View[] = [
+  ["", "Overview", Overview],
+  ["members", "Members", MembersView],
+  ["keys", "Keys", KeysView],
+  ["shares", "Shares", SharesView],
+  ["folders", "Folders", FoldersView],
+  ["access", "Access", AccessView],
+  ["jobs", "Jobs", JobsView],
+  ["health", "Health", HealthView],
+];
 
 export function App(): JSX.Element {
   const { state: network, connection } = useUpdates(emptyNetwork, (before, update) =>
     applyUpdate(before, update as Update),
   );
-  const node = network.node.get("");
-  const members = [...network.members.values()];
-  if (node === undefined) {
-    return (
-      <main>
-        <Verdict node={node} health={undefined} connection={connection} />
-      </main>
-    );
-  }
+  const { view, query } = useAddress();
+  const [current, title, Current] = views.find(([name]) => name === view) ?? views[0]!;
+  const members = useMemo(() => withDistinctNames(network.members.values()), [network.members]);
+  const node = connection === "refused" ? undefined : network.node.get("");
+  useEffect(() => {
+    document.title = node === undefined ? "Coterie" : `${title} - ${node.name} - Coterie`;
+  }, [title, node?.name]);
   return (
     <main>
+      {node !== undefined && <Navigation current={current} />}
       <Verdict node={node} health={network.health.get("")} connection={connection} />
-      <section aria-labelledby="members">
-        <h2 id="members">Members</h2>
-        {members.length > 1 ? (
-          <div class="members">
-            <MemberMap members={members} />
-            <MemberTable members={members} />
-          </div>
-        ) : (
-          <FirstSteps />
-        )}
-      </section>
-      <KeyPanel node={node} members={network.members} />
-      <div class="columns">
-        <SharePanel shares={[...network.shares.values()]} />
-        <ServicePanel services={[...network.services.values()]} />
-      </div>
-      <LogPanel lines={network.log} members={network.members} />
+      {node !== undefined && (
+        <>
+          <Current {...{ network, node, members, query }} />
+          <Dialogs view={current} />
+        </>
+      )}
     </main>
   );
 }
 
-/** What to do in a network of one member. */
-function FirstSteps(): JSX.Element {
+function Navigation({ current }: { readonly current: string }): JSX.Element {
   return (
-    <div class="panel">
-      <p>To add another machine:</p>
-      <ol>
-        <li>
-          Run <code>coterie invite</code> here. It prints a ticket.
-        </li>
-        <li>
-          Run <code>coterie up --join</code> there, and enter the ticket.
-        </li>
-      </ol>
-    </div>
+    <nav aria-label="Views">
+      {views.map(([name, title]) => (
+        <a key={name} href={linkTo(name)} aria-current={name === current ? "page" : undefined}>
+          {title}
+        </a>
+      ))}
+      <Button text="Sign out" act={signOut} />
+    </nav>
   );
+}
+
+function signOut(): void {
+  const run = async (): Promise<string> => {
+    await closeSession();
+    location.reload();
+    return "";
+  };
+  openForm({
+    title: "Sign this browser out?",
+    body: (
+      <p>
+        To sign in again, run <code>coterie ui</code>.
+      </p>
+    ),
+    action: { text: "Sign out", run },
+  });
 }

@@ -3,6 +3,7 @@ import { nameOf, timeAgo } from "../../../pages/shared/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
 import { client } from "./client.ts";
 import { type Key, type KeyDetails, valueText, type Written } from "./keys.ts";
+import { Failure } from "./parts.tsx";
 
 /** Of a set, a log or a document. */
 type Reply = {
@@ -26,21 +27,14 @@ export function hasContents({ type }: Key): boolean {
 }
 
 /** What a key holds whose value does not fit in the table. */
-export function Contents({ namespace, item, digest, members, edit }: KeyDetails): JSX.Element {
+export function Contents({ namespace, item, digest, members }: KeyDetails): JSX.Element {
   const { type, key } = item;
   const load = (signal: AbortSignal) => loaders[type]!({ ns: namespace, key, signal });
-  const { reply, problem } = useRequest(load, [namespace, type, key, digest]);
-  if (problem !== undefined) return <p role="alert">{problem}</p>;
+  const { reply, ...failure } = useRequest(load, [namespace, type, key, digest]);
+  if (failure.problem !== undefined) return <Failure {...failure} />;
   if (reply === undefined) return <p>Loading...</p>;
   if (reply.text !== undefined) {
-    return (
-      <>
-        <pre>{reply.text}</pre>
-        <button type="button" onClick={() => edit(key)}>
-          Edit
-        </button>
-      </>
-    );
+    return <pre>{reply.text}</pre>;
   }
   return (
     <ul>

@@ -3,6 +3,7 @@ import { clockTime, nameOf, plural, timeAgo } from "../../../pages/shared/format
 import { useRequest } from "../../../pages/shared/use-request.ts";
 import { client } from "./client.ts";
 import type { KeyDetails } from "./keys.ts";
+import { Failure } from "./parts.tsx";
 
 const entriesShownMax = 10;
 
@@ -12,8 +13,8 @@ export function Explanation({ namespace, item, digest, members }: KeyDetails): J
   const load = (signal: AbortSignal) => {
     return client.request("GET /v1/explain/{ns}/{key}", { ...target, signal });
   };
-  const { reply, problem } = useRequest(load, [namespace, item.key, digest]);
-  if (problem !== undefined) return <p role="alert">{problem}</p>;
+  const { reply, ...failure } = useRequest(load, [namespace, item.key, digest]);
+  if (failure.problem !== undefined) return <Failure {...failure} />;
   if (reply === undefined) return <p>Loading...</p>;
   return (
     <>

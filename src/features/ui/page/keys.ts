@@ -21,8 +21,6 @@ export type KeyDetails = {
   /** Of the state: a new one means that the key may have changed. */
   readonly digest: string;
   readonly members: ReadonlyMap<string, MemberView>;
-  /** Opens a document of the namespace in the editor. */
-  readonly edit: (name: string) => void;
 };
 
 export type KeyPage = { readonly keys: readonly Key[]; readonly isComplete: boolean };

@@ -111,7 +111,7 @@ function Member({ member, place }: MemberProps): JSX.Element | null {
 
 /** Keeps the end, since names often differ there. */
 function shortName(name: string): string {
-  return name.length <= nameCharsMax ? name : `${name.slice(0, 5)}\u2026${name.slice(-5)}`;
+  return name.length <= nameCharsMax ? name : `${name.slice(0, 6)}\u2026${name.slice(-4)}`;
 }
 
 function detailOf({ self, status, rttMs }: MemberView): string {

@@ -1,5 +1,4 @@
 import type { JSX } from "preact";
-import { statusText } from "../../../core/status-text.ts";
 import { memberName, timeAgo } from "../../../pages/shared/format.ts";
 import type { MemberView } from "../messages.ts";
 
@@ -27,10 +26,10 @@ export function MemberTable({ members }: { readonly members: readonly MemberView
           {sorted.map((member) => (
             <tr key={member.peerId}>
               <th scope="row" title={member.peerId}>
-                {memberName(member)}
+                <bdi>{memberName(member)}</bdi>
               </th>
               <td>
-                <span class={`status ${member.status}`}>{statusText(member, Date.now())}</span>
+                <span class={`status ${member.status}`}>{member.status}</span>
               </td>
               <td class="number">{latencyText(member)}</td>
             </tr>
@@ -41,7 +40,7 @@ export function MemberTable({ members }: { readonly members: readonly MemberView
   );
 }
 
-function latencyText({ self, status, connected, rttMs, lastHeardAt }: MemberView): string {
+export function latencyText({ self, status, connected, rttMs, lastHeardAt }: MemberView): string {
   if (self) return "this node";
   if (rttMs !== null) return `${rttMs} ms`;
   if (connected) return "connected";

@@ -13,6 +13,9 @@ export const emptyNetwork: Network = {
   members: new Map(),
   shares: new Map(),
   services: new Map(),
+  folders: new Map(),
+  otherFolders: new Map(),
+  namespaces: new Map(),
   log: [],
 };
 

@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { plural } from "../../../pages/shared/format.ts";
 import type { ServiceView } from "../messages.ts";
+import { Section } from "./parts.tsx";
 
 export function ServicePanel({
   services,
@@ -8,8 +9,7 @@ export function ServicePanel({
   readonly services: readonly ServiceView[];
 }): JSX.Element {
   return (
-    <section aria-labelledby="services">
-      <h2 id="services">Services</h2>
+    <Section title="Services">
       {services.length === 0 ? (
         <p class="panel">
           No member provides a service yet. Start with <code>coterie service expose --help</code>
@@ -29,6 +29,6 @@ export function ServicePanel({
           ))}
         </ul>
       )}
-    </section>
+    </Section>
   );
 }

@@ -1,0 +1,121 @@
+/** Dialogs that write and delete keys. */
+import { valueTypes } from "../../../api/plain-value.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { linkTo } from "./address.ts";
+import { client } from "./client.ts";
+import {
+  act,
+  ChoiceField,
+  type Fields,
+  type Form,
+  LinesField,
+  openForm,
+  TextField,
+} from "./dialogs.tsx";
+
+export type Target = { readonly ns: string; readonly key: string };
+type Value = { readonly kind: string; readonly text: string };
+
+/** By the type of a key. A set has no route: it is gone with its last element. */
+export const deleteRoutes = {
+  value: "DELETE /v1/kv/{ns}/{key}",
+  "concurrent values": "DELETE /v1/multi/{ns}/{key}",
+  record: "DELETE /v1/record/{ns}/{key}",
+  counter: "DELETE /v1/counter/{ns}/{key}",
+  log: "DELETE /v1/log/{ns}/{key}",
+  doc: "DELETE /v1/doc/{ns}/{key}",
+} as const;
+
+/** As bytes, since parsing JSON would round large numbers. */
+async function readValue(target: Target): Promise<Value | undefined> {
+  try {
+    const { headers, bytes } = await client.requestBytes("GET /v1/kv/{ns}/{key}", target);
+    const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+    return { kind: String(headers["coterie-value-kind"]), text };
+  } catch (error) {
+    if (toCoterieError(error).code === "NOT_FOUND") return undefined;
+    throw error;
+  }
+}
+
+/** Returns a function that writes the form's value. If the key has one that the user has not seen, it refuses once. */
+function createWriter(shown?: Value): (target: Target, fields: Fields) => Promise<string> {
+  let seen = shown?.text;
+  // a text area turns all line ends into \n
+  const lineEnd = shown?.text.includes("\r\n") && !/(?<!\r)\n/.test(shown.text) ? "\r\n" : "\n";
+  return async (target, fields) => {
+    const current = (await readValue(target))?.text;
+    if (current !== undefined && current !== seen) {
+      seen = current;
+      const message = shown ? "the value has changed meanwhile" : "this key exists already";
+      throw new CoterieError("CONFLICT", message, { hint: "save again to overwrite it" });
+    }
+    const type = valueTypes[fields("kind") as "text" | "json"];
+    const body = fields("value").replaceAll(/\r?\n/g, lineEnd);
+    await client.request("PUT /v1/kv/{ns}/{key}", { ...target, type, body });
+    return `Saved ${target.key}.`;
+  };
+}
+
+function valueFields(value?: Value): Form["body"] {
+  return (
+    <>
+      <LinesField label="Value" name="value" value={value?.text} />
+      <ChoiceField
+        label="Type"
+        name="kind"
+        value={value?.kind}
+        choices={[
+          ["text", "Text"],
+          ["json", "JSON"],
+        ]}
+      />
+    </>
+  );
+}
+
+export function createKey(ns: string, prefix: string): void {
+  const write = createWriter();
+  const run = async (fields: Fields): Promise<string> => {
+    const target = { ns: fields("ns").trim(), key: fields("key") };
+    const notice = await write(target, fields);
+    if (target.ns !== ns || !target.key.startsWith(prefix))
+      location.hash = linkTo("keys", { ns: target.ns });
+    return notice;
+  };
+  const body = (
+    <>
+      <TextField label="Key" name="key" value={prefix} />
+      {valueFields()}
+      <TextField label="Namespace" name="ns" value={ns} />
+    </>
+  );
+  openForm({ title: "New key", body, action: { text: "Save", run } });
+}
+
+export function editKey(target: Target): Promise<void> {
+  return act(async (): Promise<Form> => {
+    const value = await readValue(target);
+    if (value?.kind === "bytes") {
+      const hint = "replace it with: coterie kv put";
+      throw new CoterieError("BAD_VALUE", "this value is binary, and cannot be edited as text", {
+        hint,
+      });
+    }
+    const write = createWriter(value);
+    const action = { text: "Save", run: (fields: Fields) => write(target, fields) };
+    return { title: `Edit ${target.key}`, body: valueFields(value), action };
+  });
+}
+
+export function deleteKey(target: Target, type: keyof typeof deleteRoutes): void {
+  const run = async (): Promise<string> => {
+    await client.request(deleteRoutes[type], target);
+    return `Deleted ${target.key}.`;
+  };
+  openForm({
+    title: `Delete ${target.key}?`,
+    body: <p>It is deleted on all members. {type !== "value" && "This cannot be undone."}</p>,
+    action: { text: "Delete", isDestructive: true, run },
+  });
+}

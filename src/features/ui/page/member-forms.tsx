@@ -1,0 +1,158 @@
+/** Dialogs that invite, tag and remove members. They name members by peer id, since names can be equal. */
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { plural } from "../../../pages/shared/format.ts";
+import type { MemberView } from "../messages.ts";
+import { client } from "./client.ts";
+import {
+  CheckField,
+  ChoiceField,
+  type Fields,
+  type Form,
+  LinesField,
+  openForm,
+  TextField,
+} from "./dialogs.tsx";
+import type { Network } from "./network.ts";
+import { Button } from "./parts.tsx";
+
+const hourMs = 3_600_000;
+const tagsLabel = "Tags, one NAME=VALUE on each line";
+
+export const tagTexts = (tags: MemberView["tags"]): string[] =>
+  Object.entries(tags).map((tag) => tag.join("="));
+
+const tagsIn = (fields: Fields): string[] =>
+  fields("tags")
+    .split("\n")
+    .map((line) => line.trim())
+    .filter(Boolean);
+
+export function InviteButton({ network }: { readonly network: Network }): JSX.Element {
+  return <Button text="Invite a machine" act={() => invite(network)} />;
+}
+
+function invite({ folders, otherFolders }: Network): void {
+  const open = [...folders.values(), ...otherFolders.values()].filter(({ isOpen }) => isOpen);
+  const run = async (fields: Fields): Promise<Form> => {
+    const query = {
+      uses: Number(fields("uses")),
+      expiresMs: Number(fields("hours")) * hourMs,
+      admin: fields("admin") !== "",
+      tag: tagsIn(fields),
+    };
+    const { ticket, invitation } = await client.request("POST /v1/invite", { query });
+    return {
+      title: `Ticket for ${plural(invitation.uses, "machine")}`,
+      body: <Ticket ticket={ticket} />,
+    };
+  };
+  const body = (
+    <>
+      <TextField label="Machines that can join" name="uses" value="1" />
+      <ChoiceField
+        label="Expires in"
+        name="hours"
+        value="24"
+        choices={[
+          ["1", "an hour"],
+          ["24", "a day"],
+          ["168", "a week"],
+        ]}
+      />
+      <LinesField label={tagsLabel} name="tags" />
+      <CheckField label="Make them admins" name="admin" />
+      {open.length > 0 && (
+        <p>Every member can join these folders: {open.map(({ name }) => name).join(", ")}.</p>
+      )}
+    </>
+  );
+  openForm({ title: "Invite a machine", body, action: { text: "Create ticket", run } });
+}
+
+function Ticket({ ticket }: { readonly ticket: string }): JSX.Element {
+  const [text, setText] = useState("Copy");
+  const copy = (): Promise<void> =>
+    navigator.clipboard.writeText(ticket).then(
+      () => setText("Copied"),
+      () => setText("Select the ticket to copy it"),
+    );
+  return (
+    <>
+      <p>
+        Run <code>coterie up --join</code> on the other machine, and enter this ticket. Anyone who
+        has it can join, so send it over a private channel. It is shown only once.
+      </p>
+      <textarea
+        aria-label="Ticket"
+        readOnly
+        rows={6}
+        value={ticket}
+        onFocus={(event) => event.currentTarget.select()}
+      />
+      <Button text={text} act={copy} />
+    </>
+  );
+}
+
+export function revokeInvitation(id: string): void {
+  const run = async (): Promise<string> => {
+    await client.request("POST /v1/invitations/revoke", { json: { id } });
+    return "Revoked the invitation.";
+  };
+  openForm({
+    title: `Revoke the invitation ${id.slice(0, 8)}?`,
+    body: <p>Its ticket stops working. Machines that joined with it stay members.</p>,
+    action: { text: "Revoke", isDestructive: true, run },
+  });
+}
+
+export function tagMember({ peerId, name, tags }: MemberView): void {
+  const run = async (fields: Fields): Promise<string> => {
+    await client.request("POST /v1/members/tag", {
+      json: { member: peerId, tags: tagsIn(fields) },
+    });
+    return `Saved the tags of ${name}.`;
+  };
+  const body = (
+    <>
+      <LinesField label={tagsLabel} name="tags" value={tagTexts(tags).join("\n")} />
+      <p>Access rules rely on tags, so a change can give or take access.</p>
+    </>
+  );
+  openForm({ title: `Tags of ${name}`, body, action: { text: "Save", run } });
+}
+
+export function removeMember({ peerId, name, rank }: MemberView): void {
+  const run = async (fields: Fields): Promise<string | Form> => {
+    const json = { member: peerId, void: fields("void") !== "" };
+    const change = await client.request("POST /v1/members/remove", { json });
+    const notes = Object.entries({
+      "Members that it admitted, which stay": change.admitted,
+      "Members that it admitted, which must be readmitted": change.waiting,
+      "Members that learn of it when they connect": change.offline,
+      "Keys that it wrote lately": change.written,
+    }).filter(([, items]) => items.length > 0);
+    const body = notes.map(([text, items]) => <p key={text}>{`${text}: ${items.join(", ")}`}</p>);
+    return notes.length === 0 ? `Removed ${name}.` : { title: `Removed ${name}`, body };
+  };
+  const body = (
+    <>
+      <p>
+        It can no longer connect, but keeps the data that it has.
+        <small>{peerId}</small>
+      </p>
+      {rank !== "member" && (
+        <CheckField
+          label="Its key may be stolen: also void its invitations and grants"
+          name="void"
+        />
+      )}
+    </>
+  );
+  openForm({
+    title: `Remove ${name}?`,
+    body,
+    action: { text: "Remove", isDestructive: true, run },
+  });
+}

@@ -1,0 +1,80 @@
+import type { JSX } from "preact";
+import { statusText } from "../../../core/status-text.ts";
+import { nameOf, shortId } from "../../../pages/shared/format.ts";
+import { useRequest } from "../../../pages/shared/use-request.ts";
+import type { MemberView } from "../messages.ts";
+import type { ViewProps } from "./address.ts";
+import { client } from "./client.ts";
+import {
+  InviteButton,
+  removeMember,
+  revokeInvitation,
+  tagMember,
+  tagTexts,
+} from "./member-forms.tsx";
+import { latencyText } from "./member-table.tsx";
+import { byName } from "./names.ts";
+import { Button, List, Loaded, Row, Section } from "./parts.tsx";
+
+export function MembersView({ network, node, members }: ViewProps): JSX.Element {
+  const invitations = useRequest(
+    (signal) => client.request("GET /v1/invitations", { signal }),
+    [node.digest],
+  );
+  return (
+    <>
+      <Section title="Members" actions={<InviteButton network={network} />}>
+        <List empty="This node has not been admitted yet.">
+          {[...members.values()].toSorted(byName).map((member) => (
+            <MemberRow key={member.peerId} member={member} />
+          ))}
+        </List>
+      </Section>
+      <Section title="Open invitations">
+        <Loaded result={invitations}>
+          {(reply) => (
+            <List empty="There are none.">
+              {reply.invitations.map(({ id, rank, tags, used, uses, expiresAt, invitedBy }) => (
+                <Row
+                  key={id}
+                  title={`${id.slice(0, 8)} by ${nameOf(invitedBy, members)}`}
+                  detail={[
+                    rank,
+                    ...tagTexts(tags),
+                    `${used} of ${uses} used`,
+                    `expires ${new Date(expiresAt).toLocaleString()}`,
+                  ].join(" · ")}
+                >
+                  <Button text="Revoke" of={id.slice(0, 8)} act={() => revokeInvitation(id)} />
+                </Row>
+              ))}
+            </List>
+          )}
+        </Loaded>
+      </Section>
+    </>
+  );
+}
+
+function MemberRow({ member }: { readonly member: MemberView }): JSX.Element {
+  const { name, peerId, rank, tags, self } = member;
+  const facts = [latencyText(member), rank ?? "not admitted"];
+  if (!name.endsWith(shortId(peerId))) facts.push(shortId(peerId));
+  const detail = (
+    <>
+      <span class={`status ${member.status}`}>{statusText(member, Date.now())}</span> ·{" "}
+      {facts.join(" · ")}
+      {tagTexts(tags).map((tag) => (
+        <bdi key={tag} class="type tag">
+          {tag}
+        </bdi>
+      ))}
+    </>
+  );
+  return (
+    <Row title={name} detail={detail}>
+      {!self && <Button text="Remove" of={name} act={() => removeMember(member)} />}
+      <Button text="Tag" of={name} act={() => tagMember(member)} />
+    </Row>
+  );
+}

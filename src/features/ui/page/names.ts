@@ -1,0 +1,32 @@
+import { memberName, shortId } from "../../../pages/shared/format.ts";
+
+type Named = { readonly peerId: string; readonly name: string };
+
+/** Adds the end of the peer id to names that look alike. */
+export function withDistinctNames<Member extends Named>(
+  members: Iterable<Member>,
+): Map<string, Member> {
+  const looks = Map.groupBy(members, ({ name }) => {
+    return name
+      .normalize("NFKC")
+      .replaceAll(/[\s\p{Cf}]/gu, "")
+      .toLowerCase();
+  });
+  const named = [...looks.values()].flatMap((alike) =>
+    alike.map((member): [string, Member] => {
+      const { name, peerId } = member;
+      const shown = alike.length > 1 ? `${name} ${shortId(peerId)}`.trim() : memberName(member);
+      return [peerId, { ...member, name: shown }];
+    }),
+  );
+  return new Map(named);
+}
+
+export function byName(a: Pick<Named, "name">, b: Pick<Named, "name">): number {
+  return a.name.localeCompare(b.name, "en", { numeric: true });
+}
+
+/** Expands `~` as a shell would. */
+export function hostPath(typed: string, home: string): string {
+  return typed.trim().replace(/^~(?=$|[/\\])/, () => home);
+}
