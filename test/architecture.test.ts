@@ -96,6 +96,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   health: ["folders"],
   hooks: ["events", "folders", "health"],
   jobs: ["council", "files"],
+  namespaces: ["services"],
   schedules: ["council"],
 };
 /** Commands that create a node or start its daemon may also import `src/daemon`. */

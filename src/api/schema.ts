@@ -129,9 +129,12 @@ export const PrivateNamespaceSummary = Type.Object(
     creator: Type.String({ description: "name of the member" }),
     access: AccessLevel,
     copy: Type.Union([Type.Literal("filling"), Type.Literal("ready"), Type.Null()], {
-      description: "of this node; null if it has not joined",
+      description: "of this node; null if it has none",
     }),
     readyCopies: Count,
+    copies: Type.Optional(
+      Type.Integer({ description: "how many there should be, if it is sharded" }),
+    ),
     connected: Type.Integer({ minimum: 0, description: "other holders that are connected" }),
     inSync: Type.Integer({ minimum: 0, description: "of those, by the last reconciliation" }),
   },

@@ -89,6 +89,8 @@ export interface ScopeStores {
   list(): readonly { readonly scope: string; readonly generation: number }[];
   /** Creates it if there is none. `origin` changes if the store may be a copy. */
   open(scope: string, generation: number): { readonly store: Store; readonly origin: string };
+  /** Of the disk that has them. */
+  freeBytes?(): number;
   /** Deletes a closed store, or all of the scope. */
   remove(scope: string, generation?: number): Promise<void>;
 }

@@ -11,6 +11,8 @@ const withNeeded = (feature: Feature): Feature[] => [
   feature,
 ];
 
+const isAboutNamespace = ({ path }: Route): boolean => path.includes("{ns}");
+
 /** Starts features in order, each after those that it needs. `stop` stops them in reverse; one that fails to stop does not keep the others from it. */
 export async function startFeatures(
   features: readonly Feature[],
@@ -32,10 +34,28 @@ export async function startFeatures(
       }
     }
   };
+  const interceptors: RunningFeature[] = [];
+  const intercepted = (route: Route): Route => {
+    if (!isAboutNamespace(route)) return route;
+    const handle: Route["handle"] = (request) => {
+      for (const feature of interceptors) {
+        const reply = feature.intercept!(route, request);
+        if (reply !== undefined) return reply;
+      }
+      return route.handle(request);
+    };
+    return { ...route, handle };
+  };
   try {
     for (const feature of new Set(features.flatMap(withNeeded))) {
       const log = context.log.child(feature.name);
-      running.set(feature.name, await feature.start({ ...context, log, daemon }));
+      const started = await feature.start({ ...context, log, daemon });
+      if (started.intercept) interceptors.push(started);
+      const hasData = started.routes?.some(isAboutNamespace) === true;
+      running.set(
+        feature.name,
+        hasData ? { ...started, routes: started.routes!.map(intercepted) } : started,
+      );
     }
   } catch (error) {
     await stop();

@@ -3,7 +3,7 @@
  * daemon starts it with a `FeatureContext`, and everything users see of it is in what `start` returns. Its command-line
  * verbs are in a module of their own, which imports only types from the daemon's side.
  */
-import type { Route } from "../api/route.ts";
+import type { Reply, Route } from "../api/route.ts";
 import type { Config, LoadedConfig } from "../config/config.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
@@ -33,6 +33,8 @@ export type RunningFeature<Api = unknown> = {
   readonly api?: Api;
   /** Its part of the control API. */
   readonly routes?: readonly Route[];
+  /** Sees each request for a route with `{ns}`, of any feature, and may answer it instead. `route` is the original. */
+  intercept?(route: Route, request: Parameters<Route["handle"]>[0]): Promise<Reply> | undefined;
   /** Its section of `coterie status`: JSON, small, and cheap to compute. */
   status?(): unknown;
   /** Its measurements in `GET /v1/metrics`: few, and cheap to compute. */

@@ -81,3 +81,25 @@ export function notReady(
     hint: `read what it has with -n ${quote(`${name}.old-${current.generation}`)}; ${next}`,
   });
 }
+
+/** `failures` say why each holder that was asked did not answer. */
+export function noHolder(
+  context: NodeContext,
+  policy: Policy,
+  failures: readonly string[],
+): CoterieError {
+  const name = `@${policy.genesis.name}`;
+  const holders = policy.holders().filter((peer) => policy.isReadyWriter(peer));
+  const why = failures.length === 0 ? "" : ` (${failures.join("; ")})`;
+  const names = holders.map((peer) => memberName(context, peer)).join(", ");
+  return new CoterieError(
+    "UNREACHABLE",
+    `no member with a complete copy of ${name} is in reach${why}`,
+    {
+      hint:
+        holders.length > 0
+          ? `start or reconnect one of these: ${names}`
+          : `see what is left with: coterie namespace show ${quote(name)}`,
+    },
+  );
+}

@@ -81,17 +81,53 @@ export const hasName = ({ id, genesis }: Policy, { name, idStart = "" }: Private
   genesis.name === name && id.startsWith(idStart);
 
 /**
- * Only `create` and `join` bind a name, or any member could create a namespace of that name and collect the writes. Throws
- * `BAD_NAMESPACE`: clients take `NOT_FOUND` for a missing key.
+ * Only `create` and `join` bind a name, or any member could create a namespace of that name and collect the writes. An admin's sharded
+ * namespace needs neither. Throws `CONFLICT` if admins have made several of one name.
  */
-export function findHeld({ node: { scopes } }: ResolverContext, name: PrivateName) {
-  for (const held of scopes.held()) {
-    const policy = scopes.policies.get(held.id);
-    if (policy !== undefined && hasName(policy, name)) return { held, policy };
-  }
+export function findBound(
+  { node: { scopes } }: ResolverContext,
+  name: PrivateName,
+): Policy | undefined {
+  const named = scopes.policies.all().filter((policy) => hasName(policy, name));
+  const endorsed = named.filter(({ sharding, copies }) => sharding?.isEndorsed && copies.size > 0);
+  const meant = named.find((policy) => scopes.hasJoined(policy));
+  if (meant !== undefined || endorsed.length < 2) return meant ?? endorsed[0];
+  throw new CoterieError(
+    "CONFLICT",
+    `${endorsed.length} sharded namespaces are named @${name.name}`,
+    {
+      hint: `choose one with: coterie namespace join ${quote(`@${name.name}`)}`,
+    },
+  );
+}
+
+/** False if the requests for a sharded namespace go to another member. */
+export function answersHere({ node: { scopes } }: ResolverContext, { id }: Policy): boolean {
+  const held = scopes.get(id);
+  return held?.access === "write" && held.current.isReady && !held.sync.isLeaving;
+}
+
+/** Throws `BAD_NAMESPACE`, since clients take `NOT_FOUND` for a missing key; or `UNREACHABLE` if other members keep it. */
+export function findHeld(context: ResolverContext, name: PrivateName) {
+  const { scopes } = context.node;
+  const named = scopes.policies.all().filter((policy) => hasName(policy, name));
+  // a copy stays here after the name is no longer bound
+  const isLeftOver = ({ id }: Policy): boolean =>
+    name.idStart !== undefined && scopes.get(id) !== undefined;
+  const policy = findBound(context, name) ?? named.find(isLeftOver);
+  const held = policy && scopes.get(policy.id);
+  if (policy !== undefined && held !== undefined) return { held, policy };
+  if (named.length === 0) throw noSuchNamespace(name, "BAD_NAMESPACE");
   const shown = `@${name.name}`;
-  const exists = scopes.policies.all().some((policy) => hasName(policy, name));
-  if (!exists) throw noSuchNamespace(name, "BAD_NAMESPACE");
+  if (policy !== undefined) {
+    throw new CoterieError(
+      "UNREACHABLE",
+      `this needs a copy of ${shown}, which other members keep`,
+      {
+        hint: `keep one here too with: coterie namespace join ${quote(shown)} --keep`,
+      },
+    );
+  }
   throw new CoterieError("BAD_NAMESPACE", `this node has not joined ${shown}`, {
     hint: `run: coterie namespace join ${quote(shown)}`,
   });

@@ -118,6 +118,10 @@ export class MemberList {
     return peer === this.#self ? "alive" : (this.#statuses.get(peer) ?? "suspect");
   }
 
+  isDown(peer: PeerId): boolean {
+    return ["failed", "offline"].includes(this.status(peer));
+  }
+
   metadata(peer: PeerId): MemberMetadata | undefined {
     return this.#metadata.get(peer);
   }

@@ -26,10 +26,22 @@ export type Push = {
   readonly bundle: Uint8Array;
 };
 
-/** `denial` answers a greeting. Policies differ for a while, so it is no fault of either side. */
-export type ScopeFrame = Greeting | Push | { readonly kind: "denial" };
+/** Asks for a receipt, see receipts.ts. */
+export type Handover = {
+  readonly kind: "handover";
+  readonly scope: ScopeId;
+  readonly bundle: Uint8Array | undefined;
+};
 
-const kinds = ["greeting", "denial", "push"] as const;
+/** `denial` answers a greeting or a handover. Policies differ for a while, so it is no fault of either side. */
+export type ScopeFrame =
+  | Greeting
+  | Push
+  | Handover
+  | { readonly kind: "denial" }
+  | { readonly kind: "receipt" };
+
+const kinds = ["greeting", "denial", "push", "handover", "receipt"] as const;
 const tagChars = 8;
 
 /** If two are equal, reconciliation delivers the batch. */
@@ -37,8 +49,9 @@ export const tagOf = (peer: PeerId): string => peer.slice(-tagChars);
 
 export function encodeScopeFrame(frame: ScopeFrame): Uint8Array {
   const out = new BinaryWriter().u8(kinds.indexOf(frame.kind) + 1);
-  if (frame.kind === "denial") return out.finish();
+  if (frame.kind === "denial" || frame.kind === "receipt") return out.finish();
   out.bytes(fromHex(frame.scope));
+  if (frame.kind === "handover") return out.bytes(frame.bundle ?? new Uint8Array(0)).finish();
   if (frame.kind === "push") {
     const informed = frame.informed.slice(-scopeLimits.informedMax);
     return out.prefixedText(informed.join("")).bytes(frame.bundle).finish();
@@ -51,8 +64,15 @@ export function encodeScopeFrame(frame: ScopeFrame): Uint8Array {
 export function decodeScopeFrame(bytes: Uint8Array): ScopeFrame {
   const reader = new BinaryReader(bytes);
   const kind = kinds[reader.u8() - 1] ?? badFormat("an unknown frame");
-  if (kind === "denial") return { kind };
+  if (kind === "denial" || kind === "receipt") return { kind };
   const scope = toHex(reader.bytes(hashBytes));
+  if (kind === "handover") {
+    return {
+      kind,
+      scope,
+      bundle: reader.remaining > 0 ? reader.bytes(reader.remaining) : undefined,
+    };
+  }
   if (kind === "push") {
     const tags = String.fromCharCode(...reader.prefixed(scopeLimits.informedMax * tagChars));
     if (!/^(?:\w{8})*$/.test(tags)) badFormat("invalid tags of peers");

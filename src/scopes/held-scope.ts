@@ -1,9 +1,10 @@
 /**
  * A scope that this node holds. Its stores are numbered; the latest one replicates, and the latest ready one answers requests. They
  * differ while a reader refills: it has entries that the writers refuse, and so starts over in a new store. Earlier stores are set
- * aside for export, and only `purge` deletes one.
+ * aside for export, and only `purge` deletes one. A copy of a sharded scope also goes after `handOff`.
  */
 import { CoterieError } from "../core/errors.ts";
+import type { PeerId } from "../core/ports.ts";
 import { stateHash } from "../state/fingerprints.ts";
 import type { Replication } from "../state/local-writes.ts";
 import type { State } from "../state/state.ts";
@@ -21,6 +22,13 @@ export type ServedCopy = {
   readonly node: Replication;
   readonly ended: AbortSignal;
 };
+
+const writingPollMs = 10;
+
+const copyMoved = (): CoterieError =>
+  new CoterieError("BAD_CURSOR", "the namespace is moving to another member", {
+    hint: "watch from the start with cursor 0",
+  });
 
 export class HeldScope {
   readonly id: ScopeId;
@@ -69,7 +77,10 @@ export class HeldScope {
         throw new CoterieError("OVERLOADED", message, { hint: "try again" });
       }
       this.#writing++;
-      return this.#sync.writes.write(...request).finally(() => this.#writing--);
+      const sync = this.#sync;
+      const stamp = await sync.writes.write(...request).finally(() => this.#writing--);
+      await sync.untilConfirmed();
+      return stamp;
     };
     const node = { write, onChange: copy.onChange.bind(copy) };
     return { state: copy.state, node, ended: this.#serving.signal };
@@ -118,6 +129,31 @@ export class HeldScope {
       return isSpare;
     } finally {
       sync.isLeaving = isSpare;
+    }
+  }
+
+  /**
+   * Resolves with true if each of the peers has given a receipt for all of this copy. It takes no more entries then, and has to be
+   * deleted. Otherwise it is ready again, and the receipts no longer count.
+   */
+  async handOff(peers: readonly PeerId[]): Promise<boolean> {
+    const { clock, id: scope, streams } = this.#deps;
+    const sync = this.#sync;
+    const isConnected = peers.every((peer) => sync.neighbours.includes(peer));
+    if (sync.isLeaving || this.#copies.size > 1 || !isConnected) return false;
+    let isSpare = false;
+    try {
+      sync.leave();
+      this.#endStreams(copyMoved());
+      while (this.#writing > 0) await clock.sleep(writingPollMs);
+      sync.copy.isFrozen = true;
+      const handover = { kind: "handover", scope, bundle: undefined } as const;
+      const asked = peers.map((peer) => streams.askReceipt(peer, handover, scopeLimits.handoffMs));
+      isSpare = (await Promise.all(asked)).every(Boolean);
+      return isSpare;
+    } finally {
+      sync.isLeaving = sync.copy.isFrozen = isSpare;
+      if (!isSpare) sync.reconcile();
     }
   }
 

@@ -21,4 +21,18 @@ export const scopeLimits = {
   pushQueueBytesMax: 1 * MiB,
   /** Peers that a push names as having it already. */
   informedMax: 256,
+
+  copiesMax: 16,
+  /** For how long a holder of a sharded scope may be down before another takes its place, unless the scope says otherwise. */
+  replaceAfterMs: 3_600_000,
+  /** With less free disk space, a node takes no more copies, and checks again at this interval. */
+  roomBytesMin: 256 * MiB,
+  roomCheckMs: 60_000,
+  /** Copies that one node hands over at a time, and how long each waits for its receipts before it starts over. */
+  handoffsMax: 4,
+  handoffMs: 30_000,
+  /** How long a write waits for a second holder, besides two round trips. */
+  secondHolderMs: 2_000,
+  /** Receipts asked of one peer at a time. */
+  receiptsPerPeerMax: 8,
 } as const;

@@ -13,6 +13,7 @@ import type { Roster } from "../trust/roster.ts";
 import { ranks } from "../trust/statement.ts";
 import { type Genesis, genesisOf, isScopeId, type ScopeId } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
+import { offerScope } from "./placement.ts";
 import { Policy, type PolicyRegister } from "./policy.ts";
 
 type PoliciesDeps = {
@@ -77,6 +78,15 @@ export class Policies {
     const registers = items.flatMap((item) => parseRegister(item) ?? []);
     this.#registers.set(author, registers);
     return registers;
+  }
+
+  /** One of a member's offer, whose id sorts first. */
+  offerRegister(author: PeerId, name: string): PolicyRegister["fields"] | undefined {
+    for (const register of this.registersOf(author)) {
+      if (register.scope !== offerScope) break;
+      if (register.name === name) return register.fields;
+    }
+    return undefined;
   }
 
   /** Atomic if they fit in a batch. Rejects with `OVERLOADED` if others would ignore a register of this member. */

@@ -15,6 +15,7 @@ import type { Roster } from "../trust/roster.ts";
 import { ranks } from "../trust/statement.ts";
 import type { Genesis, ScopeId } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
+import { byRendezvous } from "./placement.ts";
 
 /** In ascending order. */
 export const accessLevels = ["none", "read", "write"] as const;
@@ -35,6 +36,13 @@ export const rulePrefix = "rules/";
 /** What a holder says about its copy. `store` is the id of its store. */
 export type CopyRecord = { readonly isReady: boolean; readonly store: string };
 
+/** `isEndorsed`: an admin has set it. Admins can read every scope anyway, so members use and keep this one without joining. */
+export type Sharding = {
+  readonly copies: number;
+  readonly replaceAfterMs: number;
+  readonly isEndorsed: boolean;
+};
+
 export type PolicyRule = { readonly rule: AllowRule; readonly access: Access };
 
 export class Policy {
@@ -43,10 +51,13 @@ export class Policy {
   /** By their text. */
   readonly rules = new Map<string, PolicyRule>();
   readonly copies = new Map<PeerId, CopyRecord>();
+  /** The members that have joined a sharded scope, which does not mean that they hold it. */
+  readonly joined = new Map<PeerId, { readonly keepsCopy: boolean }>();
   /** The rules and settings that are in force, by name. */
   readonly inForce = new Map<string, PolicyRegister>();
   readonly #roster: Roster;
   #writersHash: string | undefined;
+  #rankedWriters: readonly PeerId[] | undefined;
 
   /** `everAdmins`: all that were ever granted the rank of an admin or owner. */
   constructor(
@@ -62,7 +73,9 @@ export class Policy {
     for (const register of registers.toSorted((a, b) => this.#compare(a, b))) {
       const { author, name, fields } = register;
       if (name === "copy") this.#setCopy(author, fields);
-      else if (this.isManager(author)) {
+      else if (name === "joined") {
+        if (fields["on"] === true) this.joined.set(author, { keepsCopy: fields["keep"] === true });
+      } else if (this.isManager(author)) {
         this.inForce.set(name, register);
         if (name.startsWith(rulePrefix)) this.#setRule(ruleOf(name), fields["access"]);
       } else if (author === genesis.creator || everAdmins.has(author)) {
@@ -114,6 +127,30 @@ export class Policy {
   get quotaBytes(): number {
     const bytes = this.inForce.get("quota")?.fields["bytes"];
     return typeof bytes === "number" && bytes > 0 ? bytes : scopeLimits.quotaBytes;
+  }
+
+  /** Undefined if all that join keep a copy. */
+  get sharding(): Sharding | undefined {
+    const register = this.inForce.get("copies");
+    const { count, replaceAfterMs: waitMs } = register?.fields ?? {};
+    if (typeof count !== "number" || !Number.isInteger(count) || count < 1) return undefined;
+    if (this.inForce.has("folder")) return undefined;
+    return {
+      copies: Math.min(count, scopeLimits.copiesMax),
+      replaceAfterMs:
+        typeof waitMs === "number" && waitMs > 0 ? waitMs : scopeLimits.replaceAfterMs,
+      isEndorsed: this.#roster.hasRank(register!.author, ranks.admin),
+    };
+  }
+
+  /** The writers that may be chosen to keep a sharded scope, the best first. */
+  get rankedWriters(): readonly PeerId[] {
+    const { sharding } = this;
+    if (sharding === undefined) return [];
+    const takesPart = (peer: PeerId): boolean =>
+      (sharding.isEndorsed || this.joined.has(peer) || this.copies.has(peer)) &&
+      this.accessOf(peer) === "write";
+    return (this.#rankedWriters ??= byRendezvous(this.id, this.members().filter(takesPart)));
   }
 
   /** True if a manager has declared this store of a holder complete. A later store of that holder is not. */

@@ -38,6 +38,8 @@ export class ScopeCopy {
   readonly state: State;
   /** Names the store in `sys`. */
   readonly storeText: string;
+  /** While it is set, the copy takes no entries from others. */
+  isFrozen = false;
   readonly #deps: ScopeCopyDeps;
   readonly #listeners = new Set<ChangeListener>();
   #isReady: boolean;
@@ -61,7 +63,9 @@ export class ScopeCopy {
         isQuotaShared: true,
         // a sender that may write could write the same itself
         accepts: ({ namespace, author }, from) =>
-          namespace === scopeNamespace && (mayWrite(from) || mayWrite(peerIdOf(author))),
+          !this.isFrozen &&
+          namespace === scopeNamespace &&
+          (mayWrite(from) || mayWrite(peerIdOf(author))),
       });
       if (deps.historyLimits) this.state.keepHistory(deps.historyLimits, deps.clock.wallMs());
     } catch (error) {

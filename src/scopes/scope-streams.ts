@@ -1,14 +1,21 @@
-/** The streams of all scopes: one for each session, which begins with two greetings, and one for the pushes to each peer. */
+/** The streams of all scopes: one for each session, which begins with two greetings, one for each receipt, and one for the pushes to each peer. */
 import { badFormat } from "../core/codec.ts";
-import { createYielder } from "../core/concurrency.ts";
+import { createYielder, raceSignal } from "../core/concurrency.ts";
 import { CoterieError, isProtocolError, toCoterieError } from "../core/errors.ts";
 import type { PenaltyReason } from "../core/peer-penalties.ts";
 import type { Clock, FrameChannel, Log, Net, PeerId } from "../core/ports.ts";
 import { Semaphore } from "../core/semaphore.ts";
-import { decodeScopeFrame, encodeScopeFrame, type Greeting, type Push } from "./frames.ts";
+import {
+  decodeScopeFrame,
+  encodeScopeFrame,
+  type Greeting,
+  type Handover,
+  type Push,
+} from "./frames.ts";
 import type { ScopeId } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
 import { PushQueue, type PushSource } from "./push-queue.ts";
+import type { Receipts } from "./receipts.ts";
 import { type ChannelScope, ScopeChannel } from "./scope-channel.ts";
 
 /** A scope that this node replicates. */
@@ -16,6 +23,7 @@ export type StreamEndpoint = ChannelScope & {
   greeting(): Greeting;
   onSession(channel: ScopeChannel): void;
   onPush(push: Push, from: PeerId): Promise<void>;
+  readonly receipts: Pick<Receipts, "give">;
 };
 
 type ScopeStreamsDeps = {
@@ -26,7 +34,11 @@ type ScopeStreamsDeps = {
   readonly penalize: (peer: PeerId, reason: PenaltyReason) => void;
 };
 
-type PeerStreams = { readonly sessions: Semaphore; readonly pushes: PushQueue };
+type PeerStreams = {
+  readonly sessions: Semaphore;
+  readonly receipts: Semaphore;
+  readonly pushes: PushQueue;
+};
 
 export class ScopeStreams {
   readonly #deps: ScopeStreamsDeps;
@@ -65,9 +77,38 @@ export class ScopeStreams {
     return promise;
   }
 
+  /** Resolves with true if the peer gives a receipt in time. */
+  async askReceipt(peer: PeerId, handover: Handover, withinMs: number): Promise<boolean> {
+    const { clock, log, net } = this.#deps;
+    const late = new AbortController();
+    const cancel = clock.after(withinMs, () =>
+      late.abort(new CoterieError("TIMEOUT", "no receipt in time")),
+    );
+    const ask = async (): Promise<boolean> => {
+      const stream = await net.openScope(peer, late.signal);
+      try {
+        await raceSignal(stream.send(encodeScopeFrame(handover)), late.signal);
+        const { first } = await raceSignal(this.#readFirst(stream, withinMs), late.signal);
+        void stream.close().catch(() => undefined); // the answer is here
+        return first.kind === "receipt";
+      } catch (error) {
+        throw this.#fail(stream, error);
+      }
+    };
+    try {
+      return await this.#streamsOf(peer).receipts.run(ask, late.signal);
+    } catch (error) {
+      log.debug("got no receipt", { peer, reason: toCoterieError(error).message });
+      return false;
+    } finally {
+      cancel();
+    }
+  }
+
   #streamsOf(peer: PeerId): PeerStreams {
     const streams = this.#peers.get(peer) ?? {
       sessions: new Semaphore(scopeLimits.sessionsPerPeerMax),
+      receipts: new Semaphore(scopeLimits.receiptsPerPeerMax),
       pushes: new PushQueue(peer, this.#deps),
     };
     this.#peers.set(peer, streams);
@@ -92,6 +133,7 @@ export class ScopeStreams {
     try {
       const { first, rest } = await this.#readFirst(stream);
       if (first.kind === "greeting") return await this.#answer(stream, rest, first);
+      if (first.kind === "handover") return await this.#giveReceipt(stream, first);
       await this.#onPush(first, stream.peer);
       const breathe = createYielder(this.#deps.clock); // buffered frames come without a turn between them
       for await (const bytes of rest) {
@@ -114,14 +156,20 @@ export class ScopeStreams {
     return scope.onSession(new ScopeChannel(stream, rest, theirs, scope));
   }
 
+  async #giveReceipt(stream: FrameChannel, { scope, bundle }: Handover): Promise<void> {
+    const isGiven = await this.#deps.endpointOf(scope)?.receipts.give(stream.peer, bundle);
+    await stream.send(encodeScopeFrame({ kind: isGiven === true ? "receipt" : "denial" }));
+    await stream.close();
+  }
+
   async #onPush(frame: ReturnType<typeof decodeScopeFrame>, from: PeerId): Promise<void> {
     if (frame.kind !== "push") badFormat("not a push");
     await this.#deps.endpointOf(frame.scope)?.onPush(frame, from);
   }
 
-  async #readFirst(stream: FrameChannel) {
+  async #readFirst(stream: FrameChannel, withinMs: number = scopeLimits.greetingMs) {
     const late = (): void => stream.abort(new CoterieError("TIMEOUT", "no greeting in time"));
-    const cancel = this.#deps.clock.after(scopeLimits.greetingMs, late);
+    const cancel = this.#deps.clock.after(withinMs, late);
     const frames = stream.frames[Symbol.asyncIterator]();
     const first = await frames.next().finally(cancel);
     if (first.done === true) throw new CoterieError("UNREACHABLE", "the peer closed the stream");

@@ -16,6 +16,7 @@ import type { ScopeId } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
 import type { Policy } from "./policy.ts";
 import type { PushSource } from "./push-queue.ts";
+import { Receipts } from "./receipts.ts";
 import type { ScopeChannel } from "./scope-channel.ts";
 import type { ScopeCopy } from "./scope-copy.ts";
 import type { ScopeStreams, StreamEndpoint } from "./scope-streams.ts";
@@ -25,7 +26,7 @@ export type ScopeSyncDeps = {
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
-  readonly net: Pick<Net, "self" | "connected">;
+  readonly net: Pick<Net, "self" | "connected" | "roundTripMs">;
   readonly streams: ScopeStreams;
   readonly verifyInPool?: AsyncVerifier;
   readonly id: ScopeId;
@@ -42,6 +43,8 @@ export type ScopeSyncDeps = {
 
 /** After a session that could not cover everything. */
 const retryMs = 5_000;
+/** Holders that one write waits for, one after the other. */
+const secondHoldersMax = 3;
 
 /** A batch that a ready writer did not take from this reader, and how often in a row. */
 type Strikes = { readonly orphan: string; readonly count: number };
@@ -51,6 +54,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
   readonly writes: LocalWrites;
   readonly clocks: ClockCorrection;
   readonly runner: SyncRunner;
+  readonly receipts: Receipts;
   /** True once it has fetched all that a ready writer had. Readers do not count: they cannot pass on a former writer's entries. */
   isFilled = false;
   /** When the last session began that ended with the same entries as a ready writer. */
@@ -65,6 +69,8 @@ export class ScopeSync implements StreamEndpoint, PushSource {
   readonly #newcomers = new Set<PeerId>();
   readonly #strikes = new Map<PeerId, Strikes>();
   readonly #retries = new Map<PeerId, () => void>();
+  /** Batches of a sharded scope that wait for the receipt of a second holder. */
+  readonly #unconfirmed = new Set<Promise<unknown>>();
   #isStopped = false;
   #acceptSession!: (channel: ScopeChannel) => void;
 
@@ -107,6 +113,16 @@ export class ScopeSync implements StreamEndpoint, PushSource {
       onClockOffset: (...reading) => void this.clocks.record(...reading),
       onSessionEnded: (report, channel) => this.#onSessionEnded(report, channel as ScopeChannel),
     });
+    this.receipts = new Receipts({
+      clock: deps.clock,
+      mayGive: (peer) => {
+        const stays = copy.isReady && !this.isLeaving && !this.#isStopped;
+        return stays && this.mayWrite(peer) && this.mayWrite(net.self);
+      },
+      ingest: (bundle, from) => this.#ingest(bundle, from, this.neighbours.map(tagOf)),
+      syncWith: (peer) => this.syncSoon(peer, 0),
+      flushed: () => store.flushed(),
+    });
     this.runner.start();
     for (const [peer, offsetMs] of deps.clockOffsets()) this.clocks.record(peer, offsetMs);
   }
@@ -116,6 +132,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     this.writes.stop();
     this.clocks.stop();
     this.runner.stop();
+    this.receipts.stop();
     this.#neighbours.clear();
     for (const cancel of this.#retries.values()) cancel();
   }
@@ -195,17 +212,31 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     this.#acceptSession(channel);
   }
 
-  async onPush(push: Push, from: PeerId): Promise<void> {
+  async onPush({ bundle, informed }: Push, from: PeerId): Promise<void> {
+    await this.#ingest(bundle, from, informed);
+  }
+
+  /** Resolves when the writes so far are on a second holder's disk, or none has answered in time. */
+  async untilConfirmed(): Promise<void> {
+    await Promise.all(this.#unconfirmed);
+  }
+
+  /** Resolves with true if this copy has all of it now. */
+  async #ingest(bundle: Uint8Array, from: PeerId, informed: readonly string[]): Promise<boolean> {
     const { clock, penalize } = this.#deps;
     const congestion = this.copy.store.congestion?.();
     if (congestion !== undefined) await congestion;
-    if (!this.maySendTo(from)) return;
-    if (!this.clocks.isReady) return this.syncSoon(from);
-    const [result] = this.#replica.ingestAll([push.bundle], from, clock.wallMs());
+    if (!this.maySendTo(from)) return false;
+    if (!this.clocks.isReady) {
+      this.syncSoon(from);
+      return false;
+    }
+    const [result] = this.#replica.ingestAll([bundle], from, clock.wallMs());
     const { applied, refused, quarantined, invalid, reason = "" } = result!;
     if (invalid) penalize(from, { code: "BAD_FORMAT", reason });
     else if (refused + quarantined > 0) this.syncSoon(from);
-    else if (applied > 0) this.#push(push.bundle, [...push.informed, tagOf(from)]);
+    else if (applied > 0) this.#push(bundle, [...informed, tagOf(from)]);
+    return !invalid && refused + quarantined === 0;
   }
 
   /** Opens a session with the neighbour soon. */
@@ -223,8 +254,30 @@ export class ScopeSync implements StreamEndpoint, PushSource {
   }
 
   #publish(batch: LocalBatch): void {
-    if (this.clocks.isReady) this.#push(batch.bundle, []);
+    if (this.clocks.isReady) this.#push(batch.bundle, this.#confirm(batch.bundle));
     else if (batch.bundle.length <= scopeLimits.pushBytesMax) this.clocks.hold(batch);
+  }
+
+  /** Asks the other holders of a sharded scope in turn, until one has flushed the batch. Returns the tag of the first. */
+  #confirm(whole: Uint8Array): string[] {
+    const { id: scope, net, policy, streams } = this.#deps;
+    if (policy()?.sharding === undefined) return [];
+    const isLarge = whole.length > scopeLimits.pushBytesMax;
+    const handover = { kind: "handover", scope, bundle: isLarge ? undefined : whole } as const;
+    const peers = this.neighbours.filter((peer) => policy()!.isReadyWriter(peer));
+    const askInTurn = async (): Promise<void> => {
+      for (const peer of peers.slice(0, secondHoldersMax)) {
+        const withinMs = scopeLimits.secondHolderMs + 2 * net.roundTripMs(peer);
+        if (!this.maySendTo(peer)) continue;
+        if (await streams.askReceipt(peer, handover, withinMs)) return;
+        this.syncSoon(peer);
+      }
+    };
+    const confirmed: Promise<unknown> = askInTurn().finally(() =>
+      this.#unconfirmed.delete(confirmed),
+    );
+    this.#unconfirmed.add(confirmed);
+    return peers.slice(0, 1).map(tagOf);
   }
 
   #push(bundle: Uint8Array, informed: readonly string[]): void {
@@ -253,14 +306,17 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     const isWhole = newestMs < coveredMs;
     if (!isWhole) this.syncSoon(peer);
     if (equal) this.#strikes.delete(peer);
+    // the peer withholds what this node refuses for its quota
+    const hasAll =
+      isWhole && (equal || (complete && this.copy.state.quota.refusals().length === 0));
+    if (hasAll) this.receipts.onComplete(peer, clock.monotonicMs() - report.durationMs);
+    if (this.receipts.isAwaited(peer)) this.syncSoon(peer);
     if (!isReady || !this.mayWrite(peer)) return;
     const { orphan } = channel;
     const isAllCovered = isWhole && timestampMs(this.copy.state.clock.last) < coveredMs;
     if (equal && isAllCovered) this.equalToWriterMs = clock.monotonicMs() - report.durationMs;
     if (!this.copy.isReady) {
-      // the peer withholds what this node refuses for its quota
-      const hasAll = equal || (complete && this.copy.state.quota.refusals().length === 0);
-      this.isFilled ||= isWhole && hasAll;
+      this.isFilled ||= hasAll;
       if (!this.isFilled) this.syncSoon(peer);
     } else if (!equal && orphan !== undefined && !this.mayWrite(net.self)) {
       const count = this.#strikes.get(peer)?.orphan === orphan ? 2 : 1;

@@ -13,6 +13,7 @@ import { CopyAnnouncer } from "./copy-announcer.ts";
 import { genesisOf, type ScopeId, scopeIdOf } from "./genesis.ts";
 import { HeldScope, type HeldScopeDeps } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
+import { Placer } from "./placer.ts";
 import { Policies, type PolicyWrite } from "./policies.ts";
 import type { Policy } from "./policy.ts";
 import { ringPeers } from "./ring.ts";
@@ -33,9 +34,15 @@ export type ScopesDeps = Omit<HeldScopeDeps, OfOneScope> & {
 /** After an error of a store. */
 const retryMs = 1_000;
 
+const joinedRegister = (keep: boolean): Omit<PolicyWrite, "scope"> => ({
+  name: "joined",
+  fields: { on: true, keep },
+});
+
 export class Scopes {
   readonly self: PeerId;
   readonly policies: Policies;
+  readonly placer: Placer;
   readonly #deps: ScopesDeps;
   readonly #streams: ScopeStreams;
   readonly #announcer: CopyAnnouncer;
@@ -53,13 +60,27 @@ export class Scopes {
     const self = (this.self = deps.net.self);
     const policies = (this.policies = new Policies({ ...deps, self, onChange }));
     this.#announcer = new CopyAnnouncer({ ...deps, self, policies, held: () => this.held() });
+    this.placer = new Placer({
+      ...deps,
+      self,
+      policies,
+      held: this.#held,
+      take: (policy) => this.#take(policy),
+      drop: (id) => this.purge(id),
+    });
     this.#streams = new ScopeStreams({ ...deps, endpointOf: (id) => this.#held.get(id)?.sync });
   }
 
   /** Throws errors of the stores. */
   start(): void {
     const { stores, members } = this.#deps;
-    this.#stops = [this.policies.start(), members.onChange(() => this.#updateSoon())];
+    this.#stops = [
+      this.policies.start(),
+      members.onChange((peers) => {
+        this.placer.onMembers(peers);
+        this.#updateSoon();
+      }),
+    ];
     this.#streams.start();
     for (const [id, found] of Map.groupBy(stores.list(), ({ scope }) => scope)) {
       const generations = found.map(({ generation }) => generation);
@@ -72,6 +93,7 @@ export class Scopes {
     for (const stop of this.#stops.splice(0)) stop();
     this.#cancelUpdate?.();
     this.#announcer.stop();
+    this.placer.stop();
     for (const { sync } of this.#held.values()) sync.stop();
     this.#streams.stop();
   }
@@ -90,6 +112,16 @@ export class Scopes {
 
   get(id: ScopeId): HeldScope | undefined {
     return this.#held.get(id);
+  }
+
+  /** True if this node's user has bound the scope's name, by `create` or `join`. */
+  hasJoined({ id, joined, sharding }: Policy): boolean {
+    return sharding === undefined ? this.#held.has(id) : joined.has(this.self);
+  }
+
+  /** Unbinds the name of a sharded scope. */
+  unjoin({ id }: Policy): Promise<void> {
+    return this.policies.write([{ scope: id, name: "joined", fields: { on: false } }]);
   }
 
   onPeer(peer: PeerId, up: boolean): void {
@@ -119,6 +151,7 @@ export class Scopes {
       const registers = [
         { name: "genesis", fields: genesis },
         { name: "copy", fields: copy.record },
+        ...(settings.some((each) => each.name === "copies") ? [joinedRegister(false)] : []),
         ...settings,
       ];
       await this.policies.write(registers.map((each) => ({ ...each, scope })));
@@ -129,8 +162,12 @@ export class Scopes {
     return this.policies.get(scope)!;
   }
 
-  /** Starts to fill a copy. */
-  async join({ id, genesis }: Policy): Promise<void> {
+  /** Starts to fill a copy. Of a sharded scope, it only binds the name, unless this node is chosen or `keepsCopy`. */
+  async join({ id, genesis, sharding }: Policy, keepsCopy = false): Promise<void> {
+    if (sharding !== undefined) {
+      this.#checkName(id, genesis.name);
+      return this.policies.write([{ scope: id, ...joinedRegister(keepsCopy) }]);
+    }
     if (this.#held.has(id)) return;
     const { copy } = this.#add(id, genesis.name).sync;
     this.policies.remember(id, genesis);
@@ -166,12 +203,25 @@ export class Scopes {
   }
 
   /** A name means one scope on a node, so that no other can collect its writes. */
+  #checkName(id: ScopeId, name: string): void {
+    const isOther = (policy: Policy): boolean => policy.id !== id && policy.genesis.name === name;
+    if (!this.policies.all().some((policy) => isOther(policy) && this.hasJoined(policy))) return;
+    throw new CoterieError("CONFLICT", `this node already has a private namespace @${name}`, {
+      hint: `see it with: coterie namespace show @${name}`,
+    });
+  }
+
+  /** For the placer. It binds no name. */
+  #take({ id, genesis }: Policy): void {
+    if (this.#purging.has(id)) return;
+    this.#hold(id, [1]);
+    this.policies.remember(id, genesis);
+    this.#deps.metrics.count("scopes.taken");
+    this.#updateSoon();
+  }
+
   #add(id: ScopeId, name: string): HeldScope {
-    if (this.held().some((held) => this.policies.get(held.id)?.genesis.name === name)) {
-      throw new CoterieError("CONFLICT", `this node already has a private namespace @${name}`, {
-        hint: `see it with: coterie namespace show @${name}`,
-      });
-    }
+    this.#checkName(id, name);
     if (this.#purging.has(id)) {
       throw new CoterieError("OVERLOADED", `@${name} is being purged`, { hint: "try again" });
     }
@@ -202,6 +252,7 @@ export class Scopes {
 
   #updateSoon(delayMs = 0): void {
     if (this.#stops.length === 0) return;
+    this.placer.updateSoon();
     if (this.#held.size === 0 && this.#ring === "") return void this.#announcer.update();
     this.#isOutdated = true;
     if (this.#isUpdating) return;
@@ -228,7 +279,12 @@ export class Scopes {
     const { net, members } = this.#deps;
     const isAlive = (peer: PeerId): boolean => members.status(peer) === "alive";
     const policies = this.held().flatMap(({ id }) => this.policies.get(id) ?? []);
-    const peers = [...new Set(policies.flatMap((policy) => ringPeers(policy, net.self, isAlive)))];
+    // a copy that leaves needs a receipt from each chosen holder
+    const peersOf = (policy: Policy): PeerId[] => [
+      ...ringPeers(policy, net.self, isAlive),
+      ...this.placer.chosen(policy).filter((peer) => peer !== net.self && isAlive(peer)),
+    ];
+    const peers = [...new Set(policies.flatMap(peersOf))];
     if (peers.join() !== this.#ring) net.keepConnected(peers, "scopes");
     this.#ring = peers.join();
   }

@@ -1,13 +1,22 @@
+import { Option } from "commander";
 import type { PrivateNamespaceSummary } from "../../api/schema.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { escapeText, humanBytes } from "../../cli/format.ts";
+import { escapeText, humanBytes, humanDuration } from "../../cli/format.ts";
 import { quote } from "../../cli/next-steps.ts";
-import { collectList, parseBytesOption, splitList } from "../../cli/options.ts";
+import {
+  collectList,
+  countTo,
+  parseBytesOption,
+  parseLifetimeOption,
+  splitList,
+} from "../../cli/options.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { parseByteSize } from "../../core/units.ts";
-import type { PolicyChange, PrivateNamespace } from "./schema.ts";
+import { scopeLimits } from "../../scopes/limits.ts";
+import { drain } from "./drain-command.ts";
+import type { Placement, PolicyChange, PrivateNamespace } from "./schema.ts";
 
 const whoHelp = "names of members, tag:KEY, tag:KEY=VALUE or all";
 
@@ -24,17 +33,23 @@ export function namespaceCommands(namespace: Command): void {
     namespace.command(verb).summary(summary).argument("<name>", "such as @pay");
   about("create", "create a private namespace")
     .description(
-      "This node starts as a writer. Writers can read. Each of the others has to join before it gets a copy.",
+      "This node starts as a writer. Writers can read. Each of the others has to join before it gets a copy.\n\nWith --copies it is sharded: that many writers keep it, and the others forward their requests. If an admin creates it, nobody has to join.",
     )
     .option("--write <who>", `who may write: ${whoHelp}; separated by commas`, collectList)
     .option("--read <who>", "who may only read", collectList)
     .option("--quota <size>", "the most that its values may take (256MiB)", parseBytesOption)
-    .examples("coterie namespace create @pay --write ann,tag:hr --read bob")
+    .option("--copies <n>", "keep it on this many members", countTo(scopeLimits.copiesMax))
+    .addOption(replaceAfterOption())
+    .examples(
+      "coterie namespace create @pay --write ann,tag:hr --read bob",
+      "coterie namespace create @metrics --write all --copies 3",
+    )
     .run(create);
   about("join", "keep a copy of a private namespace on this node")
     .description(
       "Any member can create a namespace of any name, so check the creator and the readers that this prints.",
     )
+    .option("--keep", "keep a copy of a sharded namespace even if this node is not chosen")
     .examples("coterie namespace join @pay")
     .run(join);
   namespace
@@ -61,6 +76,22 @@ export function namespaceCommands(namespace: Command): void {
     .argument("<size>", "such as 1GiB")
     .examples("coterie namespace quota @pay 1GiB")
     .run(setQuota);
+  about("copies", "set how many members keep a sharded namespace")
+    .argument("<n>", `1 to ${scopeLimits.copiesMax}`, countTo(scopeLimits.copiesMax))
+    .addOption(replaceAfterOption())
+    .examples("coterie namespace copies @metrics 2 --replace-after 1d")
+    .run((call, name: string, copies: number, options: ShardingOptions) =>
+      change(call, name, shardingOf({ ...options, copies })),
+    );
+  namespace
+    .command("drain")
+    .summary("move this node's copies of sharded namespaces to other members")
+    .description(
+      "Waits until each copy is on other members' disks and deleted here. The node takes no copies until --undo, even after a restart, and still forwards requests. Exits with 5 if some copies have nowhere to go.",
+    )
+    .option("--undo", "take copies again")
+    .examples("coterie namespace drain")
+    .run(drain);
   about("recover", "declare a member's copy complete, and make it a writer")
     .description(
       "For when no writer with a complete copy is left, as after restoring the only one from a backup. What that copy lacks is missing until another writer brings it.",
@@ -78,7 +109,20 @@ export function namespaceCommands(namespace: Command): void {
 /** These commands are only about private namespaces, so the `@` may be left out. PowerShell takes it for its own. */
 const withAt = (name: string): string => (name.startsWith("@") ? name : `@${name}`);
 
-type CreateOptions = {
+const replaceAfterOption = (): Option =>
+  new Option(
+    "--replace-after <time>",
+    "how long a holder may be down before its copy moves (1h)",
+  ).argParser(parseLifetimeOption);
+
+type ShardingOptions = { readonly copies?: number; readonly replaceAfter?: number };
+
+const shardingOf = ({ copies, replaceAfter }: ShardingOptions): PolicyChange => ({
+  ...(copies !== undefined && { copies }),
+  ...(replaceAfter !== undefined && { replaceAfterMs: Math.ceil(replaceAfter) }),
+});
+
+type CreateOptions = ShardingOptions & {
   readonly write?: string[];
   readonly read?: string[];
   readonly quota?: number;
@@ -87,20 +131,34 @@ type CreateOptions = {
 async function create(
   call: CommandContext,
   name: string,
-  { write = [], read = [], quota }: CreateOptions,
+  { write = [], read = [], quota, ...sharding }: CreateOptions,
 ): Promise<void> {
-  const json = { write, read, ...(quota !== undefined && { quotaBytes: quota }) };
+  const json = {
+    write,
+    read,
+    ...(quota !== undefined && { quotaBytes: quota }),
+    ...shardingOf(sharding),
+  };
   const created = await call.client.request("POST /v1/namespaces/{ns}", { ns: withAt(name), json });
   await print(call, created);
   const shown = quote(created.name);
   call.out.noteUnlessJson(`Next: ${call.commandLine(`kv put -n ${shown} KEY VALUE`)}`);
+  if (created.placement?.needsJoin === false) return;
   call.out.noteUnlessJson(`On the other machines: coterie namespace join ${shown}`);
 }
 
-async function join(call: CommandContext, name: string): Promise<void> {
-  const joined = await call.client.request("PUT /v1/namespaces/{ns}/copy", { ns: withAt(name) });
+async function join(
+  call: CommandContext,
+  name: string,
+  { keep }: { readonly keep?: boolean },
+): Promise<void> {
+  const query = keep ? { keep } : {};
+  const joined = await call.client.request("PUT /v1/namespaces/{ns}/copy", {
+    ns: withAt(name),
+    query,
+  });
   await print(call, joined);
-  if (joined.copy === "ready") return;
+  if (joined.copy === "ready" || joined.placement) return;
   call.out.noteUnlessJson(
     `The copy answers once it has filled from a writer. Watch it with: ${call.commandLine("status")}`,
   );
@@ -163,8 +221,12 @@ const columns: readonly Column<PrivateNamespaceSummary>[] = [
   { title: "ID", plain: ({ id }) => id, human: ({ id }) => id.slice(0, 8) },
   { title: "CREATOR", plain: ({ creator }) => creator },
   { title: "ACCESS", plain: ({ access }) => access },
-  { title: "HERE", plain: ({ copy }) => copy ?? "not joined" },
-  { title: "READY COPIES", plain: ({ readyCopies }) => String(readyCopies) },
+  { title: "HERE", plain: ({ copy, copies }) => copy ?? (copies ? "no copy" : "not joined") },
+  {
+    title: "READY COPIES",
+    plain: ({ readyCopies }) => String(readyCopies),
+    human: ({ readyCopies, copies }) => `${readyCopies}${copies ? ` of ${copies}` : ""}`,
+  },
 ];
 
 async function ls({ client, out }: CommandContext): Promise<void> {
@@ -177,9 +239,24 @@ function holderText({ name, access, ready }: PrivateNamespace["holders"][number]
   return ready ? name : `${name} (filling)`;
 }
 
+const namesIn = ({ members }: Placement, ...states: string[]): string =>
+  members.flatMap(({ name, state }) => (states.includes(state) ? name : [])).join(", ");
+
+function placementText(placement: Placement): string {
+  const [ready, down] = [namesIn(placement, "ready"), namesIn(placement, "down")];
+  const waiting = `; down: ${down} (replaced after ${humanDuration(placement.replaceAfterMs)})`;
+  return `${placement.available} of ${placement.copies} online${ready && `: ${ready}`}${down && waiting}`;
+}
+
+function movesText(placement: Placement): string {
+  const [from, to] = [namesIn(placement, "leaving"), namesIn(placement, "filling")];
+  return [from && `from ${from}`, to && `to ${to}`].filter(Boolean).join(" ") || "nothing";
+}
+
 async function print({ out }: CommandContext, found: PrivateNamespace): Promise<void> {
   if (out.json) return out.printJson(found);
-  const { name, id, creator, bytes, digest, setAside } = found;
+  const { name, id, creator, bytes, digest, setAside, placement } = found;
+  const absent = placement ? "no copy" : "not joined";
   const list = (items: readonly string[]): string => items.join(", ") || "nobody";
   const used = bytes === null ? "" : `${humanBytes(bytes)} of `;
   const rows = [
@@ -187,9 +264,10 @@ async function print({ out }: CommandContext, found: PrivateNamespace): Promise<
     ["readers", list(found.readers)],
     ["managers", list(found.managers)],
     ["rules", list(found.rules.map((rule) => `${rule.name}: ${rule.access}`))],
-    ["copies", list(found.holders.map(holderText))],
+    ["copies", placement ? placementText(placement) : list(found.holders.map(holderText))],
+    ...(placement ? [["moving", movesText(placement)]] : []),
     ["quota", `${used}${humanBytes(found.quotaBytes)}`],
-    ["here", digest === null ? "not joined" : `${found.copy}, digest ${digest.slice(0, 16)}`],
+    ["here", digest === null ? absent : `${found.copy}, digest ${digest.slice(0, 16)}`],
     ...(setAside.length === 0 ? [] : [["set aside", list(setAside)]]),
   ] as const;
   await out.printLine(escapeText(`${name}, created by ${creator}, id ${id.slice(0, 8)}`));

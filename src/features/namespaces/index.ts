@@ -2,21 +2,36 @@
 import { plural } from "../../cli/format.ts";
 import type { DoctorCheckResult, Feature, Gauge } from "../feature.ts";
 import type { ResolverContext } from "../namespace-resolver.ts";
+import { Forwarder } from "./forwarding/forwarder.ts";
+import { HolderServer } from "./forwarding/holder-server.ts";
+import { forwardPurpose } from "./forwarding/protocol.ts";
 import { problemsOf } from "./problems.ts";
 import { namespaceRoutes } from "./routes.ts";
 import { heldSummaries } from "./views.ts";
 
 export const feature: Feature = {
   name: "namespaces",
-  start: (context) => ({
-    routes: namespaceRoutes(context),
-    status: () => ({
-      held: heldSummaries(context),
-      problems: problemsOf(context).map(({ message }) => message),
-    }),
-    gauges: () => [problemsGauge(context)],
-    checks: async () => checks(context),
-  }),
+  start: (context) => {
+    const [forwarder, server] = [new Forwarder(context), new HolderServer(context)];
+    const stopServing = context.net.bulk.on(forwardPurpose, server);
+    return {
+      intercept: (route, request) => forwarder.intercept(route, request),
+      drain: () =>
+        [server.drain()].filter(Boolean).map((count) => plural(count, "forwarded request")),
+      stop: () => {
+        stopServing();
+        server.stop();
+        forwarder.stop();
+      },
+      routes: namespaceRoutes(context),
+      status: () => ({
+        held: heldSummaries(context),
+        problems: problemsOf(context).map(({ message }) => message),
+      }),
+      gauges: () => [problemsGauge(context)],
+      checks: async () => checks(context),
+    };
+  },
 };
 
 function problemsGauge(context: ResolverContext): Gauge {

@@ -6,7 +6,7 @@ import { quote } from "../../host/platform/shell.ts";
 import { waitUntil } from "../../host/wait.ts";
 import { allowRuleText, parseAllowRule, resolveAllowRule } from "../../membership/access.ts";
 import type { PolicyWrite } from "../../scopes/policies.ts";
-import { accessLevels, type Policy, rulePrefix } from "../../scopes/policy.ts";
+import { accessLevels, type Policy, rulePrefix, type Sharding } from "../../scopes/policy.ts";
 import type { FeatureContext } from "../feature.ts";
 import {
   managersText,
@@ -15,7 +15,13 @@ import {
   noSuchNamespace,
   refusal,
 } from "../namespace-errors.ts";
-import { findHeld, frozenNames, hasName, type ResolverContext } from "../namespace-resolver.ts";
+import {
+  findBound,
+  findHeld,
+  frozenNames,
+  hasName,
+  type ResolverContext,
+} from "../namespace-resolver.ts";
 import type { PolicyChange } from "./schema.ts";
 
 export type ManageContext = ResolverContext & Pick<FeatureContext, "admission">;
@@ -24,13 +30,13 @@ export type ManageContext = ResolverContext & Pick<FeatureContext, "admission">;
 const waitLimits = { timeoutMs: 10_000, everyMs: 20 };
 const idCharsShown = 8;
 
-/** The one that this node holds, or else the only one of that name. Throws `NOT_FOUND` or `CONFLICT`. */
+/** The one that this node has joined, or else the only one of that name. Throws `NOT_FOUND` or `CONFLICT`. */
 export function findPolicy(context: ResolverContext, name: PrivateName): Policy {
   const { scopes } = context.node;
   const named = scopes.policies.all().filter((policy) => hasName(policy, name));
-  const held = named.filter(({ id }) => scopes.get(id) !== undefined);
   const used = named.filter((policy) => policy.copies.size > 0);
-  const [policy, another] = [held, used].find(({ length }) => length > 0) ?? named;
+  const joined = named.filter((policy) => scopes.hasJoined(policy));
+  const [policy, another] = [joined, used].find(({ length }) => length > 0) ?? named;
   if (policy === undefined) throw noSuchNamespace(name, "NOT_FOUND");
   if (another === undefined) return policy;
   const choices = named.slice(0, 4).map(({ id, genesis }) => {
@@ -59,7 +65,7 @@ export function createNamespace(
     throw new CoterieError("REFUSED", "this node is not a member of its network yet", { hint });
   }
   const isTaken = (policy: Policy): boolean =>
-    hasName(policy, name) && scopes.get(policy.id) === undefined && policy.holders().length > 0;
+    hasName(policy, name) && !scopes.hasJoined(policy) && policy.holders().length > 0;
   if (scopes.policies.all().some(isTaken)) {
     throw new CoterieError("CONFLICT", `${shown} exists already`, {
       hint: `choose another name, or run: coterie namespace join ${quote(shown)}`,
@@ -74,19 +80,37 @@ export function createNamespace(
 
 export async function changePolicy(context: ManageContext, policy: Policy, change: PolicyChange) {
   checkManager(context, policy);
-  const settings = settingsOf(context, change);
+  if (policy.sharding === undefined && (change.copies ?? change.replaceAfterMs) !== undefined) {
+    throw new CoterieError("CONFLICT", `@${policy.genesis.name} is not sharded`, {
+      hint: "create another with --copies, and move the data with coterie export and import",
+    });
+  }
+  const settings = settingsOf(context, change, policy.sharding);
   if (settings.length === 0) throw new CoterieError("BAD_REQUEST", "there is nothing to change");
   await context.node.scopes.policies.write(settings.map((each) => ({ ...each, scope: policy.id })));
 }
 
 /** Who is in several lists gets the most generous access. */
-function settingsOf(context: ManageContext, change: PolicyChange): Omit<PolicyWrite, "scope">[] {
+function settingsOf(
+  context: ManageContext,
+  change: PolicyChange,
+  before?: Sharding,
+): Omit<PolicyWrite, "scope">[] {
   const settings = new Map<string, PolicyWrite["fields"]>();
   for (const access of accessLevels) {
     for (const who of change[access] ?? [])
       settings.set(rulePrefix + ruleText(context, who), { access });
   }
   if (change.quotaBytes !== undefined) settings.set("quota", { bytes: change.quotaBytes });
+  const { copies: count = before?.copies, replaceAfterMs = before?.replaceAfterMs } = change;
+  if (count === undefined && replaceAfterMs !== undefined) {
+    throw new CoterieError(
+      "BAD_REQUEST",
+      "only a namespace with a number of copies replaces holders",
+    );
+  }
+  if ((change.copies ?? change.replaceAfterMs) !== undefined)
+    settings.set("copies", { count, replaceAfterMs });
   return Array.from(settings, ([name, fields]) => ({ name, fields }));
 }
 
@@ -120,11 +144,19 @@ function liveSources({ node }: ResolverContext, policy: Policy): PeerId[] {
 }
 
 /** Waits until the copy is ready, unless no source is online. After a timeout, it keeps filling in the background. */
-export async function joinNamespace(context: ResolverContext, policy: Policy, signal: AbortSignal) {
+export async function joinNamespace(
+  context: ResolverContext,
+  policy: Policy,
+  signal: AbortSignal,
+  keepsCopy = false,
+) {
   const { scopes } = context.node;
   if (policy.accessOf(scopes.self) === "none") throw refusal(context, policy, "read");
-  await scopes.join(policy);
-  const isReady = (): boolean => scopes.get(policy.id)?.current.isReady !== false;
+  if (keepsCopy && policy.sharding && policy.accessOf(scopes.self) !== "write")
+    throw refusal(context, policy, "write");
+  await scopes.join(policy, keepsCopy);
+  if (policy.sharding !== undefined && !keepsCopy) return;
+  const isReady = (): boolean => scopes.get(policy.id)?.current.isReady ?? !keepsCopy;
   if (liveSources(context, policy).length > 0) await waitUntil(isReady, { ...waitLimits, signal });
 }
 
@@ -165,7 +197,16 @@ export async function purgeNamespace(
   name: PrivateName,
   { force, signal }: { readonly force: boolean; readonly signal: AbortSignal },
 ): Promise<void> {
+  const { scopes } = context.node;
+  const bound = findBound(context, name);
+  if (bound?.sharding !== undefined && scopes.get(bound.id) === undefined)
+    return scopes.unjoin(bound);
   const { held, policy } = findHeld(context, name);
+  if (policy.sharding !== undefined && held.access === "write" && !force) {
+    throw new CoterieError("CONFLICT", `the copies of @${name.name} are placed automatically`, {
+      hint: "move this node's copies to others with: coterie namespace drain; --force deletes this one at once",
+    });
+  }
   const frozen = frozenNames(held, policy);
   const { setAside } = name;
   if (setAside !== undefined && !frozen.includes(`@${name.name}.old-${setAside}`))
@@ -183,5 +224,6 @@ export async function purgeNamespace(
       hint: "connect to a writer that keeps a complete copy, or export the data and add --force",
     });
   }
-  await (isOld ? held.purgeSetAside(setAside) : context.node.scopes.purge(held.id));
+  await (isOld ? held.purgeSetAside(setAside) : scopes.purge(held.id));
+  if (!isOld && policy.sharding !== undefined) await scopes.unjoin(policy);
 }

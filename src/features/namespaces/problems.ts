@@ -6,6 +6,7 @@ import type { Policy } from "../../scopes/policy.ts";
 import { latestWritesMs } from "../../sync/agreement.ts";
 import { managersText, memberName, notReady, quotaHint } from "../namespace-errors.ts";
 import { frozenNames, type ResolverContext } from "../namespace-resolver.ts";
+import { placementProblems } from "./placement-views.ts";
 
 type Problem = { readonly message: string; readonly hint: string };
 
@@ -13,12 +14,13 @@ const nearlyFull = 0.9;
 
 export function problemsOf(context: ResolverContext): Problem[] {
   const { scopes } = context.node;
-  return scopes.held().flatMap((held) => {
+  const ofCopies = scopes.held().flatMap((held) => {
     const policy = scopes.policies.get(held.id);
     if (policy !== undefined) return [...problemsOfCopy(context, held, policy)];
     const message = `the policy of the private namespace ${held.id.slice(0, 8)} is missing`;
     return { message, hint: "connect this node to another member, which has it" };
   });
+  return [...ofCopies, ...placementProblems(context)];
 }
 
 function* problemsOfCopy(
@@ -44,6 +46,8 @@ function* problemsOfCopy(
     return;
   }
   if (!held.current.isReady) {
+    // an ordinary move
+    if (policy.sharding && policy.holders().some((peer) => policy.isReadyWriter(peer))) return;
     const { message, hint = "" } = notReady(context, held, policy);
     yield { message, hint };
     return;

@@ -14,12 +14,25 @@ import {
   purgeNamespace,
   recoverNamespace,
 } from "./manage.ts";
-import { PolicyChange, PrivateNamespace, PrivateNamespaceList } from "./schema.ts";
+import { drainingOf } from "./placement-views.ts";
+import { Draining, PolicyChange, PrivateNamespace, PrivateNamespaceList } from "./schema.ts";
 import { byName, detailsOf, heldSummaries, summaryOf } from "./views.ts";
 
 const Recovery = Type.Object(
   { member: Type.String({ description: "name or peer id of a holder" }) },
   { title: "NamespaceRecovery", additionalProperties: false },
+);
+const JoinQuery = Type.Object(
+  {
+    keep: Type.Optional(
+      Type.Boolean({ description: "keep a copy of a sharded one, chosen or not" }),
+    ),
+  },
+  { additionalProperties: false },
+);
+const Drain = Type.Object(
+  { draining: Type.Boolean() },
+  { title: "Drain", additionalProperties: false },
 );
 const PurgeQuery = Type.Object(
   {
@@ -74,9 +87,10 @@ export function namespaceRoutes(context: ManageContext) {
     }),
     defineRoute("PUT /v1/namespaces/{ns}/copy", {
       summary: "Join a private namespace; waits up to 10 s for this node's copy to fill",
+      query: JoinQuery,
       response,
-      handle: ({ params, signal }) =>
-        after(params.ns, (policy) => joinNamespace(context, policy, signal)),
+      handle: ({ params, query, signal }) =>
+        after(params.ns, (policy) => joinNamespace(context, policy, signal, query.keep)),
     }),
     defineRoute("DELETE /v1/namespaces/{ns}/copy", {
       summary: "Delete this node's copy of a private namespace",
@@ -85,6 +99,21 @@ export function namespaceRoutes(context: ManageContext) {
       handle: async ({ params, query: { force = false }, signal }) => {
         await purgeNamespace(context, privateName(params.ns), { force, signal });
         return jsonReply({ ok: true });
+      },
+    }),
+    defineRoute("GET /v1/placement", {
+      summary: "List the sharded namespaces that this node keeps, and what stops them from moving",
+      response: { as: "json", schema: Draining },
+      handle: () => jsonReply(drainingOf(context)),
+    }),
+    defineRoute("PATCH /v1/placement", {
+      summary:
+        "Move this node's copies of sharded namespaces to other members, or take copies again",
+      body: { as: "json", schema: Drain },
+      response: { as: "json", schema: Draining },
+      handle: async ({ body }) => {
+        await scopes.placer.setDraining(body.value.draining);
+        return jsonReply(drainingOf(context));
       },
     }),
     defineRoute("POST /v1/namespaces/{ns}/recover", {

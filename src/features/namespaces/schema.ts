@@ -1,8 +1,37 @@
 import { type Static, Type } from "typebox";
 import { AccessLevel, Count, PrivateNamespaceSummary } from "../../api/schema.ts";
+import { scopeLimits } from "../../scopes/limits.ts";
 
 const Member = { peerId: Type.String(), name: Type.String() };
 const Names = Type.Array(Type.String(), { description: "names of members" });
+
+const Placement = Type.Object(
+  {
+    copies: Type.Integer({ description: "how many members should keep it" }),
+    replaceAfterMs: Type.Number({ description: "until a holder that is down is replaced" }),
+    needsJoin: Type.Boolean({ description: "false if an admin has sharded it" }),
+    available: Type.Integer({ description: "complete copies on members that are online" }),
+    candidates: Type.Integer({ description: "members that are chosen; at most `copies`" }),
+    members: Type.Array(
+      Type.Object({ ...Member, state: Type.Enum(["ready", "filling", "leaving", "down"]) }),
+      { description: "the chosen ones, then other holders" },
+    ),
+  },
+  { title: "Placement" },
+);
+export type Placement = Static<typeof Placement>;
+
+export const Draining = Type.Object(
+  {
+    draining: Type.Boolean(),
+    left: Type.Array(
+      Type.Object({ name: Type.String(), obstacle: Type.Union([Type.String(), Type.Null()]) }),
+      { description: "the sharded namespaces that this node still keeps" },
+    ),
+  },
+  { title: "Draining" },
+);
+export type Draining = Static<typeof Draining>;
 
 export const PrivateNamespace = Type.Object(
   {
@@ -18,6 +47,7 @@ export const PrivateNamespace = Type.Object(
       }),
     ),
     holders: Type.Array(Type.Object({ ...Member, access: AccessLevel, ready: Type.Boolean() })),
+    placement: Type.Union([Placement, Type.Null()], { description: "null unless it is sharded" }),
     quotaBytes: Count,
     bytes: Type.Union([Count, Type.Null()], { description: "of the values; null without a copy" }),
     digest: Type.Union([Type.String(), Type.Null()], { description: "equal for equal copies" }),
@@ -45,6 +75,16 @@ export const PolicyChange = Type.Object(
     read: Type.Optional(Who),
     none: Type.Optional(Who),
     quotaBytes: Type.Optional(Type.Integer({ minimum: 1, maximum: Number.MAX_SAFE_INTEGER })),
+    copies: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: scopeLimits.copiesMax,
+        description: "shards a new namespace",
+      }),
+    ),
+    replaceAfterMs: Type.Optional(
+      Type.Integer({ minimum: 1_000, maximum: Number.MAX_SAFE_INTEGER }),
+    ),
   },
   { title: "PolicyChange", additionalProperties: false },
 );

@@ -5,6 +5,7 @@ import type { Access, Policy } from "../../scopes/policy.ts";
 import { stateHash } from "../../state/fingerprints.ts";
 import { memberName } from "../namespace-errors.ts";
 import { frozenNames, type ResolverContext } from "../namespace-resolver.ts";
+import { placementOf } from "./placement-views.ts";
 import type { PrivateNamespace } from "./schema.ts";
 
 export function summaryOf(context: ResolverContext, policy: Policy): PrivateNamespaceSummary {
@@ -20,6 +21,7 @@ export function summaryOf(context: ResolverContext, policy: Policy): PrivateName
     readyCopies: holdersOf(context, policy).filter(
       ({ access, ready }) => access !== "none" && ready,
     ).length,
+    ...(policy.sharding && { copies: policy.sharding.copies }),
     connected: neighbours.length,
     inSync: neighbours.filter((peer) => runner?.outOfSyncForMs(peer) === 0).length,
   };
@@ -66,6 +68,7 @@ export function detailsOf(context: ResolverContext, policy: Policy): PrivateName
         return { who, name: rule.kind === "member" ? nameOf(who) : who, access };
       }),
     holders: holdersOf(context, policy),
+    placement: placementOf(context, policy),
     quotaBytes: policy.quotaBytes,
     bytes: held?.current.state.quota.usage().values ?? null,
     digest: held === undefined ? null : stateHash(held.current.state).digest,

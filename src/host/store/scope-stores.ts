@@ -1,5 +1,5 @@
 /** The port `ScopeStores` on disk: `scopes/<id>/<generation>/store`. Each generation is laid out like a data directory. */
-import { existsSync, mkdirSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, statfsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { ScopeStores } from "../../core/ports.ts";
@@ -47,6 +47,10 @@ export function scopeStores(paths: DataDirPaths, options: StoreOptions = {}): Sc
         void store.close();
         throw fileError("use", root, error);
       }
+    },
+    freeBytes() {
+      const { bavail, bsize, blocks } = statfsSync(paths.root);
+      return blocks === 0 ? Infinity : bavail * bsize; // some FUSE systems report nothing
     },
     async remove(scope, generation) {
       const folder = join(paths.scopes, scope, String(generation ?? ""));

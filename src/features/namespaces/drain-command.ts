@@ -1,0 +1,37 @@
+import type { CommandContext } from "../../cli/context.ts";
+import { escapeText, plural } from "../../cli/format.ts";
+import { ProgressLine } from "../../cli/output.ts";
+import { CoterieError, exitCodes } from "../../core/errors.ts";
+
+const pollMs = 250;
+
+export async function drain(
+  call: CommandContext,
+  { undo = false }: { readonly undo?: boolean },
+): Promise<number> {
+  const { client, io, options, out } = call;
+  const deadlineMs = performance.now() + (options.timeout ?? Infinity);
+  const line = new ProgressLine(io.stderr);
+  let state = await client.request("PATCH /v1/placement", { json: { draining: !undo } });
+  try {
+    while (state.draining && state.left.some(({ obstacle }) => obstacle === null)) {
+      const left = `${plural(state.left.length, "copy", "copies")} left`;
+      if (performance.now() > deadlineMs) {
+        throw new CoterieError("TIMEOUT", `${left}; draining continues in the background`);
+      }
+      line.show(() => left);
+      await new Promise((resolve) => setTimeout(resolve, pollMs));
+      state = await client.request("GET /v1/placement");
+    }
+  } finally {
+    line.clear();
+  }
+  if (out.json) await out.printJson(state);
+  const blocked = state.draining ? state.left : [];
+  for (const { name, obstacle } of blocked) {
+    out.noteUnlessJson(escapeText(`${name} stays here for now: ${call.runnable(obstacle ?? "")}`));
+  }
+  if (blocked.length > 0) return exitCodes.partial;
+  out.noteUnlessJson(state.draining ? "This node is drained." : "This node takes copies again.");
+  return exitCodes.ok;
+}

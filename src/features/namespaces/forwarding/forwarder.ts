@@ -1,0 +1,119 @@
+/** Sends the requests for a sharded namespace to one of its holders, and stays with that one while it answers. */
+import type { ApiRequest, Reply, Route } from "../../../api/route.ts";
+import { CoterieError } from "../../../core/errors.ts";
+import { parsePrivateName } from "../../../core/ids.ts";
+import type { PeerId } from "../../../core/ports.ts";
+import type { Policy } from "../../../scopes/policy.ts";
+import type { FeatureContext } from "../../feature.ts";
+import { memberName, noHolder, refusal } from "../../namespace-errors.ts";
+import { answersHere, findBound } from "../../namespace-resolver.ts";
+import { ProviderAgent, TunnelSocket } from "../../services/gateway/agent.ts";
+import { askHolder, NotDone } from "./holder-request.ts";
+import { accessFor, forwardPurpose, isDataRoute } from "./protocol.ts";
+
+type AnyRequest = ApiRequest<string, unknown, unknown>;
+
+const connectMs = 5_000;
+/** While a copy moves, the list of holders can be a moment behind. */
+const rounds = { count: 4, pauseMs: 300 };
+
+export class Forwarder {
+  readonly #context: FeatureContext;
+  readonly #agents = new Map<PeerId, ProviderAgent>();
+  /** By the id of the namespace. */
+  readonly #lastAsked = new Map<string, PeerId>();
+
+  constructor(context: FeatureContext) {
+    this.#context = context;
+  }
+
+  /** Undefined if this node answers the request itself. */
+  intercept(route: Route, request: AnyRequest): Promise<Reply> | undefined {
+    const { ns = "" } = request.params as { readonly ns?: string };
+    const name = ns.startsWith("@") && isDataRoute(route) ? parsePrivateName(ns) : undefined;
+    const policy = name && name.setAside === undefined ? findBound(this.#context, name) : undefined;
+    if (policy?.sharding === undefined || answersHere(this.#context, policy)) return undefined;
+    const { scopes } = this.#context.node;
+    const access = policy.accessOf(scopes.self);
+    if (access === "none" && scopes.get(policy.id) !== undefined) return undefined; // it can be exported
+    if (access !== "write" && access !== accessFor(route)) {
+      throw refusal(this.#context, policy, accessFor(route));
+    }
+    return this.#forward(policy, route, request);
+  }
+
+  stop(): void {
+    for (const agent of this.#agents.values()) agent.destroy();
+  }
+
+  async #forward({ id, genesis }: Policy, route: Route, request: AnyRequest): Promise<Reply> {
+    const { clock, metrics, node } = this.#context;
+    const sent = { ...request, params: { ...request.params, ns: `@${genesis.name}.${id}` } };
+    const failures = new Map<PeerId, string>();
+    for (let round = 1; ; round++) {
+      const policy = node.scopes.policies.get(id)!;
+      if (answersHere(this.#context, policy)) return route.handle(request);
+      const holders = this.#holdersOf(policy);
+      for (const peer of holders) {
+        try {
+          metrics.count("scopes.forwarded");
+          const reply = await this.#ask(peer, route, sent);
+          this.#lastAsked.set(id, peer);
+          return reply;
+        } catch (error) {
+          if (!(error instanceof NotDone)) throw error;
+          failures.set(peer, `${memberName(this.#context, peer)}: ${error.message}`);
+        }
+      }
+      if (round === rounds.count) throw noHolder(this.#context, policy, [...failures.values()]);
+      await clock.sleep(rounds.pauseMs, request.signal);
+    }
+  }
+
+  /** The one that was asked last, then those that are staying, and the nearest first. */
+  #holdersOf(policy: Policy): PeerId[] {
+    const { members, net, node } = this.#context;
+    const last = this.#lastAsked.get(policy.id);
+    const usable = [...policy.copies.keys()].filter(
+      (peer) =>
+        peer !== net.self && policy.isReadyWriter(peer) && !this.#context.members.isDown(peer),
+    );
+    if (last !== undefined && usable.includes(last) && members.status(last) === "alive") {
+      return [last, ...usable.filter((peer) => peer !== last)];
+    }
+    const chosen = node.scopes.placer.chosen(policy);
+    const costOf = (peer: PeerId): number =>
+      1e6 * Number(members.status(peer) !== "alive") +
+      1e5 * Number(!chosen.includes(peer)) +
+      (net.roundTripMs(peer) || 1e4);
+    return usable.toSorted((a, b) => costOf(a) - costOf(b));
+  }
+
+  /** Gives up once the holder counts as failed, which is long before a connection does. */
+  async #ask(peer: PeerId, route: Route, request: AnyRequest): Promise<Reply> {
+    const gone = new AbortController();
+    const unsubscribe = this.#context.members.onChange(() => {
+      if (this.#context.members.isDown(peer))
+        gone.abort(new CoterieError("UNREACHABLE", "it is down"));
+    });
+    return askHolder(this.#agentOf(peer), route, request, {
+      gone: gone.signal,
+      onEnd: unsubscribe,
+    });
+  }
+
+  #agentOf(peer: PeerId): ProviderAgent {
+    const { clock, net } = this.#context;
+    const open = async (): Promise<TunnelSocket> => {
+      const late = new AbortController();
+      const reason = new CoterieError("TIMEOUT", "it does not answer");
+      const cancel = clock.after(connectMs + 3 * net.roundTripMs(peer), () => late.abort(reason));
+      return new TunnelSocket(
+        await net.bulk.open(peer, forwardPurpose, late.signal, "libp2p").finally(cancel),
+      );
+    };
+    const agent = this.#agents.get(peer) ?? new ProviderAgent(clock, open);
+    this.#agents.set(peer, agent);
+    return agent;
+  }
+}

@@ -1,0 +1,84 @@
+/** Where the copies of a sharded namespace are and should be, and what is amiss with them. */
+import { humanDuration, plural } from "../../cli/format.ts";
+import type { PeerId } from "../../core/ports.ts";
+import { quote } from "../../host/platform/shell.ts";
+import type { Policy } from "../../scopes/policy.ts";
+import { memberName } from "../namespace-errors.ts";
+import { findBound, type ResolverContext } from "../namespace-resolver.ts";
+import type { Draining, Placement } from "./schema.ts";
+
+export function placementOf(context: ResolverContext, policy: Policy): Placement | null {
+  const { members, scopes } = context.node;
+  const { sharding } = policy;
+  if (sharding === undefined) return null;
+  const chosen = scopes.placer.chosen(policy);
+  const copyOf = (peer: PeerId): { readonly isReady: boolean } | undefined =>
+    peer === scopes.self ? scopes.get(policy.id)?.sync.copy : policy.copies.get(peer);
+  const stateOf = (peer: PeerId): Placement["members"][number]["state"] => {
+    if (members.isDown(peer)) return "down";
+    if (!chosen.includes(peer) && !policy.joined.get(peer)?.keepsCopy) return "leaving";
+    return copyOf(peer)?.isReady ? "ready" : "filling";
+  };
+  const holders = [scopes.self, ...policy.holders()].filter(
+    (peer) => copyOf(peer) !== undefined && policy.accessOf(peer) === "write",
+  );
+  const isAvailable = (peer: PeerId): boolean => copyOf(peer)!.isReady && !members.isDown(peer);
+  return {
+    copies: sharding.copies,
+    replaceAfterMs: sharding.replaceAfterMs,
+    needsJoin: !sharding.isEndorsed,
+    available: new Set(holders.filter(isAvailable)).size,
+    candidates: chosen.length,
+    members: Array.from(new Set([...chosen, ...holders]), (peerId) => {
+      return { peerId, name: memberName(context, peerId), state: stateOf(peerId) };
+    }),
+  };
+}
+
+/** Of the sharded namespaces that this node uses. */
+export function* placementProblems(context: ResolverContext) {
+  const { scopes } = context.node;
+  for (const policy of scopes.policies.all()) {
+    if (policy.sharding === undefined || policy.accessOf(scopes.self) === "none") continue;
+    if (findBound(context, { name: policy.genesis.name, idStart: policy.id }) === undefined)
+      continue;
+    const placement = placementOf(context, policy)!;
+    const name = `@${policy.genesis.name}`;
+    const { available, copies, candidates } = placement;
+    if (available >= copies && candidates >= copies) continue;
+    const message =
+      available < copies
+        ? `${name} has ${available} of ${plural(copies, "copy", "copies")} online`
+        : `${name} has too few members to move its ${plural(copies, "copy", "copies")} to`;
+    yield { message, hint: remedyFor(name, placement) };
+  }
+}
+
+function remedyFor(name: string, placement: Placement): string {
+  const { copies, candidates, members, needsJoin, replaceAfterMs, available } = placement;
+  const down = members.filter(({ state }) => state === "down").map((member) => member.name);
+  if (down.length > 0 && (available === 0 || candidates >= copies)) {
+    const replaced = `; otherwise other members take over after ${humanDuration(replaceAfterMs)}`;
+    return `start ${down.join(", ")}${available === 0 ? "" : replaced}`;
+  }
+  if (candidates >= copies) return `see what is moving with: coterie namespace show ${quote(name)}`;
+  const joined = needsJoin ? ", and have joined it" : "";
+  return `it needs ${copies} writers that are online, have room and are not drained${joined}; or run: coterie namespace copies ${quote(name)} ${Math.max(1, candidates)}`;
+}
+
+export function drainingOf(context: ResolverContext): Draining {
+  const { scopes } = context.node;
+  const policies = scopes.held().flatMap(({ id }) => scopes.policies.get(id) ?? []);
+  const left = policies.flatMap((policy) => {
+    const placement = placementOf(context, policy);
+    if (placement === null || policy.joined.get(scopes.self)?.keepsCopy) return [];
+    const name = `@${policy.genesis.name}`;
+    const isBlocked =
+      placement.candidates < placement.copies ||
+      scopes.placer.chosen(policy).some((peer) => context.node.members.isDown(peer));
+    if (policy.accessOf(scopes.self) !== "write")
+      return { name, obstacle: "this node may no longer write it" };
+    return { name, obstacle: isBlocked ? remedyFor(name, placement) : null };
+  });
+  return { draining: scopes.placer.isDraining(scopes.self), left };
+}
