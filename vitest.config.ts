@@ -28,7 +28,7 @@ const slowTests = [
   "test/features/folders/{bug-reports,faults,programs}.test.ts",
   "test/features/jobs/daemons.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",
-  "test/features/namespaces/daemons.test.ts",
+  "test/features/namespaces/{daemons,sharded}.test.ts",
   "test/host/net/slow-link.test.ts",
   "test/recovery-guide.test.ts",
   "test/host/net/process.test.ts",

@@ -1,7 +1,7 @@
 /**
  * `npm run sim -- [--seeds 1000] [--from 1] [--nodes 10] [--jobs 2] [--twice 0.01] [--plant NAME] [--json]`: runs seeds of
  * the simulator and says how many an hour; `--seed S [--trace]`: runs one. With `--absence`, nodes are away in every seed for
- * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead (scopes/), and `--folders` a synchronized folder (folders/). A seed that breaks something is printed with its
+ * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one (scopes/), and `--folders` a synchronized folder (folders/). A seed that breaks something is printed with its
  * faults, and cut down. Exit code 1 when something broke.
  */
 import { fork } from "node:child_process";
@@ -21,6 +21,7 @@ const { values } = parseArgs({
     trace: { type: "boolean", default: false },
     plant: { type: "string" },
     private: { type: "boolean", default: false },
+    sharded: { type: "boolean", default: false },
     folders: { type: "boolean", default: false },
     absence: { type: "boolean", default: false },
     "stop-at-first": { type: "boolean", default: false },
@@ -55,17 +56,20 @@ const { shrink } = await import("./shrink.ts");
 const { simulate } = await import("./simulation.ts");
 const { drawScopePlan } = await import("./scopes/plan.ts");
 const { simulateScope } = await import("./scopes/simulation.ts");
+const { simulateSharded } = await import("./scopes/sharded.ts");
 const { simulateFolder } = await import("./folders/simulation.ts");
 
 const nodesMax = Number(values.nodes);
 const planOptions = { nodesMax, absence: values.absence };
 const flushesEarly = plant === "early-flush";
+const hasPlans = !values.private && !values.folders && !values.sharded;
 const from = Number(values.from);
 const seeds = Number(values.seeds);
 
 function simulateSeed(seed: number, print?: (line: string) => void): ReturnType<typeof simulate> {
   const options = { flushesEarly, print };
   if (values.folders) return simulateFolder(seed, options);
+  if (values.sharded) return simulateSharded(seed, options);
   if (values.private) return simulateScope(drawScopePlan(seed), options);
   return simulate(drawPlan(seed, planOptions), options);
 }
@@ -160,7 +164,7 @@ async function runOne(seed: number): Promise<boolean> {
   const print = values.trace ? (line: string): void => console.log(line) : undefined;
   const { violations, ...facts } = await simulateSeed(seed, print);
   if (values.private) console.log(drawScopePlan(seed));
-  else if (!values.folders) console.log(planText(drawPlan(seed, planOptions)));
+  else if (hasPlans) console.log(planText(drawPlan(seed, planOptions)));
   console.log(facts);
   for (const violation of violations) console.log(`broke: ${violation}`);
   return violations.length === 0;
@@ -178,7 +182,7 @@ if (values.worker !== undefined) {
     worst: percentile(agreedMs, 100),
   };
   const first = broken.toSorted((a, b) => a.seed - b.seed).find(({ seed }) => seed > 0);
-  if (first !== undefined && !values.private && !values.folders) await explain(first.seed);
+  if (first !== undefined && hasPlans) await explain(first.seed);
   const summary = { ...sum, agreedMs: agreement, broken };
   console.log(values.json ? JSON.stringify(summary) : summary);
   process.exitCode = broken.length === 0 ? 0 : 1;

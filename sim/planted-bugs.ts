@@ -111,6 +111,24 @@ const plants: Readonly<Record<string, Plant | undefined>> = {
     from: "mayWrite(from) ||",
     to: "true ||",
   },
+  /** With `--sharded`: a copy is deleted whether or not it got its receipts. */
+  "early-deletion": {
+    file: "src/scopes/held-scope.ts",
+    from: "isSpare = (await Promise.all(asked)).every(Boolean);",
+    to: "isSpare = true;",
+  },
+  /** With `--sharded`: a copy that is leaving gives receipts. */
+  "leaving-receipts": {
+    file: "src/scopes/scope-sync.ts",
+    from: "copy.isReady && !this.isLeaving && !this.#isStopped",
+    to: "copy.isReady && !this.#isStopped",
+  },
+  /** With `--sharded`: a receipt is given before the flush. */
+  "unflushed-receipts": {
+    file: "src/scopes/receipts.ts",
+    from: "if (mayGive(peer)) await flushed();",
+    to: "",
+  },
   /** With `--folders`: an edit also overwrites versions that its author never had. */
   "covers-unseen": {
     file: "src/features/folders/model/planner.ts",

@@ -126,6 +126,13 @@ export class SimDisk {
     }
   }
 
+  /** With `isFlushed`, a row that a power cut could take away does not count. */
+  has(key: Uint8Array, isFlushed: boolean): boolean {
+    const name = nameOf(key);
+    const oldest = isFlushed ? this.#unsynced.find(({ undo }) => undo.has(name)) : undefined;
+    return (oldest?.undo ?? this.#values).get(name) !== undefined;
+  }
+
   /** Everything in it, for comparing. */
   *rows(): Generator<[string, Uint8Array]> {
     for (const key of this.#keys) yield [key, this.#values.get(key)!];

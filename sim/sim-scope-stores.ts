@@ -8,6 +8,8 @@ type ScopeDisk = { readonly scope: string; readonly generation: number; readonly
 
 export class SimScopeStores {
   disks: ScopeDisk[] = [];
+  /** Called before the node deletes stores. */
+  onRemove: (disks: readonly SimDisk[]) => void = () => undefined;
   readonly #prng: Prng;
   readonly #options: SimStoreOptions;
 
@@ -34,6 +36,7 @@ export class SimScopeStores {
         };
       },
       remove: async (scope, generation) => {
+        this.onRemove(this.disks.filter(isOf(scope, generation)).map(({ disk }) => disk));
         this.disks = this.disks.filter((each) => !isOf(scope, generation)(each));
       },
     };
