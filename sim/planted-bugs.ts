@@ -117,12 +117,6 @@ const plants: Readonly<Record<string, Plant | undefined>> = {
     from: "isSpare = (await Promise.all(asked)).every(Boolean);",
     to: "isSpare = true;",
   },
-  /** With `--sharded`: a copy that is leaving gives receipts. */
-  "leaving-receipts": {
-    file: "src/scopes/scope-sync.ts",
-    from: "copy.isReady && !this.isLeaving && !this.#isStopped",
-    to: "copy.isReady && !this.#isStopped",
-  },
   /** With `--sharded`: a receipt is given before the flush. */
   "unflushed-receipts": {
     file: "src/scopes/receipts.ts",

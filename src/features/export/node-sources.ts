@@ -1,5 +1,10 @@
 import { toCoterieError } from "../../core/errors.ts";
-import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
+import {
+  answersHere,
+  findBound,
+  openNamespace,
+  type ResolverContext,
+} from "../namespace-resolver.ts";
 import type { DocumentTexts } from "./document-texts.ts";
 import type { Source } from "./exporter.ts";
 import type { LeftOut } from "./format.ts";
@@ -16,12 +21,17 @@ export function nodeSources(
   };
   if (namespaces !== undefined) return namespaces.map(open);
   const { scopes } = context.node;
-  const privates = scopes.policies.all().map(({ id, genesis }): Source | LeftOut => {
+  const privates = scopes.policies.all().map((policy): Source | LeftOut => {
+    const { id, genesis, sharding } = policy;
     const namespace = `@${genesis.name}`;
     const held = scopes.get(id);
-    if (held === undefined) return { namespace, reason: "not joined" };
+    const isBound = findBound(context, { name: genesis.name, idStart: id }) !== undefined;
+    if (!isBound) return { namespace, reason: "not joined" };
+    if (held === undefined || (sharding && !answersHere(context, policy))) {
+      return { namespace, reason: "other members keep it; export it on one of them" };
+    }
     try {
-      return open(namespace);
+      return open(sharding ? `${namespace}.${id}` : namespace);
     } catch (error) {
       const reason = toCoterieError(error).message;
       return { namespace, reason, ...(held.access !== "none" && { failed: true }) };

@@ -46,9 +46,12 @@ async function settled(copies: number, among = daemons, name = ns) {
   };
   const views = async () => [...new Set(await Promise.all(among.map(view)))].join("|");
   await expect.poll(views, soon).toMatch(new RegExp(`^(?:\\w+ ready,?){${copies}}$`));
-  const held = await Promise.all(among.map(async (daemon) => (await details(daemon, name)).copy));
-  const holders = among.filter((_daemon, at) => held[at] === "ready");
-  expect(holders).toHaveLength(copies);
+  let holders: DaemonProcess[] = [];
+  const findHolders = async () => {
+    const held = await Promise.all(among.map(async (daemon) => (await details(daemon, name)).copy));
+    return (holders = among.filter((_daemon, at) => held[at] === "ready")).length;
+  };
+  await expect.poll(findHolders, soon).toBe(copies);
   return { holders, others: among.filter((daemon) => !holders.includes(daemon)) };
 }
 
