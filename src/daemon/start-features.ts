@@ -54,7 +54,7 @@ export async function startFeatures(
       const hasData = started.routes?.some(isAboutNamespace) === true;
       running.set(
         feature.name,
-        hasData ? { ...started, routes: started.routes!.map(intercepted) } : started,
+        hasData ? { ...started, routes: started.routes.map(intercepted) } : started,
       );
     }
   } catch (error) {

@@ -43,7 +43,7 @@ describe("words that are not understood say what was probably meant", () => {
     [["kv", "rm", "k"], 'did you mean "kv del"?'],
     [
       ["kv"],
-      '"kv" needs a command: get, put, del, ls, watch, import, export; see: coterie help kv',
+      '"kv" needs a command: get, put, del, ls, history, undo, watch, import, export; see: coterie help kv',
     ],
     [["zzzzzz"], "see: coterie help"],
     [["status", "--jsn"], "unknown option '--jsn'; did you mean \"--json\"?"],

@@ -158,7 +158,8 @@ test("frames round-trip, and any other bytes are a frame or BAD_FORMAT", () => {
     informed: ["12345678", "abcdefgh"],
     bundle: Uint8Array.of(1),
   } as const;
-  for (const frame of [greeting, push, { kind: "denial" } as const]) {
+  const handover = { kind: "handover", scope: push.scope, bundle: push.bundle } as const;
+  for (const frame of [greeting, push, handover, { kind: "denial" } as const]) {
     expect(decodeScopeFrame(encodeScopeFrame(frame))).toEqual(frame);
   }
   const codeOf = (bytes: Uint8Array) => {
@@ -168,10 +169,12 @@ test("frames round-trip, and any other bytes are a frame or BAD_FORMAT", () => {
       return (error as { code: string }).code;
     }
   };
-  const anyFrame = fc.tuple(fc.nat(4), fc.uint8Array({ maxLength: 80, size: "max" }));
+  const anyFrame = fc.tuple(fc.nat(6), fc.uint8Array({ maxLength: 80, size: "max" }));
   fc.assert(
     fc.property(anyFrame, ([kind, rest]) =>
-      /^(?:greeting|push|denial|BAD_FORMAT)$/.test(codeOf(Uint8Array.of(kind, ...rest))),
+      /^(?:greeting|push|denial|handover|receipt|BAD_FORMAT)$/.test(
+        codeOf(Uint8Array.of(kind, ...rest)),
+      ),
     ),
     { seed: 37 },
   );

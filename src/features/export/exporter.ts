@@ -92,7 +92,10 @@ async function* itemPages(
     if (isNamed || prefix === "") skip(namespace === "shares" ? "shared files" : "membership");
     return;
   }
-  if (state.valueCount(namespace) === 0) return skip("no keys");
+  if (state.valueCount(namespace) === 0) {
+    skip("no keys");
+    return;
+  }
   for (const type of otherTypes(source)) {
     skip(type === "path" ? "the files of a synced folder" : `keys of the unknown type ${type}`);
   }

@@ -77,12 +77,10 @@ export function namespaceCommands(namespace: Command): void {
     .examples("coterie namespace quota @pay 1GiB")
     .run(setQuota);
   about("copies", "set how many members keep a sharded namespace")
-    .argument("<n>", `1 to ${scopeLimits.copiesMax}`, countTo(scopeLimits.copiesMax))
+    .argument("<n>", `1 to ${scopeLimits.copiesMax}`)
     .addOption(replaceAfterOption())
     .examples("coterie namespace copies @metrics 2 --replace-after 1d")
-    .run((call, name: string, copies: number, options: ShardingOptions) =>
-      change(call, name, shardingOf({ ...options, copies })),
-    );
+    .run(setCopies);
   namespace
     .command("drain")
     .summary("move this node's copies of sharded namespaces to other members")
@@ -191,6 +189,18 @@ async function setQuota(call: CommandContext, name: string, size: string): Promi
   const quotaBytes = parseByteSize(size);
   if (quotaBytes) return change(call, name, { quotaBytes });
   throw new CoterieError("USAGE", `${JSON.stringify(size)} is not a size such as 512MiB or 8GiB`);
+}
+
+async function setCopies(
+  call: CommandContext,
+  name: string,
+  text: string,
+  options: ShardingOptions,
+): Promise<void> {
+  const copies = /^\d+$/.test(text) ? Number(text) : 0;
+  if (copies >= 1 && copies <= scopeLimits.copiesMax)
+    return change(call, name, shardingOf({ ...options, copies }));
+  throw new CoterieError("USAGE", `the number of copies is 1 to ${scopeLimits.copiesMax}`);
 }
 
 async function change(call: CommandContext, name: string, json: PolicyChange): Promise<void> {

@@ -27,7 +27,7 @@ test.each(recordedReleases())("a backup of %s has what that release read", async
     entries.filter((entry) => entry.namespace === namespace && entry.type === type);
   const { multi, counter, set, log, document, registers } = values;
   expect(registers.items).toMatchObject(
-    of("register").map(({ namespace: _, type: __, ...rest }) => rest),
+    of("register").map(({ namespace: _namespace, type: _type, ...rest }) => rest),
   );
   expect(multi.values).toMatchObject(of("multi")[0].values);
   expect(of("counter")).toMatchObject([{ value: counter.value }]);

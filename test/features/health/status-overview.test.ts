@@ -28,6 +28,19 @@ function page(members: Member[], peers: Peer[], rest: Partial<Overview> = {}): s
   return overviewLines({ health, status, members, peers, ...rest }, look);
 }
 
+test("a feature's problem has the fix that doctor gives", () => {
+  const { state, ...rest } = fakeStatus("/data");
+  const namespaces = { held: [], problems: ["@m has 1 of 2 copies online"] };
+  const status = { ...rest, namespaces, state: { ...state, quarantined: 0, forks: 0 } };
+  const check = {
+    name: "",
+    verdict: "warn",
+    detail: namespaces.problems[0]!,
+    remedy: "start bob",
+  } as const;
+  expect(page([member(0, "ann")], [], { status, checks: [check] })).toContain("  start bob");
+});
+
 test("a node that is alone says how to add a machine, and shows no internals", () => {
   expect(page([member(0, "falcon")], [])).toEqual([
     "All agree.",
