@@ -116,7 +116,12 @@ export class Policies {
       .filter((policy) => policy.isManager(this.#deps.self))
       .flatMap((policy) => [...policy.inForce.values()])
       .filter(({ author, name }) => author === manager && name !== "genesis")
-      .map((each) => ({ ...each, fields: { ...each.fields, at: timestampText(each.position) } }));
+      .map((each) => {
+        // an admin's signature must not endorse a plain member's scope
+        const needsJoin = each.name === "copies" && !this.get(each.scope)!.sharding?.isEndorsed;
+        const added = { at: timestampText(each.position), ...(needsJoin && { needsJoin }) };
+        return { ...each, fields: { ...each.fields, ...added } };
+      });
     return this.write(copies);
   }
 

@@ -36,7 +36,7 @@ export const rulePrefix = "rules/";
 /** What a holder says about its copy. `store` is the id of its store. */
 export type CopyRecord = { readonly isReady: boolean; readonly store: string };
 
-/** `isEndorsed`: an admin has set it. Admins can read every scope anyway, so members use and keep this one without joining. */
+/** `isEndorsed`: an admin has created it. Admins can read every scope anyway, so members use and keep this one without joining. */
 export type Sharding = {
   readonly copies: number;
   readonly replaceAfterMs: number;
@@ -132,14 +132,14 @@ export class Policy {
   /** Undefined if all that join keep a copy. */
   get sharding(): Sharding | undefined {
     const register = this.inForce.get("copies");
-    const { count, replaceAfterMs: waitMs } = register?.fields ?? {};
+    const { count, replaceAfterMs: waitMs, needsJoin } = register?.fields ?? {};
     if (typeof count !== "number" || !Number.isInteger(count) || count < 1) return undefined;
     if (this.inForce.has("folder")) return undefined;
     return {
       copies: Math.min(count, scopeLimits.copiesMax),
       replaceAfterMs:
         typeof waitMs === "number" && waitMs > 0 ? waitMs : scopeLimits.replaceAfterMs,
-      isEndorsed: this.#roster.hasRank(register!.author, ranks.admin),
+      isEndorsed: needsJoin !== true && this.#roster.hasRank(register!.author, ranks.admin),
     };
   }
 

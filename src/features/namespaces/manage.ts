@@ -110,7 +110,11 @@ function settingsOf(
     );
   }
   if ((change.copies ?? change.replaceAfterMs) !== undefined)
-    settings.set("copies", { count, replaceAfterMs });
+    settings.set("copies", {
+      count,
+      replaceAfterMs,
+      ...(before?.isEndorsed === false && { needsJoin: true }),
+    });
   return Array.from(settings, ([name, fields]) => ({ name, fields }));
 }
 
@@ -204,7 +208,9 @@ export async function purgeNamespace(
   const { held, policy } = findHeld(context, name);
   if (policy.sharding !== undefined && held.access === "write" && !force) {
     throw new CoterieError("CONFLICT", `the copies of @${name.name} are placed automatically`, {
-      hint: "move this node's copies to others with: coterie namespace drain; --force deletes this one at once",
+      hint: policy.joined.get(scopes.self)?.keepsCopy
+        ? `stop keeping an extra one with: coterie namespace join ${quote(`@${name.name}`)}`
+        : "move this node's copies to others with: coterie namespace drain; --force deletes this one at once",
     });
   }
   const frozen = frozenNames(held, policy);

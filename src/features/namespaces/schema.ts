@@ -9,7 +9,7 @@ const Placement = Type.Object(
   {
     copies: Type.Integer({ description: "how many members should keep it" }),
     replaceAfterMs: Type.Number({ description: "until a holder that is down is replaced" }),
-    needsJoin: Type.Boolean({ description: "false if an admin has sharded it" }),
+    needsJoin: Type.Boolean({ description: "false if an admin has created it" }),
     available: Type.Integer({ description: "complete copies on members that are online" }),
     candidates: Type.Integer({ description: "members that are chosen; at most `copies`" }),
     members: Type.Array(

@@ -7,6 +7,7 @@ import { runPiped } from "../../support/cli-terminal.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { connected, joining } from "../../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon } from "../../support/daemon-process.ts";
+import { daemonOfTest } from "../../support/daemon-of-test.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 const daemons: DaemonProcess[] = [];
@@ -144,6 +145,21 @@ test("a plain member's namespace is neither kept nor used without joining", asyn
     err: expect.stringContaining("@own stays here for now"),
   });
   await run(carl, "namespace drain --undo");
+});
+
+test("nor does it become an admin's by that admin's changes, or by its creator's removal", async () => {
+  const ann = daemons[0]!;
+  const eve = await daemonOfTest({
+    dataDir: join(folder, "eve"),
+    words: ["--name", "eve", ...(await joining(ann))],
+  });
+  await connected(ann, eve);
+  await run(eve, "namespace create @bait --write all --copies 1");
+  await expect.poll(() => out(ann, "namespace show @bait"), soon).toContain("1 of 1");
+  await run(ann, "members remove eve");
+  await run(ann, "namespace copies @own 1");
+  expect((await details(ann, "@bait")).placement).toMatchObject({ copies: 1, needsJoin: true });
+  expect((await details(ann, "@own")).placement).toMatchObject({ copies: 1, needsJoin: true });
 });
 
 test("a failed holder is replaced, and without any the answer is an error", async () => {
