@@ -12,6 +12,7 @@ const measurements: Readonly<Record<string, string>> = {
   "slow-link": "transfers, writes and failure detection at 256 kbit/s and 1 Mbit/s",
   "slow-disk": "reads and pings during writes, with every flush delayed by 10 ms",
   private: "a private namespace beside a public one, and the cost of 50 idle ones",
+  history: "what the history of keys costs puts, beside daemons without one",
   sharded: "48 namespaces on twelve daemons, forwarded gets, and a thirteenth member",
   export: "export and import of a million entries: time and peak memory",
   sleep: "how fast laptops agree with the others after they wake in another network",

@@ -12,14 +12,14 @@ import { folders } from "./folders.ts";
 import { idle, spread, testnet } from "./groups.ts";
 import { largeStore } from "./large-store.ts";
 import { status } from "./status.ts";
-import { history, writes } from "./writes.ts";
+import { writes } from "./writes.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { runs: { type: "string", default: "5" } },
 });
 const byDefault = [writes, spread, file, status, idle, testnet, ...folders];
-const all = [...byDefault, history, largeStore("keys", 100_000), largeStore("million", 1_000_000)];
+const all = [...byDefault, largeStore("keys", 100_000), largeStore("million", 1_000_000)];
 const chosen =
   positionals.length === 0 ? byDefault : all.filter(({ name }) => positionals.includes(name));
 

@@ -6,11 +6,11 @@ import { connected, joining } from "../../test/support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../../test/support/daemon-process.ts";
 import { memoryMiB } from "../speed/group.ts";
 import { timed, times } from "../speed/runs.ts";
-import { type Comparison, type Measure, startProgram } from "./comparison.ts";
+import { type Comparison, startProgram } from "./comparison.ts";
 import { base64, etcdAt, etcdLeader, etcdMembers, etcdWords } from "./etcd.ts";
 import { call, countKeys, open, type Seen } from "./http.ts";
 
-type Cluster = {
+export type Cluster = {
   /** Of the node that is written to. */
   readonly pid: number;
   readonly seen: Seen;
@@ -28,14 +28,11 @@ export const watchOn = async (socketPath: string): Promise<Seen> =>
   countKeys(await open({ socketPath }, "GET /v1/watch/default?cursor=0"));
 
 /** Rates count until the watcher has everything. */
-async function measure(
-  { pid, seen, put, putAll }: Cluster,
-  keys = randomKey,
-  written = 0,
-): Promise<number[]> {
+async function measure({ pid, seen, put, putAll }: Cluster): Promise<number[]> {
+  let written = 0;
   const nextKey = (): string => {
     written++;
-    return keys();
+    return randomKey();
   };
   const rateOf = async (work: () => Promise<unknown>): Promise<number> => {
     const before = written;
@@ -54,7 +51,7 @@ async function measure(
   return [putMs, seenMs, concurrent, bulk, memoryMiB(pid).rss];
 }
 
-async function threeDaemons(
+export async function threeDaemons(
   folder: string,
   stack: AsyncDisposableStack,
   through: string[] = [],
@@ -116,31 +113,6 @@ export const writes: Comparison = {
         ),
     });
   },
-};
-
-/** Writes new keys, and then overwrites each of them. Only that adds to the history. */
-const writeTwice =
-  (historyDays: number): Measure =>
-  async (folder, stack) => {
-    const setting = ["env", `COTERIE_STATE_HISTORY_DAYS=${historyDays}`];
-    const cluster = await threeDaemons(folder, stack, setting);
-    const keys: string[] = [];
-    const created = await measure(cluster, () => keys[keys.push(randomKey()) - 1]!);
-    const again = keys.values();
-    const overwritten = await measure(cluster, () => again.next().value!, keys.length);
-    return [...created.slice(0, -1), ...overwritten.slice(0, -1)];
-  };
-
-export const history: Comparison = {
-  name: "history",
-  peer: "without history",
-  rows: ["new keys", "overwriting"].flatMap((kind) =>
-    writes.rows.slice(0, -1).map(({ what, unit }) => {
-      return { what: `${what}: ${kind}`, unit, required: unit === "/s" ? 0.9 : 1.1 };
-    }),
-  ),
-  ours: writeTwice(7),
-  theirs: writeTwice(0),
 };
 
 const etcdPut = (key: string): object => ({ key: base64(key), value: base64(value) });
