@@ -16,7 +16,8 @@ export function placementOf(context: ResolverContext, policy: Policy): Placement
     peer === scopes.self ? scopes.get(policy.id)?.sync.copy : policy.copies.get(peer);
   const stateOf = (peer: PeerId): Placement["members"][number]["state"] => {
     if (members.isDown(peer)) return "down";
-    if (!chosen.includes(peer) && !policy.joined.get(peer)?.keepsCopy) return "leaving";
+    const isSurplus = chosen.length === sharding.copies && !chosen.includes(peer);
+    if (isSurplus && !policy.joined.get(peer)?.keepsCopy) return "leaving";
     return copyOf(peer)?.isReady ? "ready" : "filling";
   };
   const holders = [scopes.self, ...policy.holders()].filter(
