@@ -13,6 +13,13 @@ const withNeeded = (feature: Feature): Feature[] => [
 
 const isAboutNamespace = ({ path }: Route): boolean => path.includes("{ns}");
 
+/** A plugin may return an instance of a class, whose methods a copy would lose. No interceptor handles its routes. */
+function withRoutes(feature: RunningFeature, wrap: (route: Route) => Route): RunningFeature {
+  const isPlain = Object.getPrototypeOf(feature) === Object.prototype;
+  if (!isPlain || feature.routes?.some(isAboutNamespace) !== true) return feature;
+  return Object.create(feature, { routes: { value: feature.routes.map(wrap) } }) as RunningFeature;
+}
+
 /** Starts features in order, each after those that it needs. `stop` stops them in reverse; one that fails to stop does not keep the others from it. */
 export async function startFeatures(
   features: readonly Feature[],
@@ -51,11 +58,7 @@ export async function startFeatures(
       const log = context.log.child(feature.name);
       const started = await feature.start({ ...context, log, daemon });
       if (started.intercept) interceptors.push(started);
-      const hasData = started.routes?.some(isAboutNamespace) === true;
-      running.set(
-        feature.name,
-        hasData ? { ...started, routes: started.routes.map(intercepted) } : started,
-      );
+      running.set(feature.name, withRoutes(started, intercepted));
     }
   } catch (error) {
     await stop();

@@ -90,7 +90,7 @@ export class PageServer {
   }
 
   /**
-   * Serves the address from before a restart. If its port is in use, it throws and ends the sessions, since whoever has the port can
+   * Serves the address from before a restart. If its port is in use, it throws and ends the sessions, since the process on that port could
    * get them from a browser. `createAddress` tries that port again.
    */
   async resume({ port, root, sessions }: SavedPage): Promise<void> {

@@ -61,7 +61,7 @@ export function adminRoutes(context: FeatureContext) {
       handle: async ({ body, signal }) => jsonReply(await joins().start(body.value, signal)),
     }),
     defineRoute("GET /v1/join", {
-      summary: "Get the progress of a join, and what became of the keys of the previous network",
+      summary: "Get the progress of a join, and of copying the previous network's keys",
       response: { as: "json", schema: JoinProgress },
       handle: async () => jsonReply(await joins().progress()),
     }),

@@ -68,7 +68,7 @@ export function exportRoutes(context: FeatureContext) {
   ];
 }
 
-/** Resolves once the work has begun. Throws `CONFLICT` if other work goes on for too long. */
+/** Resolves once the work has begun. Throws `CONFLICT` if it times out waiting for its turn. */
 function startInTurn(
   turns: Semaphore,
   clock: Clock,

@@ -41,7 +41,11 @@ export function historyCommands(kv: Command): void {
     .argument("[key]", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
     .addOption(prefixOption())
-    .option("--since <when>", "undo all writes since then: 10m, 2026-12-24T18:00", parsePastTime)
+    .option(
+      "--since <when>",
+      "undo all writes since a duration ago, such as 10m, or an ISO time",
+      parsePastTime,
+    )
     .option("--to <stamp>", "bring back this version of kv history", parseStamp)
     .option("--dry-run", "show what would change, and write nothing")
     .examples("coterie kv undo hello", "coterie kv undo --prefix config/ --since 10m --dry-run")

@@ -8,7 +8,7 @@ import { readTextFile, writeFileAtomic } from "../../host/files.ts";
 import type { SavedPage } from "../../pages/page-server.ts";
 
 const PageFile = Type.Object({
-  version: Type.Literal(1),
+  version: Type.Union([Type.Literal(1), Type.Literal(2)]),
   savedAt: Type.Number({ description: "Unix ms" }),
   port: Type.Integer({ minimum: 1, maximum: 65_535 }),
   root: Type.String({ pattern: "^/[0-9a-f]{16}/$" }),
@@ -20,7 +20,7 @@ export function savePage(
   page: SavedPage,
   clock: Pick<Clock, "wallMs">,
 ): Promise<void> {
-  const file = { version: 1, savedAt: clock.wallMs(), ...page };
+  const file = { version: 2, savedAt: clock.wallMs(), ...page };
   return writeFileAtomic(path, `${JSON.stringify(file)}\n`);
 }
 
@@ -30,6 +30,7 @@ export async function readSavedPage(path: string): Promise<SavedPage | undefined
   if (text === undefined) return undefined;
   const file: unknown = JSON.parse(text);
   validate(PageFile, file, "page.json");
-  const { port, root, sessions } = file as Static<typeof PageFile>;
-  return { port, root, sessions };
+  const { version, port, root, sessions } = file as Static<typeof PageFile>;
+  // version 1 has the values of cookies, which the page no longer sends
+  return { port, root, sessions: version === 1 ? [] : sessions };
 }

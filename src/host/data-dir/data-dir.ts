@@ -93,7 +93,7 @@ export type DataDirPaths = {
   readonly leaving: string;
   /** Data directory of the node that replaces this one, until its network has admitted it. */
   readonly joining: string;
-  /** Which node this one has replaced, and what became of its keys. */
+  /** The node that this one replaced, and whether its keys were copied. */
   readonly joined: string;
 };
 

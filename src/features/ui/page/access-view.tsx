@@ -108,7 +108,7 @@ function setRule(ns: string, members: Members, rule?: Rule): void {
   const tags = new Set(
     sorted.flatMap((member) => tagTexts(member.tags)).map((tag) => `tag:${tag}`),
   );
-  const whom = rule ? [rule.who] : [...sorted.map(({ peerId }) => peerId), ...tags, "all"];
+  const subjects = rule ? [rule.who] : [...sorted.map(({ peerId }) => peerId), ...tags, "all"];
   const run = async (fields: Fields): Promise<string> => {
     await client.request("PATCH /v1/namespaces/{ns}", {
       ns,
@@ -121,7 +121,7 @@ function setRule(ns: string, members: Members, rule?: Rule): void {
       <ChoiceField
         label="Who"
         name="who"
-        choices={whom.map((who): Choice => [who, whoText(who, members)])}
+        choices={subjects.map((who): Choice => [who, whoText(who, members)])}
       />
       <ChoiceField
         label="Access"
