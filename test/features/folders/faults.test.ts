@@ -5,7 +5,7 @@
 import fs from "node:fs";
 import { dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { expect, test } from "vitest";
+import { expect, onTestFailed, test } from "vitest";
 import { Prng } from "../../../sim/prng.ts";
 import { isConflictCopy } from "../../../src/features/folders/model/paths.ts";
 import { errnoOf } from "../../../src/host/files.ts";
@@ -28,11 +28,17 @@ class User {
   readonly wanted = new Set<string>();
   /** Path and content of what was replaced or removed. */
   readonly dead = new Set<string>();
+  /** What was done and which faults came, for the report of a failure. */
+  readonly trace: string[] = [];
   readonly #prng: Prng;
   #count = 0;
 
   constructor(prng: Prng) {
     this.#prng = prng;
+  }
+
+  note(what: string): void {
+    this.trace.push(`${new Date().toISOString()} ${what}`);
   }
 
   act(root: string): void {
@@ -42,6 +48,7 @@ class User {
     try {
       if (roll < 2) return this.#create(root);
       const [path] = prng.pick(files);
+      this.note(`${roll < 7 ? "edit" : roll === 7 ? "rename" : "remove"} ${join(root, path)}`);
       if (roll < 7) return this.#edit(root, path);
       const to = roll === 7 ? join(root, this.#newPath(root)) : `${root}.trash`;
       fs.renameSync(join(root, path), to);
@@ -60,6 +67,7 @@ class User {
   #newPath(root: string): string {
     const path = `${this.#prng.pick(["", "d/", "d/e/"])}${this.#newToken().slice(1)}${this.#prng.pick([".md", ".bin"])}`;
     fs.mkdirSync(dirname(join(root, path)), { recursive: true });
+    this.note(`new path ${join(root, path)}`);
     return path;
   }
 
@@ -117,11 +125,13 @@ test(
         json: { blockedPeers: isCut ? [daemons[1]!.info.peerId] : [] },
       });
     const user = new User(prng);
+    onTestFailed(() => void process.stderr.write(`${user.trace.slice(-120).join("\n")}\n`));
     const copies = new Set<string>();
     let isFull = false;
 
     for (let round = 1; round <= rounds; round++) {
       const fault = ["partition", "kill", "full", "kill"][round % 4];
+      user.note(`round ${round}: ${fault}`);
       if (fault === "partition" || prng.chance(0.3)) await partition(true);
       if (fault === "full" && !isFull) disk.fill(prng.pick([0, 200_000]));
       isFull ||= fault === "full";
@@ -132,6 +142,7 @@ test(
       if (fault === "kill") {
         const at = prng.below(2);
         await daemons[at]!.kill();
+        user.note(`killed ${roots[at]}`);
         user.act(roots[at]!);
         await start(at, "--listen", addresses[at]!);
       }

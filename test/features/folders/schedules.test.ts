@@ -263,6 +263,39 @@ describe("at every call of the file system", () => {
     }));
 });
 
+describe("what has arrived, but is not in the index yet, can be edited and deleted", () => {
+  const interruptions = {
+    "a full disk": ({ store }: Machine) => void (store.faults.full = true),
+    "kill -9": (machine: Machine) => machine.crash("kill"),
+  };
+
+  test.each(Object.entries(interruptions))("after %s", async (_what, interrupt) => {
+    for (const change of [remove, (bob: Machine, path: string) => save(bob, path, "bob")]) {
+      const { world, ann, bob, settle, trees } = await group({ from: "f", old: "o" });
+      const steps = {
+        to: () => move(ann, "from", "to"),
+        new: () => save(ann, "new", "n"),
+        old: () => save(ann, "old", "ann"),
+      };
+      for (const [path, step] of Object.entries(steps)) {
+        bob.beforeCall = (call) => {
+          if (call !== "flush" || treeOf(bob)[path] !== treeOf(ann)[path]) return;
+          bob.beforeCall = () => undefined;
+          interrupt(bob);
+        };
+        step();
+        await settle();
+        change(bob, path);
+        bob.crash("kill");
+        bob.store.faults.full = false;
+        world.start(bob);
+        await settle();
+      }
+      everywhere(trees(), change === remove ? {} : { to: "bob", new: "bob", old: "bob" });
+    }
+  });
+});
+
 describe("deletions", () => {
   test("of most files wait, even through a restart, until they are confirmed", async () => {
     const { world, ann, bob, settle, trees } = await group(files(30));
@@ -377,7 +410,7 @@ describe("the disk", () => {
     const { ann, bob, settle, trees } = await group({});
     let isLinked = false;
     bob.beforeCall = (name, words) => {
-      if (isLinked && (name === "unlink" || name === "flush")) fail("EIO");
+      if (isLinked && ["link", "unlink", "flush"].includes(name)) fail("EIO"); // so there is no receipt
       isLinked ||= name === "link" && words[1] === "x";
     };
     save(ann, "x", "ann");

@@ -2,6 +2,7 @@
 import { errnoOf, fileProblem } from "../../../host/files.ts";
 import { childOf, nameOf, parentOf } from "../model/paths.ts";
 import {
+  attempt,
   type FileStat,
   type FileSystem,
   type Inode,
@@ -203,14 +204,4 @@ export class Changes {
 function modeWith(mode: number, isExecutable: boolean): number {
   if (((mode & 0o100) !== 0) === isExecutable) return mode;
   return isExecutable ? mode | ((mode & 0o444) >> 2) : mode & ~0o111;
-}
-
-function attempt(call: () => unknown): boolean {
-  try {
-    call();
-    return true;
-  } catch (error) {
-    if (errnoOf(error) === undefined) throw error;
-    return false;
-  }
 }

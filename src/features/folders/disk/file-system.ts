@@ -1,6 +1,7 @@
 /** The system calls that a folder needs. They block, so the daemon makes them in a thread; the simulator has its own. */
 import fs, { constants } from "node:fs";
 import { join } from "node:path";
+import { errnoOf } from "../../../host/files.ts";
 import { syncFileNow } from "../../../host/platform/flush.ts";
 import { isWindows } from "../../../host/platform/os.ts";
 
@@ -52,6 +53,17 @@ export const isSameStat = (a: FileStat | undefined, b: FileStat): boolean =>
 
 export function statOf({ ino, size, mtimeMs, ctimeMs }: FileStat): FileStat {
   return { ino, size, mtimeMs, ctimeMs };
+}
+
+/** False if a system call fails. */
+export function attempt(call: () => unknown): boolean {
+  try {
+    call();
+    return true;
+  } catch (error) {
+    if (errnoOf(error) === undefined) throw error;
+    return false;
+  }
 }
 
 export function nodeFileSystem(root: string): FileSystem {

@@ -5,9 +5,12 @@ import { childOf, ownDirectory } from "../model/paths.ts";
 import { type Change, Changes, type Outcome } from "./changes.ts";
 import { type FileStat, type FileSystem, isSameStat } from "./file-system.ts";
 import { type Found, Listings } from "./listings.ts";
+import { type ChangeId, hasReceipt, receiptDirectory, writeReceipt } from "./receipts.ts";
 
 export const tempDirectory = `${ownDirectory}/tmp`;
 export const historyDirectory = `${ownDirectory}/history`;
+/** Or `git add` would take the history. */
+const gitIgnoreFile = `${ownDirectory}/.gitignore`;
 const markerPrefix = "id-";
 
 /** `FolderDisk` as the engine calls it. `flush` takes paths as the disk spells them. */
@@ -74,7 +77,7 @@ export class FolderDisk {
     const fs = this.#fs;
     if (fs.stat(ownDirectory) === undefined) fs.mkdir(ownDirectory, 0o700);
     this.prepare();
-    fs.write(`${ownDirectory}/.gitignore`, 0, Buffer.from("*\n")); // or `git add` would take the history
+    fs.write(gitIgnoreFile, 0, Buffer.from("*\n"));
     this.unlink(this.names(tempDirectory).map((name) => childOf(tempDirectory, name)));
     this.unlink(this.markers().map(markerPath));
     fs.write(markerPath(marker), 0, new Uint8Array(0));
@@ -84,9 +87,9 @@ export class FolderDisk {
     this.#fs.rename(markerPath(from), markerPath(to));
   }
 
-  /** Creates the directories for downloads and history, which users may delete. */
+  /** Creates the directories for downloads, history and receipts, which users may delete. */
   prepare(): void {
-    for (const path of [ownDirectory, tempDirectory, historyDirectory]) {
+    for (const path of [ownDirectory, tempDirectory, historyDirectory, receiptDirectory]) {
       const found = this.#fs.stat(path);
       if (found === undefined && path !== ownDirectory) this.#fs.mkdir(path);
       else if (found?.kind !== "directory") throw new Error(`${path} is not a directory`);
@@ -225,10 +228,19 @@ export class FolderDisk {
     for (const path of paths) if (this.#fs.stat(path) !== undefined) this.#fs.unlink(path);
   }
 
-  change(list: readonly Change[]): { outcomes: Outcome[]; touched: string[] } {
+  /** With a `batch`, it leaves a receipt. */
+  change(list: readonly Change[], batch?: string): { outcomes: Outcome[]; touched: string[] } {
     const changes = new Changes(this.#fs);
     const outcomes = list.map((change) => changes.apply(change));
+    const areDone = outcomes.map(({ kind }) => kind === "done");
+    if (batch !== undefined && areDone.includes(true)) {
+      writeReceipt(this.#fs, gitIgnoreFile, batch, areDone);
+    }
     return { outcomes, touched: [...changes.touched] };
+  }
+
+  hasReceipt(id: ChangeId): boolean {
+    return hasReceipt(this.#fs, id);
   }
 }
 

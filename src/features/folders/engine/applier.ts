@@ -2,9 +2,11 @@
  * Changes the disk so that a crash at any point loses and resurrects nothing: flush the intents, make the changes, flush the
  * directories, and then replace each intent by its base.
  */
+import { toHex } from "../../../core/hex.ts";
 import type { Outcome } from "../disk/changes.ts";
 import { type FileStat, isSameFile } from "../disk/file-system.ts";
 import { historyDirectory, tempDirectory } from "../disk/folder-disk.ts";
+import type { ChangeId } from "../disk/receipts.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, hasSameBytes, isSameContent } from "../model/content.ts";
 import { ignoreFile, parentOf } from "../model/paths.ts";
@@ -36,19 +38,26 @@ export class Applier {
 
   /** The tasks are sorted by path. */
   async apply(tasks: readonly Task[]): Promise<void> {
-    const { disk, index, marker } = this.#deps;
+    const { disk, index, marker, random } = this.#deps;
     const operations = await this.#operations.of(tasks);
     if (operations.length === 0) return;
-    index.store.transaction(() => operations.forEach((operation) => this.#begin(operation)));
+    const batch = toHex(random.bytes(6));
+    index.store.transaction(() => {
+      for (const [at, operation] of operations.entries())
+        this.#begin(operation, { batch, index: at });
+    });
     await Promise.all([index.store.flushed(), disk.prepare()]);
-    const { outcomes, touched } = await disk.change(operations.map(({ change }) => change));
+    const { outcomes, touched } = await disk.change(
+      operations.map(({ change }) => change),
+      batch,
+    );
     if (touched.length > 0) await marker.raise(touched);
     index.store.transaction(() => {
       for (const [at, operation] of operations.entries()) this.#end(operation, outcomes[at]!);
     });
   }
 
-  /** Settles the intents of an interrupted `apply`. A base advances only if the disk has the result. */
+  /** Settles the intents of an interrupted `apply`. A base advances only if the disk has the result, or a receipt for it. */
   async recover(): Promise<void> {
     const { backlog, disk, downloads, index, marker, observer } = this.#deps;
     const intents = [...index.intents.entries()];
@@ -77,14 +86,19 @@ export class Applier {
     const history = kept === undefined || isLinkToCurrent ? undefined : intent.history;
     const wasRemoved = intent.result.kind === "deleted" && history !== undefined;
     const base = index.base(path);
-    if (wasRemoved || (seen !== undefined && isSameContent(seen.content, intent.result))) {
+    const hasResult = seen !== undefined && isSameContent(seen.content, intent.result);
+    if (
+      wasRemoved ||
+      hasResult ||
+      (intent.id !== undefined && (await disk.hasReceipt(intent.id)))
+    ) {
       return this.#commit(path, { ...intent, history }, wasRemoved ? undefined : seen);
     }
     if (history === undefined) return index.intents.set(path, undefined);
     this.#commit(path, { ...intent, base, history }, undefined);
   }
 
-  #begin({ task, change, intent }: Operation): void {
+  #begin({ task, change, intent }: Operation, id: ChangeId): void {
     const { index } = this.#deps;
     const { path, base, seen } = task;
     if (path === ignoreFile) this.#deps.beforeNewRules(task);
@@ -94,9 +108,10 @@ export class Applier {
       const version = { ...baseFor(this.#deps, seen.content, []), vector: base?.vector ?? {} };
       index.setBase(path, { ...version, stat: seen.stat }, seen);
     }
-    index.intents.set(path, intent);
+    index.intents.set(path, intent && { ...intent, id });
     // or the old path of a rename would look deleted by the user
-    if (intent !== undefined && change.kind === "move") index.intents.set(change.from, removal);
+    if (intent !== undefined && change.kind === "move")
+      index.intents.set(change.from, { ...removal, id });
   }
 
   #end(operation: Operation, outcome: Outcome): void {

@@ -2,6 +2,7 @@
 import { createYielder } from "../../../core/concurrency.ts";
 import type { Clock, Store } from "../../../core/ports.ts";
 import type { FileStat } from "../disk/file-system.ts";
+import type { ChangeId } from "../disk/receipts.ts";
 import { folderLimits } from "../limits.ts";
 import { type Content, hasSameBytes, type HeldBlock } from "../model/content.ts";
 import { childOf, ignoreFile, nameOf, parentOf } from "../model/paths.ts";
@@ -32,6 +33,8 @@ export type Intent = {
   readonly base: Version | undefined;
   /** Where the displaced file goes. */
   readonly history: string | undefined;
+  /** To look up its receipt. */
+  readonly id?: ChangeId;
 };
 
 export type ConflictKind = "copy" | "loser" | "merge";
