@@ -90,8 +90,10 @@ export async function repairState(node: StoredNode): Promise<StateRepair | undef
   const newFolder = `${folder}.new`;
   const time = new Date(systemClock.wallMs()).toISOString().replaceAll(":", "-");
   try {
+    // as when it is opened: row by row, the file of a checkpoint that a full disk has interrupted looks damaged
+    const check = scanStore(folder);
+    if (check === undefined || !isDamaged(check)) return undefined;
     const { scan, live, rows } = readSmallRows(folder);
-    if (scan === undefined || !isDamaged(scan)) return undefined;
     await rm(newFolder, { recursive: true, force: true });
     const entries = await rebuild(node, newFolder, { source: folder, live, rows });
     const keptIn = await keepFiles(folder, `${damagedStorePrefix}${time}`);
@@ -138,7 +140,7 @@ type ReadRows = {
   readonly rows: readonly Row[];
 };
 
-function readSmallRows(source: string): ReadRows & { readonly scan: FileScan | undefined } {
+function readSmallRows(source: string): ReadRows & { readonly scan: FileScan } {
   const live = new Map<number, Uint8Array>();
   const metadata: Row[] = [];
   const features: Row[] = [];
@@ -150,8 +152,8 @@ function readSmallRows(source: string): ReadRows & { readonly scan: FileScan | u
     if (replacedMetadata.some((replaced) => replaced.equals(key))) return;
     const row = { key: new Uint8Array(key), value: new Uint8Array(value) };
     (table === tables.meta ? metadata : features).push(row);
-  });
-  const areFeaturesWhole = scan?.damagedPages === 0 && [...scan.damagedTables].every(isStateTable);
+  })!;
+  const areFeaturesWhole = scan.damagedPages === 0 && [...scan.damagedTables].every(isStateTable);
   return { scan, live, rows: areFeaturesWhole ? [...metadata, ...features] : metadata };
 }
 
