@@ -41,6 +41,8 @@ export class SimFiles implements FileSystem {
   readonly #wallMs: () => number;
   #unflushed: { readonly directories: readonly SimInode[]; undo(): void }[] = [];
   #inodes = 0;
+  /** The latest time of any change. */
+  #latestMs = 0;
 
   constructor(platform: Platform, wallMs: () => number) {
     this.rules = platforms[platform];
@@ -104,7 +106,9 @@ export class SimFiles implements FileSystem {
 
   /** As through an open descriptor. */
   setData(inode: SimInode, data: string, path: string): void {
-    Object.assign(inode, { data, mtimeMs: this.#now() });
+    // a known limit: after the clock was set back, a write at the very time of the previous one may change no stat data
+    const repeatsTime = inode.mtimeMs === this.#now() && this.#wallMs() < this.#latestMs;
+    Object.assign(inode, { data, mtimeMs: this.#now() + (repeatsTime ? this.rules.tickMs : 0) });
     this.#touch(inode, path, false);
   }
 
@@ -234,6 +238,7 @@ export class SimFiles implements FileSystem {
 
   #touch(inode: SimInode, path: string, isNew: boolean): void {
     inode.ctimeMs = this.#now();
+    this.#latestMs = Math.max(this.#latestMs, this.#wallMs());
     this.changes++;
     this.onChange(path, isNew);
   }

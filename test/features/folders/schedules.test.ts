@@ -4,7 +4,7 @@ import type { Machine } from "../../../sim/folders/machine.ts";
 import { fail } from "../../../sim/folders/sim-files.ts";
 import { move, remove, save, treeOf, writeOpenFile } from "../../../sim/folders/user.ts";
 import { versionsToRestore } from "../../../src/features/folders/restore.ts";
-import { group, problemsOf, withoutTags } from "./sim-of-test.ts";
+import { group, problemsOf, settleMs, withoutTags } from "./sim-of-test.ts";
 
 const dayMs = 86_400_000;
 const everywhere = (trees: object[], tree: object) => expect(trees).toEqual(trees.map(() => tree));
@@ -40,6 +40,38 @@ describe("concurrent changes", () => {
     everywhere(trees().map(withoutTags), merged);
     const listed = Array.from(bob.running!.index.conflicts.entries(), ([, kind]) => kind);
     expect(listed).toEqual(["merge", "copy"]);
+  });
+
+  test("edits of the winner do not pass for undoing an earlier one that lost", async () => {
+    const text = (...lines: string[]) => `${lines.join("\n\n")}\n`;
+    const { world, ann, bob, carl, settle, meet, trees } = await group(
+      { "a.md": text("1", "2", "3") },
+      {},
+      {},
+      {},
+    );
+    ann.side = 1;
+    save(carl, "a.md", text("1", "carl", "3"));
+    await settle();
+    world.silent.add(bob); // so that carl keeps the text that bob's edit replaces
+    save(bob, "a.md", text("1", "carl", "bob"));
+    await settle();
+    bob.side = 2;
+    save(ann, "a.md", text("1", "ann", "3"));
+    ann.side = 0;
+    world.connectionsChanged();
+    await settle();
+    for (const edit of ["first", "second"]) {
+      save(carl, "a.md", text(edit, "ann", "3"));
+      await settle();
+    }
+    world.silent.delete(bob);
+    await meet();
+    const kept = {
+      "a.md": text("second", "ann", "3"),
+      "a.conflict.md": text("1", "carl", "bob"),
+    };
+    everywhere(trees().map(withoutTags), kept);
   });
 
   test("three members' edits merge, even after several saves and a year", async () => {
@@ -421,6 +453,18 @@ describe("the disk", () => {
     await settle();
     await settle();
     everywhere(trees(), { x: "ann" });
+  });
+
+  test("with FAT keeps a write in the very tick of a file's time, which was in the future", async () => {
+    const { world, ann, bob, settle, trees } = await group({}, {}, { platform: "fat" });
+    ann.clockOffsetMs = 2 * settleMs;
+    save(ann, "x", "old");
+    await settle();
+    await world.run(bob.files.stat("x")!.mtimeMs - bob.wallMs());
+    before(bob, "rename", ".coterie/tmp", () => save(bob, "x", "bob"));
+    save(ann, "x", "ann");
+    await settle();
+    everywhere(trees().map(withoutTags), { x: "ann", "x.conflict": "bob" });
   });
 
   test("that refuses one file names it, takes the others, and tries again", async () => {

@@ -85,13 +85,15 @@ export class Operations {
 
   /** A save between the last check and the rename would be lost, and saves come in bursts. */
   #hasRested({ path, seen: { content, stat, isRacy }, base }: Task): boolean {
-    const { backlog, clock, self } = this.#deps;
+    const { backlog, clock, observer, self } = this.#deps;
     if (content.kind !== "file") return true;
     const ageMs = clock.wallMs() - stat!.mtimeMs;
     const isEditedHere = base?.stat === undefined || base.author === self;
     const waitMs = isEditedHere && ageMs >= 0 ? folderLimits.editedRestMs - ageMs : 0;
-    if (waitMs > 0) backlog.add(path, waitMs);
-    return waitMs <= 0 && !isRacy;
+    // the clock may have reached a time that was in the future, and then the last check would miss a write
+    const delayMs = Math.max(waitMs, observer.isRacy(stat!) ? folderLimits.restMs : 0);
+    if (delayMs > 0) backlog.add(path, delayMs);
+    return delayMs === 0 && !isRacy;
   }
 
   async #choose(task: Task): Promise<Operation | undefined> {

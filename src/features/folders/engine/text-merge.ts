@@ -27,6 +27,7 @@ export async function mergeWithWinner(
 ): Promise<Merged | undefined> {
   const { chunkBytes, disk, index, mergeable, mayWrite } = deps;
   if (base === undefined || !mayWrite || !mergeable.matches(path)) return undefined;
+  if (base.branch !== winner.branch) return undefined;
   const shared = meetVectors(base.vector, winner.vector);
   const ancestor = index
     .history(path)

@@ -25,9 +25,14 @@ export type Version = {
   readonly atMs: number;
   readonly mtimeMs: number;
   readonly isMerge: boolean;
+  /**
+   * A vector includes all earlier versions by its author, even one that lost and that this one does not derive from. Such a version
+   * starts a branch, which its edits inherit. Vectors name the common ancestor only within one branch.
+   */
+  readonly branch?: string | undefined;
 };
 
-export type Ancestor = Pick<Version, "content" | "vector">;
+export type Ancestor = Pick<Version, "content" | "vector" | "branch">;
 
 export type Situation = {
   readonly disk: Content;

@@ -67,7 +67,7 @@ function versionsOf(rows: Iterable<LiveEntry>): Version[] {
 function versionOf({ encoded, writer, stamp }: LiveEntry): Version {
   const { body, context = [] } = decodeEntry(encoded);
   const fields = body === undefined ? { kind: "deleted" } : (parseFields(body, bodyBytesMax) ?? {});
-  const { mtimeMs, isMerge } = fields;
+  const { mtimeMs, isMerge, branch } = fields;
   const atMs = timestampMs(stamp);
   return {
     content: contentOf(fields),
@@ -76,11 +76,15 @@ function versionOf({ encoded, writer, stamp }: LiveEntry): Version {
     atMs,
     mtimeMs: typeof mtimeMs === "number" && Math.abs(mtimeMs) < 2 ** 43 ? mtimeMs : atMs,
     isMerge: isMerge === true,
+    ...(typeof branch === "string" && branch.length === branchChars && { branch }),
   };
 }
 
 /** JSON can take six characters for one of a link's target. */
 const bodyBytesMax = 8 * folderLimits.linkBytesMax;
+
+/** A branch is named by the timestamp of its first version. */
+const branchChars = 16;
 
 function contentOf(fields: Readonly<Record<string, unknown>>): Content {
   const { kind, hash, size, isExecutable, target, removed, wasCopy } = fields;
@@ -118,13 +122,19 @@ export function pathWrite(
   base: Ancestor | undefined,
   onWritten: (version: Version, concurrent: readonly Version[]) => void,
 ): DeferredWrite {
-  const body = encodeUtf8(JSON.stringify({ ...content, mtimeMs, ...(isMerge && { isMerge }) }));
+  const bodyOf = (branch: string | undefined): Uint8Array =>
+    encodeUtf8(JSON.stringify({ ...content, mtimeMs, ...(isMerge && { isMerge }), branch }));
   const key = { class: space.class, type: pathType, key: path };
   const writers = Object.keys(base?.vector ?? {}).length + 4;
   let written: Parameters<typeof onWritten>;
   return {
     ...key,
-    bytes: body.length + 3 * path.length + 48 * writers + entryOverheadBytesMax,
+    bytes:
+      bodyOf(undefined).length +
+      2 * branchChars +
+      3 * path.length +
+      48 * writers +
+      entryOverheadBytesMax,
     onlyRemoves: content.kind === "deleted",
     make: (live, at) => {
       const rows = [...live];
@@ -139,11 +149,26 @@ export function pathWrite(
         .toSorted((a, b) => compareBytes(a.writer, b.writer));
       if (context.length > limits.contextWritersMax) return undefined;
       const [vector, author] = [vectorFrom([...context, at]), authorOf(at.writer)];
-      const version = { content, mtimeMs, isMerge, vector, author, atMs: timestampMs(at.stamp) };
-      const seen = vectorFrom(context);
+      const [seen, self] = [vectorFrom(context), writerText(at.writer)];
+      const skipsOwn = before.some((other) => (other.vector[self] ?? "") > (seen[self] ?? ""));
+      const branch = skipsOwn ? timestampText(at.stamp) : base?.branch;
+      const version = {
+        content,
+        mtimeMs,
+        isMerge,
+        vector,
+        author,
+        atMs: timestampMs(at.stamp),
+        branch,
+      };
       written = [version, before.filter((other) => !covers(seen, other.vector))];
       const epoch = epochField(epochOf(rows));
-      return { ...key, body, epoch, context: context.length === 0 ? undefined : context };
+      return {
+        ...key,
+        body: bodyOf(branch),
+        epoch,
+        context: context.length === 0 ? undefined : context,
+      };
     },
     onAccepted: () => onWritten(...written),
   };
