@@ -49,13 +49,17 @@ async function groupByDigest(nodes: readonly LiveNode[]): Promise<DigestGroup[]>
     .toSorted((a, b) => b.nodes.length - a.nodes.length);
 }
 
+export function digestPollMs(nodes: readonly LiveNode[]): number {
+  return Math.max(digestPollMsMin, digestPollMsPerNode * nodes.length);
+}
+
 /** Resolves when all nodes agree or the time is up. */
 export async function waitForConvergence(
   nodes: readonly LiveNode[],
   options: WaitOptions,
 ): Promise<Convergence> {
   const startedAt = performance.now();
-  const everyMs = Math.max(digestPollMsMin, digestPollMsPerNode * nodes.length);
+  const everyMs = digestPollMs(nodes);
   let found: DigestGroup[] = [];
   const equal = await waitUntil(
     async () => {

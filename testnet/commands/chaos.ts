@@ -7,13 +7,15 @@ import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.t
 import {
   disagreementsText,
   type MemberStatusResult,
-  waitForConvergence,
   waitForMemberStatus,
 } from "../checkers/convergence.ts";
 import { waitUntil } from "../../src/host/wait.ts";
-import { runInterruptibly } from "../processes/interruptible.ts";
+import { raceSignal, runInterruptibly } from "../processes/interruptible.ts";
 import { type Finding, findingText } from "../model/check-history.ts";
-import { Workload } from "../model/workload.ts";
+import { countByType } from "../model/key-load.ts";
+import { countByKind, countsText, type DataKind, tally } from "../model/load.ts";
+import { dataOption, openSpaces, waitForAgreement } from "../model/spaces.ts";
+import { checkAll, underLoad, Workload } from "../model/workload.ts";
 import { checkHasDaemons } from "../processes/program.ts";
 import {
   faultCommandText,
@@ -34,7 +36,7 @@ import { liveNodes, LiveTestnet } from "../processes/nodes.ts";
 
 /** Connections that ended are closed, and their descriptors given back, within this. */
 const settleMs = 10_000;
-/** On each node. */
+/** On each node, to each kind of data. */
 const writesPerSecond = 20;
 
 export function chaosCommand(testnet: Command): void {
@@ -45,6 +47,7 @@ export function chaosCommand(testnet: Command): void {
     .option("--for <time>", "how long to inject faults (60s)", parseDurationOption)
     .option("--rate <n>", "faults a minute (30)", countTo(6_000))
     .option("--faults <kinds>", `only these: ${usualFaultKinds.join(",")} (all)`, parseFaultKinds)
+    .addOption(dataOption())
     .examples("coterie testnet chaos --seed 7 --for 60s")
     .run(chaos);
 }
@@ -55,6 +58,7 @@ type ChaosOptions = {
   readonly for?: number;
   readonly rate?: number;
   readonly faults?: readonly RandomFaultKind[];
+  readonly data?: readonly DataKind[];
   readonly timeout?: number;
 };
 
@@ -73,12 +77,14 @@ type NodeLosses = { readonly node: number; readonly losses: readonly Finding[] }
 /** Prints a script that can be run again, with a summary in comments. */
 async function chaos(call: CommandContext, options: ChaosOptions): Promise<number> {
   const { for: forMs = 60_000, rate: perMinute = 30, timeout: timeoutMs = 60_000 } = options;
-  const { seed = randomSeed(), faults: kinds } = options;
+  const { seed = randomSeed(), faults: kinds, data } = options;
   const { dir, record } = openTestnet(options.dir);
   const nodes = record.nodes.length;
   checkHasDaemons(record, "chaos", "to test a program, see: coterie testnet test --help");
   const drawn = randomFaults({ seed, nodes, forMs, perMinute, kinds });
-  const only = kinds === undefined ? "" : ` --faults ${kinds.join(",")}`;
+  const only = Object.entries({ faults: kinds, data })
+    .map(([name, list]) => (list === undefined ? "" : ` --${name} ${list.join(",")}`))
+    .join("");
   return runInterruptibly(async (signal) => {
     const run = { call, dir, signal };
     await printLine(
@@ -86,12 +92,13 @@ async function chaos(call: CommandContext, options: ChaosOptions): Promise<numbe
       `# chaos --seed ${seed} --for ${forMs}ms --rate ${perMinute}${only}, ${nodes} nodes`,
     );
     await healAll(run);
+    const testnet = new LiveTestnet(dir);
+    const spaces = await raceSignal(openSpaces(testnet, "workload", data), signal);
     const before = await footprints(dir);
-    const load = new Workload(new LiveTestnet(dir), {
-      random: seededRandom(seed),
-      writesPerSecond,
-    });
-    const faults = await underLoad(load, () => inject(run, drawn, forMs)).catch(
+    const loads = spaces.map(
+      (space) => new Workload(testnet, space, { random: seededRandom(seed), writesPerSecond }),
+    );
+    const faults = await underLoad(loads, () => inject(run, drawn, forMs)).catch(
       (error: unknown) => {
         call.out.noteUnlessJson(
           call.runnable(`the faults remain; see them with: ${commandFor(dir, "status")}`),
@@ -102,8 +109,8 @@ async function chaos(call: CommandContext, options: ChaosOptions): Promise<numbe
     await healAll(run);
     const live = liveNodes(readRecord(dir).record.nodes);
     const wait = { timeoutMs, signal };
-    const [healed, members] = await Promise.all([
-      waitForConvergence(live, wait),
+    const [{ agreedMs, difference }, members] = await Promise.all([
+      waitForAgreement(spaces, live, wait),
       waitForMemberStatus(
         live,
         live.map(({ node }) => node),
@@ -111,22 +118,13 @@ async function chaos(call: CommandContext, options: ChaosOptions): Promise<numbe
         wait,
       ),
     ]);
-    const lost = await lossesOf(dir, load);
+    const lost = await lossesOf(dir, loads);
     const { after, leaked } = await waitForRelease(dir, before, signal);
-    const convergedMs = healed.equal ? Math.round(healed.tookMs) : null;
-    await report(run, { seed, faults, load, convergedMs, members, lost, before, after, leaked });
-    checkResult({ dir, convergedMs, members, timeoutMs, lost, leaked });
+    const convergedMs = agreedMs && Math.round(agreedMs);
+    await report(run, { seed, faults, loads, convergedMs, members, lost, before, after, leaked });
+    checkResult({ dir, convergedMs, difference, members, timeoutMs, lost, leaked });
     return exitCodes.ok;
   });
-}
-
-async function underLoad<T>(load: Workload, work: () => Promise<T>): Promise<T> {
-  load.start();
-  try {
-    return await work();
-  } finally {
-    await load.stop();
-  }
 }
 
 /** Each at its time, or at once when those before it took longer. One that fails is noted, and chaos goes on. */
@@ -168,10 +166,10 @@ function footprints(dir: string): Promise<ResourceUsage[]> {
   return Promise.all(liveNodes(readRecord(dir).record.nodes).map(readResourceUsage));
 }
 
-async function lossesOf(dir: string, load: Workload): Promise<NodeLosses[]> {
+async function lossesOf(dir: string, loads: readonly Workload[]): Promise<NodeLosses[]> {
   const nodes = liveNodes(readRecord(dir).record.nodes);
   const all = await Promise.all(
-    nodes.map(async (live) => ({ node: live.node.index, losses: await load.check(live) })),
+    nodes.map(async (live) => ({ node: live.node.index, losses: await checkAll(loads, live) })),
   );
   return all.filter(({ losses }) => losses.length > 0);
 }
@@ -195,7 +193,7 @@ async function waitForRelease(
 type ChaosResult = {
   readonly seed: number;
   readonly faults: readonly InjectedFault[];
-  readonly load: Workload;
+  readonly loads: readonly Workload[];
   readonly convergedMs: number | null;
   readonly members: MemberStatusResult;
   readonly lost: readonly NodeLosses[];
@@ -204,22 +202,24 @@ type ChaosResult = {
   readonly leaked: readonly string[];
 };
 
-async function report(run: ChaosRun, { load, ...result }: ChaosResult): Promise<void> {
-  const { acknowledged, unanswered, counts } = load;
-  const writes = { acknowledged, unanswered, ...counts };
+async function report(run: ChaosRun, { loads, ...result }: ChaosResult): Promise<void> {
+  const { acknowledged, unanswered } = tally(loads);
+  const counts = countByType(loads.flatMap(({ segments }) => segments));
+  const data = countByKind(loads);
+  const writes = { acknowledged, unanswered, ...counts, data };
   const { out } = run.call;
   if (out.json) return out.printJson(withOldChaosFields({ ...result, writes }));
   const failed = result.faults.filter(({ error }) => error !== null).length;
   const { convergedMs, members, before, after, lost } = result;
   const agreed = convergedMs === null ? "no agreement" : `agreement after ${convergedMs} ms`;
-  const types = Object.entries(counts).map(([type, count]) => `${count} ${type}`);
   await printLine(run, `# ${result.faults.length} faults, ${failed} of them failed; ${agreed}`);
   await printLine(run, `# ${membersText(members)}`);
   await printLine(
     run,
     `# ${acknowledged} acknowledged writes, ${countOfLost(lost)} keys lost or wrong`,
   );
-  await printLine(run, `# of these ${types.join(", ")}`);
+  await printLine(run, `# of these ${countsText(counts)}`);
+  await printLine(run, `# by kind of data ${countsText(data)}`);
   await printLine(
     run,
     `# memory ${range(before, rssMiB)} MiB before, ${range(after, rssMiB)} MiB after`,
@@ -252,13 +252,14 @@ export function checkResult(
   result: Pick<ChaosResult, "convergedMs" | "members" | "lost" | "leaked"> & {
     readonly dir: string;
     readonly timeoutMs: number;
+    readonly difference?: string | undefined;
   },
 ): void {
-  const { dir, convergedMs, members, lost, leaked, timeoutMs } = result;
+  const { dir, convergedMs, members, lost, leaked, timeoutMs, difference } = result;
   if (convergedMs === null) {
     throw new CoterieError(
       "TIMEOUT",
-      `no agreement within ${timeoutMs / 1_000} s after the last fault`,
+      `no agreement within ${timeoutMs / 1_000} s after the last fault${difference === undefined ? "" : ` (${difference})`}`,
       { hint: `see how they differ with: ${commandFor(dir, "converge")}` },
     );
   }

@@ -7,7 +7,7 @@
  *   multi     every value that no other write can have seen; none that an acknowledged write had seen
  *   set       an element is present if no removal had seen one of its additions; absent if removals had seen all of them
  *   counter   the sum of the increments; an interval if some may not have happened
- *   log, doc  every item or insertion once; the items of one node in the order of their acknowledgement
+ *   log, doc  every item or insertion once; the items of one node in the order in which it knew them
  *
  * Deleting a counter, log or document removes what the deletion had seen, and nothing written concurrently.
  */
@@ -21,18 +21,20 @@ export type Finding = {
   readonly what: string;
 };
 
+type SubjectType = keyof SnapshotContent | "file";
+
 /** Names what a write changes: a key of one type, and for sets the element. */
-export function subjectOf(type: keyof SnapshotContent, key: string, element = ""): string {
+export function subjectOf(type: SubjectType, key: string, element = ""): string {
   return [type, key, element].join("\u0000");
 }
 
 export function parseSubject(subject: string): {
-  type: keyof SnapshotContent;
+  type: SubjectType;
   key: string;
   element: string;
 } {
   const [type = "", key = "", element = ""] = subject.split("\u0000");
-  return { type: type as keyof SnapshotContent, key, element };
+  return { type: type as SubjectType, key, element };
 }
 
 export function findingText({ kind, subject, what }: Finding): string {
@@ -199,13 +201,15 @@ function checkLog(
   found: CreateFinding,
 ): Finding[] {
   const place = new Map(shown.map((id, at) => [id, at]));
-  const last = new Map<number, number>();
+  const last = new Map<number, RecordedOp>();
   const misplaced: Finding[] = [];
-  for (const { node, id, acked } of ops) {
-    const at = place.get(id);
-    if (at === undefined || !acked) continue;
-    if (at < (last.get(node) ?? -1)) misplaced.push(found("wrong", `${id} is out of order`));
-    last.set(node, at);
+  for (const op of ops) {
+    const [at, before] = [place.get(op.id), last.get(op.node)];
+    if (at === undefined || !op.acked) continue;
+    if (before !== undefined && op.knows.has(before) && at < place.get(before.id)!) {
+      misplaced.push(found("wrong", `${op.id} is out of order`));
+    }
+    last.set(op.node, op);
   }
   return [...checkItems(ops, shown, found), ...misplaced];
 }

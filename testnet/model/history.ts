@@ -33,7 +33,15 @@ export type OpOptions = {
   readonly removes?: RecordedOp;
 };
 
+type HistoryOptions = {
+  readonly now?: () => number;
+  /** Any holder may answer a node's request. Then a write surely knows only what all nodes had agreed on, and may know anything. */
+  readonly isForwarded?: boolean;
+};
+
 const allReachable: Reachability = () => true;
+/** Stands for the node that has answered a forwarded write. */
+const someHolder = -1;
 
 export class History {
   readonly #ops: RecordedOp[] = [];
@@ -42,11 +50,13 @@ export class History {
   /** By node and subject. */
   readonly #known = new Map<number, Map<string, Set<RecordedOp>>>();
   readonly #now: () => number;
+  readonly #isForwarded: boolean;
   #hears = allReachable;
   #count = 0;
 
-  constructor(now: () => number = () => performance.now()) {
+  constructor({ now = () => performance.now(), isForwarded = false }: HistoryOptions = {}) {
     this.#now = now;
+    this.#isForwarded = isForwarded;
   }
 
   get acknowledged(): number {
@@ -71,7 +81,7 @@ export class History {
 
   /** Holds for what begins from now on. */
   cut(hears: Reachability): void {
-    this.#hears = hears;
+    if (!this.#isForwarded) this.#hears = hears;
   }
 
   nextId(node: number): string {
@@ -105,21 +115,22 @@ export class History {
   ack(op: RecordedOp): void {
     op.acked = true;
     op.endedAt = this.#now();
-    this.#knownTo(op.node, op.subject).add(op);
+    this.#knownTo(this.#isForwarded ? someHolder : op.node, op.subject).add(op);
   }
 
   /** The node was seen to show what the operation wrote. */
   saw(node: number, op: RecordedOp): void {
+    if (this.#isForwarded) return;
     const known = this.#knownTo(node, op.subject);
     known.add(op);
     for (const before of op.knows) known.add(before);
   }
 
-  /** The nodes had equal states while none of them wrote. */
+  /** The nodes had equal states while none of them wrote. With forwarding, they have to be all nodes. */
   agreed(nodes: readonly number[]): void {
     for (const subject of this.subjects) {
       const all = new Set<RecordedOp>();
-      for (const node of nodes) {
+      for (const node of [...nodes, someHolder]) {
         for (const op of this.#known.get(node)?.get(subject) ?? []) all.add(op);
       }
       if (all.size === 0) continue;

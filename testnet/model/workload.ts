@@ -1,15 +1,11 @@
 /**
- * Writes every data type on all nodes while faults happen, and checks that no acknowledged write was lost. Every 30 s it
+ * Writes to one space on all nodes while faults happen, and checks that no acknowledged write was lost. Every 30 s it
  * begins a segment with new keys and a new history, so that histories stay small however long it runs.
  */
-import type { CallOptions } from "../../src/api/client/client.ts";
 import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
-import { checkHistory, type Finding, parseSubject } from "./check-history.ts";
-import { History } from "./history.ts";
-import { type DataType, dataTypes, takeSnapshot } from "./snapshot.ts";
-import { Writers } from "./writers.ts";
+import type { Finding } from "./check-history.ts";
+import { type DataKind, type Load, type Space, tally } from "./load.ts";
 
-const namespace = "workload";
 const segmentMs = 30_000;
 
 export type WorkloadOptions = {
@@ -18,19 +14,23 @@ export type WorkloadOptions = {
   readonly writesPerSecond: number;
 };
 
-type Segment = { readonly prefix: string; readonly history: History; readonly writers: Writers };
-
-export class Workload {
+export class Workload<Segment extends Load = Load> {
+  readonly segments: Segment[] = [];
   readonly #testnet: LiveTestnet;
+  readonly #space: Space<Segment>;
   readonly #options: WorkloadOptions;
-  readonly #segments: Segment[] = [];
   /** No other workload in the same testnet has it. */
   readonly #prefix = `${Date.now()}/`;
   #running: { readonly stop: AbortController; readonly done: Promise<void> } | undefined;
 
-  constructor(testnet: LiveTestnet, options: WorkloadOptions) {
+  constructor(testnet: LiveTestnet, space: Space<Segment>, options: WorkloadOptions) {
     this.#testnet = testnet;
+    this.#space = space;
     this.#options = options;
+  }
+
+  get kind(): DataKind {
+    return this.#space.kind;
   }
 
   get isRunning(): boolean {
@@ -38,24 +38,16 @@ export class Workload {
   }
 
   get acknowledged(): number {
-    return this.#segments.reduce((sum, { history }) => sum + history.acknowledged, 0);
+    return tally(this.segments).acknowledged;
   }
 
-  /** Writes without an answer; they may have happened. */
   get unanswered(): number {
-    return this.#segments.reduce((sum, { history }) => sum + history.unanswered, 0);
+    return tally(this.segments).unanswered;
   }
 
-  /** Acknowledged writes of each type. */
-  get counts(): Record<DataType, number> {
-    const counts = Object.fromEntries(dataTypes.map((type) => [type, 0]));
-    for (const { history } of this.#segments) {
-      for (const subject of history.subjects) {
-        const { type } = parseSubject(subject);
-        counts[type] = (counts[type] ?? 0) + history.on(subject).filter((op) => op.acked).length;
-      }
-    }
-    return counts as Record<DataType, number>;
+  /** For single writes. */
+  get current(): Segment {
+    return this.segments.at(-1) ?? this.#beginSegment();
   }
 
   /** Writes on all nodes until `stop`. */
@@ -74,43 +66,48 @@ export class Workload {
     await running?.done;
   }
 
-  /** One write now. Rejects when it was not acknowledged; it may still have happened. */
-  write(live: LiveNode, options: CallOptions, type?: DataType): Promise<void> {
-    const { writers } = this.#segments.at(-1) ?? this.#beginSegment();
-    return writers.write(live, options, type);
-  }
-
   /** What the node shows that contradicts the acknowledged writes. */
-  async check({ client }: LiveNode): Promise<Finding[]> {
+  async check(live: LiveNode): Promise<Finding[]> {
     const findings: Finding[] = [];
-    for (const { prefix, history, writers } of this.#segments) {
-      const { content } = await takeSnapshot(client, namespace, prefix);
-      findings.push(...checkHistory(history, content, writers.groups));
-    }
+    for (const segment of this.segments) findings.push(...(await segment.view(live)).findings);
     return findings;
   }
 
   async #run(stopped: AbortSignal): Promise<void> {
     const count = Math.ceil((segmentMs / 1_000) * this.#options.writesPerSecond);
     while (!stopped.aborted) {
-      const { writers } = this.#beginSegment();
+      const segment = this.#beginSegment();
       const signal = AbortSignal.any([stopped, AbortSignal.timeout(segmentMs)]);
       const { nodes } = this.#testnet.record();
       await Promise.all(
         nodes.map(({ index }) =>
-          writers.writeMany(this.#testnet, index, { count, forMs: segmentMs, signal }),
+          segment.writeMany(this.#testnet, index, { count, forMs: segmentMs, signal }),
         ),
       );
     }
   }
 
   #beginSegment(): Segment {
-    const prefix = `${this.#prefix}${this.#segments.length}/`;
-    const history = new History();
-    const { random } = this.#options;
-    const writers = new Writers({ history, namespace, prefix, random });
-    const segment = { prefix, history, writers };
-    this.#segments.push(segment);
+    const prefix = `${this.#prefix}${this.segments.length}/`;
+    const segment = this.#space.begin({ prefix, random: this.#options.random });
+    this.segments.push(segment);
     return segment;
   }
+}
+
+/** Runs all of them during `work`. */
+export async function underLoad<T>(
+  workloads: readonly Workload[],
+  work: () => Promise<T>,
+): Promise<T> {
+  for (const workload of workloads) workload.start();
+  try {
+    return await work();
+  } finally {
+    await Promise.all(workloads.map((workload) => workload.stop()));
+  }
+}
+
+export async function checkAll(workloads: readonly Workload[], live: LiveNode): Promise<Finding[]> {
+  return (await Promise.all(workloads.map((workload) => workload.check(live)))).flat();
 }

@@ -2,17 +2,14 @@
  * Random writes of every data type, all to a few shared keys, recorded in a history. The history also learns what
  * each node has read, so that the final state can be checked without trusting any timestamp.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
 import { type CallOptions, valueBody } from "../../src/api/client/client.ts";
 import type { Client } from "../../src/client/client.ts";
-import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
+import type { LiveNode } from "../processes/nodes.ts";
 import { splitWords, subjectOf } from "./check-history.ts";
 import type { History, OpOptions, RecordedOp } from "./history.ts";
 import type { DataType } from "./snapshot.ts";
 
-/** Before a node that does not run is tried again. */
-const retryMs = 100;
 /** Share of the writes to registers and multi-value registers that read the key first. */
 const readShare = 0.3;
 const sharedKeys = 12;
@@ -105,29 +102,6 @@ export class Writers {
     let at = this.#options.random() * writes.reduce((sum, { weight }) => sum + weight, 0);
     const chosen = writes.find(({ weight }) => (at -= weight) < 0) ?? writes[0];
     await chosen?.run({ node: node.index, client, options });
-  }
-
-  /**
-   * Makes `count` writes on one node, evenly over `forMs`. While the node does not run it waits, and catches up
-   * afterwards. When the signal aborts, the write that is under way stays without an answer.
-   */
-  async writeMany(
-    testnet: LiveTestnet,
-    node: number,
-    { count, forMs, signal }: { count: number; forMs: number; signal: AbortSignal },
-  ): Promise<void> {
-    const startedAt = performance.now();
-    for (let done = 0; done < count && !signal.aborted;) {
-      const early = startedAt + (forMs * done) / count - performance.now();
-      if (early > 0) await pause(early, signal);
-      const live = testnet.find(node);
-      if (live === undefined) await pause(retryMs, signal);
-      else {
-        // a node that is killed or paused meanwhile does not answer: then the write may have happened or not
-        await this.write(live, { signal }).catch(() => undefined);
-        done++;
-      }
-    }
   }
 
   async #record(
@@ -317,11 +291,6 @@ function ownName(node: number): string {
 
 function textBody(text: string): { type: string; body: Uint8Array } {
   return valueBody({ kind: "text", bytes: Buffer.from(text) });
-}
-
-/** Returns early when the signal aborts. */
-async function pause(ms: number, signal: AbortSignal): Promise<void> {
-  await sleep(ms, undefined, { signal }).catch(() => undefined);
 }
 
 /** The document as a Yjs program holds it; undefined when there is none or no answer. */

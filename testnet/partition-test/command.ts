@@ -10,6 +10,8 @@ import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { nodesMax } from "../processes/launch.ts";
 import { type Finding, findingText } from "../model/check-history.ts";
+import type { DataKind } from "../model/load.ts";
+import { dataOption, openSpaces } from "../model/spaces.ts";
 import { randomSeed, seededRandom, seedMax } from "../faults/random-faults.ts";
 import { type TemporaryTestnet, withTemporaryTestnet } from "../commands/temporary-testnet.ts";
 import {
@@ -38,8 +40,9 @@ export function partitionTestCommand(testnet: Command): void {
     .option("--kinds <list>", `kinds of partitions (${partitionKinds.join(",")})`, parseKinds)
     .option("--split <sizes>", "always cut into groups of these sizes, such as 5-5", parseSizes)
     .option("--for <time>", "how long each partition lasts (4s)", parseDurationOption)
-    .option("--writes <n>", "writes on each side of a partition (150)", countTo(1_000_000))
-    .option("--plain", "write only registers, each under a key of its own")
+    .option("--writes <n>", "writes on each side, to each kind of data (150)", countTo(1_000_000))
+    .addOption(dataOption())
+    .option("--plain", "write only registers, each under a key of its own; --data is then public")
     .option("--seed <n>", "the same seed gives the same partitions (random)", countTo(seedMax))
     .examples(
       "coterie testnet partition-test --rounds 7 --nodes 6",
@@ -56,6 +59,7 @@ type PartitionTestOptions = {
   readonly split?: readonly number[];
   readonly for?: number;
   readonly writes?: number;
+  readonly data?: readonly DataKind[];
   readonly plain?: boolean;
   readonly seed?: number;
 };
@@ -100,7 +104,13 @@ async function runRounds(
   const { rounds = 20, kinds = partitionKinds, split, plain = false, seed } = options;
   const { for: forMs = 4_000, writes = 150 } = options;
   const count = testnet.record().nodes.length;
-  const random = seededRandom(seed);
+  // how many numbers the writes draw depends on timing, so the partitions have their own
+  const [random, writesRandom] = [seededRandom(seed), seededRandom(seed + 1)];
+  const spaces = await openSpaces(
+    testnet,
+    "partition",
+    options.data ?? (plain ? ["public"] : undefined),
+  );
   const done: Round[] = [];
   for (let at = 0; at < rounds; at++) {
     const plan =
@@ -110,13 +120,13 @@ async function runRounds(
     const hasOutage = split === undefined && random() < outageShare;
     const round = await runRound({
       testnet,
-      namespace: "partition",
+      spaces,
       prefix: `r${at}/`,
       plan,
       outage: hasOutage ? outageKinds[Math.floor(random() * outageKinds.length)] : undefined,
       forMs,
       writes,
-      random,
+      random: writesRandom,
       plain,
       // with --split the time of the whole command is measured, as a person would run it
       heal: () => (split === undefined ? testnet.run("heal") : testnet.runProcess("heal")),
@@ -148,9 +158,12 @@ function checkRounds(rounds: readonly Round[], later: readonly Finding[]): void 
     const example = findingText(first);
     throw new CoterieError("PARTIAL", `${findings.length} violations, such as ${example}`);
   }
-  const unequal = rounds.filter(({ equalMs }) => equalMs === null).length;
-  if (unequal > 0) {
-    throw new CoterieError("TIMEOUT", `the nodes did not become equal after ${unequal} rounds`);
+  const unequal = rounds.flatMap(({ difference }) => difference ?? []);
+  if (unequal.length > 0) {
+    throw new CoterieError(
+      "TIMEOUT",
+      `the nodes did not become equal after ${unequal.length} rounds (${unequal[0]})`,
+    );
   }
 }
 

@@ -1,6 +1,7 @@
 /** What the partition test prints: one line for each round, and a table of all kinds at the end. */
 import { percentile } from "../../src/core/percentile.ts";
 import { type Finding, findingText } from "../model/check-history.ts";
+import { countsText } from "../model/load.ts";
 import type { PartitionKind } from "./partitions.ts";
 import type { Round } from "./rounds.ts";
 
@@ -78,10 +79,10 @@ export function roundText(at: number, round: Round): string {
   const inside = outage === undefined ? "" : ` with ${outage}`;
   const took =
     equalMs === null
-      ? "never equal"
-      : `equal after ${ms(equalMs)} (command ${ms(healMs)}, digests ${ms(digestsMs)})`;
+      ? `never equal (${round.difference})`
+      : `equal after ${ms(equalMs)} (command ${ms(healMs)}, digests ${ms(digestsMs)}, all data ${ms(round.allEqualMs!)})`;
   const head = `${at}  ${plan.kind} ${plan.words.join(" ")}${inside}: ${took}; `;
-  const counts = `${acknowledged} writes, ${unanswered} unanswered, ${subjects} subjects`;
+  const counts = `${acknowledged} writes (${countsText(round.data)}), ${unanswered} unanswered, ${subjects} subjects`;
   const findings = round.findings.slice(0, 10).map((finding) => `\n   ${findingText(finding)}`);
   return `${head}${counts}${findings.join("")}`;
 }

@@ -4,11 +4,16 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { CoterieError } from "../../src/core/errors.ts";
-import { waitForConvergence } from "../checkers/convergence.ts";
-import { type Finding, checkHistory } from "../model/check-history.ts";
-import { History } from "../model/history.ts";
-import { type Snapshot, takeSnapshot } from "../model/snapshot.ts";
-import { Writers } from "../model/writers.ts";
+import type { Finding } from "../model/check-history.ts";
+import {
+  countByKind,
+  type CountsByKind,
+  type Load,
+  type Space,
+  tally,
+  type View,
+} from "../model/load.ts";
+import { requireAgreement, waitForAgreement } from "../model/spaces.ts";
 import type { TemporaryTestnet } from "../commands/temporary-testnet.ts";
 import type { LiveNode } from "../processes/nodes.ts";
 import type { PartitionPlan } from "./partitions.ts";
@@ -22,13 +27,13 @@ const flapAway = 0.3;
 
 type RoundOptions = {
   readonly testnet: TemporaryTestnet;
-  readonly namespace: string;
+  readonly spaces: readonly Space[];
   /** Keys of the round begin so. */
   readonly prefix: string;
   readonly plan: PartitionPlan;
   readonly outage: Outage | undefined;
   readonly forMs: number;
-  /** On each side. */
+  /** On each side, to each space. */
   readonly writes: number;
   readonly random: () => number;
   /** See Writers. */
@@ -40,14 +45,18 @@ type RoundOptions = {
 export type Round = {
   readonly plan: PartitionPlan;
   readonly outage: Outage | undefined;
-  /** From the start of the heal command until all nodes were seen to export the same; null if they never did. */
+  /** From the start of the heal command until all nodes were seen to show the same in the first space; null if they never did in one. */
   readonly equalMs: number | null;
+  /** The same for all spaces. Folders wait for files to rest, and copies of sharded namespaces move back. */
+  readonly allEqualMs: number | null;
+  readonly difference: string | undefined;
   /** Of it: the command, and then until digests were equal. */
   readonly healMs: number;
   readonly digestsMs: number;
   readonly acknowledged: number;
   readonly unanswered: number;
-  /** Number of keys and set elements that were checked on each node. */
+  readonly data: CountsByKind;
+  /** Number of keys, set elements and files that were checked on each node. */
   readonly subjects: number;
   readonly findings: readonly Finding[];
   /** To look once more at the end of all rounds. */
@@ -56,41 +65,37 @@ export type Round = {
 
 /** Throws when the nodes do not agree before the cut. */
 export async function runRound(options: RoundOptions): Promise<Round> {
-  const { testnet, namespace, prefix, plan, outage, random, plain = false } = options;
-  const history = new History();
-  const writers = new Writers({ history, namespace, prefix, random, plain });
+  const { testnet, spaces, prefix, plan, outage, random, plain = false } = options;
+  const loads = spaces.map((space) => space.begin({ prefix, random, plain }));
   const nodes = testnet.live();
-  if (!plain) await writers.prepare(nodes);
-  const { equal } = await waitForConvergence(nodes, { timeoutMs: convergeTimeoutMs, everyMs: 100 });
-  if (!equal) throw new Error(`no agreement within ${convergeTimeoutMs / 1_000} s before a cut`);
-  history.agreed(nodes.map(({ node }) => node.index));
+  await Promise.all(loads.map((load) => load.prepare(nodes)));
+  await requireAgreement(spaces, nodes);
+  for (const load of loads) load.agreed(nodes.map(({ node }) => node.index));
   await testnet.run("partition", ...plan.words);
-  history.cut(plan.hears);
-  await writeWhileCut(options, history, writers);
-  const healed = await healAndWait(options);
-  const check = (): Promise<Finding[]> => checkAllNodes(options, history, writers);
-  const findings = healed.exports.flatMap(({ content }) =>
-    checkHistory(history, content, writers.groups),
-  );
-  const { acknowledged, unanswered, subjects } = history;
-  const { equalMs, healMs, digestsMs } = healed;
-  const counts = { acknowledged, unanswered, subjects: subjects.length };
-  return { plan, outage, equalMs, healMs, digestsMs, ...counts, findings, check };
+  for (const load of loads) load.cut(plan.hears);
+  await Promise.all([
+    ...spaces.map((space, at) => writeWhileCut(options, space, loads[at]!)),
+    outage === undefined ? undefined : injectOutage(testnet, outage, options.forMs, random),
+    plan.flaps ? flapPartition(testnet, plan, options.forMs) : undefined,
+  ]);
+  const healed = await healAndWait(options, loads);
+  const check = async (): Promise<Finding[]> => {
+    const views = await Promise.all(loads.map((load) => viewsOf(load, testnet.live())));
+    return views.flat().flatMap(({ findings }) => findings);
+  };
+  const subjects = loads.reduce((sum, load) => sum + load.subjects, 0);
+  return { plan, outage, ...healed, ...tally(loads), data: countByKind(loads), subjects, check };
 }
 
 /** In two halves; between them each side agrees, if it can, so that what it had seen by then is sure. */
-async function writeWhileCut(
-  options: RoundOptions,
-  history: History,
-  writers: Writers,
-): Promise<void> {
-  const { testnet, plan, outage, forMs, writes, random } = options;
+async function writeWhileCut(options: RoundOptions, space: Space, load: Load): Promise<void> {
+  const { testnet, plan, forMs, writes } = options;
   const signal = AbortSignal.timeout(4 * forMs + convergeTimeoutMs);
   const half = (): Promise<unknown> =>
     Promise.all(
       plan.sides.flatMap((side) =>
         side.map((node) =>
-          writers.writeMany(testnet, node, {
+          load.writeMany(testnet, node, {
             count: writes / side.length / 2,
             forMs: forMs / 2,
             signal,
@@ -98,33 +103,25 @@ async function writeWhileCut(
         ),
       ),
     );
-  const halves = async (): Promise<void> => {
-    await half();
-    if (!plan.flaps) await recordSideConvergence(testnet, plan, history);
-    await half();
-  };
-  await Promise.all([
-    halves(),
-    outage === undefined ? undefined : injectOutage(testnet, outage, forMs, random),
-    plan.flaps ? flapPartition(testnet, plan, forMs) : undefined,
-  ]);
+  await half();
+  const hasCopyOnEachNode = space.kind === "public" || space.kind === "private";
+  if (hasCopyOnEachNode && !plan.flaps) await recordSideConvergence(options, space, load);
+  await half();
 }
 
 async function recordSideConvergence(
-  testnet: TemporaryTestnet,
-  { sides }: PartitionPlan,
-  history: History,
+  { testnet, plan }: RoundOptions,
+  space: Space,
+  load: Load,
 ): Promise<void> {
   const live = testnet.live();
   await Promise.all(
-    sides.map(async (side) => {
+    plan.sides.map(async (side) => {
       const nodes = live.filter(({ node }) => side.includes(node.index));
       if (nodes.length === 0) return;
-      const { equal } = await waitForConvergence(nodes, {
-        timeoutMs: sideConvergeTimeoutMs,
-        everyMs: 100,
-      });
-      if (equal) history.agreed(nodes.map(({ node }) => node.index));
+      const wait = { timeoutMs: sideConvergeTimeoutMs, everyMs: 100 };
+      const { agreedMs } = await waitForAgreement([space], nodes, wait);
+      if (agreedMs !== null) load.agreed(nodes.map(({ node }) => node.index));
     }),
   );
 }
@@ -155,46 +152,61 @@ async function runOnReachable(
   }
 }
 
-type HealResult = {
-  readonly equalMs: number | null;
-  readonly healMs: number;
-  readonly digestsMs: number;
-  /** One when all are equal, else that of each node. */
-  readonly exports: readonly Snapshot[];
-};
+type HealResult = Pick<
+  Round,
+  "equalMs" | "allEqualMs" | "difference" | "healMs" | "digestsMs" | "findings"
+>;
 
-async function healAndWait(options: RoundOptions): Promise<HealResult> {
+async function healAndWait(options: RoundOptions, loads: readonly Load[]): Promise<HealResult> {
   const startedAt = performance.now();
   const sinceMs = (): number => performance.now() - startedAt;
   await options.heal();
   const healMs = sinceMs();
   const nodes = options.testnet.live();
+  const results: EqualViews[] = [];
+  for (const [at, space] of options.spaces.entries()) {
+    results.push(await waitForEqualViews(space, loads[at]!, nodes, sinceMs));
+  }
+  const { difference } = results.find((each) => each.difference !== undefined) ?? {};
+  const { equalMs, digestsMs } = results[0]!;
+  const findings = results.flatMap(({ views }) => views.flatMap((view) => view.findings));
+  const times =
+    difference === undefined
+      ? { equalMs, allEqualMs: sinceMs() }
+      : { equalMs: null, allEqualMs: null };
+  return { ...times, difference, healMs, digestsMs, findings };
+}
+
+type EqualViews = {
+  readonly equalMs: number;
+  readonly digestsMs: number;
+  readonly difference: string | undefined;
+  /** One when all are equal, else that of each node. */
+  readonly views: readonly View[];
+};
+
+async function waitForEqualViews(
+  space: Space,
+  load: Load,
+  nodes: readonly LiveNode[],
+  sinceMs: () => number,
+): Promise<EqualViews> {
   for (;;) {
     const timeoutMs = Math.max(0, convergeTimeoutMs - sinceMs());
-    const { equal } = await waitForConvergence(nodes, { timeoutMs });
+    const { difference = `${space.kind}: the nodes show different values`, agreedMs } =
+      await waitForAgreement([space], nodes, { timeoutMs });
     const digestsMs = sinceMs();
-    const exports = await takeSnapshots(nodes, options);
-    const same = exports.every(({ text }) => text === exports[0]?.text);
-    if (equal && same)
-      return { equalMs: sinceMs(), healMs, digestsMs, exports: exports.slice(0, 1) };
-    if (sinceMs() > convergeTimeoutMs) return { equalMs: null, healMs, digestsMs, exports };
+    const views = await viewsOf(load, nodes);
+    const times = { equalMs: sinceMs(), digestsMs };
+    if (agreedMs !== null && views.every(({ text }) => text === views[0]?.text)) {
+      return { ...times, difference: undefined, views: views.slice(0, 1) };
+    }
+    if (sinceMs() > convergeTimeoutMs) return { ...times, difference, views };
   }
 }
 
-function takeSnapshots(
-  nodes: readonly LiveNode[],
-  { namespace, prefix }: RoundOptions,
-): Promise<Snapshot[]> {
-  return Promise.all(nodes.map(({ client }) => takeSnapshot(client, namespace, prefix)));
-}
-
-async function checkAllNodes(
-  options: RoundOptions,
-  history: History,
-  writers: Writers,
-): Promise<Finding[]> {
-  const exports = await takeSnapshots(options.testnet.live(), options);
-  return exports.flatMap(({ content }) => checkHistory(history, content, writers.groups));
+function viewsOf(load: Load, nodes: readonly LiveNode[]): Promise<View[]> {
+  return Promise.all(nodes.map((live) => load.view(live)));
 }
 
 export type Outage = "kill" | "pause" | "kill and pause";

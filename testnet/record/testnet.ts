@@ -42,6 +42,11 @@ export function nodeDir(dir: string, index: number): string {
   return join(dir, `node-${index}`);
 }
 
+/** For the files that fault tests synchronize, which cannot be in the node's data directory. */
+export function workloadDir(dir: string, index: number): string {
+  return `${nodeDir(dir, index)}.workload`;
+}
+
 /**
  * Makes the folder and the first record, for nodes that listen on these addresses; returns the folder's real path.
  * Throws `ALREADY_INITIALISED` or `BAD_DATA_DIR` for a folder in use.
@@ -199,7 +204,9 @@ export function removeFiles(dir: string, record: TestnetRecord): void {
   for (const { index, socketPath } of record.nodes) {
     const elsewhere = /^\/.*\/coterie-\w{6}(?=\/control\.sock$)/.exec(socketPath ?? "")?.[0];
     if (elsewhere !== undefined) rmSync(elsewhere, { recursive: true, force: true });
-    rmSync(nodeDir(dir, index), { recursive: true, force: true, maxRetries: 5 });
+    for (const path of [nodeDir(dir, index), workloadDir(dir, index)]) {
+      rmSync(path, { recursive: true, force: true, maxRetries: 5 });
+    }
   }
   for (const name of readdirSync(dir)) {
     const isOurs = [historyFileName, appliedLinksFileName].includes(name);

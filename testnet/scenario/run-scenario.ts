@@ -5,6 +5,7 @@ import { down } from "../commands/start-stop.ts";
 import { up } from "../commands/up.ts";
 import { fullMembershipMs, waitForFullMembership } from "../checkers/convergence.ts";
 import { hasHistory, readHistory } from "../record/history-file.ts";
+import { countByType } from "../model/key-load.ts";
 import { logEnd } from "../processes/log-end.ts";
 import type { NetKind } from "../netns/namespaces.ts";
 import { readRecord } from "../record/testnet.ts";
@@ -104,7 +105,7 @@ export async function runInTestnet(
   const logs = readRecord(dir).record.nodes.map(logEnd);
   const ok = results.every((each) => each.ok);
   const tookMs = Math.round(performance.now() - startedAt);
-  const writes = context.workload.counts;
+  const writes = countByType(context.workload.segments);
   const net: NetKind = record.netns === undefined ? "loopback" : "netns";
   const run = { title, file, ok, nodes, net, tookMs, upMs, steps: results, writes };
   return { ...run, history, operations, logs, ...recording };

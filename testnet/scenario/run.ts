@@ -6,6 +6,8 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { raceSignal } from "../processes/interruptible.ts";
 import { cleanEnvironment } from "../processes/launch.ts";
+import type { KeyLoad } from "../model/key-load.ts";
+import { publicSpace } from "../model/spaces.ts";
 import { Workload } from "../model/workload.ts";
 import { seededRandom } from "../faults/random-faults.ts";
 import { runStep as runTestnetWords } from "../commands/steps.ts";
@@ -36,13 +38,16 @@ export class ScenarioContext {
   readonly call: CommandContext;
   readonly dir: string;
   readonly testnet: LiveTestnet;
-  readonly workload: Workload;
+  readonly workload: Workload<KeyLoad>;
 
   constructor(call: CommandContext, dir: string) {
     this.call = call;
     this.dir = dir;
     this.testnet = new LiveTestnet(dir);
-    this.workload = new Workload(this.testnet, { random: seededRandom(seed), writesPerSecond });
+    this.workload = new Workload(this.testnet, publicSpace("workload"), {
+      random: seededRandom(seed),
+      writesPerSecond,
+    });
   }
 
   get surroundings() {
@@ -170,7 +175,7 @@ async function runWrites(
         const timeoutMs = deadline - performance.now();
         if (timeoutMs <= 0) return [`node ${live.node.index} has not written all in time`];
         try {
-          await context.workload.write(live, { timeoutMs, signal }, only);
+          await context.workload.current.write(live, { timeoutMs, signal }, only);
         } catch (error) {
           signal.throwIfAborted();
           return [`node ${live.node.index}: ${toCoterieError(error).message}`];

@@ -1,5 +1,5 @@
 /**
- * `coterie testnet soak`: injects random faults for a long time under writes of every type, and samples every 5 s what
+ * `coterie testnet soak`: injects random faults for a long time under writes of every type and kind, and samples every 5 s what
  * each node uses of the machine.
  */
 import { execFileSync } from "node:child_process";
@@ -10,11 +10,12 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
 import { soakRefusal, usageRefusal } from "../../src/host/platform/refusals.ts";
-import { waitForConvergence } from "../checkers/convergence.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { nodesMax } from "../processes/launch.ts";
 import type { Finding } from "../model/check-history.ts";
-import { Workload } from "../model/workload.ts";
+import { countByKind, type DataKind, tally } from "../model/load.ts";
+import { dataOption, openSpaces, waitForAgreement } from "../model/spaces.ts";
+import { checkAll, underLoad, Workload } from "../model/workload.ts";
 import {
   type FaultCommand,
   faultCommandText,
@@ -51,7 +52,12 @@ export function soakCommand(testnet: Command): void {
     .option("--for <time>", "how long to inject faults (1h)", parseDurationOption)
     .option("--nodes <n>", "how many nodes (8)", countTo(nodesMax))
     .option("--faults-per-hour <n>", "faults an hour (1000)", countTo(100_000))
-    .option("--writes-per-second <n>", "writes a second on each node (2)", countTo(1_000))
+    .option(
+      "--writes-per-second <n>",
+      "writes a second on each node, to each kind of data (2)",
+      countTo(1_000),
+    )
+    .addOption(dataOption())
     .option("--seed <n>", "the same seed gives the same faults (random)", countTo(seedMax))
     .option("--report <dir>", "folder of the report, JSON, text and SVG", "./soak-report")
     .examples("coterie testnet soak --for 10m --nodes 5", "coterie testnet soak --seed 4")
@@ -63,6 +69,7 @@ type SoakOptions = {
   readonly nodes?: number;
   readonly faultsPerHour?: number;
   readonly writesPerSecond?: number;
+  readonly data?: readonly DataKind[];
   readonly seed?: number;
   readonly report: string;
 };
@@ -99,26 +106,24 @@ async function measure(
 ): Promise<Omit<SoakResult, "leftProcesses"> & { readonly dir: string }> {
   const { nodes, seed, for: forMs = 3_600_000 } = options;
   const { faultsPerHour: perHourWanted = 1_000, writesPerSecond = 2 } = options;
+  const spaces = await openSpaces(testnet, "workload", options.data);
+  const loads = spaces.map(
+    (space) => new Workload(testnet, space, { random: seededRandom(seed), writesPerSecond }),
+  );
   const sampler = new Sampler(testnet, sampleMs);
-  const workload = new Workload(testnet, { random: seededRandom(seed), writesPerSecond });
   const over = new AbortController();
   const sampling = sampler.run(over.signal);
-  workload.start();
-  const faults = await injectFaults(testnet, sampler, {
-    seed,
-    forMs,
-    perHour: perHourWanted,
-    steady: Math.max(1, Math.floor(nodes / steadyNodesShare)),
-  });
-  over.abort();
-  await Promise.all([sampling, workload.stop()]);
+  const steady = Math.max(1, Math.floor(nodes / steadyNodesShare));
+  const faults = await underLoad(loads, () =>
+    injectFaults(testnet, sampler, { seed, forMs, perHour: perHourWanted, steady }),
+  ).finally(() => over.abort());
+  await sampling;
   await testnet.run("heal", "--all");
-  const { equal, tookMs } = await waitForConvergence(testnet.live(), {
+  const agreement = await waitForAgreement(spaces, testnet.live(), {
     timeoutMs: convergeTimeoutMs,
   });
   const findings: Finding[] = [];
-  for (const live of testnet.live()) findings.push(...(await workload.check(live)));
-  const { acknowledged, unanswered } = workload;
+  for (const live of testnet.live()) findings.push(...(await checkAll(loads, live)));
   return {
     dir: testnet.dir,
     seed,
@@ -126,9 +131,9 @@ async function measure(
     forMs,
     perHourWanted,
     faults,
-    acknowledged,
-    unanswered,
-    agreedMs: equal ? tookMs : null,
+    ...tally(loads),
+    data: countByKind(loads),
+    ...agreement,
     findings,
     growth: growthOf(sampler.samples, forMs),
     samples: sampler.samples,

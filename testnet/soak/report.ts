@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Finding } from "../model/check-history.ts";
 import { findingText } from "../model/check-history.ts";
+import { type CountsByKind, countsText } from "../model/load.ts";
 import { type Growth, hasGrown } from "./samples.ts";
 import { plotPage, type PlotPanel, type PlotPoint } from "./plot.ts";
 import type { Sample } from "./samples.ts";
@@ -23,8 +24,10 @@ export type SoakResult = {
   readonly faults: readonly InjectedFault[];
   readonly acknowledged: number;
   readonly unanswered: number;
+  readonly data: CountsByKind;
   /** From the mending of the last fault until digests were equal; null if they never were. */
   readonly agreedMs: number | null;
+  readonly difference: string | undefined;
   readonly findings: readonly Finding[];
   readonly growth: readonly Growth[];
   /** Command lines of processes that were left behind. */
@@ -41,7 +44,7 @@ export function perHour({ faults, forMs }: SoakResult): number {
 export function failures(result: SoakResult): string[] {
   const { agreedMs, findings, growth, leftProcesses, perHourWanted } = result;
   return [
-    ...(agreedMs === null ? ["the nodes did not agree at the end"] : []),
+    ...(agreedMs === null ? [`the nodes did not agree at the end (${result.difference})`] : []),
     ...(findings.length > 0 ? [`${findings.length} findings about acknowledged writes`] : []),
     ...(growth.length === 0 ? ["too short to tell whether anything grew"] : []),
     ...growth
@@ -65,7 +68,7 @@ export function reportText(result: SoakResult): string {
   return [
     `soak of ${nodes} nodes for ${Math.round(forMs / 1_000)} s, seed ${seed}`,
     `${faults.length} faults (${verbs}), ${failed} of them failed: ${perHour(result)} an hour`,
-    `${acknowledged} acknowledged writes, ${unanswered} unanswered, ${result.findings.length} findings`,
+    `${acknowledged} acknowledged writes (${countsText(result.data)}), ${unanswered} unanswered, ${result.findings.length} findings`,
     agreedMs === null ? "no agreement at the end" : `agreement after ${Math.round(agreedMs)} ms`,
     "medians of the second and the last quarter, of nodes that lived all the time:",
     ...rows,

@@ -14,6 +14,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { median, percentile } from "../../src/core/percentile.ts";
+import { ifPresent } from "../../src/host/files.ts";
 import { descriptorsOf, ownBytesOf } from "../../src/host/platform/process-usage.ts";
 import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
 
@@ -92,7 +93,7 @@ export class Sampler {
       descriptors: descriptorsOf(used.pid),
       connections,
       loopDelayMs: wasPaused ? null : used.loopDelayMaxMs,
-      storeBytes: sizeOf(join(node.dataDir, "store")),
+      storeBytes: sizeOf(join(node.dataDir, "store")) + sizeOf(join(node.dataDir, "scopes")),
       entries: state.entries,
     };
   }
@@ -100,9 +101,12 @@ export class Sampler {
 
 /** Blocks on disk, since a store may have holes. */
 function sizeOf(path: string): number {
-  const stat = statSync(path);
-  if (!stat.isDirectory()) return stat.blocks * 512;
-  return readdirSync(path).reduce((sum, name) => sum + sizeOf(join(path, name)), 0);
+  const stat = statSync(path, { throwIfNoEntry: false });
+  if (stat?.isDirectory() !== true) return (stat?.blocks ?? 0) * 512;
+  return ifPresent(() => readdirSync(path), []).reduce(
+    (sum, name) => sum + sizeOf(join(path, name)),
+    0,
+  );
 }
 
 export type Growth = {

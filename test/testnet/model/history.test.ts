@@ -21,7 +21,7 @@ class Story {
   #ticks = 0;
 
   constructor() {
-    this.history = new History(() => ++this.#ticks);
+    this.history = new History({ now: () => ++this.#ticks });
   }
 
   write(node: number, type: Type, id: string, options: OpOptions = {}): RecordedOp {

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { Client } from "../../../src/client/client.ts";
 import { dataTypes } from "../../../testnet/model/snapshot.ts";
+import { publicSpace } from "../../../testnet/model/spaces.ts";
 import { Workload } from "../../../testnet/model/workload.ts";
 import { seededRandom } from "../../../testnet/faults/random-faults.ts";
 import { type LiveNode, LiveTestnet } from "../../../testnet/processes/nodes.ts";
@@ -15,22 +16,22 @@ function forgetfulNode(answers: boolean): LiveNode {
   return { node: { index: 0 }, client: { request } as unknown as Client } as LiveNode;
 }
 
-async function writeTwenty(type: (typeof dataTypes)[number], answers: boolean): Promise<Workload> {
-  const workload = new Workload(new LiveTestnet("unused"), {
+async function writeTwenty(type: (typeof dataTypes)[number], answers: boolean) {
+  const workload = new Workload(new LiveTestnet("unused"), publicSpace("workload"), {
     random: seededRandom(1),
     writesPerSecond: 1,
   });
   const live = forgetfulNode(answers);
   for (let times = 0; times < 20; times++) {
-    await workload.write(live, {}, type).catch(() => undefined);
+    await workload.current.write(live, {}, type).catch(() => undefined);
   }
   return workload;
 }
 
 test.each(dataTypes)("a node that forgets an acknowledged %s has lost it", async (type) => {
   const workload = await writeTwenty(type, true);
-  expect(workload.counts[type]).toBeGreaterThanOrEqual(20);
-  expect(workload.acknowledged).toBe(workload.counts[type]);
+  expect(workload.current.acknowledgedOf(type)).toBeGreaterThanOrEqual(20);
+  expect(workload.acknowledged).toBe(workload.current.acknowledgedOf(type));
   const findings = await workload.check(forgetfulNode(true));
   expect(findings.map(({ kind }) => kind)).toContain("lost");
 });

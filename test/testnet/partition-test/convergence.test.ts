@@ -7,6 +7,8 @@ import { type PartitionKind, randomPartition } from "../../../testnet/partition-
 import type { Outage } from "../../../testnet/partition-test/rounds.ts";
 import { runRound } from "../../../testnet/partition-test/rounds.ts";
 import { findingText } from "../../../testnet/model/check-history.ts";
+import { dataKinds } from "../../../testnet/model/load.ts";
+import { openSpaces } from "../../../testnet/model/spaces.ts";
 import { seededRandom } from "../../../testnet/faults/random-faults.ts";
 import { launcher, patient, startTestnet } from "../../support/testnet.ts";
 
@@ -24,11 +26,12 @@ test(
     const { dir } = await startTestnet(count);
     const context = new CommandContext({ ...processIo(), script: launcher }, {});
     const testnet = new TemporaryTestnet(context, dir);
+    const spaces = await openSpaces(testnet, "partition");
     const random = seededRandom(1);
     for (const [at, { kind, outage }] of rounds.entries()) {
       const round = await runRound({
         testnet,
-        namespace: "partition",
+        spaces,
         prefix: `r${at}/`,
         plan: randomPartition(kind, count, random),
         outage,
@@ -38,6 +41,8 @@ test(
         heal: () => testnet.run("heal"),
       });
       expect(round.findings.map(findingText)).toEqual([]);
+      expect(round.difference).toBeUndefined();
+      for (const data of dataKinds) expect(round.data[data], data).toBeGreaterThan(10);
       expect(round.equalMs).toBeTypeOf("number");
       expect(round.acknowledged).toBeGreaterThan(60);
       expect(await round.check()).toEqual([]);

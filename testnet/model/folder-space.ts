@@ -1,0 +1,110 @@
+/** A synchronized folder on all nodes of a testnet, and a user at work in each of its directories. */
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
+import { workloadDir } from "../record/testnet.ts";
+import { FolderUser, readFiles } from "./folder-user.ts";
+import {
+  type Load,
+  type LoadOptions,
+  type Pace,
+  type Space,
+  type View,
+  writeEvenly,
+} from "./load.ts";
+import { digestDifference, joinEach } from "./private-spaces.ts";
+
+/** A change of a file takes a daemon several times as long as a write of a key. */
+const paceShare = 1 / 4;
+
+const rootOf = ({ dir }: LiveTestnet, index: number): string =>
+  join(workloadDir(dir, index), "files");
+
+/** Adds and joins it, unless an earlier run has. */
+export async function openFolderSpace(testnet: LiveTestnet, name: string): Promise<Space> {
+  await joinEach(testnet.live(), `@${name}`, async ({ node, client }, isNew) => {
+    const { folders } = await client.request("GET /v1/folders");
+    if (folders.some((folder) => folder.name === name)) return;
+    const path = rootOf(testnet, node.index);
+    mkdirSync(path, { recursive: true });
+    if (isNew) await client.request("POST /v1/folders/{name}", { name, json: { path } });
+    else await client.request("PUT /v1/folders/{name}", { name, json: { path, confirm: true } });
+  });
+  return {
+    kind: "folder",
+    begin: (options) => new FolderLoad(testnet, options),
+    difference: async (nodes) => {
+      const unsettled = await Promise.all(nodes.map((live) => whyUnsettled(live, name)));
+      return (
+        unsettled.find(Boolean) ??
+        (await digestDifference(nodes, `@${name}`)) ??
+        fileDifference(testnet, nodes)
+      );
+    },
+  };
+}
+
+async function whyUnsettled({ node, client }: LiveNode, name: string): Promise<string | undefined> {
+  const { state, problemList, warnings } = await client.request("GET /v1/folders/{name}", { name });
+  // in so small a folder, the deletions of a minute can be a mass deletion
+  if (warnings.some(({ message }) => message.includes("waits for confirmation"))) {
+    await client.request("POST /v1/folders/{name}/confirm", { name });
+    return `node ${node.index} has held back deletions`;
+  }
+  const [problem] = problemList;
+  if (problem !== undefined) return `node ${node.index}: ${problem.path}: ${problem.reason}`;
+  return state === "idle" ? undefined : `it is ${state} on node ${node.index}`;
+}
+
+function fileDifference(testnet: LiveTestnet, nodes: readonly LiveNode[]): string | undefined {
+  const trees = nodes.map(({ node }) => readFiles(rootOf(testnet, node.index)));
+  const differs = (path: string): boolean =>
+    trees.some((tree) => tree.get(path) !== trees[0]!.get(path));
+  const path = trees.flatMap((tree) => [...tree.keys()]).find(differs);
+  return path === undefined ? undefined : `the nodes differ in ${path}`;
+}
+
+class FolderLoad implements Load {
+  readonly kind = "folder";
+  acknowledged = 0;
+  unanswered = 0;
+  readonly #testnet: LiveTestnet;
+  readonly #user: FolderUser;
+
+  constructor(testnet: LiveTestnet, { random, prefix }: LoadOptions) {
+    this.#testnet = testnet;
+    this.#user = new FolderUser(random, prefix);
+  }
+
+  get subjects(): number {
+    return this.#user.paths;
+  }
+
+  prepare(nodes: readonly LiveNode[]): Promise<void> {
+    for (const { node } of [...nodes, ...nodes]) this.#act(node.index);
+    return Promise.resolve();
+  }
+
+  /** Also while the node's daemon is stopped. */
+  writeMany(_testnet: LiveTestnet, node: number, pace: Pace): Promise<void> {
+    return writeEvenly({ ...pace, count: pace.count * paceShare }, () => {
+      this.#act(node);
+      return true;
+    });
+  }
+
+  /** The user sees exactly what a change replaces, and needs no bounds. */
+  agreed(): void {}
+
+  cut(): void {}
+
+  view({ node }: LiveNode): Promise<View> {
+    const files = readFiles(rootOf(this.#testnet, node.index), this.#user.prefix);
+    return Promise.resolve({ text: JSON.stringify([...files]), findings: this.#user.check(files) });
+  }
+
+  #act(node: number): void {
+    if (this.#user.act(rootOf(this.#testnet, node))) this.acknowledged++;
+    else this.unanswered++;
+  }
+}
