@@ -71,6 +71,7 @@ describe("wrong usage is named, with what was meant:", () => {
     ["resume", "x"],
     ["chaos", "--seed", "x"],
     ["chaos", "--rate", "0"],
+    ["chaos", "--data", "public,files"],
     ["chaos", "--for", "soon"],
     ["partition", "0-1", "2-4"],
     ["kill", "4"],

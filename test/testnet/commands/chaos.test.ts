@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { type CountsByKind, dataKinds } from "../../../testnet/model/load.ts";
 import type { DataType } from "../../../testnet/model/snapshot.ts";
 import { randomFaults } from "../../../testnet/faults/random-faults.ts";
 import { patient, startTestnet } from "../../support/testnet.ts";
@@ -8,7 +9,9 @@ type Report = {
   readonly convergedMs: number | null;
   readonly lost: readonly unknown[];
   readonly members: { readonly disagreements: readonly unknown[] };
-  readonly writes: Readonly<Record<"acknowledged" | DataType, number>>;
+  readonly writes: Readonly<Record<"acknowledged" | DataType, number>> & {
+    readonly data: CountsByKind;
+  };
   readonly after: readonly { readonly index: number }[];
 };
 
@@ -29,7 +32,21 @@ test(
     for (const type of ["register", "counter", "set"] as const) {
       expect(report.writes[type], type).toBeGreaterThan(0);
     }
+    for (const kind of dataKinds) expect(report.writes.data[kind], kind).toBeGreaterThan(0);
     expect(report.after.map(({ index }) => index)).toEqual([0, 1, 2]);
     expect(testnet.record).toMatchObject({ partition: null, oneWay: [], links: [] });
+
+    const again = await testnet.json<Report>(
+      "chaos",
+      "--for",
+      "200ms",
+      "--rate",
+      "1",
+      "--seed",
+      "1",
+      "--data",
+      "folder,sharded",
+    );
+    expect(Object.keys(again.writes.data)).toEqual(["sharded", "folder"]);
   },
 );

@@ -20,8 +20,8 @@ class Story {
   readonly history: History;
   #ticks = 0;
 
-  constructor() {
-    this.history = new History({ now: () => ++this.#ticks });
+  constructor(isForwarded = false) {
+    this.history = new History({ now: () => ++this.#ticks, isForwarded });
   }
 
   write(node: number, type: Type, id: string, options: OpOptions = {}): RecordedOp {
@@ -198,4 +198,23 @@ test("an atomic write is there as a whole", () => {
   });
   expect(story.found(as("2", "2"), [keys])).toEqual([]);
   expect(story.found(as("1", "2"), [keys])).toEqual(["wrong"]);
+});
+
+describe("with forwarding", () => {
+  test("a node's writes may reach holders that have not heard of each other", () => {
+    for (const isForwarded of [false, true]) {
+      const story = new Story(isForwarded);
+      story.write(0, "log", "a");
+      story.write(0, "log", "b");
+      expect(story.found(shown.log("b", "a"))).toEqual(isForwarded ? [] : ["wrong"]);
+      expect(story.found(shown.log("b"))).toEqual(["lost"]);
+    }
+  });
+
+  test("what all nodes had agreed on still must not come back", () => {
+    const story = new Story(true);
+    story.write(0, "register", "before");
+    story.cut().write(1, "register", "gone", { deletes: true });
+    expect(story.found(shown.register("before"))).toEqual(["resurrected"]);
+  });
 });
