@@ -1,9 +1,11 @@
 /** The example plugin in a real daemon. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { coterie } from "./support/coterie-command.ts";
+import { daemonOfTest } from "./support/daemon-of-test.ts";
 import { launchDaemon, root } from "./support/daemon-process.ts";
 
 function node(plugins: string): { dataDir: string; env: Record<string, string> } {
@@ -42,4 +44,22 @@ test("a plugin that cannot be loaded keeps the daemon from starting, and says wh
   expect(err).toMatch(
     /cannot load the plugin \.\/missing\.js: .*remove it from the setting plugins/,
   );
+});
+
+test("a plugin that is an instance of a class keeps its methods", async () => {
+  const { dataDir } = node("");
+  const plugin = `${dataDir}-plugin.mjs`;
+  writeFileSync(
+    plugin,
+    `import { defineRoute, jsonReply, Type } from ${JSON.stringify(pathToFileURL(join(root, "dist/plugin.js")))};
+    class Running {
+      #answer = 42;
+      routes = [defineRoute("GET /v1/own/{ns}", { summary: "Own", response: { as: "json", schema: Type.Any() }, handle: () => jsonReply({}) })];
+      status() { return { answer: this.#answer }; }
+    }
+    export const feature = { name: "own", start: () => new Running() };`,
+  );
+  await coterie(["config", "set", "plugins", plugin], { dataDir });
+  const daemon = await daemonOfTest({ dataDir });
+  expect(await daemon.client.request("GET /v1/status")).toMatchObject({ own: { answer: 42 } });
 });

@@ -179,3 +179,12 @@ export function ifPresent<T>(read: () => T, alternative: T): T {
     throw error;
   }
 }
+
+/** For the result of `statfs`. Some FUSE systems report no sizes at all. */
+export function freeBytesOn({
+  bavail,
+  bsize,
+  blocks,
+}: Pick<fs.StatsFs, "bavail" | "bsize" | "blocks">): number {
+  return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
+}

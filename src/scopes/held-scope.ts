@@ -145,7 +145,11 @@ export class HeldScope {
     try {
       sync.leave();
       this.#endStreams(copyMoved());
-      while (this.#writing > 0) await clock.sleep(writingPollMs);
+      const deadlineMs = clock.monotonicMs() + scopeLimits.handoffMs;
+      while (this.#writing > 0) {
+        if (clock.monotonicMs() > deadlineMs) return false;
+        await clock.sleep(writingPollMs);
+      }
       sync.copy.isFrozen = true;
       const handover = { kind: "handover", scope, bundle: undefined } as const;
       const asked = peers.map((peer) => streams.askReceipt(peer, handover, scopeLimits.handoffMs));

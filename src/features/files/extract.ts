@@ -15,7 +15,7 @@ import { decodeUtf8 } from "../../core/codec.ts";
 import { toHex } from "../../core/hex.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import type { Random } from "../../core/ports.ts";
-import { errnoOf, pathError } from "../../host/files.ts";
+import { errnoOf, freeBytesOn, pathError } from "../../host/files.ts";
 import { linkStaysInside } from "./add.ts";
 import { fileLimits } from "./limits.ts";
 import type { OutsideLinks } from "./schemas.ts";
@@ -57,8 +57,7 @@ export async function extract(read: ReadBlock, root: CID, path: string, options:
   const suffix = toHex(options.random.bytes(6));
   const temporary = join(parent, `.${basename(target).slice(0, 64)}.${suffix}.tmp`);
   try {
-    const { bavail, bsize } = await statfs(parent);
-    const writer = new Extractor(read, options, bavail * bsize);
+    const writer = new Extractor(read, options, freeBytesOn(await statfs(parent)));
     const node = await readNode(read, root, options.signal);
     if (node.kind === "symlink") throw badDag(root, "it is only a symbolic link");
     if (node.kind === "file") {

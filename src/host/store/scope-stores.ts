@@ -4,7 +4,7 @@ import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { ScopeStores } from "../../core/ports.ts";
 import { dataDirPaths, type DataDirPaths } from "../data-dir/data-dir.ts";
-import { fileError } from "../files.ts";
+import { fileError, freeBytesOn } from "../files.ts";
 import { syncFolderNow } from "../platform/flush.ts";
 import { rename } from "../platform/rename.ts";
 import { storeOrigin } from "./store-origin.ts";
@@ -48,10 +48,7 @@ export function scopeStores(paths: DataDirPaths, options: StoreOptions = {}): Sc
         throw fileError("use", root, error);
       }
     },
-    freeBytes() {
-      const { bavail, bsize, blocks } = statfsSync(paths.root);
-      return blocks === 0 ? Infinity : bavail * bsize; // some FUSE systems report nothing
-    },
+    freeBytes: () => freeBytesOn(statfsSync(paths.root)),
     async remove(scope, generation) {
       const folder = join(paths.scopes, scope, String(generation ?? ""));
       const purged = join(paths.scopes, purgedFolder, crypto.randomUUID());

@@ -2,7 +2,7 @@
 import { accessSync, constants, statfsSync } from "node:fs";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
-import { errnoOf } from "../files.ts";
+import { errnoOf, freeBytesOn } from "../files.ts";
 import { type FileScan, isDamaged } from "./checksum.ts";
 
 const MiB = 1024 * 1024;
@@ -82,8 +82,7 @@ export function storeError(error: unknown, what: string): CoterieError {
 
 /** Throws `STORE_FULL` if less than `limits.storeHeadroomBytes` are free, and `STORE_READ_ONLY` if `file` is not writable. */
 export function checkDiskWritable(file: string): void {
-  const { bavail, bsize } = statfsSync(file);
-  if (bavail * bsize < limits.storeHeadroomBytes) {
+  if (freeBytesOn(statfsSync(file)) < limits.storeHeadroomBytes) {
     throw new CoterieError(
       "STORE_FULL",
       `the store is read-only: less than ${limits.storeHeadroomBytes / MiB} MiB free on its disk`,

@@ -13,7 +13,7 @@ import { crc32 } from "node:zlib";
 import QuickLRU from "quick-lru";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../../core/errors.ts";
-import { errnoOf, pathError } from "../../../host/files.ts";
+import { errnoOf, freeBytesOn, pathError } from "../../../host/files.ts";
 import { fileLimits } from "../limits.ts";
 import { blockKeyBytes, sha256Of } from "./cid.ts";
 import { syncFolder } from "../../../host/platform/flush.ts";
@@ -192,8 +192,7 @@ export class PackFiles {
   }
 
   async #checkDiskSpace(bytes: number, headroomBytes: number): Promise<void> {
-    const { bavail, bsize } = await statfs(this.#folder);
-    if (bavail * bsize - bytes >= headroomBytes) return;
+    if (freeBytesOn(await statfs(this.#folder)) - bytes >= headroomBytes) return;
     const reserve = headroomBytes / MiB;
     throw new CoterieError("STORE_FULL", `less than ${reserve} MiB of disk space would stay free`, {
       hint: "free disk space, or remove shares",

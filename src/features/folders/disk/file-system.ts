@@ -1,7 +1,7 @@
 /** The system calls that a folder needs. They block, so the daemon makes them in a thread; the simulator has its own. */
 import fs, { constants } from "node:fs";
 import { join } from "node:path";
-import { errnoOf } from "../../../host/files.ts";
+import { errnoOf, freeBytesOn } from "../../../host/files.ts";
 import { syncFileNow } from "../../../host/platform/flush.ts";
 import { isWindows } from "../../../host/platform/os.ts";
 
@@ -114,10 +114,7 @@ export function nodeFileSystem(root: string): FileSystem {
     rmdir: (path) => fs.rmdirSync(at(path)),
     chmod: (path, mode) => fs.chmodSync(at(path), mode),
     setMtime: (path, mtimeMs) => fs.lutimesSync(at(path), new Date(mtimeMs), new Date(mtimeMs)),
-    freeBytes: () => {
-      const { bavail, bsize, blocks } = fs.statfsSync(root);
-      return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize; // some FUSE systems report nothing
-    },
+    freeBytes: () => freeBytesOn(fs.statfsSync(root)),
   };
 }
 
