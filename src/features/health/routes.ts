@@ -106,8 +106,8 @@ function membershipOf({ admission, identity }: FeatureContext): Status["membersh
 }
 
 function featureSections({ daemon }: FeatureContext): Record<string, unknown> {
-  const sections = [...daemon.features()].flatMap(([name, { status }]) =>
-    status === undefined ? [] : [[name, status()] as const],
+  const sections = [...daemon.features()].flatMap(([name, feature]) =>
+    feature.status === undefined ? [] : [[name, feature.status()] as const],
   );
   return Object.fromEntries(sections);
 }
