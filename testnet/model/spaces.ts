@@ -49,7 +49,11 @@ export async function openSpaces(
     folder: () => openFolderSpace(testnet, `${name}-folder`),
   };
   const spaces = await Promise.all(kinds.map((kind) => open[kind]()));
-  await requireAgreement(spaces, testnet.live());
+  // the public state needs no set-up, and others may be writing to it
+  await requireAgreement(
+    spaces.filter(({ kind }) => kind !== "public"),
+    testnet.live(),
+  );
   return spaces;
 }
 

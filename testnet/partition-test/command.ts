@@ -42,7 +42,10 @@ export function partitionTestCommand(testnet: Command): void {
     .option("--for <time>", "how long each partition lasts (4s)", parseDurationOption)
     .option("--writes <n>", "writes on each side, to each kind of data (150)", countTo(1_000_000))
     .addOption(dataOption())
-    .option("--plain", "write only registers, each under a key of its own; --data is then public")
+    .option(
+      "--plain",
+      "write only registers, each under a key of its own; --data then defaults to public",
+    )
     .option("--seed <n>", "the same seed gives the same partitions (random)", countTo(seedMax))
     .examples(
       "coterie testnet partition-test --rounds 7 --nodes 6",
@@ -106,11 +109,8 @@ async function runRounds(
   const count = testnet.record().nodes.length;
   // how many numbers the writes draw depends on timing, so the partitions have their own
   const [random, writesRandom] = [seededRandom(seed), seededRandom(seed + 1)];
-  const spaces = await openSpaces(
-    testnet,
-    "partition",
-    options.data ?? (plain ? ["public"] : undefined),
-  );
+  const { data = plain ? (["public"] as const) : undefined } = options;
+  const spaces = await openSpaces(testnet, "partition", data);
   const done: Round[] = [];
   for (let at = 0; at < rounds; at++) {
     const plan =

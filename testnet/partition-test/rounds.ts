@@ -47,12 +47,12 @@ export type Round = {
   readonly outage: Outage | undefined;
   /** From the start of the heal command until all nodes were seen to show the same in the first space; null if they never did in one. */
   readonly equalMs: number | null;
-  /** The same for all spaces. Folders wait for files to rest, and copies of sharded namespaces move back. */
-  readonly allEqualMs: number | null;
-  readonly difference: string | undefined;
   /** Of it: the command, and then until digests were equal. */
   readonly healMs: number;
   readonly digestsMs: number;
+  /** As `equalMs`, for all spaces. Folders wait for files to rest, and copies of sharded namespaces move back. */
+  readonly allEqualMs: number | null;
+  readonly difference: string | undefined;
   readonly acknowledged: number;
   readonly unanswered: number;
   readonly data: CountsByKind;
