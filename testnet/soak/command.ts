@@ -10,6 +10,8 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
 import { soakRefusal, usageRefusal } from "../../src/host/platform/refusals.ts";
+import { isRunning } from "../../src/host/process/process-tree.ts";
+import type { ProcessIdentity } from "../record/schema.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { nodesMax } from "../processes/launch.ts";
 import type { Finding } from "../model/check-history.ts";
@@ -82,10 +84,13 @@ async function soak(call: CommandContext, options: SoakOptions): Promise<number>
   if (usageRefusal !== undefined) out.noteUnlessJson(usageRefusal);
   return runInterruptibly(async (signal) => {
     out.noteUnlessJson(`seed ${seed}, ${nodes} nodes`);
-    const { dir, ...measured } = await withTemporaryTestnet(call, nodes, signal, (testnet) =>
-      measure(testnet, { ...options, nodes, seed }),
+    const { dir, daemons, ...measured } = await withTemporaryTestnet(
+      call,
+      nodes,
+      signal,
+      (testnet) => measure(testnet, { ...options, nodes, seed }),
     );
-    const result: SoakResult = { ...measured, leftProcesses: processesIn(dir) };
+    const result: SoakResult = { ...measured, leftProcesses: leftProcesses(dir, daemons) };
     writeReport(options.report, result);
     const failed = failures(result);
     if (out.json) {
@@ -103,7 +108,9 @@ async function soak(call: CommandContext, options: SoakOptions): Promise<number>
 async function measure(
   testnet: TemporaryTestnet,
   options: SoakOptions & { readonly nodes: number; readonly seed: number },
-): Promise<Omit<SoakResult, "leftProcesses"> & { readonly dir: string }> {
+): Promise<
+  Omit<SoakResult, "leftProcesses"> & { readonly dir: string; readonly daemons: ProcessIdentity[] }
+> {
   const { nodes, seed, for: forMs = 3_600_000 } = options;
   const { faultsPerHour: perHourWanted = 1_000, writesPerSecond = 2 } = options;
   const spaces = await openSpaces(testnet, "workload", options.data);
@@ -126,6 +133,7 @@ async function measure(
   for (const live of testnet.live()) findings.push(...(await checkAll(loads, live)));
   return {
     dir: testnet.dir,
+    daemons: testnet.record().nodes.flatMap(({ process }) => process ?? []),
     seed,
     nodes,
     forMs,
@@ -135,7 +143,7 @@ async function measure(
     data: countByKind(loads),
     ...agreement,
     findings,
-    growth: growthOf(sampler.samples, forMs),
+    growth: growthOf(sampler.samples, forMs, spaces.length),
     samples: sampler.samples,
   };
 }
@@ -181,8 +189,11 @@ function spareSteadyNodes(command: FaultCommand, steady: number): FaultCommand {
   return verb === "start" ? { ...command, verb: "resume" } : command;
 }
 
-/** Command lines of daemons that still run; each names its data directory. */
-function processesIn(dir: string): string[] {
+/** Command lines of daemons that still run. Each names its data directory, unless it hides a ticket. */
+function leftProcesses(dir: string, daemons: readonly ProcessIdentity[]): string[] {
+  const running = new Set(daemons.filter(isRunning).map(({ pid }) => pid));
   const lines = execFileSync("ps", ["-Ao", "pid=,args="], { encoding: "utf8" }).split("\n");
-  return lines.filter((line) => line.includes(`--data-dir=${dir}`));
+  return lines.filter(
+    (line) => line.includes(`--data-dir=${dir}`) || running.has(Number.parseInt(line, 10)),
+  );
 }

@@ -7,7 +7,7 @@
  *   memory        a quarter, 24 MiB, and 1 KiB for each new entry
  *   heap          a quarter, 16 MiB, and 1 KiB for each new entry
  *   open files    16, not counting connections
- *   store         a quarter, 4 MiB, and 2 KiB for each new entry
+ *   stores        a quarter, and for each kind of data 4 MiB and 2 KiB for each new entry
  *   event loop    twice, and 50 ms
  */
 import { readdirSync, statSync } from "node:fs";
@@ -130,7 +130,8 @@ type GrowthRule = {
   /** What one of the unit is. */
   readonly scale: number;
   readonly of: (sample: Sample) => number | null;
-  readonly most: (before: number, newEntries: number) => number;
+  /** Only public entries are counted; each other kind of data gets about as many, in a store of its own. */
+  readonly most: (before: number, newEntries: number, kinds: number) => number;
 };
 
 const growthRules: readonly GrowthRule[] = [
@@ -160,7 +161,7 @@ const growthRules: readonly GrowthRule[] = [
     unit: "MiB",
     scale: mib,
     of: ({ storeBytes }) => storeBytes,
-    most: (before, news) => before * 1.25 + 4 * mib + news * 2 * kib,
+    most: (before, news, kinds) => before * 1.25 + kinds * (4 * mib + news * 2 * kib),
   },
   {
     what: "event loop delay",
@@ -172,27 +173,26 @@ const growthRules: readonly GrowthRule[] = [
 ];
 
 /** One row for each node that lived from the second quarter to the end, and quantity. */
-export function growthOf(samples: readonly Sample[], forMs: number): Growth[] {
+export function growthOf(samples: readonly Sample[], forMs: number, kinds = 1): Growth[] {
   return [...Map.groupBy(samples, ({ node }) => node)].flatMap(([node, own]) => {
     const before = own.filter(({ atMs }) => atMs >= forMs / 4 && atMs < forMs / 2);
     const after = own.filter(({ atMs }) => atMs >= (forMs * 3) / 4);
     const pids = new Set([...before, ...after].map(({ pid }) => pid));
     if (before.length < samplesMin || after.length < samplesMin || pids.size > 1) return [];
-    return growthRules.flatMap((rule) => rowOf(node, rule, before, after) ?? []);
+    return growthRules.flatMap((rule) => rowOf(node, rule, { before, after, kinds }) ?? []);
   });
 }
 
 function rowOf(
   node: number,
   { what, unit, scale, of, most }: GrowthRule,
-  before: readonly Sample[],
-  after: readonly Sample[],
+  { before, after, kinds }: { before: readonly Sample[]; after: readonly Sample[]; kinds: number },
 ): Growth | undefined {
   const values = [before, after].map((some) => some.flatMap((sample) => of(sample) ?? []));
   if (values.some((some) => some.length < samplesMin)) return undefined;
   const [then, now] = values.map((some) => percentile(some, 50)) as [number, number];
   const [had, has] = [before, after].map((some) => median(some.map(({ entries }) => entries)));
-  const limit = most(then, Math.max(0, has! - had!));
+  const limit = most(then, Math.max(0, has! - had!), kinds);
   return {
     node,
     what,
