@@ -74,6 +74,29 @@ describe("concurrent changes", () => {
     everywhere(trees().map(withoutTags), kept);
   });
 
+  test("a merged file stays deleted if another member has made the same merge", async () => {
+    const { world, ann, bob, carl, settle, meet, trees } = await group(
+      { "a.md": "1\n2\n3\n" },
+      {},
+      {},
+      {},
+    );
+    bob.side = 1;
+    save(ann, "a.md", "ann\n2\n3\n");
+    await settle();
+    save(bob, "a.md", "1\n2\nbob\n");
+    before(ann, "write", ".coterie/tmp", () => (ann.side = 2));
+    before(carl, "write", ".coterie/tmp", () => (carl.side = 3));
+    bob.side = 0;
+    world.connectionsChanged();
+    await settle();
+    everywhere([treeOf(ann), treeOf(carl)], { "a.md": "ann\n2\nbob\n" });
+    remove(ann, "a.md");
+    await settle();
+    await meet();
+    everywhere(trees(), {});
+  });
+
   test("three members' edits merge, even after several saves and a year", async () => {
     const { world, ann, bob, carl, apart, trees } = await group(
       { "a.md": "1\n\n2\n\n3\n" },

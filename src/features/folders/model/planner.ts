@@ -57,14 +57,16 @@ export type Step =
   /** Put the winner on the disk. */
   | "apply";
 
-/** The versions that may win. The deletion of a conflict copy beats the same copy by a member that resolved the conflict later. */
+/** The versions that may win. The deletion of a conflict copy or a merge beats the same result by a member that resolved the conflict too. */
 export function contendersOf(live: readonly Version[]): Version[] {
-  const isRemoved = (content: Content): boolean =>
+  const isRemoved = ({ content, isMerge }: Version): boolean =>
     live.some(
       ({ content: other }) =>
-        other.kind === "deleted" && other.wasCopy && other.removed === bytesId(content),
+        other.kind === "deleted" &&
+        (other.wasCopy || isMerge) &&
+        other.removed === bytesId(content),
     );
-  return live.filter(({ content }) => content.kind !== "deleted" && !isRemoved(content));
+  return live.filter((version) => version.content.kind !== "deleted" && !isRemoved(version));
 }
 
 /** Directories beat files, content beats deletion, and then the latest wins. A live child implies its directory. */
