@@ -172,6 +172,7 @@ export class Membership {
       else members.setMetadata(peer, decodeMetadata(record.value.bytes), timestampMs(record.stamp));
     }
     if (wasPresent.size === 0) return;
+    if (wasPresent.has(this.#deps.identity.peer)) void this.#metadata.onChanged();
     members.notifyChanged([...wasPresent.keys()]);
     const isSame = [...wasPresent].every(([peer, was]) => members.isPresent(peer) === was);
     if (!isSame) this.#detector.feed({ kind: "members", peers: members.present() });

@@ -35,6 +35,7 @@ export class LocalMetadata {
   /** Undefined before `start`. */
   #metadata: MemberMetadata | undefined;
   #cancelRetry: (() => void) | undefined;
+  #hasCorrected = false;
 
   constructor(deps: LocalMetadataDeps) {
     this.#deps = deps;
@@ -43,9 +44,27 @@ export class LocalMetadata {
   /** Publishes the metadata unless the network already has it. */
   async start(name: string, version: string, labels: Tags): Promise<void> {
     this.#metadata = createMetadata({ name, version, offline: false }, labels);
+    if (!this.#isPublished) await this.#save();
+  }
+
+  /**
+   * Call it when this node's entry has changed. After a restore, the network has a later one than the backup. Other differences than
+   * `offline` are corrected only once, or two clones would overwrite each other without end.
+   */
+  async onChanged(): Promise<void> {
+    if (this.#metadata?.offline !== false || this.#isPublished) return;
+    if (this.#hasCorrected && this.#published?.offline !== true) return;
+    this.#hasCorrected = true;
+    await this.#save();
+  }
+
+  get #published(): MemberMetadata | undefined {
     const stored = this.#deps.read();
-    const known = stored === undefined ? undefined : decodeMetadata(stored);
-    if (JSON.stringify(known) !== JSON.stringify(this.#metadata)) await this.#save();
+    return stored && decodeMetadata(stored);
+  }
+
+  get #isPublished(): boolean {
+    return JSON.stringify(this.#published) === JSON.stringify(this.#metadata);
   }
 
   async setLabels(labels: Tags): Promise<void> {

@@ -114,6 +114,25 @@ test("a node comes back from a backup that was made while it wrote", async () =>
   }
 });
 
+test("a node that went offline after its backup is alive once it is restored", async () => {
+  const folder = temporaryFolder();
+  const [file, dataDir] = [join(folder, "backup"), join(folder, "restored")];
+  const old = await daemonOfTest({ dataDir: join(folder, "old") });
+  const other = await daemonOfTest({ dataDir: join(folder, "other"), words: await joining(old) });
+  await connected(old, other);
+  const statusOfIt = async () => {
+    const { members } = await other.client.request("GET /v1/members");
+    return members.find(({ peerId }) => peerId === old.info.peerId)?.status;
+  };
+  await backUp(old.client, file, () => Promise.resolve());
+  old.askToStop();
+  await old.ended;
+  await until("it is offline", async () => (await statusOfIt()) === "offline");
+  await json(["restore", file], dataDir);
+  await daemonOfTest({ dataDir });
+  await until("it is alive", async () => (await statusOfIt()) === "alive");
+});
+
 test("a daemon that is killed while it is backed up leaves no half file", async () => {
   const folder = temporaryFolder();
   const daemon = await daemonOfTest({ dataDir: join(folder, "one") });

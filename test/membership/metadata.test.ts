@@ -11,6 +11,7 @@ type Harness = {
   readonly local: LocalMetadata;
   readonly written: (MemberMetadata | undefined)[];
   pass(ms: number): Promise<void>;
+  receive(entry: MemberMetadata): Promise<void>;
   full: boolean;
 };
 
@@ -50,6 +51,10 @@ function createHarness(metadata?: Uint8Array): Harness {
         harness.written.push(decodeMetadata(bytes));
       },
     }),
+    receive: (entry) => {
+      stored = encodeMetadata(entry);
+      return harness.local.onChanged();
+    },
     pass: async (ms) => {
       nowMs += ms;
       const due = timers.filter(({ atMs }) => atMs <= nowMs);
@@ -70,6 +75,18 @@ test("metadata that the network already has is not written again", async () => {
   expect(harness.written).toEqual([]);
   await harness.local.setLabels({});
   expect(harness.written).toEqual([metadata]);
+});
+
+test("a restored node corrects what it wrote after its backup, but does not fight with a clone", async () => {
+  const harness = createHarness(encodeMetadata(metadata));
+  await harness.local.start("a", "1", {});
+  for (const entry of [metadata, labelled, labelled]) await harness.receive(entry);
+  expect(harness.written).toEqual([metadata]);
+  await harness.receive({ ...metadata, offline: true });
+  expect(harness.written).toEqual([metadata, metadata]);
+  await harness.local.setOffline();
+  await harness.receive(metadata);
+  expect(harness.written).toHaveLength(3);
 });
 
 test("a failed write is retried with the latest metadata", async () => {
