@@ -3,6 +3,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanCount, plural } from "../../cli/format.ts";
 import { confirm } from "../../cli/input.ts";
 import { listPages } from "../../cli/listing.ts";
+import { quote } from "../../cli/next-steps.ts";
 import type { NamespaceOptions } from "../../cli/options.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { CoterieError } from "../../core/errors.ts";
@@ -28,7 +29,8 @@ export async function deletePrefix(
     client.request(multi ? "GET /v1/multi/{ns}" : "GET /v1/kv/{ns}", { ns, query }),
   );
   for await (const { items } of pages) for (const { key } of items) keys.push(key);
-  if (keys.length > 0 && !yes) await ask(call, keys);
+  if (keys.length > 0 && !yes)
+    await ask(call, keys, `-n ${quote(ns)} --prefix ${quote(prefix)}${multi ? " --multi" : ""}`);
   const progress = new ProgressLine(io.stderr);
   try {
     for (let at = 0; at < keys.length; at += multi ? 1 : keysPerRequest) {
@@ -48,11 +50,15 @@ export async function deletePrefix(
   else out.note(`deleted ${plural(keys.length, "key")}`);
 }
 
-async function ask({ io, out }: CommandContext, keys: readonly string[]): Promise<void> {
+async function ask(
+  { io, out }: CommandContext,
+  keys: readonly string[],
+  selection: string,
+): Promise<void> {
   const count = plural(keys.length, "key");
   if (io.stdin.isTTY !== true) {
     throw new CoterieError("USAGE", `this would delete ${count} on every member`, {
-      hint: "list them with coterie kv ls --prefix, and add --yes to delete them",
+      hint: `add --yes to delete them, or list them with: coterie kv ls ${selection}`,
     });
   }
   for (const key of keys.slice(0, shownKeys)) out.note(`  ${escapeText(key)}`);

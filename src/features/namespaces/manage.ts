@@ -82,7 +82,7 @@ export async function changePolicy(context: ManageContext, policy: Policy, chang
   checkManager(context, policy);
   if (policy.sharding === undefined && (change.copies ?? change.replaceAfterMs) !== undefined) {
     throw new CoterieError("CONFLICT", `@${policy.genesis.name} is not sharded`, {
-      hint: "create another with --copies, and move the data with coterie export and import",
+      hint: "unless it is a folder, create another with --copies, and move the data with coterie export and import",
     });
   }
   const settings = settingsOf(context, change, policy.sharding);
@@ -227,7 +227,7 @@ export async function purgeNamespace(
     waitUntil(holds, { ...waitLimits, signal });
   if (!force && (isOld || !(await held.handOver(wait)))) {
     throw new CoterieError("CONFLICT", `this may be the only copy of some data of @${name.name}`, {
-      hint: "connect to a writer that keeps a complete copy, or export the data and add --force",
+      hint: `${isOld || held.access === "none" ? "" : "connect to a writer that keeps a complete copy, or "}export the data and add --force`,
     });
   }
   await (isOld ? held.purgeSetAside(setAside) : scopes.purge(held.id));

@@ -64,7 +64,9 @@ function remedyFor(name: string, placement: Placement): string {
   }
   if (candidates >= copies) return `see what is moving with: coterie namespace show ${quote(name)}`;
   const joined = needsJoin ? ", and have joined it" : "";
-  return `it needs ${copies} writers that are online, have room and are not drained${joined}; or run: coterie namespace copies ${quote(name)} ${Math.max(1, candidates)}`;
+  const fewer =
+    candidates === 0 ? "" : `; or run: coterie namespace copies ${quote(name)} ${candidates}`;
+  return `too few writers are online, have room and are not drained${joined}: ${candidates} of ${copies}${fewer}`;
 }
 
 export function drainingOf(context: ResolverContext): Draining {
