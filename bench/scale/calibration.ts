@@ -13,13 +13,16 @@ export type Comparison = {
   }[];
 };
 
-/** A put of a short value, as measured: kind, header, signature and entry. */
-export const putBytes = 276;
-
 export function compare(measured: DaemonMeasurements, seed: number): Comparison {
   const { nodes, cores, writes, writesPerSecond, kills } = measured;
-  const machine = { nodes, seed, links: linkProfiles.loopback, sharedCores: cores };
-  const one = { ...machine, writes, writesPerSecond, messageBytes: putBytes, writer: 0 };
+  const machine = {
+    nodes,
+    seed,
+    isTestnet: true,
+    links: linkProfiles.loopback,
+    sharedCores: cores,
+  };
+  const one = { ...machine, writes, writesPerSecond, writer: 0 };
   const spread = runSpread(one);
   const quiet = { victims: kills, fullRoster: true, idleMs: 10_000, stallsMs: 0 };
   const detect = runDetect({ ...machine, ...quiet });
@@ -37,10 +40,16 @@ export function compare(measured: DaemonMeasurements, seed: number): Comparison 
       line("connections", measured.connections, spread.connections),
       line("mesh peers", measured.meshPeers, spread.meshPeers),
       line("copies", measured.copies, spread.copies),
+      line("relays pruned, %", 100 * measured.prunedShare, 100 * spread.prunedShare),
+      line(
+        "CPU per node and write, ms",
+        measured.cpuMsPerWriteAndNode,
+        spread.cpuMsPerWriteAndNode,
+      ),
       line("visible, median of all pairs, ms", measured.visibleMs.p50, spread.pairP50Ms),
       line("visible, p99 of all pairs, ms", measured.visibleMs.p99, spread.pairP99Ms),
       line("visible on the last node, median, ms", measured.lastVisibleMs.p50, spread.allMs),
-      line("bytes/s a node for the writes", written, spread.bytesPerNodeAndSecond),
+      line("bytes/s per node for the writes", written, spread.bytesPerNodeAndSecond),
       line(
         "killed: `failed`, median of all pairs, ms",
         measured.failedMs.p50,
@@ -57,7 +66,7 @@ export function compare(measured: DaemonMeasurements, seed: number): Comparison 
         detect.killed.allMs,
       ),
       line(
-        "at rest, bytes/s a node (simulated: probes alone)",
+        "idle bytes/s per node (simulated: probes only)",
         idle,
         detect.idleBytesPerNodeAndSecond,
       ),

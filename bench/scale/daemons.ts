@@ -19,6 +19,9 @@ export type DaemonMeasurements = {
   readonly loadBefore: number;
   readonly connections: number;
   readonly meshPeers: number;
+  /** Of the replicated state before the first write, per member. */
+  readonly entriesPerMember: number;
+  readonly stateBytesPerMember: number;
   readonly idleBytesPerNodeAndSecond: number | null;
   readonly idleCpuMsPerNodeAndSecond: number;
   readonly writes: number;
@@ -30,6 +33,8 @@ export type DaemonMeasurements = {
   readonly acknowledgedMs: Percentiles;
   /** Of a message, by a node that did not publish it. */
   readonly copies: number;
+  /** Share of the received messages that were not relayed (src/gossip/relay-pruner.ts). */
+  readonly prunedShare: number;
   readonly cpuMsPerWriteAndNode: number;
   /** The measuring process's own, which shares the cores. */
   readonly observerCpuMsPerWriteAndNode: number;
@@ -54,6 +59,10 @@ export type CalibrationOptions = {
 const namespace = "default";
 const prefix = "scale/";
 const appearanceTimeoutMs = 90_000;
+/** Until the meshes and the walks of the DHT have settled. */
+const settleMs = 20_000;
+/** Not measured: the first writes of a process run code that V8 has not compiled yet. */
+const warmUpWrites = 200;
 
 function percentilesOf(sample: readonly number[]): Percentiles {
   const [p50, p99] = [percentile(sample, 50), percentile(sample, 99)];
@@ -189,6 +198,7 @@ type WritesMeasured = Pick<
   | "lastVisibleMs"
   | "acknowledgedMs"
   | "copies"
+  | "prunedShare"
   | "cpuMsPerWriteAndNode"
   | "observerCpuMsPerWriteAndNode"
   | "busyBytesPerNodeAndSecond"
@@ -202,8 +212,11 @@ async function measureWrites(
   const [writer, ...others] = nodes;
   if (writer === undefined) throw new Error("there is no node 0");
   const appearances = new KeyArrivals(others);
-  await put(writer, `${prefix}opens the watches`);
-  await appearances.of(`${prefix}opens the watches`);
+  for (let index = 0; index < warmUpWrites; index++) {
+    await put(writer, `${prefix}warm-up/${index}`);
+    await appearances.of(`${prefix}warm-up/${index}`);
+  }
+  await sleep(settleMs / 4);
   const [before, from] = [await statuses(nodes), totals()];
   const [visible, last, acknowledged]: number[][] = [[], [], []];
   for (let index = 0; index < options.writes; index++) {
@@ -229,6 +242,7 @@ async function measureWrites(
     lastVisibleMs: percentilesOf(last!),
     acknowledgedMs: percentilesOf(acknowledged!),
     copies: rounded((heard + grown("gossip.duplicates")) / heard),
+    prunedShare: Math.round((100 * grown("gossip.relays_pruned")) / heard) / 100,
     cpuMsPerWriteAndNode: rounded(spentMs / options.writes / nodes.length),
     observerCpuMsPerWriteAndNode: rounded((to.ownMs - from.ownMs) / options.writes / others.length),
     busyBytesPerNodeAndSecond: bytesRate(from, to, options),
@@ -286,8 +300,8 @@ export async function measureDaemons(options: CalibrationOptions): Promise<Daemo
     await witnesses.until("all say that all are alive", appearanceTimeoutMs, () =>
       names.every((name) => names.every((of) => witnesses.says(name, of) === "alive")),
     );
-    // gossipsub's meshes and the walks of the DHT settle within some heartbeats
-    await sleep(5_000);
+    await sleep(settleMs);
+    const { state } = await nodes[0]!.client.request("GET /v1/status");
     const idle = await measureIdle(nodes, options);
     const writes = await measureWrites(nodes, idle.idleCpuMsPerNodeAndSecond, options);
     const all = await statuses(nodes);
@@ -298,6 +312,8 @@ export async function measureDaemons(options: CalibrationOptions): Promise<Daemo
       loadBefore,
       connections: rounded(mean(all.map(({ connections }) => connections))),
       meshPeers: rounded(mean(all.map((status) => meshPeersOf(status)))),
+      entriesPerMember: rounded(state.entries / options.nodes),
+      stateBytesPerMember: Math.round(state.bytes / options.nodes),
       ...idle,
       ...writes,
       ...kills,

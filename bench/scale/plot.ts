@@ -158,55 +158,55 @@ export function panelsOf(
   };
   return [
     {
-      title: "A write is visible",
-      unit: "ms after its request, medians",
+      title: "Time until a write is visible",
+      unit: "ms, median",
       scale: "log",
       series: [
         line("WAN: all nodes", orange, ({ wan }) => wan.allMs),
         line("LAN: all nodes", blue, ({ lan }) => lan.allMs),
-        line("WAN: half of them", "#f4a96b", ({ wan }) => wan.halfMs),
-        line("LAN: half of them", "#8bbbe0", ({ lan }) => lan.halfMs),
+        line("WAN: half of the nodes", "#f4a96b", ({ wan }) => wan.halfMs),
+        line("LAN: half of the nodes", "#8bbbe0", ({ lan }) => lan.halfMs),
         dashed("WAN: log2 n + ln n hops", orange, ({ wan }) => rumourMs(wan, linkProfiles.wan)),
         dashed("LAN: log2 n + ln n hops", blue, ({ lan }) => rumourMs(lan, linkProfiles.lan)),
-        dashed("WAN: hops of the mesh", grey, ({ wan }) => meshMs(wan, linkProfiles.wan)),
-        dashed("LAN: hops of the mesh", purple, ({ lan }) => meshMs(lan, linkProfiles.lan)),
+        dashed("WAN: mesh estimate", grey, ({ wan }) => meshMs(wan, linkProfiles.wan)),
+        dashed("LAN: mesh estimate", purple, ({ lan }) => meshMs(lan, linkProfiles.lan)),
       ],
     },
     {
-      title: "Copies of a message that a node gets",
+      title: "Copies of a message per node",
       unit: "mean",
       scale: "linear",
       series: [
         line("simulated", blue, ({ lan }) => lan.copies),
-        dashed("expected of its mesh", grey, ({ lan }) =>
+        dashed("expected from the mesh size", grey, ({ lan }) =>
           copiesExpected(lan.nodes, lan.connections, lan.meshPeers),
         ),
         dots("daemons", ({ copies }) => copies),
       ],
     },
     {
-      title: "A member's end is noticed",
-      unit: "ms, medians, WAN",
+      title: "Time to detect a failure",
+      unit: "ms, median, WAN",
       scale: "linear",
       series: [
         line("killed: all nodes", blue, ({ detect }) => detect.killed.allMs),
-        line("killed: its watchers", "#8bbbe0", ({ detect }) => detect.killed.watchersMs),
+        line("killed: probers", "#8bbbe0", ({ detect }) => detect.killed.watchersMs),
         line("vanished: all nodes", orange, ({ detect }) => detect.vanished.allMs),
-        line("vanished: its watchers", "#f4a96b", ({ detect }) => detect.vanished.watchersMs),
-        dashed("bound of the watchers", grey, () => boundMs),
+        line("vanished: probers", "#f4a96b", ({ detect }) => detect.vanished.watchersMs),
+        dashed("bound at the probers, without round trips", grey, () => boundMs),
         dashed("SWIM, vanished, expected", purple, () => swimMs()),
         dots("daemons, killed: all nodes", ({ lastFailedMs }) => lastFailedMs.p50),
       ],
     },
     {
-      title: "Traffic of a node",
+      title: "Traffic per node",
       unit: "bytes sent per second",
       scale: "log",
       series: [
-        line("probes, at rest", blue, ({ detect }) => detect.idleBytesPerNodeAndSecond),
+        line("probes, idle", blue, ({ detect }) => detect.idleBytesPerNodeAndSecond),
         line("two writes a second", orange, ({ lan }) => lan.bytesPerNodeAndSecond),
         {
-          ...line("comparing states, at rest", green, () => Number.NaN),
+          ...line("reconciliation, idle", green, () => Number.NaN),
           points: rows.flatMap(({ nodes, heal }) =>
             heal === undefined ? [] : [[nodes, heal.idleBytesPerNodeAndSecond] as const],
           ),
@@ -214,7 +214,7 @@ export function panelsOf(
         dashed("if all probed all", grey, ({ nodes, detect }) => {
           return ((nodes - 1) * detect.idleBytesPerNodeAndSecond) / detect.watchedMean;
         }),
-        dots("daemons, all they send at rest", (one) => one.idleBytesPerNodeAndSecond),
+        dots("daemons, all idle traffic", (one) => one.idleBytesPerNodeAndSecond),
       ],
     },
   ];

@@ -1,56 +1,51 @@
-/** docs/internals/scale.json holds the figures; docs/internals/scale.md shows them between two marks, docs/internals/scale.svg draws them. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+/** docs/internals/scale.json holds the figures. scale.md shows them in tables between marks, and scale.svg plots them. */
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { compare } from "./calibration.ts";
 import type { DaemonMeasurements } from "./daemons.ts";
-import { panelsOf } from "./plot.ts";
-import { scalePlot } from "./plot.ts";
+import type { Footprint } from "./footprint/footprint.ts";
+import { footprintTable } from "./footprint/table.ts";
+import { panelsOf, scalePlot } from "./plot.ts";
 import type { ScaleRow } from "./runs.ts";
 import { calibrationTable, costTable, detectTable, healTable, spreadTable } from "./tables.ts";
 
 export type Figures = {
   readonly seed: number;
   readonly measured: readonly DaemonMeasurements[];
+  readonly footprints: readonly Footprint[];
   readonly runs: readonly ScaleRow[];
 };
 
-const docs = join(import.meta.dirname, "../../docs/internals");
-const file = (name: string): string => join(docs, name);
-const [begin, end] = ["<!-- written by npm run bench -- scale -->", "<!-- to here -->"];
+const file = (name: string): string => join(import.meta.dirname, "../../docs/internals", name);
+const endMark = "<!-- to here -->";
 
 export function readFigures(): Figures {
-  if (!existsSync(file("scale.json"))) return { seed: 1, measured: [], runs: [] };
   return JSON.parse(readFileSync(file("scale.json"), "utf8")) as Figures;
 }
 
-export function writeFigures(figures: Figures): void {
-  writeFileSync(file("scale.json"), `${JSON.stringify(figures, undefined, 2)}\n`);
-}
-
-/** The part of docs/internals/scale.md that is made of the figures. */
-export function markdownOf({ seed, measured, runs }: Figures): string {
-  const compared = measured.map((one) => compare(one, seed));
-  return [
-    "### Write propagation by gossip",
-    spreadTable(runs),
-    "### Failure detection (WAN; times in ms)",
-    detectTable(runs),
-    "### Healing an even split (WAN)",
-    healTable(runs),
-    "### Calibration",
-    calibrationTable(compared),
-    `Load average before calibration: ${measured.map(({ nodes, loadBefore, cores }) => `${loadBefore} on ${cores} cores at ${nodes} nodes`).join(", ")}.`,
-    "### Simulation cost",
-    costTable(runs),
-  ].join("\n\n");
+/** Markdown, by the name in its mark. */
+export function tablesOf({ seed, measured, footprints, runs }: Figures): Record<string, string> {
+  return {
+    footprint: footprintTable(footprints, measured),
+    writes: spreadTable(runs),
+    failures: detectTable(runs),
+    healing: healTable(runs),
+    calibration: calibrationTable(measured.map((one) => compare(one, seed))),
+    cost: costTable(runs),
+  };
 }
 
 export function writeReport(figures: Figures): void {
-  const text = readFileSync(file("scale.md"), "utf8");
-  const [from, to] = [text.indexOf(begin), text.indexOf(end)];
-  if (from < 0 || to < from) throw new Error("docs/internals/scale.md has lost its marks");
-  const made = `${begin}\n\n${markdownOf(figures)}\n\n`;
-  writeFileSync(file("scale.md"), text.slice(0, from) + made + text.slice(to));
+  writeFileSync(file("scale.json"), `${JSON.stringify(figures, undefined, 2)}\n`);
+  let page = readFileSync(file("scale.md"), "utf8");
+  for (const [name, table] of Object.entries(tablesOf(figures))) {
+    const mark = `<!-- written by npm run bench -- scale: ${name} -->`;
+    const from = page.indexOf(mark);
+    const to = page.indexOf(endMark, from);
+    if (from < 0 || to < 0) throw new Error(`docs/internals/scale.md lacks the marks of ${name}`);
+    page = `${page.slice(0, from)}${mark}\n\n${table}\n\n${page.slice(to)}`;
+  }
+  writeFileSync(file("scale.md"), page);
   const panels = panelsOf(figures.runs, figures.measured);
   writeFileSync(file("scale.svg"), scalePlot("Coterie from 10 to 10,000 nodes", panels));
 }

@@ -1,14 +1,18 @@
 /**
- * Simulated groups of up to 10,000 nodes against theory and against real daemons:
- * `npm run bench -- scale [--nodes 10,100,1000,10000 --seed 1 --json --write]`; method and limits are in docs/internals/scale.md.
- * `--write` puts tables and curves into docs/. `--calibrate [--daemons 10,50]` first measures groups of real daemons on this
- * machine, a minute or two each, and keeps what it measured in docs/internals/scale.json.
+ * `npm run bench -- scale [--nodes 10,100,1000,10000 --seed 1 --json --write]` simulates networks of these sizes. Two other parts measure
+ * real daemons instead, and need a quiet machine:
+ *
+ *  - `--calibrate [--daemons 10,50]` measures the networks that the simulation is compared with.
+ *  - `--footprint [--members 1000,10000,100000]` measures what the number of members costs each node.
+ *
+ * Parts that do not run keep their figures in docs/internals/scale.json. `--write` updates that file, and the page and plot beside it.
  */
 import { parseArgs } from "node:util";
 import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
-import { type DaemonMeasurements, measureDaemons } from "./daemons.ts";
-import { type Figures, markdownOf, readFigures, writeFigures, writeReport } from "./report.ts";
-import { runSize, type ScaleRow } from "./runs.ts";
+import { measureDaemons } from "./daemons.ts";
+import { measureFootprint } from "./footprint/footprint.ts";
+import { type Figures, readFigures, tablesOf, writeReport } from "./report.ts";
+import { runSize } from "./runs.ts";
 
 const { values } = parseArgs({
   options: {
@@ -16,50 +20,58 @@ const { values } = parseArgs({
     seed: { type: "string", default: "1" },
     calibrate: { type: "boolean", default: false },
     daemons: { type: "string", default: "10,50" },
+    footprint: { type: "boolean", default: false },
+    members: { type: "string", default: "1000,10000,100000" },
     json: { type: "boolean", default: false },
     write: { type: "boolean", default: false },
   },
 });
 
-function numbers(text: string): number[] {
-  const list = text.split(",").map(Number);
-  if (!list.every((one) => Number.isInteger(one) && one >= 5 && one <= 100_000)) {
-    throw new Error(`not numbers from 5 to 100,000: ${text}`);
-  }
-  return list;
-}
+const calibration = { writes: 200, writesPerSecond: 5, kills: 3, idleMs: 30_000 };
 
 function logProgress(what: string): void {
   process.stderr.write(`${what}\n`);
 }
 
-async function calibrate(sizes: readonly number[]): Promise<void> {
-  const measured: DaemonMeasurements[] = [];
-  for (const nodes of sizes) {
-    logProgress(`${nodes} daemons`);
-    const rates = { writes: 60, writesPerSecond: 5, kills: 3, idleMs: 10_000 };
-    measured.push(await measureDaemons({ nodes, ...rates, ownLoopback: hasOwnLoopback }));
+/** The largest last, since a process does not return the memory of a run before the next. */
+async function forSizes<T>(text: string, run: (size: number) => T | Promise<T>): Promise<T[]> {
+  const sizes = text.split(",").map(Number);
+  if (!sizes.every((one) => Number.isInteger(one) && one >= 10 && one <= 100_000)) {
+    throw new Error(`not numbers from 10 to 100,000: ${text}`);
   }
-  writeFigures({ ...readFigures(), measured });
+  const results: T[] = [];
+  for (const size of sizes.toSorted((a, b) => a - b)) {
+    logProgress(`size ${size}`);
+    results.push(await run(size));
+  }
+  return results;
 }
 
-/** The largest last, since what a run took is not given back before the next. */
-function run(sizes: readonly number[], seed: number): Figures {
-  const runs: ScaleRow[] = sizes
-    .toSorted((a, b) => a - b)
-    .map((nodes) => runSize(nodes, seed, logProgress));
-  return { ...readFigures(), seed, runs };
+async function runParts(): Promise<Partial<Figures>> {
+  const { calibrate, footprint } = values;
+  if (!calibrate && !footprint) {
+    const seed = Number(values.seed);
+    const runs = await forSizes(values.nodes, (nodes) => runSize(nodes, seed, logProgress));
+    return { seed, runs };
+  }
+  const options = { ...calibration, ownLoopback: hasOwnLoopback };
+  return {
+    ...(calibrate && {
+      measured: await forSizes(values.daemons, (nodes) => measureDaemons({ nodes, ...options })),
+    }),
+    ...(footprint && { footprints: await forSizes(values.members, measureFootprint) }),
+  };
 }
 
-const exitCode = values.calibrate ? withOwnLoopback() : undefined;
+const exitCode = values.calibrate || values.footprint ? withOwnLoopback() : undefined;
 if (exitCode !== undefined) {
   process.exitCode = exitCode;
 } else {
-  if (values.calibrate) await calibrate(numbers(values.daemons));
-  const figures = run(numbers(values.nodes), Number(values.seed));
-  process.stdout.write(values.json ? `${JSON.stringify(figures)}\n` : `${markdownOf(figures)}\n`);
-  if (values.write) {
-    writeFigures(figures);
-    writeReport(figures);
-  }
+  const fresh = await runParts();
+  const figures = { ...readFigures(), ...fresh };
+  if (values.write) writeReport(figures);
+  const text = values.json
+    ? JSON.stringify(figures)
+    : Object.values(tablesOf(figures)).join("\n\n");
+  process.stdout.write(`${text}\n`);
 }

@@ -3,7 +3,6 @@ import { type DetectResult, runDetect } from "./model/detect.ts";
 import { healAffordable, type HealResult, runHeal } from "./model/heal.ts";
 import { linkProfiles } from "./model/links.ts";
 import { runSpread, type SpreadResult } from "./model/spread.ts";
-import { putBytes } from "./calibration.ts";
 
 export type ScaleRow = {
   readonly nodes: number;
@@ -16,9 +15,9 @@ export type ScaleRow = {
   readonly rssMiB: number;
 };
 
-export const workload = { writes: 40, writesPerSecond: 2, messageBytes: putBytes };
+const workload = { writes: 40, writesPerSecond: 2 };
 /** Above this a node knows only the members that matter to it. */
-export const fullRosterMax = 300;
+const fullRosterMax = 300;
 const detection = { victims: 3, idleMs: 10_000, stallsMs: 30_000 };
 
 export function runSize(nodes: number, seed: number, say: (what: string) => void): ScaleRow {

@@ -4,22 +4,9 @@ import { linkProfiles } from "./model/links.ts";
 import type { SpreadResult } from "./model/spread.ts";
 import { copiesExpected, rumourRounds } from "./model/theory.ts";
 import type { Comparison } from "./calibration.ts";
+import { type Cell, cellText, markdownTable } from "./markdown-table.ts";
 import { meshMs, rumourMs } from "./plot.ts";
 import type { ScaleRow } from "./runs.ts";
-
-type Cell = string | number | null;
-
-function table(head: readonly string[], rows: readonly (readonly Cell[])[]): string {
-  const line = (cells: readonly Cell[]): string => `| ${cells.map(cellText).join(" | ")} |`;
-  return [line(head), line(head.map(() => "---")), ...rows.map(line)].join("\n");
-}
-
-function cellText(cell: Cell): string {
-  if (cell === null || (typeof cell === "number" && !Number.isFinite(cell))) return "-";
-  if (typeof cell === "string") return cell;
-  const digits = Math.abs(cell) >= 100 ? 0 : 1;
-  return Number(cell.toFixed(digits)).toLocaleString("en");
-}
 
 export function spreadTable(rows: readonly ScaleRow[]): string {
   const head = [
@@ -28,7 +15,7 @@ export function spreadTable(rows: readonly ScaleRow[]): string {
     "connections",
     "mesh",
     "half",
-    "99 %",
+    "99%",
     "all",
     "worst",
     "mesh estimate",
@@ -55,24 +42,25 @@ export function spreadTable(rows: readonly ScaleRow[]): string {
     row(lan, linkProfiles.lan),
     row(wan, linkProfiles.wan),
   ]);
-  return table(head, cells);
+  return markdownTable(head, cells);
 }
 
 export function detectTable(rows: readonly ScaleRow[]): string {
   const head = [
     "nodes",
     "killed: probers",
-    "99 %",
+    "99%",
     "all",
     "worst",
     "vanished: probers",
-    "99 %",
+    "99%",
     "all",
     "worst",
-    "probes/s per node",
+    "frames/s per node",
     "bytes/s",
     "idle gossip",
-    "stalls: suspicions",
+    "stalls",
+    "suspicions per node",
     "false `failed`",
     "member list",
   ];
@@ -87,19 +75,20 @@ export function detectTable(rows: readonly ScaleRow[]): string {
     detect.idleMessagesPerNodeAndSecond,
     detect.idleBytesPerNodeAndSecond,
     detect.idleGossipMessages,
-    `${detect.stalls}: ${detect.suspicionsInStalls}`,
+    detect.stalls,
+    detect.suspicionsInStalls / nodes,
     detect.falseVerdicts,
     detect.fullRoster ? "full" : `${cellText(detect.rosterMean)} rows`,
   ]);
-  return table(head, cells);
+  return markdownTable(head, cells);
 }
 
 export function healTable(rows: readonly ScaleRow[]): string {
   const head = [
     "nodes",
     "connections cut",
-    "half of the nodes",
-    "99 %",
+    "half",
+    "99%",
     "all",
     "bytes per node",
     "idle bytes/s per node",
@@ -117,16 +106,16 @@ export function healTable(rows: readonly ScaleRow[]): string {
           ],
         ],
   );
-  return table(head, cells);
+  return markdownTable(head, cells);
 }
 
 export function costTable(rows: readonly ScaleRow[]): string {
-  return table(
+  return markdownTable(
     ["nodes", "run time", "memory"],
     rows.map(({ nodes, tookMs, rssMiB }) => [
       nodes,
       `${cellText(tookMs / 1_000)} s`,
-      `${rssMiB} MiB`,
+      `${cellText(rssMiB)} MiB`,
     ]),
   );
 }
@@ -139,8 +128,8 @@ export function calibrationTable(compared: readonly Comparison[]): string {
       what,
       daemons,
       simulated,
-      daemons === null ? "-" : `${Math.round((simulated / daemons - 1) * 100)} %`,
+      daemons === null || daemons === 0 ? "-" : `${Math.round((simulated / daemons - 1) * 100)}%`,
     ]),
   );
-  return table(head, cells);
+  return markdownTable(head, cells);
 }

@@ -11,7 +11,7 @@ import { Prng } from "../../../sim/prng.ts";
 import { membershipLimits } from "../../../src/membership/limits.ts";
 import { costs } from "./costs.ts";
 import { Lives } from "./detectors.ts";
-import { join } from "./join.ts";
+import { connectProbers, join } from "./join.ts";
 import { type LinkProfile, Links } from "./links.ts";
 import { Members } from "./members.ts";
 import { Processors } from "./processors.ts";
@@ -29,6 +29,8 @@ export type DetectOptions = {
   readonly idleMs: number;
   readonly stallsMs: number;
   readonly sharedCores?: number;
+  /** See `JoinOptions`. */
+  readonly isTestnet?: boolean;
 };
 
 /** From the fault to the word `failed`; medians over the victims, and the last node of all. */
@@ -113,10 +115,8 @@ class Detection {
 
   run(): DetectResult {
     const { nodes, links, fullRoster, victims } = this.#options;
-    join(this.#world, this.#prng);
-    for (let node = 0; node < nodes; node++) {
-      for (const other of this.#members.watchedBy(node)) this.#world.connect(node, other);
-    }
+    join(this.#world, this.#prng, this.#options);
+    connectProbers(this.#world, this.#members);
     this.#world.agenda.run(settleMs);
     this.#lives.start();
     this.#world.agenda.run(settleMs);

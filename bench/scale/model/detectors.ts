@@ -18,16 +18,14 @@ import {
   type MemberUpdate,
   signRecord,
 } from "../../../src/membership/messages.ts";
-import { type Costs, wire } from "./costs.ts";
+import { type Costs, prefixedBytes, wire } from "./costs.ts";
 import type { Members } from "./members.ts";
 import { Mesh, type Message } from "./mesh.ts";
 import type { World } from "./world.ts";
 
 export const network: Uint8Array = new Uint8Array(sha256(encodeUtf8("network of scale runs")));
 
-/** Length prefix of a frame. */
-const prefixBytes = 2;
-/** TCP's handshake, Noise, the muxer and identify, after which a connection counts. */
+/** TCP's handshake, Noise, the gate, the muxer and identify, after which a connection counts. */
 const dialRoundTrips = 5;
 
 export type Change = {
@@ -71,7 +69,10 @@ export class Lives {
         network,
         incarnation: 0,
         random,
-        roundTripMs: () => 0,
+        roundTripMs: (peer) => {
+          const other = members.number(peer);
+          return world.neighbours(node).has(other) ? 2 * world.links.delayMs(node, other) : 0;
+        },
         probeIntervalMs: () => limits.probeIntervalMs,
       });
     });
@@ -168,7 +169,7 @@ export class Lives {
   #send(node: number, peer: number, frame: Uint8Array): void {
     const { world, members, costs } = this.#deps;
     if (!world.neighbours(node).has(peer)) return;
-    const bytes = frame.length + prefixBytes + wire.frameBytes;
+    const bytes = prefixedBytes(frame.length) + wire.frameBytes;
     const from = members.peer(node);
     world.send(node, peer, { kind: "probes", bytes, costMs: costs.sendMs }, () => {
       world.work(peer, costs.probeMs, () => {

@@ -78,11 +78,12 @@ export function runHeal(options: HealOptions): HealResult {
   });
   const cut: [number, number][] = [];
   syncs.start();
-  join(world, prng, (dialler, other) => {
+  const isMade = (dialler: number, other: number): boolean => {
     if (sideOf(dialler) === sideOf(other)) return true;
     cut.push([dialler, other]);
     return false;
-  });
+  };
+  join(world, prng, { isMade });
   world.agenda.run(beforeMs);
 
   const healedMs = world.nowMs;

@@ -1,20 +1,22 @@
 /**
- * One topic of gossipsub as src/host/net/libp2p/gossipsub.ts sets it up: a mesh that a heartbeat keeps between 3 and 8 peers
- * (gossipsub v1.1, "Mesh maintenance"), small messages of one's own to all subscribers that are connected, no lazy
- * gossip. A message is judged before it is relayed. All nodes subscribe, and scores are left out: nobody misbehaves.
+ * One topic of gossipsub as the daemon sets it up. A heartbeat maintains the mesh (gossipsub v1.1, "Mesh maintenance"), a node sends
+ * its own small messages to all neighbours, and there is no lazy gossip. A message is validated before it is relayed. All nodes
+ * subscribe, and scores are left out, since nobody misbehaves.
  */
 import { limits } from "../../../src/core/limits.ts";
 import { netLimits } from "../../../src/host/net/limits.ts";
 import { type Costs, rpcBytes, wire } from "./costs.ts";
+import { gossipSettings } from "./gossip-settings.ts";
 import type { World } from "./world.ts";
 
-export const meshDegree = { low: 3, wanted: 4, high: 8, outbound: 1 };
-const heartbeatMs = 1_000;
-const backOffMs = 60_000;
-const controlBytes = rpcBytes.topic + wire.frameBytes;
+const { D, Dlo, Dhi, Dout, heartbeatInterval, pruneBackoff } = gossipSettings;
+const controlBytes = rpcBytes + wire.frameBytes;
 
 export type Message = {
   readonly data: Uint8Array;
+  readonly publisher: number;
+  /** By node that got it from the publisher first: all that have sent it a copy. */
+  readonly sources: Map<number, number[]>;
   /** By node: when it saw the message first; NaN before. */
   readonly seenMs: Float64Array;
   /** Copies that came to all nodes together. */
@@ -25,7 +27,7 @@ export type MeshParts = {
   readonly world: World;
   readonly topic: string;
   readonly costs: Costs;
-  /** Whether the node accepts it, and so relays it. */
+  /** Returns true if the node relays it. */
   receive(node: number, from: number, message: Message): boolean;
 };
 
@@ -45,7 +47,7 @@ export class Mesh {
       if (!up) this.#peers[node]!.delete(other);
     });
     for (let node = 0; node < world.size; node++)
-      this.#beat(node, world.prng.float() * heartbeatMs);
+      this.#beat(node, world.prng.float() * heartbeatInterval);
   }
 
   peersOf(node: number): ReadonlySet<number> {
@@ -55,7 +57,7 @@ export class Mesh {
   /** Undefined for what was published before and is still remembered; the router takes it for a duplicate. */
   publish(node: number, data: Uint8Array): Message | undefined {
     const { world } = this.#deps;
-    const message = this.#messageOf(data);
+    const message = this.#messageOf(data, node);
     if (!Number.isNaN(message.seenMs[node]!)) return undefined;
     message.seenMs[node] = world.nowMs;
     const isForAll = data.length <= limits.gossipFloodBytesMax;
@@ -63,12 +65,13 @@ export class Mesh {
     return message;
   }
 
-  #messageOf(data: Uint8Array): Message {
+  #messageOf(data: Uint8Array, publisher: number): Message {
     const { nowMs, size } = this.#deps.world;
     const id = Buffer.from(data.buffer, data.byteOffset, data.length).toString("latin1");
     const known = this.#messages.get(id);
     if (known !== undefined) return known;
-    const message = { data, seenMs: new Float64Array(size).fill(Number.NaN), copies: 0 };
+    const seenMs = new Float64Array(size).fill(Number.NaN);
+    const message: Message = { data, publisher, sources: new Map(), seenMs, copies: 0 };
     this.#messages.set(id, message);
     this.#deps.world.agenda.at(nowMs + netLimits.gossipSeenMs, () => this.#messages.delete(id));
     return message;
@@ -76,7 +79,7 @@ export class Mesh {
 
   #send(node: number, peers: Iterable<number>, message: Message, except?: number): void {
     const { world, topic, costs } = this.#deps;
-    const around = rpcBytes.topic + rpcBytes.around + wire.frameBytes + wire.acknowledgementBytes;
+    const around = rpcBytes + wire.frameBytes + wire.acknowledgementBytes;
     const what = { kind: topic, bytes: message.data.length + around, costMs: costs.sendMs };
     for (const peer of peers) {
       if (peer !== except) world.send(node, peer, what, () => this.#arrive(peer, node, message));
@@ -87,11 +90,13 @@ export class Mesh {
     const { world, costs, receive } = this.#deps;
     message.copies++;
     if (!Number.isNaN(message.seenMs[node]!)) {
+      message.sources.get(node)?.push(from);
       world.work(node, costs.duplicateMs, () => undefined);
       return;
     }
     message.seenMs[node] = world.nowMs;
-    world.work(node, costs.judgeMs, () => {
+    if (from === message.publisher) message.sources.set(node, [from]);
+    world.work(node, costs.validateMs, () => {
       if (receive(node, from, message)) this.#send(node, this.peersOf(node), message, from);
     });
   }
@@ -101,24 +106,24 @@ export class Mesh {
     world.agenda.after(delayMs, () => {
       if (!world.isAlive(node)) return;
       this.#tend(node);
-      this.#beat(node, heartbeatMs);
+      this.#beat(node, heartbeatInterval);
     });
   }
 
   #tend(node: number): void {
     const { world } = this.#deps;
     const peers = this.#peers[node]!;
-    if (peers.size < meshDegree.low) {
-      for (const peer of world.prng.some(this.#candidates(node), meshDegree.wanted - peers.size)) {
+    if (peers.size < Dlo) {
+      for (const peer of world.prng.some(this.#candidates(node), D - peers.size)) {
         this.#graft(node, peer);
       }
-    } else if (peers.size > meshDegree.high) {
-      for (const peer of world.prng.some([...peers], peers.size - meshDegree.wanted)) {
+    } else if (peers.size > Dhi) {
+      for (const peer of world.prng.some([...peers], peers.size - D)) {
         this.#prune(node, peer);
       }
     } else if (![...peers].some((peer) => world.hasDialled(node, peer))) {
       const dialled = this.#candidates(node).filter((peer) => world.hasDialled(node, peer));
-      for (const peer of world.prng.some(dialled, meshDegree.outbound)) this.#graft(node, peer);
+      for (const peer of world.prng.some(dialled, Dout)) this.#graft(node, peer);
     }
   }
 
@@ -134,7 +139,7 @@ export class Mesh {
     this.#peers[node]!.add(peer);
     this.#control(node, peer, () => {
       const peers = this.#peers[peer]!;
-      const isFull = peers.size >= meshDegree.high && !this.#deps.world.hasDialled(peer, node);
+      const isFull = peers.size >= Dhi && !this.#deps.world.hasDialled(peer, node);
       const isBackedOff = (this.#backOffs[peer]!.get(node) ?? 0) > this.#deps.world.nowMs;
       if (peers.has(node)) return;
       if (isFull || isBackedOff) this.#prune(peer, node);
@@ -149,7 +154,7 @@ export class Mesh {
 
   #leave(node: number, peer: number): void {
     this.#peers[node]!.delete(peer);
-    this.#backOffs[node]!.set(peer, this.#deps.world.nowMs + backOffMs);
+    this.#backOffs[node]!.set(peer, this.#deps.world.nowMs + pruneBackoff);
   }
 
   #control(node: number, peer: number, arrive: () => void): void {

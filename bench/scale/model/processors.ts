@@ -3,6 +3,8 @@
  * processor to itself; on the machine of the calibration all nodes share a few cores, first come, first served.
  */
 export class Processors {
+  /** CPU time of all nodes so far. */
+  spentMs = 0;
   readonly #busyUntilMs: Float64Array;
   /** Of the shared cores; empty when each node has its own. */
   readonly #coresMs: Float64Array;
@@ -18,6 +20,7 @@ export class Processors {
     const core = this.#freest();
     if (core !== undefined) startMs = Math.max(startMs, this.#coresMs[core]!);
     const doneMs = startMs + costMs;
+    this.spentMs += costMs;
     if (core !== undefined) this.#coresMs[core] = doneMs;
     this.#busyUntilMs[node] = doneMs;
     return doneMs;

@@ -16,7 +16,7 @@ import { World } from "./world.ts";
 const links = linkProfiles.lan;
 
 describe("a write", () => {
-  const few = { seed: 1, links, writes: 10, writesPerSecond: 5, messageBytes: 276 };
+  const few = { seed: 1, links, writes: 10, writesPerSecond: 5 };
   const run = runSpread({ ...few, nodes: 100 });
 
   test("reaches everybody, in fewer hops than a rumour takes rounds", () => {
@@ -29,6 +29,15 @@ describe("a write", () => {
   test("comes about as often as a mesh has peers", () => {
     const expected = copiesExpected(100, run.connections, run.meshPeers);
     expect(Math.abs(run.copies / expected - 1)).toBeLessThan(0.1);
+  });
+
+  test("is relayed less in a stream from one author, and still reaches everybody", () => {
+    const stream = { ...few, nodes: 10, writer: 0, writes: 40 };
+    const fast = runSpread({ ...stream, writesPerSecond: 20 });
+    const slow = runSpread({ ...stream, writesPerSecond: 1 });
+    expect(slow.prunedShare).toBe(0);
+    expect(fast.copies).toBeLessThan(slow.copies / 2);
+    expect(fast.missed).toBe(0);
   });
 
   test("takes the same way from the same seed, and another from another", () => {

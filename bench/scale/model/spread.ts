@@ -1,10 +1,12 @@
 /** How far and how fast a write gets: one small write after the other, by gossip alone. */
 import { Prng } from "../../../sim/prng.ts";
-import { costs, waits } from "./costs.ts";
-import { join } from "./join.ts";
+import { costs, putBytes } from "./costs.ts";
+import { connectProbers, join } from "./join.ts";
 import { type LinkProfile, Links } from "./links.ts";
+import { Members } from "./members.ts";
 import { Mesh, type Message } from "./mesh.ts";
 import { Processors } from "./processors.ts";
+import { Pruners } from "./pruners.ts";
 import { mean, quantile, sorted } from "./statistics.ts";
 import { median } from "../../../src/core/percentile.ts";
 import { World } from "./world.ts";
@@ -16,12 +18,12 @@ export type SpreadOptions = {
   readonly writes: number;
   /** By all nodes together. */
   readonly writesPerSecond: number;
-  /** What travels for a write. */
-  readonly messageBytes: number;
   /** All nodes on one machine with so many cores; each on its own if left out. */
   readonly sharedCores?: number;
   /** Who makes all writes; somebody drawn for each if left out. */
   readonly writer?: number;
+  /** See `JoinOptions`. */
+  readonly isTestnet?: boolean;
 };
 
 export type SpreadResult = {
@@ -41,6 +43,9 @@ export type SpreadResult = {
   readonly missed: number;
   /** Of a message, by a node that did not publish it. */
   readonly copies: number;
+  /** Share of the received messages that were not relayed. */
+  readonly prunedShare: number;
+  readonly cpuMsPerWriteAndNode: number;
   readonly bytesPerNodeAndSecond: number;
 };
 
@@ -60,33 +65,34 @@ export function runSpread(options: SpreadOptions): SpreadResult {
   const prng = new Prng(seed).fork(`spread ${nodes} ${links.name}`);
   const processors = new Processors(nodes, options.sharedCores);
   const world = new World({ nodes, prng, processors, links: new Links(links, seed) });
-  const shown = new Map<Uint8Array, Float64Array>();
-  const receive = (node: number, _from: number, { data }: Message): boolean => {
-    world.agenda.after(waits.relayMs, () => {
-      world.work(node, costs.applyMs, () => (shown.get(data)![node] = world.nowMs));
+  const byData = new Map<Uint8Array, Write>();
+  const receive = (node: number, _from: number, message: Message): boolean => {
+    const { atMs, shownMs } = byData.get(message.data)!;
+    // in the next turn of the event loop, so after the relay
+    world.agenda.after(0, () => {
+      world.work(node, costs.applyMs, () => (shownMs[node] = world.nowMs));
     });
-    return true;
+    return !pruners.isRedundant(node, message, atMs);
   };
   const mesh = new Mesh({ world, topic: "state", costs, receive });
-  join(world, prng);
+  const pruners = new Pruners(nodes, mesh);
+  join(world, prng, options);
+  connectProbers(world, new Members(nodes, seed));
   world.agenda.run(settleMs);
 
-  const before = world.traffic("state").bytes;
-  const writes: Write[] = [];
+  const before = { bytes: world.traffic("state").bytes, cpuMs: processors.spentMs };
   for (let index = 0; index < options.writes; index++) {
     const writer = options.writer ?? prng.below(nodes);
     const shownMs = new Float64Array(nodes).fill(Number.NaN);
-    const data = prng.bytes(options.messageBytes);
-    shown.set(data, shownMs);
+    const data = prng.bytes(putBytes);
     const write: Write = { atMs: world.nowMs, writer, shownMs, message: undefined };
-    writes.push(write);
-    world.agenda.after(waits.coalesceMs, () => {
-      world.work(writer, costs.writeMs, () => (write.message = mesh.publish(writer, data)));
-    });
+    byData.set(data, write);
+    world.work(writer, costs.writeMs, () => (write.message = mesh.publish(writer, data)));
     world.agenda.run(1_000 / writesPerSecond);
   }
   world.agenda.run(lastMs);
-  const bytes = world.traffic("state").bytes - before;
+  const writes = [...byData.values()];
+  const bytes = world.traffic("state").bytes - before.bytes;
   const seconds = options.writes / writesPerSecond;
   return {
     nodes,
@@ -95,6 +101,8 @@ export function runSpread(options: SpreadOptions): SpreadResult {
     meshPeers: mean(all(nodes, (node) => mesh.peersOf(node).size)),
     ...timesOf(writes),
     copies: mean(writes.map(({ message }) => message?.copies ?? 0)) / (nodes - 1),
+    prunedShare: pruners.pruned / options.writes / (nodes - 1),
+    cpuMsPerWriteAndNode: (processors.spentMs - before.cpuMs) / options.writes / nodes,
     bytesPerNodeAndSecond: bytes / seconds / nodes,
   };
 }

@@ -6,7 +6,7 @@ import type { State } from "../../../src/state/state.ts";
 import type { SyncEffect, SyncInput } from "../../../src/sync/effects.ts";
 import { LocalReplica } from "../../../src/sync/local-replica.ts";
 import { Sync } from "../../../src/sync/sync.ts";
-import { type Costs, wire } from "./costs.ts";
+import { type Costs, prefixedBytes, wire } from "./costs.ts";
 import type { World } from "./world.ts";
 
 export type SyncsParts = {
@@ -25,7 +25,6 @@ type Far = { readonly node: number; readonly session: number };
 
 /** Segments of TCP on a path of 1,500 bytes. */
 const segmentBytes = 1_448;
-const prefixBytes = 2;
 
 export class Syncs {
   readonly #deps: SyncsParts;
@@ -141,7 +140,7 @@ export class Syncs {
   #deliver(from: number, to: number, length: number, run: () => void): void {
     const { world, costs } = this.#deps;
     const segments = Math.max(1, Math.ceil(length / segmentBytes));
-    const bytes = length + prefixBytes + segments * wire.frameBytes;
+    const bytes = prefixedBytes(length) + segments * wire.frameBytes;
     world.send(from, to, { kind: "sync", bytes, costMs: costs.sendMs }, () => {
       world.work(to, costs.probeMs, run);
     });

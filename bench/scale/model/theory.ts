@@ -1,7 +1,7 @@
 /** What the literature lets one expect of a group of `nodes`. */
 import { limits } from "../../../src/core/limits.ts";
 import { membershipLimits } from "../../../src/membership/limits.ts";
-import { costs, waits } from "./costs.ts";
+import { costs } from "./costs.ts";
 
 /**
  * Rounds until a rumour that everybody tells to one member a round, drawn at random, has reached all (B. Pittel, "On
@@ -27,11 +27,11 @@ export function copiesExpected(nodes: number, connections: number, meshPeers: nu
 }
 
 /** What a write costs before it is sent, and after it was heard. */
-export const fixedMs = waits.coalesceMs + costs.writeMs + waits.relayMs + costs.applyMs;
+export const fixedMs = costs.writeMs + costs.applyMs;
 
-/** One hop: the mean way, judging, and half of the copies that are sent. */
+/** One hop: the mean link delay, validation, and half of the copies that are sent. */
 export function hopMs(linkMs: number, peers: number): number {
-  return linkMs + costs.judgeMs + (costs.sendMs * peers) / 2;
+  return linkMs + costs.validateMs + (costs.sendMs * peers) / 2;
 }
 
 /**

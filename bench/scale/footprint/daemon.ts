@@ -1,0 +1,80 @@
+/** Measures a real daemon whose store holds a large network, and a second one that joins it. */
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Client, createClient } from "../../../src/client/client.ts";
+import { median } from "../../../src/core/percentile.ts";
+import { waitUntil } from "../../../src/host/wait.ts";
+import { membershipLimits } from "../../../src/membership/limits.ts";
+import { launchDaemon, startDaemon } from "../../../test/support/daemon-process.ts";
+import { timed, times } from "../../speed/runs.ts";
+
+export type DaemonCosts = {
+  readonly startMs: number;
+  readonly rssBytes: number;
+  /** As the quota counts them. */
+  readonly stateBytes: number;
+  readonly statusMs: number;
+  readonly membersMs: number;
+  /** An invitation. Like a grant or a removal, it makes every node evaluate the roster. */
+  readonly statementMs: number;
+  /** Until a newcomer has all entries, or until `joinMsMax`. */
+  readonly joinMs: number;
+  /** Of the entries, by then. */
+  readonly joinedShare: number;
+};
+
+const runs = 5;
+const joinMsMax = 180_000;
+/** Longer than `launchDaemon` allows. */
+const startMsMax = 180_000;
+
+/** `dataDir` is populated; the newcomer gets a directory in `folder`. */
+export async function measureDaemon(dataDir: string, folder: string): Promise<DaemonCosts> {
+  const spawnedMs = performance.now();
+  const founder = startDaemon({ dataDir });
+  const deadline = setTimeout(() => void founder.kill(), startMsMax);
+  try {
+    const { socketPath } = await founder.ready.finally(() => clearTimeout(deadline));
+    const startMs = performance.now() - spawnedMs;
+    const client = createClient(socketPath);
+    // by then it has declared the absent members failed, and is idle
+    await sleep(membershipLimits.unheardMs + 10_000);
+    const { process: usage, state } = await client.request("GET /v1/status");
+    const medianMs = async (work: () => Promise<unknown>): Promise<number> =>
+      median(await times(runs, work));
+    const statusMs = await medianMs(() => client.request("GET /v1/status"));
+    return {
+      startMs,
+      rssBytes: usage.rssBytes,
+      stateBytes: state.bytes,
+      statusMs,
+      membersMs: await medianMs(() => client.request("GET /v1/members")),
+      statementMs: await medianMs(() => client.request("POST /v1/invite")),
+      // a status request blocks the newcomer, so they take at most a twentieth of its time
+      ...(await measureJoin(client, join(folder, "newcomer"), Math.max(100, 20 * statusMs))),
+    };
+  } finally {
+    await founder.kill();
+  }
+}
+
+async function measureJoin(
+  founder: Client,
+  dataDir: string,
+  everyMs: number,
+): Promise<Pick<DaemonCosts, "joinMs" | "joinedShare">> {
+  const entriesOf = async (client: Client): Promise<number> =>
+    (await client.request("GET /v1/status")).state.entries;
+  const { ticket } = await founder.request("POST /v1/invite");
+  const all = await entriesOf(founder);
+  const newcomer = await launchDaemon({ dataDir, words: ["--join", ticket] });
+  try {
+    let entries = 0;
+    const hasAll = async (): Promise<boolean> =>
+      (entries = await entriesOf(newcomer.client)) >= all;
+    const joinMs = await timed(() => waitUntil(hasAll, { timeoutMs: joinMsMax, everyMs }));
+    return { joinMs, joinedShare: Math.min(1, entries / all) };
+  } finally {
+    await newcomer.kill();
+  }
+}
