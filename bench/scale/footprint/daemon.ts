@@ -1,18 +1,16 @@
 /** Measures a real daemon whose store holds a large network, and a second one that joins it. */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Client, createClient } from "../../../src/client/client.ts";
+import type { Client } from "../../../src/client/client.ts";
 import { median } from "../../../src/core/percentile.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 import { membershipLimits } from "../../../src/membership/limits.ts";
-import { launchDaemon, startDaemon } from "../../../test/support/daemon-process.ts";
+import { launchDaemon } from "../../../test/support/daemon-process.ts";
 import { timed, times } from "../../speed/runs.ts";
 
 export type DaemonCosts = {
   readonly startMs: number;
   readonly rssBytes: number;
-  /** As the quota counts them. */
-  readonly stateBytes: number;
   readonly statusMs: number;
   readonly membersMs: number;
   /** An invitation. Like a grant or a removal, it makes every node evaluate the roster. */
@@ -25,28 +23,21 @@ export type DaemonCosts = {
 
 const runs = 5;
 const joinMsMax = 180_000;
-/** Longer than `launchDaemon` allows. */
-const startMsMax = 180_000;
 
 /** `dataDir` is populated; the newcomer gets a directory in `folder`. */
 export async function measureDaemon(dataDir: string, folder: string): Promise<DaemonCosts> {
-  const spawnedMs = performance.now();
-  const founder = startDaemon({ dataDir });
-  const deadline = setTimeout(() => void founder.kill(), startMsMax);
+  const founder = await launchDaemon({ dataDir });
+  const { client, readyMs: startMs } = founder;
   try {
-    const { socketPath } = await founder.ready.finally(() => clearTimeout(deadline));
-    const startMs = performance.now() - spawnedMs;
-    const client = createClient(socketPath);
     // by then it has declared the absent members failed, and is idle
     await sleep(membershipLimits.unheardMs + 10_000);
-    const { process: usage, state } = await client.request("GET /v1/status");
+    const { process: usage } = await client.request("GET /v1/status");
     const medianMs = async (work: () => Promise<unknown>): Promise<number> =>
       median(await times(runs, work));
     const statusMs = await medianMs(() => client.request("GET /v1/status"));
     return {
       startMs,
       rssBytes: usage.rssBytes,
-      stateBytes: state.bytes,
       statusMs,
       membersMs: await medianMs(() => client.request("GET /v1/members")),
       statementMs: await medianMs(() => client.request("POST /v1/invite")),

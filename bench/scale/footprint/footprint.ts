@@ -3,15 +3,20 @@ import { loadavg } from "node:os";
 import { join } from "node:path";
 import { rounded, withTemporaryFolder } from "../../measurement.ts";
 import { type DaemonCosts, measureDaemon } from "./daemon.ts";
-import { measureOperations, type OperationCosts } from "./operations.ts";
+import { measureOperations, measureSortedTargets, type OperationCosts } from "./operations.ts";
 import { otherMembers, populate } from "./population.ts";
 
-export type Footprint = DaemonCosts &
-  OperationCosts & {
-    readonly members: number;
-    /** Load average of the machine: other work makes all times longer. */
-    readonly loadBefore: number;
-  };
+export type Footprint = OperationCosts & {
+  readonly members: number;
+  /** Load average of the machine: other work makes the daemon's times longer. */
+  readonly loadBefore: number;
+  /** Absent above `quadraticMembersMax`. */
+  readonly daemon?: DaemonCosts;
+  readonly sortedTargetsMs?: number;
+};
+
+/** With more, what takes quadratic time is too slow to measure. That includes the start of a daemon. */
+const quadraticMembersMax = 10_000;
 
 export function measureFootprint(members: number): Promise<Footprint> {
   const loadBefore = rounded(loadavg()[0] ?? 0);
@@ -20,7 +25,9 @@ export function measureFootprint(members: number): Promise<Footprint> {
     const others = otherMembers(members);
     await populate(dataDir, others);
     const identities = others.map(({ identity }) => identity);
-    const operations = await measureOperations(dataDir, identities);
-    return { members, loadBefore, ...operations, ...(await measureDaemon(dataDir, folder)) };
+    const linear = { members, loadBefore, ...(await measureOperations(dataDir, identities)) };
+    if (members > quadraticMembersMax) return linear;
+    const sortedTargetsMs = measureSortedTargets(identities);
+    return { ...linear, sortedTargetsMs, daemon: await measureDaemon(dataDir, folder) };
   });
 }

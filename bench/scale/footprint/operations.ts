@@ -1,4 +1,4 @@
-/** Times the operations that visit every member, with the daemon's classes in this process. */
+/** Measures the operations that visit every member, with the daemon's classes in this process. Times are CPU time of its thread. */
 import type { Identity } from "../../../src/core/identity.ts";
 import { limits } from "../../../src/core/limits.ts";
 import { median } from "../../../src/core/percentile.ts";
@@ -13,6 +13,7 @@ import {
   pushPullFrames,
   signRecord,
 } from "../../../src/membership/messages.ts";
+import { probeTargetsOf } from "../../../src/membership/probe.ts";
 import { VersionVector } from "../../../src/state/version-vector.ts";
 import { syncLimits } from "../../../src/sync/limits.ts";
 import { Roster } from "../../../src/trust/roster.ts";
@@ -30,6 +31,8 @@ export type MembershipCosts = {
 };
 
 export type OperationCosts = MembershipCosts & {
+  /** As the quota counts them. */
+  readonly stateBytes: number;
   /** Reading the version vector and all authors' quotas, for the hello of a reconciliation session. */
   readonly helloMs: number;
   /** Ranking all members for the copies of one share. */
@@ -53,13 +56,23 @@ export async function measureOperations(
     versions.list(syncLimits.syncVersionsMax);
     state.quota.refusals();
   });
+  const stateBytes = state.quota.usage().values;
   await store.close();
   const share = { root: "root", bytes: 1, copiesMin: 3, copiesMax: 3 };
   const candidates = others.map(({ peer }) => {
     return { peer, status: "alive", freeBytes: 2 ** 30 } as const;
   });
   const placementMs = medianMs(() => void rankCandidates(share, candidates));
-  return { ...measureMembership(node, roster, others), helloMs, placementMs };
+  return { ...measureMembership(node, roster, others), stateBytes, helloMs, placementMs };
+}
+
+/**
+ * Choosing the probe targets when the members are in the order of their ids, as they are read from the store at a start. The time depends
+ * on the node's own key, so each run takes another.
+ */
+export function measureSortedTargets(others: readonly Identity[]): number {
+  const live = others.slice(runs).toSorted((a, b) => (a.peer < b.peer ? -1 : 1));
+  return medianMs((run) => void probeTargetsOf(others[run]!.publicKey, live));
 }
 
 function measureMembership(
@@ -84,7 +97,7 @@ function measureMembership(
   );
   const updates = records.map((record) => ({ record, suspected: false }));
   const frames = pushPullFrames(updates, false).map((frame) => encodeProbeFrame(frame));
-  const recordsMs = elapsedMs(() => {
+  const recordsMs = cpuMs(() => {
     // each from another peer, so that no rate limit applies
     for (const [at, bytes] of frames.entries()) {
       detector.handle({ kind: "frame", peer: others[at]!.peer, bytes }, 0);
@@ -113,12 +126,13 @@ function measureMembership(
   return { recordsMs, pushPullBytes, suspicionMs, offlineMs };
 }
 
-function elapsedMs(work: () => void): number {
-  const startedMs = performance.now();
+function cpuMs(work: () => void): number {
+  const before = process.threadCpuUsage();
   work();
-  return performance.now() - startedMs;
+  const { user, system } = process.threadCpuUsage(before);
+  return (user + system) / 1_000;
 }
 
 function medianMs(work: (run: number) => void): number {
-  return median(Array.from({ length: runs }, (_, run) => elapsedMs(() => work(run))));
+  return median(Array.from({ length: runs }, (_, run) => cpuMs(() => work(run))));
 }

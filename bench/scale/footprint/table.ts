@@ -4,9 +4,10 @@ import { configLimits } from "../../../src/config/limits.ts";
 import { parseByteSize } from "../../../src/core/units.ts";
 import type { DaemonMeasurements } from "../daemons.ts";
 import { cellText, markdownTable } from "../markdown-table.ts";
+import type { DaemonCosts } from "./daemon.ts";
 import type { Footprint } from "./footprint.ts";
 
-type Row = readonly [what: string, of: (footprint: Footprint) => string];
+type Row<Costs = Footprint> = readonly [what: string, of: (costs: Costs) => string];
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -20,24 +21,28 @@ const time = (ms: number): string => (ms < 995 ? `${rough(ms)} ms` : `${rough(ms
 const size = (bytes: number): string =>
   bytes < MiB ? `${cellText(bytes / KiB)} KiB` : `${cellText(bytes / MiB)} MiB`;
 
-function joinText({ joinMs, joinedShare }: Footprint): string {
+function joinText({ joinMs, joinedShare }: DaemonCosts): string {
   return joinedShare === 1 ? time(joinMs) : `${rough(100 * joinedShare)}% after ${time(joinMs)}`;
 }
 
-const daemonRows: readonly Row[] = [
+const daemonRows: readonly Row<DaemonCosts>[] = [
   ["First sync of a newcomer", joinText],
   ["One change to the roster", ({ statementMs }) => time(statementMs)],
   ["Start", ({ startMs }) => time(startMs)],
   ["RSS after the start", ({ rssBytes }) => size(rssBytes)],
-  ["Members' entries, as the quota counts them", ({ stateBytes }) => size(stateBytes)],
   ["`GET /v1/status`", ({ statusMs }) => time(statusMs)],
   ["`GET /v1/members`", ({ membersMs }) => time(membersMs)],
 ];
 
 const operationRows: readonly Row[] = [
+  ["Members' entries, as the quota counts them", ({ stateBytes }) => size(stateBytes)],
   ["Verifying all member records", ({ recordsMs }) => time(recordsMs)],
   ["Push/pull, per connection and direction", ({ pushPullBytes }) => size(pushPullBytes)],
   ["A member is suspected", ({ suspicionMs }) => time(suspicionMs)],
+  [
+    "The same, on a restarted node",
+    ({ sortedTargetsMs: ms }) => (ms === undefined ? "-" : time(ms)),
+  ],
   ["A member goes offline", ({ offlineMs }) => time(offlineMs)],
   ["Preparing a reconciliation hello", ({ helloMs }) => time(helloMs)],
   ["Placing one share", ({ placementMs }) => time(placementMs)],
@@ -72,6 +77,10 @@ export function footprintTable(
 ): string {
   const cells = (method: string, rows: readonly Row[]): string[][] =>
     rows.map(([what, of]) => [what, ...footprints.map(of), method]);
+  const ofDaemon = daemonRows.map(([what, of]): Row => [
+    what,
+    ({ daemon }) => (daemon === undefined ? "-" : of(daemon)),
+  ]);
   return markdownTable(
     [
       "Cost on each node, by members",
@@ -79,7 +88,7 @@ export function footprintTable(
       "Method",
     ],
     [
-      ...cells("measured, daemon", daemonRows),
+      ...cells("measured, daemon", ofDaemon),
       ...cells("measured, in process", operationRows),
       ...cells("calculated", calculatedRows(smallest?.cpuMsPerWriteAndNode ?? Number.NaN)),
     ],

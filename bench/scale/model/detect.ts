@@ -16,6 +16,7 @@ import { type LinkProfile, Links } from "./links.ts";
 import { Members } from "./members.ts";
 import { Processors } from "./processors.ts";
 import { mean, quantile, sorted } from "./statistics.ts";
+import { withRecordsVerifiedOnce } from "./verify-once.ts";
 import { World } from "./world.ts";
 
 export type DetectOptions = {
@@ -76,7 +77,7 @@ const stallMeanMs = 300;
 const stallMaxMs = 2_000;
 
 export function runDetect(options: DetectOptions): DetectResult {
-  return new Detection(options).run();
+  return withRecordsVerifiedOnce(() => new Detection(options).run());
 }
 
 class Detection {

@@ -51,6 +51,8 @@ export class Lives {
   readonly #wakeMs: Float64Array;
   /** Until all know whom they are to know: nobody speaks, since they are told what they would tell each other. */
   #starting = true;
+  /** Until then nobody publishes. Neighbours would gossip each record that they were told, as after a mass join. */
+  #quietUntilMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: LivesParts) {
     this.#deps = deps;
@@ -103,6 +105,7 @@ export class Lives {
       }
     }
     this.#starting = false;
+    this.#quietUntilMs = world.nowMs + 2 * membershipLimits.rebroadcastDelayMs;
     world.onConnection((node, other, up) => {
       const what = { kind: "peer", peer: members.peer(other), up } as const;
       world.work(node, this.#deps.costs.probeMs, () => this.#feed(node, what));
@@ -145,7 +148,7 @@ export class Lives {
         if (!this.#starting) this.#send(node, members.number(effect.peer), effect.frame);
         return;
       case "publish":
-        if (!this.#starting) this.#mesh.publish(node, effect.data);
+        if (world.nowMs >= this.#quietUntilMs) this.#mesh.publish(node, effect.data);
         return;
       case "status": {
         const { status: standing } = effect;
