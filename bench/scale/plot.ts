@@ -181,7 +181,7 @@ export function panelsOf(
         dashed("expected from the mesh size", grey, ({ lan }) =>
           copiesExpected(lan.nodes, lan.connections, lan.meshPeers),
         ),
-        dots("daemons", ({ copies }) => copies),
+        dots("daemons, with relay pruning", ({ copies }) => copies),
       ],
     },
     {
@@ -193,7 +193,7 @@ export function panelsOf(
         line("killed: probers", "#8bbbe0", ({ detect }) => detect.killed.watchersMs),
         line("vanished: all nodes", orange, ({ detect }) => detect.vanished.allMs),
         line("vanished: probers", "#f4a96b", ({ detect }) => detect.vanished.watchersMs),
-        dashed("bound at the probers, without round trips", grey, () => boundMs),
+        dashed("bound at the probers", grey, () => boundMs),
         dashed("SWIM, vanished, expected", purple, () => swimMs()),
         dots("daemons, killed: all nodes", ({ lastFailedMs }) => lastFailedMs.p50),
       ],

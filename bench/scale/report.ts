@@ -47,5 +47,5 @@ export function writeReport(figures: Figures): void {
   }
   writeFileSync(file("scale.md"), page);
   const panels = panelsOf(figures.runs, figures.measured);
-  writeFileSync(file("scale.svg"), scalePlot("Coterie from 10 to 10,000 nodes", panels));
+  writeFileSync(file("scale.svg"), scalePlot("Simulated networks by size", panels));
 }
