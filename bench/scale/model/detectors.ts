@@ -18,16 +18,14 @@ import {
   type MemberUpdate,
   signRecord,
 } from "../../../src/membership/messages.ts";
-import { type Costs, wire } from "./costs.ts";
+import { type Costs, prefixedBytes, wire } from "./costs.ts";
 import type { Members } from "./members.ts";
 import { Mesh, type Message } from "./mesh.ts";
 import type { World } from "./world.ts";
 
 export const network: Uint8Array = new Uint8Array(sha256(encodeUtf8("network of scale runs")));
 
-/** Length prefix of a frame. */
-const prefixBytes = 2;
-/** TCP's handshake, Noise, the muxer and identify, after which a connection counts. */
+/** TCP's handshake, Noise, the gate, the muxer and identify, after which a connection counts. */
 const dialRoundTrips = 5;
 
 export type Change = {
@@ -53,6 +51,8 @@ export class Lives {
   readonly #wakeMs: Float64Array;
   /** Until all know whom they are to know: nobody speaks, since they are told what they would tell each other. */
   #starting = true;
+  /** Until then nobody publishes. Neighbours would gossip each record that they were told, as after a mass join. */
+  #quietUntilMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: LivesParts) {
     this.#deps = deps;
@@ -71,7 +71,10 @@ export class Lives {
         network,
         incarnation: 0,
         random,
-        roundTripMs: () => 0,
+        roundTripMs: (peer) => {
+          const other = members.number(peer);
+          return world.neighbours(node).has(other) ? 2 * world.links.delayMs(node, other) : 0;
+        },
         probeIntervalMs: () => limits.probeIntervalMs,
       });
     });
@@ -102,6 +105,7 @@ export class Lives {
       }
     }
     this.#starting = false;
+    this.#quietUntilMs = world.nowMs + 2 * membershipLimits.rebroadcastDelayMs;
     world.onConnection((node, other, up) => {
       const what = { kind: "peer", peer: members.peer(other), up } as const;
       world.work(node, this.#deps.costs.probeMs, () => this.#feed(node, what));
@@ -144,7 +148,7 @@ export class Lives {
         if (!this.#starting) this.#send(node, members.number(effect.peer), effect.frame);
         return;
       case "publish":
-        if (!this.#starting) this.#mesh.publish(node, effect.data);
+        if (world.nowMs >= this.#quietUntilMs) this.#mesh.publish(node, effect.data);
         return;
       case "status": {
         const { status: standing } = effect;
@@ -168,7 +172,7 @@ export class Lives {
   #send(node: number, peer: number, frame: Uint8Array): void {
     const { world, members, costs } = this.#deps;
     if (!world.neighbours(node).has(peer)) return;
-    const bytes = frame.length + prefixBytes + wire.frameBytes;
+    const bytes = prefixedBytes(frame.length) + wire.frameBytes;
     const from = members.peer(node);
     world.send(node, peer, { kind: "probes", bytes, costMs: costs.sendMs }, () => {
       world.work(peer, costs.probeMs, () => {
