@@ -13,6 +13,7 @@ import { soakRefusal, usageRefusal } from "../../src/host/platform/refusals.ts";
 import { isRunning } from "../../src/host/process/process-tree.ts";
 import type { ProcessIdentity } from "../record/schema.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
+import { logEnd } from "../processes/log-end.ts";
 import { nodesMax } from "../processes/launch.ts";
 import type { Finding } from "../model/check-history.ts";
 import { countByKind, type DataKind, tally } from "../model/load.ts";
@@ -84,14 +85,14 @@ async function soak(call: CommandContext, options: SoakOptions): Promise<number>
   if (usageRefusal !== undefined) out.noteUnlessJson(usageRefusal);
   return runInterruptibly(async (signal) => {
     out.noteUnlessJson(`seed ${seed}, ${nodes} nodes`);
-    const { dir, daemons, ...measured } = await withTemporaryTestnet(
+    const { dir, daemons, logs, ...measured } = await withTemporaryTestnet(
       call,
       nodes,
       signal,
       (testnet) => measure(testnet, { ...options, nodes, seed }),
     );
     const result: SoakResult = { ...measured, leftProcesses: leftProcesses(dir, daemons) };
-    writeReport(options.report, result);
+    writeReport(options.report, result, logs);
     const failed = failures(result);
     if (out.json) {
       const { samples: _samples, ...summary } = result;
@@ -109,7 +110,11 @@ async function measure(
   testnet: TemporaryTestnet,
   options: SoakOptions & { readonly nodes: number; readonly seed: number },
 ): Promise<
-  Omit<SoakResult, "leftProcesses"> & { readonly dir: string; readonly daemons: ProcessIdentity[] }
+  Omit<SoakResult, "leftProcesses"> & {
+    readonly dir: string;
+    readonly daemons: ProcessIdentity[];
+    readonly logs: string[];
+  }
 > {
   const { nodes, seed, for: forMs = 3_600_000 } = options;
   const { faultsPerHour: perHourWanted = 1_000, writesPerSecond = 2 } = options;
@@ -133,6 +138,7 @@ async function measure(
   for (const live of testnet.live()) findings.push(...(await checkAll(loads, live)));
   return {
     dir: testnet.dir,
+    logs: testnet.record().nodes.map(logEnd),
     daemons: testnet.record().nodes.flatMap(({ process }) => process ?? []),
     seed,
     nodes,

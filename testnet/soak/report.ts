@@ -72,13 +72,14 @@ export function reportText(result: SoakResult): string {
     agreedMs === null ? "no agreement at the end" : `agreement after ${Math.round(agreedMs)} ms`,
     "medians of the second and the last quarter, of nodes that lived all the time:",
     ...rows,
-    ...result.findings.slice(0, 20).map(findingText),
+    ...[...new Set(result.findings.map(findingText))].slice(0, 20),
     wrong.length === 0 ? "passed" : `FAILED: ${wrong.join("; ")}`,
   ].join("\n");
 }
 
-export function writeReport(dir: string, result: SoakResult): void {
+export function writeReport(dir: string, result: SoakResult, logs: readonly string[]): void {
   mkdirSync(dir, { recursive: true });
+  for (const [node, log] of logs.entries()) writeFileSync(join(dir, `node-${node}.log`), log);
   writeFileSync(join(dir, "soak.json"), `${JSON.stringify(result)}\n`);
   writeFileSync(join(dir, "soak.txt"), `${reportText(result)}\n`);
   writeFileSync(join(dir, "soak.svg"), soakPlots(result));
