@@ -14,7 +14,7 @@ import {
 } from "./load.ts";
 import { digestDifference, joinEach } from "./private-spaces.ts";
 
-/** A change of a file takes a daemon several times as long as a write of a key. */
+/** The rate of file changes, relative to that of key writes. */
 const paceShare = 1 / 4;
 
 const rootOf = ({ dir }: LiveTestnet, index: number): string =>
@@ -85,7 +85,7 @@ class FolderLoad implements Load {
     return Promise.resolve();
   }
 
-  /** Also while the node's daemon is stopped. */
+  /** Keeps writing while the node's daemon is down. */
   writeMany(_testnet: LiveTestnet, node: number, pace: Pace): Promise<void> {
     return writeEvenly({ ...pace, count: pace.count * paceShare }, () => {
       this.#act(node);
@@ -93,7 +93,7 @@ class FolderLoad implements Load {
     });
   }
 
-  /** The user sees exactly what a change replaces, and needs no bounds. */
+  /** `FolderUser` sees exactly what each change replaces, so it needs no causal history. */
   agreed(): void {}
 
   cut(): void {}

@@ -23,7 +23,7 @@ export type Space<Made extends Load = Load> = {
   difference(nodes: readonly LiveNode[]): Promise<string | undefined>;
 };
 
-/** `count` writes, evenly over `forMs`. When the signal aborts, the write that is under way stays without an answer. */
+/** `count` writes, evenly over `forMs`. When the signal aborts, the write in flight counts as unanswered. */
 export type Pace = { readonly count: number; readonly forMs: number; readonly signal: AbortSignal };
 
 /** `text` is equal if and only if two nodes show the same. */
@@ -68,10 +68,10 @@ export function countsText(counts: Readonly<Record<string, number>>): string {
     .join(", ");
 }
 
-/** Before a node that does not run is tried again. */
+/** The delay before retrying a node that is down. */
 const retryMs = 100;
 
-/** `write` returns false if the node does not run; then it is tried again, and catches up afterwards. */
+/** `write` returns false if the node is down; then it is tried again, and catches up afterwards. */
 export async function writeEvenly(
   { count, forMs, signal }: Pace,
   write: () => Promise<boolean> | boolean,

@@ -46,7 +46,7 @@ function joinNamespace(
   });
 }
 
-/** Calls `join` for each node once that knows the namespace; or for the first at once, to create it. Throws `TIMEOUT`. */
+/** Calls `join` for the first node, which may have to create the namespace, and for each other node once it has heard of it. Throws `TIMEOUT`. */
 export async function joinEach(
   [first, ...others]: readonly LiveNode[],
   ns: string,

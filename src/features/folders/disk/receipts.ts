@@ -30,7 +30,7 @@ export function writeReceipt(
   });
 }
 
-/** False also if nothing tells. */
+/** False if the change failed, or if its batch left no receipt. */
 export function hasReceipt(fs: FileSystem, { batch, index }: ChangeId): boolean {
   const names = fs.stat(receiptDirectory)?.kind === "directory" ? fs.list(receiptDirectory) : [];
   return names.some((name) => {
