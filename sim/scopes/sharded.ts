@@ -4,28 +4,27 @@
  */
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
-import { limits } from "../../src/core/limits.ts";
 import { registerEntry, registerKeyRef } from "../../src/crdt/register.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import type { HeldScope } from "../../src/scopes/held-scope.ts";
 import { rulePrefix } from "../../src/scopes/policy.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import { entryKeyPrefix } from "../../src/state/tables.ts";
-import { testWriter } from "../../test/state/fixture.ts";
 import { cutLinks, shapeLinks } from "../link-faults.ts";
 import { Model } from "../model.ts";
 import { Prng } from "../prng.ts";
 import type { SimDisk } from "../sim-disk.ts";
-import { SimNode } from "../sim-node.ts";
+import type { SimNode } from "../sim-node.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { Trace } from "../trace.ts";
 import { VirtualTime } from "../virtual-clock.ts";
 import { Wires } from "../wires.ts";
 import { refusals } from "../workload.ts";
+import { createNodes } from "./nodes.ts";
 import { pairsAround } from "./plan.ts";
 
 const activeMs = 40_000;
-const settleMsMax = 400_000;
+const settleMsMax = 120_000;
 const lookEveryMs = 500;
 const expectedErrors = new Set([...refusals, "STORE_FULL"]);
 const faults = [
@@ -76,23 +75,9 @@ class ShardedSimulation {
     this.#model = new Model(() => this.#time.nowMs);
     this.#trace = new Trace(print);
     this.#wires = new Wires(this.#time, prng.fork("wires"), this.#trace, 5);
-    const internet = { wires: this.#wires, listening: new Map() };
-    this.#nodes = Array.from({ length: 4 + this.#prng.below(2) }, (_, index) => {
-      return new SimNode({
-        index,
-        identity: testWriter(`node ${index}`).identity,
-        internet,
-        prng: prng.fork(`node ${index}`),
-        connectionsWanted: 3,
-        disk: { flushesEarly },
-        recorder: this.#model,
-        version: "0.1.0",
-        banned: () => this.#model.violation(`6: n${index} banned a node`),
-        gracePeriodMs: () => limits.gracePeriodMs,
-      });
-    });
+    const options = { nodes: 4 + this.#prng.below(2), connectionsWanted: 3, flushesEarly };
+    this.#nodes = createNodes(this.#wires, this.#model, prng, options);
     for (const node of this.#nodes) {
-      node.peers = this.#nodes.filter((other) => other !== node).map(({ peer }) => peer);
       node.scopeStores.onRemove = (disks) => this.#onDeletion(node, disks);
     }
   }

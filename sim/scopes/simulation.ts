@@ -12,18 +12,17 @@ import type { HeldScope } from "../../src/scopes/held-scope.ts";
 import { type Access, type Policy, rulePrefix } from "../../src/scopes/policy.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import type { State } from "../../src/state/state.ts";
-import { testWriter } from "../../test/state/fixture.ts";
-import { limits } from "../../src/core/limits.ts";
 import { cutLinks, shapeLinks } from "../link-faults.ts";
 import { Model } from "../model.ts";
 import { Prng } from "../prng.ts";
-import { type Process, SimNode } from "../sim-node.ts";
+import type { Process, SimNode } from "../sim-node.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { Trace } from "../trace.ts";
 import { VirtualTime } from "../virtual-clock.ts";
 import { Wires } from "../wires.ts";
 import { refusals } from "../workload.ts";
 import { makeCareless } from "./careless.ts";
+import { createNodes } from "./nodes.ts";
 import { creator, type ScopePlan, type Step } from "./plan.ts";
 
 /** Longer than the longest back-off of reconciliation. */
@@ -80,23 +79,8 @@ class ScopeSimulation {
     this.#model = new Model(() => this.#time.nowMs);
     this.#trace = new Trace(print);
     this.#wires = new Wires(this.#time, prng.fork("wires"), this.#trace, 5);
-    const internet = { wires: this.#wires, listening: new Map() };
-    this.#nodes = Array.from({ length: plan.nodes }, (_, index) => {
-      return new SimNode({
-        index,
-        identity: testWriter(`node ${index}`).identity,
-        internet,
-        prng: prng.fork(`node ${index}`),
-        connectionsWanted: plan.connectionsWanted,
-        disk: { flushesEarly },
-        recorder: this.#model,
-        version: "0.1.0",
-        banned: () => this.#model.violation(`6: n${index} banned a node`),
-        gracePeriodMs: () => limits.gracePeriodMs,
-      });
-    });
+    this.#nodes = createNodes(this.#wires, this.#model, prng, { ...plan, flushesEarly });
     for (const node of this.#nodes) {
-      node.peers = this.#nodes.filter((other) => other !== node).map(({ peer }) => peer);
       node.onStart = (process) => this.#watchStreams(node, process);
     }
   }

@@ -37,6 +37,7 @@ export class HeldScope {
   readonly #copies = new Map<number, ScopeCopy | undefined>();
   #sync: ScopeSync;
   #writing = 0;
+  #nextHandoffMs = Number.NEGATIVE_INFINITY;
   #serving = new AbortController();
 
   constructor(deps: HeldScopeDeps, generations: readonly number[]) {
@@ -134,20 +135,22 @@ export class HeldScope {
 
   /**
    * Resolves with true if each of the peers has given a receipt for all of this copy. It takes no more entries then, and has to be
-   * deleted. Otherwise it is ready again, and the receipts no longer count.
+   * deleted. Otherwise it is ready again, and the receipts no longer count. It then stays ready for as long as it has tried, so that a
+   * copy that is too far behind to be compared in time catches up.
    */
   async handOff(peers: readonly PeerId[]): Promise<boolean> {
     const { clock, id: scope, streams } = this.#deps;
     const sync = this.#sync;
     const isConnected = peers.every((peer) => sync.neighbours.includes(peer));
     if (sync.isLeaving || this.#copies.size > 1 || !isConnected) return false;
+    const beganMs = clock.monotonicMs();
+    if (beganMs < this.#nextHandoffMs) return false;
     let isSpare = false;
     try {
       sync.leave();
       this.#endStreams(copyMoved());
-      const deadlineMs = clock.monotonicMs() + scopeLimits.handoffMs;
       while (this.#writing > 0) {
-        if (clock.monotonicMs() > deadlineMs) return false;
+        if (clock.monotonicMs() > beganMs + scopeLimits.handoffMs) return false;
         await clock.sleep(writingPollMs);
       }
       sync.copy.isFrozen = true;
@@ -157,6 +160,7 @@ export class HeldScope {
       return isSpare;
     } finally {
       sync.isLeaving = sync.copy.isFrozen = isSpare;
+      this.#nextHandoffMs = clock.monotonicMs() + (clock.monotonicMs() - beganMs);
       if (!isSpare) sync.reconcile();
     }
   }

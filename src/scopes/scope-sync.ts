@@ -110,6 +110,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
       recentlyHeard: () => [],
       onMemberHeard: () => undefined,
       isReady: () => this.clocks.isReady,
+      isFrozen: () => copy.isFrozen,
       onClockOffset: (...reading) => void this.clocks.record(...reading),
       onSessionEnded: (report, channel) => this.#onSessionEnded(report, channel as ScopeChannel),
     });
@@ -246,7 +247,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     const cancel = this.#deps.clock.after(delayMs, () => {
       this.#retries.delete(peer);
       const before = this.runner.status();
-      this.runner.feed({ kind: "missedBatch", peer });
+      this.runner.feed({ kind: this.receipts.isAwaited(peer) ? "awaited" : "missedBatch", peer });
       // it may be busy with that peer, or over its rate
       if (this.runner.status().active <= before.active) this.syncSoon(peer);
     });
@@ -295,9 +296,13 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     for (const peer of peers) streams.push(peer, frame, this);
   }
 
+  #retryIfAwaited(peer: PeerId): void {
+    if (this.receipts.isAwaited(peer)) this.syncSoon(peer);
+  }
+
   #onSessionEnded(report: SessionReport, channel: ScopeChannel | undefined): void {
     const { peer, equal, complete, code } = report;
-    if (channel === undefined || code !== undefined) return;
+    if (channel === undefined || code !== undefined) return this.#retryIfAwaited(peer);
     const { clock, net, policy, onProgress } = this.#deps;
     const { isReady, writersHash, wallMs, newestMs } = channel.greeting;
     // a session leaves out what is in the future of either clock
@@ -310,7 +315,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     const hasAll =
       isWhole && (equal || (complete && this.copy.state.quota.refusals().length === 0));
     if (hasAll) this.receipts.onComplete(peer, clock.monotonicMs() - report.durationMs);
-    if (this.receipts.isAwaited(peer)) this.syncSoon(peer);
+    this.#retryIfAwaited(peer);
     if (!isReady || !this.mayWrite(peer)) return;
     const { orphan } = channel;
     const isAllCovered = isWhole && timestampMs(this.copy.state.clock.last) < coveredMs;

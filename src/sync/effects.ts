@@ -27,6 +27,8 @@ export type SyncInput =
   | { readonly kind: "changed" }
   /** The peer announced a batch by gossip that could not be fetched from it. */
   | { readonly kind: "missedBatch"; readonly peer: PeerId }
+  /** The peer waits until this node has fetched all that it has. */
+  | { readonly kind: "awaited"; readonly peer: PeerId }
   /** The time of the last `wakeup` effect has come. */
   | { readonly kind: "wakeup" };
 

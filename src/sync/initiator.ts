@@ -204,7 +204,7 @@ export class Initiator implements SessionHandler {
     const ours = digestOf(this.#context.replica, shard, this.#session.lower);
     const theirs = this.#theirDigests.get(shard) ?? emptyDigest;
     const isEqual = sameDigest(ours, theirs) && !needsHashCheck && repairRange === undefined;
-    if (isEqual || this.#session.isLate(now)) {
+    if (isEqual || this.#session.isLate(now) || this.#context.isFrozen?.()) {
       this.#settle(isEqual);
       return true;
     }

@@ -114,8 +114,9 @@ export class Responder implements SessionHandler {
 
   #onNegentropyMessage({ shard, message }: FrameOf<"neg">, now: Now): void {
     this.#switchTo(shard);
-    const { leases } = this.#context;
-    this.#maySendEntries = leases.acquire(shard, this.#session.id, now.monotonicMs);
+    const { isFrozen, leases } = this.#context;
+    this.#maySendEntries =
+      !isFrozen?.() && leases.acquire(shard, this.#session.id, now.monotonicMs);
     this.#session.run(this.#respond(shard, message));
   }
 
@@ -154,7 +155,9 @@ export class Responder implements SessionHandler {
     const context = this.#context;
     const session = this.#session;
     const theirs = this.#theirDigests.find((digest) => digest.shard === shard) ?? emptyDigest;
-    if (!isSnapshotWorthPulling(context, session, shard, theirs)) this.#acknowledge(false);
+    const isWanted =
+      !context.isFrozen?.() && isSnapshotWorthPulling(context, session, shard, theirs);
+    if (!isWanted) this.#acknowledge(false);
     else if (!context.leases.acquire(shard, session.id, now.monotonicMs)) {
       this.#acknowledge(true);
     } else {

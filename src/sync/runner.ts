@@ -32,6 +32,7 @@ export type SyncRunnerDeps = {
   readonly syncIntervalMs: () => number;
   readonly recentlyHeard: SessionContext["recentlyHeard"];
   readonly isReady: SessionContext["isReady"];
+  readonly isFrozen?: SessionContext["isFrozen"];
   /** Called when a session compared the neighbour's clock with this one. */
   readonly onClockOffset: (peer: PeerId, offsetMs: number, mayBeLate: boolean) => void;
   readonly recency: SessionContext["recency"];
@@ -71,6 +72,7 @@ export class SyncRunner {
       countEntries: (bundle) => peekBundle(bundle)?.entries ?? 1,
       recentlyHeard: deps.recentlyHeard,
       isReady: deps.isReady,
+      isFrozen: deps.isFrozen,
       recency: deps.recency,
       intervalMs: deps.syncIntervalMs,
     });

@@ -38,6 +38,8 @@ export type SessionContext = {
   readonly recentlyHeard: () => readonly { readonly peer: PeerId; readonly ageMs: number }[];
   /** False while no entries may be sent or received, see clock-correction.ts. */
   readonly isReady: () => boolean;
+  /** True while the replica refuses all entries. Sessions then only give: a refused entry is not asked for again for a long time. */
+  readonly isFrozen?: (() => boolean) | undefined;
   readonly emit: (effect: SyncEffect) => void;
 };
 

@@ -44,8 +44,9 @@ export class ShardReconciler implements ShardTask {
   #requestedIds: readonly NeededId[] = [];
   /** The peer's digest after the last transfer. */
   #theirDigest: Digest | undefined;
-  /** True if a difference remains that this session cannot settle. */
-  #hasRemainder = false;
+  /** True if entries remain that this session cannot fetch, or cannot send. */
+  #hasUnfetched = false;
+  #hasUnsent = false;
   #hasRefused = false;
   #rounds = 0;
   #unproductiveRounds = 0;
@@ -106,9 +107,8 @@ export class ShardReconciler implements ShardTask {
     const unsent =
       takeOver === undefined ? haveItems : yield* takeOver(this.#scope.shard, haveItems);
     this.#haveItems = hold ? [] : unsent;
-    const isComplete =
-      this.#needIds.length === needIds.length && this.#haveItems.length === haveItems.length;
-    if (!isComplete) this.#hasRemainder = true;
+    if (this.#needIds.length < needIds.length) this.#hasUnfetched = true;
+    if (this.#haveItems.length < haveItems.length) this.#hasUnsent = true;
     yield* this.#proceed(now);
   }
 
@@ -141,8 +141,9 @@ export class ShardReconciler implements ShardTask {
     const { replica, shard, lower } = this.#scope;
     const theirs = this.#theirDigest;
     const isEqual = theirs === undefined || sameDigest(digestOf(replica, shard, lower), theirs);
-    const unequal = this.#hasRemainder || this.#hasRefused ? "different" : "fetched";
-    this.result = { kind: isEqual && !this.#hasRemainder ? "equal" : unequal };
+    const unequal = this.#hasUnfetched || this.#hasRefused ? "different" : "fetched";
+    const hasRemainder = this.#hasUnfetched || this.#hasUnsent;
+    this.result = { kind: isEqual && !hasRemainder ? "equal" : unequal };
   }
 
   *#transfer(): SlicedWork<void> {
@@ -167,7 +168,7 @@ export class ShardReconciler implements ShardTask {
     if (counts.refused + counts.quarantined > 0) this.#hasRefused = true;
     this.#theirDigest = digest;
     const isStuck = handled === 0 && this.#requestedIds.length > 0;
-    if (isStuck) this.#hasRemainder = true;
+    if (isStuck) this.#hasUnfetched = true;
     this.#needIds = isStuck ? [] : this.#needIds.slice(handled);
     yield* this.#proceed(now);
   }

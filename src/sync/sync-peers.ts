@@ -95,6 +95,12 @@ export class SyncPeers {
     this.#peers.set(peer, neighbour);
   }
 
+  /** Overrides the back-off: sessions with a frozen neighbour look unproductive. */
+  onAwaited(peer: PeerId, nowMs: number): void {
+    const neighbour = this.get(peer);
+    if (neighbour.connected && !neighbour.misbehaved) neighbour.dueMs = nowMs;
+  }
+
   /** The neighbour opened a session, so this node need not. */
   onSessionAccepted(neighbour: SyncPeer): void {
     if (!neighbour.unproductive) neighbour.dueMs = undefined;

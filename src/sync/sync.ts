@@ -42,7 +42,7 @@ const never = Number.POSITIVE_INFINITY;
 
 export type SyncDeps = Pick<
   SessionContext,
-  "replica" | "countEntries" | "recentlyHeard" | "isReady" | "recency"
+  "replica" | "countEntries" | "recentlyHeard" | "isReady" | "isFrozen" | "recency"
 > & {
   readonly self: PeerId;
   readonly random: Random;
@@ -153,6 +153,8 @@ export class Sync {
         return this.#rootChangedTimer.onChange(now.monotonicMs);
       case "missedBatch":
         return this.#triggerSession(this.#peers.get(input.peer), now.monotonicMs);
+      case "awaited":
+        return this.#peers.onAwaited(input.peer, now.monotonicMs);
       case "wakeup":
         // a timer may fire early: then ask for the same time again
         this.#wakeupMs = undefined;
