@@ -3,7 +3,8 @@
  * theirs. Each line of a file is a token that was written once.
  */
 import { hashOf } from "../../src/features/folders/model/content.ts";
-import { ignoreFile, isConflictCopy } from "../../src/features/folders/model/paths.ts";
+import { ignoreFile } from "../../src/features/folders/model/paths.ts";
+import { isUneditedCopy } from "../../testnet/model/folder-user.ts";
 import { chunkBytes, type Machine } from "./machine.ts";
 import { entriesOf, treeOf } from "./user.ts";
 
@@ -95,7 +96,7 @@ export class Ledger {
       if (
         !isBack ||
         path === ignoreFile ||
-        isConflictCopy(path) ||
+        isUneditedCopy(path, data) ||
         machine.running!.engine.problemOf(path.normalize())?.kind === "impossible" ||
         this.mayReturn.has(data) ||
         this.mayReturn.has(path.normalize().split("/")[0]!)

@@ -4,6 +4,7 @@
  */
 import fs from "node:fs";
 import { dirname, join } from "node:path";
+import { hashOf } from "../../src/features/folders/model/content.ts";
 import { errnoOf, ifPresent } from "../../src/host/files.ts";
 import { type Finding, subjectOf } from "./check-history.ts";
 
@@ -15,6 +16,10 @@ const fileCount = { min: 6, max: 16 };
 const refusals = ["ENOENT", "ENOSPC", "EBUSY", "EPERM"];
 
 const tokensOf = (text: string): string[] => text.match(/t\d{6}/g) ?? [];
+
+/** Each member that had the losing version may make this copy of it, even after a user has edited or removed the first. */
+export const isUneditedCopy = (path: string, text: string): boolean =>
+  path.includes(`.conflict-${hashOf(text).slice(0, 8)}`);
 
 /** Where and when something was done. */
 type Origin = { readonly path: string; readonly when: string };
@@ -72,7 +77,7 @@ export class FolderUser {
         return found("wrong", path, `nobody wrote ${JSON.stringify(text)}`);
       }
       const { when } = this.#dead.get(`${path} ${text}`) ?? {};
-      return when === undefined
+      return when === undefined || isUneditedCopy(path, text)
         ? []
         : found("resurrected", path, `it was edited or removed ${when}`);
     });

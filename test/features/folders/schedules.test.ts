@@ -4,6 +4,7 @@ import type { Machine } from "../../../sim/folders/machine.ts";
 import { fail } from "../../../sim/folders/sim-files.ts";
 import { move, remove, save, treeOf, writeOpenFile } from "../../../sim/folders/user.ts";
 import { versionsToRestore } from "../../../src/features/folders/restore.ts";
+import { isUneditedCopy } from "../../../testnet/model/folder-user.ts";
 import { group, problemsOf, settleMs, withoutTags } from "./sim-of-test.ts";
 
 const dayMs = 86_400_000;
@@ -156,6 +157,27 @@ describe("concurrent changes", () => {
     await settle();
     await meet();
     everywhere(trees(), { x: "bob" });
+  });
+
+  test("a second member's copy of the loser arrives although the first was edited and deleted", async () => {
+    const { world, ann, bob, carl, settle, meet, trees } = await group({ x: "old" }, {}, {}, {});
+    bob.side = 1;
+    save(ann, "x", "ann");
+    await settle();
+    save(bob, "x", "bob");
+    before(ann, "write", ".coterie/tmp", () => (ann.side = 2));
+    before(carl, "write", ".coterie/tmp", () => (carl.side = 3));
+    bob.side = 0;
+    world.connectionsChanged();
+    await settle();
+    const copy = Object.keys(treeOf(ann)).find((path) => path !== "x")!;
+    save(ann, copy, "edited");
+    await settle();
+    remove(ann, copy);
+    await settle();
+    await meet();
+    everywhere(trees(), { x: "bob", [copy]: "ann" });
+    expect(["ann", "edited"].map((text) => isUneditedCopy(copy, text))).toEqual([true, false]);
   });
 
   test("an edit in a directory that is renamed stays at the old path", async () => {
