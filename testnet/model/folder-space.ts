@@ -3,6 +3,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
 import { workloadDir } from "../record/testnet.ts";
+import { type Finding, parseSubject } from "./check-history.ts";
 import { FolderUser, readFiles } from "./folder-user.ts";
 import {
   type Load,
@@ -32,7 +33,7 @@ export async function openFolderSpace(testnet: LiveTestnet, name: string): Promi
   });
   return {
     kind: "folder",
-    begin: (options) => new FolderLoad(testnet, options),
+    begin: (options) => new FolderLoad(testnet, name, options),
     difference: async (nodes) => {
       const unsettled = await Promise.all(nodes.map((live) => whyUnsettled(live, name)));
       return (
@@ -69,10 +70,12 @@ class FolderLoad implements Load {
   acknowledged = 0;
   unanswered = 0;
   readonly #testnet: LiveTestnet;
+  readonly #name: string;
   readonly #user: FolderUser;
 
-  constructor(testnet: LiveTestnet, { random, prefix }: LoadOptions) {
+  constructor(testnet: LiveTestnet, name: string, { random, prefix }: LoadOptions) {
     this.#testnet = testnet;
+    this.#name = name;
     this.#user = new FolderUser(random, prefix);
   }
 
@@ -98,9 +101,23 @@ class FolderLoad implements Load {
 
   cut(): void {}
 
-  view({ node }: LiveNode): Promise<View> {
-    const files = readFiles(rootOf(this.#testnet, node.index), this.#user.prefix);
-    return Promise.resolve({ text: JSON.stringify([...files]), findings: this.#user.check(files) });
+  async view(live: LiveNode): Promise<View> {
+    const files = readFiles(rootOf(this.#testnet, live.node.index), this.#user.prefix);
+    const findings = this.#user.check(files).map((finding) => this.#explained(live, finding));
+    return { text: JSON.stringify([...files]), findings: await Promise.all(findings) };
+  }
+
+  /** Adds who published what is there now, since the testnet is gone when somebody reads it. */
+  async #explained({ client }: LiveNode, finding: Finding): Promise<Finding> {
+    const { key: path } = parseSubject(finding.subject);
+    const { versions } = await client.request("GET /v1/folders/{name}/explain", {
+      name: this.#name,
+      query: { path },
+    });
+    const live = versions.map(
+      ({ kind, author, at }) => `${kind} by ${author} at ${new Date(at).toISOString()}`,
+    );
+    return { ...finding, what: `${finding.what}; versions: ${live.join(", ")}` };
   }
 
   #act(node: number): void {
