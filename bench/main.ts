@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 
 const measurements: Readonly<Record<string, string>> = {
+  all: "every command of the performance page, one after another",
   compare: "Coterie beside etcd, Syncthing, Serf, gossipsub and its last release",
   speed: "latency, throughput and memory; --only NAME selects a part",
   network: "start, latency, partition and restart of ten nodes",
@@ -46,7 +47,7 @@ const [name = "compare", ...options] = words[0]?.startsWith("-") ? ["speed", ...
 if (Object.hasOwn(measurements, name)) {
   const script = join(
     import.meta.dirname,
-    ["compare", "speed", "scale"].includes(name) ? `${name}/run.ts` : `scenarios/${name}.ts`,
+    ["all", "compare", "speed", "scale"].includes(name) ? `${name}/run.ts` : `scenarios/${name}.ts`,
   );
   const line = [...(nodeOptions[name] ?? []), script, ...options];
   const child = spawn(process.execPath, line, { stdio: "inherit" });

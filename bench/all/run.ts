@@ -1,0 +1,125 @@
+/**
+ * `npm run bench -- all [NAME...] [--inputs DIR] [--out DIR]` runs the commands of docs/performance.md one after another, and keeps the
+ * output of each under the current commit. Run again, it continues with those that have not ended. Needs Linux.
+ */
+import { execFileSync, spawnSync } from "node:child_process";
+import { appendFileSync, closeSync, existsSync, mkdirSync, openSync, renameSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    inputs: { type: "string", default: "bench-inputs" },
+    out: { type: "string", default: "bench-results" },
+  },
+});
+
+const root = join(import.meta.dirname, "../..");
+const git = (...words: string[]): string =>
+  execFileSync("git", words, { cwd: root, encoding: "utf8" }).trim();
+const out = resolve(values.out, git("describe", "--always", "--dirty"));
+
+type Step = { readonly words: readonly string[]; readonly input?: string };
+
+const script =
+  (path: string) =>
+  (line: string): Step => ({ words: [join(root, path), ...line.split(" ")] });
+const bench = script("bench/main.ts");
+const sim = script("sim/main.ts");
+const coterie = script("bin/coterie.js");
+
+/** Puts the path of the input in place of `INPUT`. */
+function reading(name: string, { words }: Step): Step {
+  const input = resolve(values.inputs, name);
+  return { words: words.map((word) => (word === "INPUT" ? input : word)), input };
+}
+
+/** These need a quiet machine. */
+const speed: Readonly<Record<string, Step>> = {
+  peers: bench("compare writes spread file status idle testnet --runs 3"),
+  folders: bench("compare small-files large-file --runs 3"),
+  "idle-folders": bench("compare many-files idle-floor save quick-save --runs 1"),
+  keys: bench("compare keys --runs 3"),
+  million: bench("compare million --runs 1"),
+  "slow-disk": bench("slow-disk"),
+  private: bench("private"),
+  sharded: bench("sharded"),
+  history: bench("history"),
+  export: bench("export"),
+  "large-inputs": bench("--only large-inputs --runs 3"),
+  engine: bench("--only live --only cold --only reconnect --only million --only mesh --runs 3"),
+  network: bench("network"),
+  detection: bench("detection --rounds 5 --load 2m --paused 1m"),
+  sleep: bench("sleep --long 4m"),
+  nat: bench("nat --runs 10"),
+  "nat-traffic": bench("nat-traffic --mib 64"),
+  transfer: bench("--only transfer --only transfer-many --runs 3"),
+  files: bench("files"),
+  "files-quota": bench("files-quota --for 2m"),
+  "one-author": reading("automerge-paper.json.gz", bench("replay INPUT")),
+  "two-authors": reading("friendsforever.json.gz", bench("replay INPUT")),
+  histories: reading("jepsen", bench("histories INPUT")),
+  services: bench("services"),
+  "council-speed": bench("council-speed"),
+  photos: reading("photos", bench("job-overhead --each INPUT -- convert {} -resize 50% small-{}")),
+  "hostile-jobs": bench("hostile-jobs"),
+  links: bench("links"),
+  "slow-link": bench("slow-link --mb 2"),
+  partitions: coterie(
+    "testnet partition-test --rounds 21 --nodes 6 --for 4s --writes 150 --seed 11",
+  ),
+};
+
+/** These count what goes wrong. */
+const faults: Readonly<Record<string, Step>> = {
+  crash: bench("crash --rounds 200 --seed 1226"),
+  "files-crash": bench("files-crash --seed 1226"),
+  watch: bench("watch"),
+  hostile: bench("hostile"),
+  council: bench("council"),
+  jobs: bench("jobs --seed 1226"),
+  schedules: bench("schedules"),
+  "sim-sharded": sim("--sharded --from 40200001 --seeds 5000"),
+  "sim-private": sim("--private --from 40200001 --seeds 2000"),
+  "sim-public": sim("--from 40200001 --seeds 5000"),
+  soak: coterie("testnet soak --for 90m --seed 40"),
+};
+
+const steps = { ...speed, ...faults };
+const groups: Readonly<Record<string, readonly string[]>> = {
+  speed: Object.keys(speed),
+  faults: Object.keys(faults),
+};
+
+function run(name: string, { words, input }: Step): string {
+  const [file, unfinished] = [join(out, `${name}.txt`), join(out, `${name}.unfinished`)];
+  if (existsSync(file)) return "has run before";
+  if (input !== undefined && !existsSync(input)) {
+    process.exitCode = 1;
+    return `not run without ${input}; see docs/performance.md`;
+  }
+  const output = openSync(unfinished, "w");
+  const beganMs = performance.now();
+  const { status } = spawnSync(process.execPath, words, {
+    cwd: out,
+    stdio: ["ignore", output, output],
+  });
+  closeSync(output);
+  const result = `exit code ${status} after ${Math.round((performance.now() - beganMs) / 1_000)} s`;
+  appendFileSync(unfinished, `${result}\n`);
+  renameSync(unfinished, file);
+  if (status !== 0) process.exitCode = 1;
+  return result;
+}
+
+const wanted = positionals.length === 0 ? Object.keys(groups) : positionals;
+const names = wanted.flatMap((name) => (Object.hasOwn(groups, name) ? groups[name]! : name));
+if (!names.every((name) => Object.hasOwn(steps, name))) {
+  const known = Object.keys({ ...groups, ...steps }).join(" | ");
+  process.stderr.write(`usage: npm run bench -- all [${known}]... [--inputs DIR] [--out DIR]\n`);
+  process.exit(2);
+}
+mkdirSync(out, { recursive: true });
+process.stdout.write(`results in ${out}\n`);
+for (const name of names) process.stdout.write(`${name}: ${run(name, steps[name]!)}\n`);
