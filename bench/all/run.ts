@@ -53,7 +53,7 @@ const speed: Readonly<Record<string, Step>> = {
   detection: bench("detection --rounds 5 --load 2m --paused 1m"),
   sleep: bench("sleep --long 4m"),
   nat: bench("nat --runs 10"),
-  "nat-traffic": bench("nat-traffic --mib 64"),
+  "nat-traffic": bench("nat-traffic --runs 1"),
   transfer: bench("--only transfer --only transfer-many --runs 3"),
   files: bench("files"),
   "files-quota": bench("files-quota --for 2m"),

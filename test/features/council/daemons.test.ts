@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../../src/core/codec.ts";
 import { councilPurpose } from "../../../src/features/council/protocol.ts";
-import { waitForExit } from "../../../src/host/process/process-tree.ts";
+import { identify, isPaused, waitForExit } from "../../../src/host/process/process-tree.ts";
 import { startHostileMember } from "../../support/hostile-member.ts";
 import { createCouncil } from "../../support/council.ts";
 import { coterie, type Outcome } from "../../support/coterie-command.ts";
@@ -149,6 +149,8 @@ test("while a majority is paused, a sent change is unknown, and a lease ends its
   for (const daemon of [b!, c!]) daemon.signal("SIGSTOP");
   try {
     const [put, run] = await Promise.all([on("a", "cas", "put", "site", "v5"), leased]);
+    const arePaused = [b!, c!].map(({ pid }) => isPaused(identify(pid)!));
+    expect(arePaused, "something outside the test has resumed a voter").toEqual([true, true]);
     expect(put).toMatchObject({ code: 4, err: expect.stringContaining("may have taken effect") });
     expect(run).toMatchObject({ code: 7, err: expect.stringContaining("could not be renewed") });
   } finally {
