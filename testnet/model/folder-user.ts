@@ -2,9 +2,9 @@
  * Creates, edits, renames and removes files in the directories of a synchronized folder, and knows what they must have in the end. Each
  * line is a token that is written once. Since daemons change the files too, it uses only calls that tell exactly what they replace.
  */
+import { hash } from "node:crypto";
 import fs from "node:fs";
 import { dirname, join } from "node:path";
-import { hashOf } from "../../src/features/folders/model/content.ts";
 import { errnoOf, ifPresent } from "../../src/host/files.ts";
 import { type Finding, subjectOf } from "./check-history.ts";
 
@@ -19,7 +19,7 @@ const tokensOf = (text: string): string[] => text.match(/t\d{6}/g) ?? [];
 
 /** Each member that had the losing version may make this copy of it, even after a user has edited or removed the first. */
 export const isUneditedCopy = (path: string, text: string): boolean =>
-  path.includes(`.conflict-${hashOf(text).slice(0, 8)}`);
+  path.includes(`.conflict-${hash("sha256", text).slice(0, 8)}`);
 
 /** Where and when something was done. */
 type Origin = { readonly path: string; readonly when: string };
