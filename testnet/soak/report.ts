@@ -105,6 +105,7 @@ function soakPlots(result: SoakResult): string {
     panel("resident memory", "MiB", ({ rssBytes }) => rssBytes / mib),
     panel("memory without mapped files", "MiB", ({ ownBytes }) => ownBytes && ownBytes / mib),
     panel("heap in use", "MiB", ({ heapBytes }) => heapBytes / mib),
+    panel("CPU time since the start", "s", ({ cpuMs }) => cpuMs / 1_000),
     panel("open files", "", ({ descriptors }) => descriptors),
     panel("connections", "", ({ connections }) => connections),
     panel("longest event-loop delay between samples", "ms", ({ loopDelayMs }) => loopDelayMs),

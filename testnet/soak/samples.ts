@@ -29,6 +29,8 @@ export type Sample = {
   /** Memory of the process's own, without the mapped store; null where the system does not say. */
   readonly ownBytes: number | null;
   readonly heapBytes: number;
+  /** CPU time since the process started. */
+  readonly cpuMs: number;
   readonly descriptors: number | null;
   readonly connections: number;
   /** The longest since the sample before; null when the node was paused in between. */
@@ -90,6 +92,7 @@ export class Sampler {
       rssBytes: used.rssBytes,
       ownBytes: ownBytesOf(used.pid),
       heapBytes: used.heapBytes,
+      cpuMs: used.cpuMs,
       descriptors: descriptorsOf(used.pid),
       connections,
       loopDelayMs: wasPaused ? null : used.loopDelayMaxMs,

@@ -13,6 +13,7 @@ function samplesOf(change: (at: number) => Partial<Sample> = () => ({})): Sample
     atMs: index * everyMs,
     pid: 7,
     rssBytes: 150 * mib,
+    cpuMs: 0,
     ownBytes: 100 * mib,
     heapBytes: 50 * mib,
     descriptors: 60,
