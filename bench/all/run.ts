@@ -94,7 +94,12 @@ const groups: Readonly<Record<string, readonly string[]>> = {
 
 function run(name: string, { words, input }: Step): string {
   const [file, unfinished] = [join(out, `${name}.txt`), join(out, `${name}.unfinished`)];
+  const failed = join(out, `${name}.failed`);
   if (existsSync(file)) return "has run before";
+  if (existsSync(failed)) {
+    process.exitCode = 1;
+    return `has failed before; to repeat it, delete ${failed}`;
+  }
   if (input !== undefined && !existsSync(input)) {
     process.exitCode = 1;
     return `not run without ${input}; see docs/performance.md`;
@@ -108,7 +113,7 @@ function run(name: string, { words, input }: Step): string {
   closeSync(output);
   const result = `exit code ${status} after ${Math.round((performance.now() - beganMs) / 1_000)} s`;
   appendFileSync(unfinished, `${result}\n`);
-  renameSync(unfinished, file);
+  renameSync(unfinished, status === 0 ? file : failed);
   if (status !== 0) process.exitCode = 1;
   return result;
 }

@@ -12,12 +12,13 @@ import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import { scopeLimits } from "../../src/scopes/limits.ts";
 import { rulePrefix } from "../../src/scopes/policy.ts";
 
-async function returnLate(seed: number, missed: number) {
-  const prng = new Prng(seed);
+async function returnLate(missed: number) {
+  const prng = new Prng(1);
   const time = new VirtualTime(prng.fork("ties"));
   const wires = new Wires(time, prng.fork("wires"), new Trace(undefined), 300);
   const options = { nodes: 4, connectionsWanted: 3, flushesEarly: false };
-  const nodes = createNodes(wires, new Model(() => time.nowMs), prng, options);
+  const model = new Model(() => time.nowMs);
+  const nodes = createNodes(wires, model, prng, options);
   const pass = (forMs: number) => time.runUntil(time.nowMs + forMs);
   const scopesOf = (node: (typeof nodes)[number]) => node.process!.node.scopes;
   for (const node of nodes) node.start();
@@ -59,13 +60,14 @@ async function returnLate(seed: number, missed: number) {
   const hasKey = holders().map(
     (node) => [...scopesOf(node).get(id)!.current.state.live(key)].length,
   );
-  return { tookMs: time.nowMs - returnedMs, hasKey };
+  return { tookMs: time.nowMs - returnedMs, hasKey, violations: model.violations };
 }
 
 test.each([10, 2_000])(
   "a copy that has missed %i keys leaves at the first attempt",
   async (missed) => {
-    const { tookMs, hasKey } = await returnLate(1, missed);
+    const { tookMs, hasKey, violations } = await returnLate(missed);
+    expect(violations).toEqual([]);
     expect(tookMs).toBeLessThan(scopeLimits.handoffMs);
     expect(hasKey).toEqual([1, 1, 1]);
   },

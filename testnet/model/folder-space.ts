@@ -1,6 +1,7 @@
 /** A synchronized folder on all nodes of a testnet, and a user at work in each of its directories. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { toCoterieError } from "../../src/core/errors.ts";
 import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
 import { workloadDir } from "../record/testnet.ts";
 import { type Finding, parseSubject } from "./check-history.ts";
@@ -103,21 +104,25 @@ class FolderLoad implements Load {
 
   async view(live: LiveNode): Promise<View> {
     const files = readFiles(rootOf(this.#testnet, live.node.index), this.#user.prefix);
-    const findings = this.#user.check(files).map((finding) => this.#explained(live, finding));
-    return { text: JSON.stringify([...files]), findings: await Promise.all(findings) };
+    const findings: Finding[] = [];
+    for (const finding of this.#user.check(files)) {
+      const versions = await this.#versionsText(live, parseSubject(finding.subject).key).catch(
+        (error: unknown) => `unknown (${toCoterieError(error).message})`,
+      );
+      findings.push({ ...finding, what: `${finding.what}; versions: ${versions}` });
+    }
+    return { text: JSON.stringify([...files]), findings };
   }
 
-  /** Adds who published what is there now, since the testnet is gone when somebody reads it. */
-  async #explained({ client }: LiveNode, finding: Finding): Promise<Finding> {
-    const { key: path } = parseSubject(finding.subject);
+  /** Who published what is there now, since the testnet is gone when somebody reads a finding. */
+  async #versionsText({ client }: LiveNode, path: string): Promise<string> {
     const { versions } = await client.request("GET /v1/folders/{name}/explain", {
       name: this.#name,
       query: { path },
     });
-    const live = versions.map(
-      ({ kind, author, at }) => `${kind} by ${author} at ${new Date(at).toISOString()}`,
-    );
-    return { ...finding, what: `${finding.what}; versions: ${live.join(", ")}` };
+    return versions
+      .map(({ kind, author, at }) => `${kind} by ${author} at ${new Date(at).toISOString()}`)
+      .join(", ");
   }
 
   #act(node: number): void {

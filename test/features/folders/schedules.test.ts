@@ -21,6 +21,22 @@ function before(machine: Machine, call: string, path: string, act: () => void) {
   };
 }
 
+/** ann and carl have one edit and bob a later one. Both resolve the conflict, and are cut off before anyone hears of it. */
+async function resolvedTwice(path: string, old: string, anns: string, bobs: string) {
+  const all = await group({ [path]: old }, {}, {}, {});
+  const { world, ann, bob, carl, settle } = all;
+  bob.side = 1;
+  save(ann, path, anns);
+  await settle();
+  save(bob, path, bobs);
+  before(ann, "write", ".coterie/tmp", () => (ann.side = 2));
+  before(carl, "write", ".coterie/tmp", () => (carl.side = 3));
+  bob.side = 0;
+  world.connectionsChanged();
+  await settle();
+  return all;
+}
+
 describe("concurrent changes", () => {
   test("a save while another version downloads keeps both", async () => {
     const { ann, bob, settle, trees } = await group({ x: "old" });
@@ -76,21 +92,12 @@ describe("concurrent changes", () => {
   });
 
   test("a merged file stays deleted if another member has made the same merge", async () => {
-    const { world, ann, bob, carl, settle, meet, trees } = await group(
-      { "a.md": "1\n2\n3\n" },
-      {},
-      {},
-      {},
+    const { ann, carl, settle, meet, trees } = await resolvedTwice(
+      "a.md",
+      "1\n2\n3\n",
+      "ann\n2\n3\n",
+      "1\n2\nbob\n",
     );
-    bob.side = 1;
-    save(ann, "a.md", "ann\n2\n3\n");
-    await settle();
-    save(bob, "a.md", "1\n2\nbob\n");
-    before(ann, "write", ".coterie/tmp", () => (ann.side = 2));
-    before(carl, "write", ".coterie/tmp", () => (carl.side = 3));
-    bob.side = 0;
-    world.connectionsChanged();
-    await settle();
     everywhere([treeOf(ann), treeOf(carl)], { "a.md": "ann\n2\nbob\n" });
     remove(ann, "a.md");
     await settle();
@@ -160,16 +167,7 @@ describe("concurrent changes", () => {
   });
 
   test("a second member's copy of the loser arrives although the first was edited and deleted", async () => {
-    const { world, ann, bob, carl, settle, meet, trees } = await group({ x: "old" }, {}, {}, {});
-    bob.side = 1;
-    save(ann, "x", "ann");
-    await settle();
-    save(bob, "x", "bob");
-    before(ann, "write", ".coterie/tmp", () => (ann.side = 2));
-    before(carl, "write", ".coterie/tmp", () => (carl.side = 3));
-    bob.side = 0;
-    world.connectionsChanged();
-    await settle();
+    const { ann, settle, meet, trees } = await resolvedTwice("x", "old", "ann", "bob");
     const copy = Object.keys(treeOf(ann)).find((path) => path !== "x")!;
     save(ann, copy, "edited");
     await settle();
