@@ -153,8 +153,8 @@ export class Connection {
       return;
     }
     this.isOpen = true;
-    this.owner.opened(this);
-    this.#pulse(netLimits.pingIntervalMs);
+    this.owner.opened(this); // may hang up at once, on a removed member
+    if (this.isOpen) this.#pulse(netLimits.pingIntervalMs);
   }
 
   /** Ends it here, and there when word of it arrives. */

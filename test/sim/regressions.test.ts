@@ -408,6 +408,30 @@ const regressions: readonly Regression[] = [
       },
     },
   },
+  {
+    bug: "a simulated connection to a removed member, closed as it opened, kept its keep-alive timer",
+    plan: {
+      seed: 113398674,
+      nodes: 7,
+      delayMs: 40,
+      connectionsWanted: 20,
+      newer: [0],
+      healMs: 18031,
+      operations: [],
+      faults: [
+        {
+          atMs: 0,
+          forMs: 14801,
+          kind: "cut",
+          shape: "alone",
+          pairs: [0, 1, 2, 3, 4, 6].flatMap((other) => [[5, other] as const, [other, 5] as const]),
+        },
+        { atMs: 15753, forMs: 668, kind: "attack", attack: "garbage frames", target: 0 },
+        { atMs: 16370, forMs: 954, kind: "leave", node: 5 },
+      ],
+      decisions: [{ atMs: 7618, node: 0, kind: "remove", subject: 4 }],
+    },
+  },
 ];
 
 test.each(regressions)("$bug", async ({ plan }) => {
