@@ -63,7 +63,8 @@ export class ConnectionMonitor {
 
   /** Resets the connections that do not answer soon. */
   checkAll(): void {
-    this.#check(this.#deps.node.getConnections());
+    // let the event loop read first: bytes that arrived before a sleep are no sign of life
+    setImmediate(() => this.#check(this.#deps.node.getConnections()));
   }
 
   stop(): void {

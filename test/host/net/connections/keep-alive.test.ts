@@ -2,11 +2,15 @@ import { expect, test } from "vitest";
 import { ConnectionMonitor } from "../../../../src/host/net/connections/keep-alive.ts";
 import type { PingableConnection } from "../../../../src/host/net/libp2p/libp2p.ts";
 import { createMetrics } from "../../../../src/host/metrics.ts";
-import { systemClock, systemRandom } from "../../../../src/host/system.ts";
+import { systemRandom } from "../../../../src/host/system.ts";
 import { silentLog } from "../../../support/silent-log.ts";
 import { virtualClock } from "../fixture.ts";
 
-test("after a change of addresses, silent connections are reset, but not those that receive data", async () => {
+function receive(socket: EventTarget): void {
+  socket.dispatchEvent(new MessageEvent("message", { data: Buffer.of(0) }));
+}
+
+test("after waking, silent connections are reset within a second, even if they had unread data, but not those that receive data", async () => {
   const aborted: string[] = [];
   const connectionTo = (peer: string) => ({
     remotePeer: peer,
@@ -20,22 +24,26 @@ test("after a change of addresses, silent connections are reset, but not those t
     },
     abort: () => void aborted.push(peer),
   });
-  const [silent, busy] = [connectionTo("silent"), connectionTo("busy")];
+  const [silent, stale, busy] = ["silent", "stale", "busy"].map(connectionTo);
+  const clock = virtualClock();
   const monitor = new ConnectionMonitor({
     node: {
       addEventListener: () => undefined,
-      getConnections: () => [busy, silent] as unknown as PingableConnection[],
+      getConnections: () => [busy, silent, stale] as unknown as PingableConnection[],
     } as never,
-    clock: systemClock,
+    clock,
     random: systemRandom,
     log: silentLog,
     metrics: createMetrics(),
   });
   monitor.checkAll();
-  busy.maConn.dispatchEvent(new MessageEvent("message", { data: new Uint8Array(1_000) }));
-  await expect.poll(() => aborted, { timeout: 10_000 }).toEqual(["silent"]);
+  receive(stale!.maConn);
   await new Promise(setImmediate);
-  expect(aborted).toEqual(["silent"]);
+  await clock.pass(500);
+  receive(busy!.maConn);
+  await clock.pass(500);
+  await new Promise(setImmediate);
+  expect(aborted).toEqual(["silent", "stale"]);
 });
 
 test("a connection is pinged after twelve seconds of silence, or once a minute", async () => {
@@ -56,7 +64,7 @@ test("a connection is pinged after twelve seconds of silence, or once a minute",
   for (let second = 1; second <= 100; second++) {
     await new Promise(setImmediate);
     await clock.pass(1_000);
-    if (second <= 70) maConn.dispatchEvent(new MessageEvent("message", { data: Buffer.of(0) }));
+    if (second <= 70) receive(maConn);
   }
   monitor.stop();
   expect(pings).toEqual([0, 60, 82, 94]);
