@@ -118,12 +118,13 @@ export function launch(node: NodeRecord, options: LaunchOptions): LaunchedDaemon
   closeSync(log);
   child.on("error", () => undefined); // it has no process id then, which is seen below
   child.stdin?.on("error", () => undefined); // it has ended: `ready` says so, or the record
-  const identity = child.pid === undefined ? undefined : identify(child.pid);
-  if (identity === undefined) {
+  const { pid } = child;
+  if (pid === undefined) {
     throw new CoterieError("INTERNAL", `${node.name} could not be started`, {
       hint: `see ${file}`,
     });
   }
+  const identity = identify(pid) ?? { pid, startedAt: "ended already" }; // `ready` says why
   return {
     index: node.index,
     process: identity,
