@@ -15,6 +15,7 @@ import type { Client } from "../../src/client/client.ts";
 import { CoterieError, type ErrorBody } from "../../src/core/errors.ts";
 import { detachChild, firstLine } from "./background-process.ts";
 import { anyAddress, enterNamespaceWords } from "../netns/namespaces.ts";
+import { endedIdentity } from "../../src/host/platform/processes.ts";
 import {
   identify,
   type ProcessIdentity,
@@ -124,7 +125,7 @@ export function launch(node: NodeRecord, options: LaunchOptions): LaunchedDaemon
       hint: `see ${file}`,
     });
   }
-  const identity = identify(pid) ?? { pid, startedAt: "ended already" }; // `ready` says why
+  const identity = identify(pid) ?? endedIdentity(pid); // `ready` says why
   return {
     index: node.index,
     process: identity,

@@ -31,3 +31,8 @@ export type StartedTree = {
 
 /** The tree waits for a line on `gate`, and exits if that is closed instead. Without a gate it runs already. */
 export type GatedTree = { readonly started: StartedTree; readonly gate?: Socket };
+
+/** For a child that ended before it was identified. */
+export function endedIdentity(pid: number): ProcessIdentity {
+  return { pid, startedAt: "ended already" };
+}

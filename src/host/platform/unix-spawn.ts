@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { CoterieError } from "../../core/errors.ts";
-import type { GatedTree, TreeOptions } from "./processes.ts";
+import { endedIdentity, type GatedTree, type TreeOptions } from "./processes.ts";
 import { markScript } from "./unix-process-table.ts";
 import { identify } from "./unix-processes.ts";
 
@@ -28,7 +28,7 @@ export function startGated(
   const script = `${markScript(mark)}\nread -r _ <&${fd} || exit 125; exec ${fd}<&-\nexec "$@"`;
   const options = { ...place, stdio: [...stdio, "pipe" as const], detached: !sharesTerminal };
   const child = spawnShell([script, "coterie", ...command], options);
-  const root = identify(child.pid!) ?? { pid: child.pid!, startedAt: "ended already" };
+  const root = identify(child.pid!) ?? endedIdentity(child.pid!);
   const exitCode = new Promise<number>((resolve) => {
     child.once("exit", (code, signal) => resolve(code ?? 128 + constants.signals[signal!]));
   });
