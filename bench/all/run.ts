@@ -6,6 +6,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { appendFileSync, closeSync, existsSync, mkdirSync, openSync, renameSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { watchSteal } from "./steal.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -65,7 +66,7 @@ const speed: Readonly<Record<string, Step>> = {
   photos: reading("photos", bench("job-overhead --each INPUT -- convert {} -resize 50% small-{}")),
   "hostile-jobs": bench("hostile-jobs"),
   links: bench("links"),
-  "slow-link": bench("slow-link --mb 2"),
+  "slow-link": bench("slow-link"),
   partitions: coterie(
     "testnet partition-test --rounds 21 --nodes 6 --for 4s --writes 150 --seed 11",
   ),
@@ -106,12 +107,14 @@ function run(name: string, { words, input }: Step): string {
   }
   const output = openSync(unfinished, "w");
   const beganMs = performance.now();
+  const stealPercent = watchSteal();
   const { status } = spawnSync(process.execPath, words, {
     cwd: out,
     stdio: ["ignore", output, output],
   });
   closeSync(output);
-  const result = `exit code ${status} after ${Math.round((performance.now() - beganMs) / 1_000)} s`;
+  const seconds = Math.round((performance.now() - beganMs) / 1_000);
+  const result = `exit code ${status} after ${seconds} s, with ${stealPercent()}% steal time`;
   appendFileSync(unfinished, `${result}\n`);
   renameSync(unfinished, status === 0 ? file : failed);
   if (status !== 0) process.exitCode = 1;
