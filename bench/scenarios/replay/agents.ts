@@ -27,6 +27,8 @@ export async function replayAgents(trace: Trace): Promise<Report> {
       daemons.push(daemon);
     }
     const editors = await Promise.all(daemons.map(openEditor));
+    // Yjs orders concurrent inserts at one place by client ID; the trace's positions assume the order of its agents
+    editors.sort((one, other) => one.doc.clientID - other.doc.clientID);
     const replay = await timed(() => replayTransactions(trace, editors));
     const settle = await timed(() => waitForText(daemons, trace.endContent));
     const texts = await Promise.all(
