@@ -49,6 +49,7 @@ import { Node } from "../node.ts";
 import type { LogOutput, NodeOptions, OpenNode, ReadyInfo } from "./node-options.ts";
 import { openRepairedState, repairScopes } from "./repair-state.ts";
 import { ensureNode, joinNode, type LoadedNode, readConfig } from "./setup.ts";
+import { injectStartFaults } from "./start-faults.ts";
 import { Scrubber } from "../state/scrubber.ts";
 import { Roster } from "../trust/roster.ts";
 import type { Grant } from "../trust/statement.ts";
@@ -207,6 +208,7 @@ class RunningNode {
     });
     this.#net = net;
     this.#started.push({ name: "network", stop: () => net.stop() });
+    if (enableFaults) await injectStartFaults(net, paths.startFaults);
     const node = new Node({
       clock: this.#clock,
       random: systemRandom,

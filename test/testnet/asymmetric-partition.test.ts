@@ -1,7 +1,12 @@
 import { valueBody } from "../../src/api/client/client.ts";
-import { expect, test } from "vitest";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../src/host/wait.ts";
 import type { LiveNode } from "../../testnet/processes/nodes.ts";
+import { leaveStartFaults } from "../../testnet/faults/faults.ts";
+import { readRecord } from "../../testnet/record/testnet.ts";
+import { launchDaemon } from "../support/daemon-process.ts";
 import { patient, startTestnet } from "../support/testnet.ts";
 
 const namespace = "default";
@@ -69,6 +74,9 @@ test(
     await testnet.json("kill", "1");
     await testnet.json("start", "1");
     const returned = testnet.live()[1]!;
+    await put(third, "after the restart");
+    expect(await arrives(returned, "after the restart")).toBe(true);
+    expect(await has(returned, "unheard")).toBe(false);
     expect((await returned.client.request("GET /v1/faults")).links).toEqual([
       { peerId: one, stall: true },
     ]);
@@ -84,3 +92,17 @@ test(
     expect((await first.client.request("GET /v1/faults")).links).toEqual([]);
   },
 );
+
+test("a daemon starts with the faults that were left for it", patient, async () => {
+  const testnet = await startTestnet(2);
+  const [first, second] = testnet.live() as [LiveNode, LiveNode];
+  await testnet.json("partition", "0>1");
+  await testnet.json("kill", "1");
+  leaveStartFaults(second.node, readRecord(testnet.dir).record);
+  const daemon = await launchDaemon({ dataDir: second.node.dataDir, words: ["--enable-faults"] });
+  onTestFinished(() => daemon.kill());
+  expect((await daemon.client.request("GET /v1/faults")).links).toEqual([
+    { peerId: first.node.peerId, stall: true },
+  ]);
+  expect(existsSync(join(second.node.dataDir, "start-faults.json"))).toBe(false);
+});

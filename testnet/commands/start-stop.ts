@@ -2,7 +2,7 @@ import { availableParallelism } from "node:os";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { ProgressLine } from "../../src/cli/output.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
-import { applyFaults, faultFailuresText } from "../faults/faults.ts";
+import { applyFaults, faultFailuresText, leaveStartFaults } from "../faults/faults.ts";
 import { disownTestnet } from "../processes/owned-testnets.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { keepHistory } from "../record/history-file.ts";
@@ -252,12 +252,13 @@ async function startAll(
   return Promise.allSettled(starts);
 }
 
-/** The daemon gets the faults on record first. */
+/** The daemon starts with the faults on record, and gets them again in case they have changed meanwhile. */
 async function startOne(
   launches: DaemonLauncher,
   node: NodeRecord,
   dir: string,
 ): Promise<LiveNode> {
+  leaveStartFaults(node, readRecord(dir).record);
   const live = await launches.start(node);
   const { record } = readRecord(dir);
   const [failure] = await applyFaults([live], record);

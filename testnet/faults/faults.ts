@@ -1,13 +1,15 @@
 /** Link faults as people write them (`--latency 50ms`), and how the daemons are told of all faults. */
+import { existsSync, writeFileSync } from "node:fs";
 import type { InjectedFaults, LinkFaults } from "../../src/client/client.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { parseByteRate } from "../../src/core/units.ts";
+import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { applyForwardedFaults } from "../loopback/forwarder-control.ts";
 import { applyPartition } from "../netns/firewall.ts";
 import { parseNodeSet } from "../record/node-set.ts";
 import { changeRecord } from "../record/testnet.ts";
 import { type LiveNode, liveNodes } from "../processes/nodes.ts";
-import type { Link, LinkShape, TestnetRecord } from "../record/schema.ts";
+import type { Link, LinkShape, NodeRecord, TestnetRecord } from "../record/schema.ts";
 import { parseOneWay, partitionedFrom, blockedSenders } from "./partition.ts";
 
 const faultsTimeoutMs = 5_000;
@@ -36,6 +38,13 @@ export function faultsForNode(plan: FaultPlan, index: number): InjectedFaults {
       ),
     ],
   };
+}
+
+/** For a node that is about to start again. Nobody else enforces a one-way cut for it. */
+export function leaveStartFaults({ index, dataDir }: NodeRecord, record: TestnetRecord): void {
+  const { identity, startFaults } = dataDirPaths(dataDir);
+  if (existsSync(identity))
+    writeFileSync(startFaults, JSON.stringify(faultsForNode(record, index)));
 }
 
 /** Makes the nodes keep to the faults on record. */

@@ -41,6 +41,18 @@ export const InjectedFaults = Type.Object(
 );
 export type InjectedFaults = Static<typeof InjectedFaults>;
 
+export async function injectFaults(
+  net: FeatureContext["net"],
+  { blockedPeers, links = [] }: InjectedFaults,
+): Promise<void> {
+  const shapes = new Map(links.map(({ peerId, ...shape }) => [peerId, shape]));
+  if (shapes.size < links.length) {
+    throw new CoterieError("BAD_REQUEST", "two links name the same peer");
+  }
+  net.setShapes(shapes);
+  await net.setBlocked(blockedPeers);
+}
+
 export function faultRoutes({ net }: Pick<FeatureContext, "net">) {
   return [
     defineRoute("GET /v1/faults", {
@@ -56,13 +68,7 @@ export function faultRoutes({ net }: Pick<FeatureContext, "net">) {
       body: { as: "json", schema: InjectedFaults },
       response: { as: "json", schema: Ok },
       handle: async ({ body }) => {
-        const { blockedPeers, links = [] } = body.value;
-        const shapes = new Map(links.map(({ peerId, ...shape }) => [peerId, shape]));
-        if (shapes.size < links.length) {
-          throw new CoterieError("BAD_REQUEST", "two links name the same peer");
-        }
-        net.setShapes(shapes);
-        await net.setBlocked(blockedPeers);
+        await injectFaults(net, body.value);
         return jsonReply({ ok: true });
       },
     }),

@@ -76,6 +76,7 @@ export type DataDirPaths = {
   /** Port and sessions of the page in the browser. */
   readonly page: string;
   readonly addresses: string;
+  readonly startFaults: string;
   readonly store: string;
   /** The stores of private namespaces. */
   readonly scopes: string;
@@ -117,6 +118,7 @@ export function dataDirPaths(root: string): DataDirPaths {
     tokens: join(root, "tokens.json"),
     page: join(root, "page.json"),
     addresses: join(root, "addresses.json"),
+    startFaults: join(root, "start-faults.json"),
     store: join(root, "store"),
     scopes: join(root, "scopes"),
     blocks: join(root, "blocks"),
