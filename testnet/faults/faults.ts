@@ -1,9 +1,9 @@
 /** Link faults as people write them (`--latency 50ms`), and how the daemons are told of all faults. */
 import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { InjectedFaults, LinkFaults } from "../../src/client/client.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { parseByteRate } from "../../src/core/units.ts";
-import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { applyForwardedFaults } from "../loopback/forwarder-control.ts";
 import { applyPartition } from "../netns/firewall.ts";
 import { parseNodeSet } from "../record/node-set.ts";
@@ -42,9 +42,8 @@ export function faultsForNode(plan: FaultPlan, index: number): InjectedFaults {
 
 /** For a node that is about to start again. Nobody else enforces a one-way cut for it. */
 export function leaveStartFaults({ index, dataDir }: NodeRecord, record: TestnetRecord): void {
-  const { identity, startFaults } = dataDirPaths(dataDir);
-  if (existsSync(identity))
-    writeFileSync(startFaults, JSON.stringify(faultsForNode(record, index)));
+  if (!existsSync(join(dataDir, "identity.key"))) return;
+  writeFileSync(join(dataDir, "start-faults.json"), JSON.stringify(faultsForNode(record, index)));
 }
 
 /** Makes the nodes keep to the faults on record. */
