@@ -70,6 +70,11 @@ export class UnavailableIds {
     const backoffMs = Math.min(unavailableRetryMsMax, unavailableRetryMsMin * 2 ** (failures - 1));
     this.#ids.set(key, { failures, retryMs: nowMs + backoffMs });
   }
+
+  forget(peer: PeerId): void {
+    const keys = [...this.#ids.keys()].filter((key) => key.startsWith(`${peer}/`));
+    for (const key of keys) this.#ids.delete(key);
+  }
 }
 
 function unavailableKey(peer: PeerId, id: Uint8Array): string {

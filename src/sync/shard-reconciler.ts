@@ -174,8 +174,8 @@ export class ShardReconciler implements ShardTask {
   }
 
   /**
-   * Bundles are opaque here, so if a transfer is incomplete, all its ids are backed off. Those that did arrive are not needed
-   * again anyway.
+   * Bundles are opaque here, so if a transfer is incomplete, all its ids are backed off. Those that did arrive are listed
+   * again only if this node has overwritten them and the peer has not.
    */
   #noteUnavailable(counts: IngestCounts, requested: readonly NeededId[], now: Now): void {
     const arrived = counts.applied + counts.known + counts.quarantined;

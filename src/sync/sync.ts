@@ -154,6 +154,8 @@ export class Sync {
       case "missedBatch":
         return this.#triggerSession(this.#peers.get(input.peer), now.monotonicMs);
       case "awaited":
+        // no session is complete while the peer lists an id that is backed off
+        this.#unavailableIds.forget(input.peer);
         return this.#peers.onAwaited(input.peer, now.monotonicMs);
       case "wakeup":
         // a timer may fire early: then ask for the same time again

@@ -1,4 +1,3 @@
-/** A holder returns to a busy namespace that no longer needs it, over slow links. It alone has one key. */
 import { expect, test } from "vitest";
 import { Model } from "../../sim/model.ts";
 import { Prng } from "../../sim/prng.ts";
@@ -12,11 +11,11 @@ import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import { scopeLimits } from "../../src/scopes/limits.ts";
 import { rulePrefix } from "../../src/scopes/policy.ts";
 
-async function returnLate(missed: number) {
-  const prng = new Prng(1);
+async function startSharded(seed: number, count: number, latencyMs: number) {
+  const prng = new Prng(seed);
   const time = new VirtualTime(prng.fork("ties"));
-  const wires = new Wires(time, prng.fork("wires"), new Trace(undefined), 300);
-  const options = { nodes: 4, connectionsWanted: 3, flushesEarly: false };
+  const wires = new Wires(time, prng.fork("wires"), new Trace(undefined), latencyMs);
+  const options = { nodes: count, connectionsWanted: count - 1, flushesEarly: false };
   const model = new Model(() => time.nowMs);
   const nodes = createNodes(wires, model, prng, options);
   const pass = (forMs: number) => time.runUntil(time.nowMs + forMs);
@@ -34,7 +33,13 @@ async function returnLate(missed: number) {
     const entries = keys.map((key) => registerEntry(key, { kind: "text", bytes: encodeUtf8(key) }));
     void scopesOf(node).get(id)!.serve().node.write(scopeNamespace, entries);
   };
+  return { prng, time, wires, model, nodes, id, pass, scopesOf, holders, put };
+}
 
+/** A holder returns to a busy namespace that no longer needs it, over slow links. It alone has one key. */
+async function returnLate(missed: number) {
+  const group = await startSharded(1, 4, 300);
+  const { time, wires, model, nodes, id, pass, scopesOf, holders, put } = group;
   const [late, writer] = holders();
   const directions = nodes.map(({ peer }) => wires.direction(late!.peer, peer));
   for (const direction of directions) wires.block(direction);
@@ -72,3 +77,41 @@ test.each([10, 2_000])(
     expect(hasKey).toEqual([1, 1, 1]);
   },
 );
+
+test.each([10, 18, 29, 39])(
+  "surplus copies leave at the first attempt after three sides have overwritten the same keys (seed %i)",
+  async (seed) => {
+    const group = await startSharded(seed, 6, 100);
+    const { prng, wires, model, nodes, id, pass, scopesOf, holders, put } = group;
+    for (const from of nodes) {
+      const others = nodes.filter(({ index }) => index % 3 !== from.index % 3);
+      for (const to of others) wires.block(wires.direction(from.peer, to.peer));
+    }
+    for (let count = 0; count < 100; count++) {
+      const ready = holders().filter((node) => scopesOf(node).get(id)!.current.isReady);
+      put(prng.pick(ready), [`key ${prng.below(30)}`]);
+      await pass(200);
+    }
+    expect(holders().length).toBeGreaterThan(3);
+    wires.heal();
+    await pass(scopeLimits.handoffMs);
+    expect(holders()).toHaveLength(3);
+    expect(model.violations).toEqual([]);
+  },
+);
+
+test("after a failed handoff, a copy stays ready for as long as it tried", async () => {
+  const { time, nodes, id, pass, scopesOf, holders } = await startSharded(1, 4, 5);
+  const [drained, silent] = holders();
+  scopesOf(silent!).get(id)!.sync.receipts.give = () => new Promise(() => undefined);
+  void scopesOf(drained!).placer.setDraining(true);
+  const { sync } = scopesOf(drained!).get(id)!;
+  const changesMs = [];
+  for (let count = 0; count < 900; count++) {
+    await pass(100);
+    if (sync.isLeaving === (changesMs.length % 2 === 0)) changesMs.push(time.nowMs);
+  }
+  expect(holders()).toHaveLength(nodes.length);
+  expect(changesMs).toHaveLength(3);
+  expect(changesMs[2]! - changesMs[1]!).toBeGreaterThanOrEqual(scopeLimits.handoffMs);
+});
