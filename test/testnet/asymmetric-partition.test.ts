@@ -1,5 +1,5 @@
 import { valueBody } from "../../src/api/client/client.ts";
-import { existsSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../../src/host/wait.ts";
@@ -72,6 +72,8 @@ test(
       { peerId: one, stall: true },
     ]);
     await testnet.json("kill", "1");
+    // the start fails unless the testnet replaces this file
+    writeFileSync(join(second.node.dataDir, "start-faults.json"), "{");
     await testnet.json("start", "1");
     const returned = testnet.live()[1]!;
     await put(third, "after the restart");
