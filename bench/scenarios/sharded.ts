@@ -69,24 +69,40 @@ async function storedShare(daemons: readonly DaemonProcess[]): Promise<Measureme
   };
 }
 
-async function forwardingCost(daemons: readonly DaemonProcess[]): Promise<Measurement> {
+async function* forwardingCost(daemons: readonly DaemonProcess[]): AsyncGenerator<Measurement> {
   const ns = namespaces[0]!;
   const held = await Promise.all(daemons.map(async (daemon) => (await detailsOn(daemon, ns)).copy));
-  const getMs = async ({ client }: DaemonProcess): Promise<number> =>
-    median(await times(300, () => client.request("GET /v1/kv/{ns}/{key}", { ns, key: "0" })));
+  const getMs = async ({ client }: DaemonProcess, count = 300): Promise<number> =>
+    median(await times(count, () => client.request("GET /v1/kv/{ns}/{key}", { ns, key: "0" })));
+  const forwarder = daemons[held.indexOf(null)]!;
   const [local, forwarded]: [number[], number[]] = [[], []];
   for (let round = 0; round < 7; round++) {
     local.push(await getMs(daemons[held.indexOf("ready")]!));
-    forwarded.push(await getMs(daemons[held.indexOf(null)]!));
+    forwarded.push(await getMs(forwarder));
   }
   const shown = (ms: number): number => Number(ms.toFixed(2));
   const details = { localMs: shown(median(local)), forwardedMs: shown(median(forwarded)) };
-  return {
+  yield {
     what: "what forwarding adds to a get",
     wanted: 2,
     value: shown(median(forwarded) - median(local)),
     unit: "ms",
     details,
+  };
+
+  // all that the forwarder receives is delayed, so each round trip costs the delay once
+  const latencyMs = 100;
+  const links = daemons.map(({ info: { peerId } }) => ({ peerId, latencyMs }));
+  await forwarder.client.request("PUT /v1/faults", { json: { blockedPeers: [], links } });
+  const delayedMs = await getMs(forwarder, 21);
+  await forwarder.client.request("PUT /v1/faults", { json: { blockedPeers: [] } });
+  requireThat(delayedMs >= latencyMs, "the delay applies to a forwarded get");
+  yield {
+    what: "round trips of a forwarded get",
+    wanted: 1,
+    value: Math.round(delayedMs / latencyMs),
+    unit: "times",
+    details: { latencyMs, delayedMs: shown(delayedMs) },
   };
 }
 
@@ -119,7 +135,8 @@ async function* measure(folder: string): AsyncGenerator<Measurement> {
   const daemons: DaemonProcess[] = [];
   const add = async (): Promise<void> => {
     const name = `node-${daemons.length}`;
-    const words = ["--name", name, ...(daemons[0] ? await joining(daemons[0]) : [])];
+    const ticket = daemons[0] ? await joining(daemons[0]) : [];
+    const words = ["--name", name, "--enable-faults", ...ticket];
     daemons.push(
       stack.adopt(await launchDaemon({ dataDir: join(folder, name), words }), ({ kill }) => kill()),
     );
@@ -136,7 +153,7 @@ async function* measure(folder: string): AsyncGenerator<Measurement> {
   }
   const before = await untilPlaced(daemons);
   yield await storedShare(daemons);
-  yield await forwardingCost(daemons);
+  yield* forwardingCost(daemons);
 
   const ended = new AbortController();
   const writing = writeUntil(ended.signal, [...daemons]);
