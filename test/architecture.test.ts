@@ -96,7 +96,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   health: ["folders"],
   hooks: ["events", "folders", "health"],
   jobs: ["council", "files"],
-  namespaces: ["services"],
+  namespaces: ["counters", "documents", "export", "kv", "logs", "records", "services", "sets"],
   schedules: ["council"],
 };
 /** Commands that create a node or start its daemon may also import `src/daemon`. */

@@ -1,7 +1,14 @@
 /** Private namespaces: creating, joining and managing them. Their data is served by the routes of each type. */
 import { plural } from "../../cli/format.ts";
+import { feature as counters } from "../counters/index.ts";
+import { feature as documents } from "../documents/index.ts";
+import { feature as exportAndImport } from "../export/index.ts";
 import type { DoctorCheckResult, Feature, Gauge } from "../feature.ts";
+import { feature as kv } from "../kv/index.ts";
+import { feature as logs } from "../logs/index.ts";
 import type { ResolverContext } from "../namespace-resolver.ts";
+import { feature as records } from "../records/index.ts";
+import { feature as sets } from "../sets/index.ts";
 import { Forwarder } from "./forwarding/forwarder.ts";
 import { HolderServer } from "./forwarding/holder-server.ts";
 import { forwardPurpose } from "./forwarding/protocol.ts";
@@ -11,6 +18,8 @@ import { heldSummaries } from "./views.ts";
 
 export const feature: Feature = {
   name: "namespaces",
+  // other members can forward requests for their routes as soon as this feature starts
+  needs: [counters, documents, exportAndImport, kv, logs, records, sets],
   start: (context) => {
     const [forwarder, server] = [new Forwarder(context), new HolderServer(context)];
     const stopServing = context.net.bulk.on(forwardPurpose, server);

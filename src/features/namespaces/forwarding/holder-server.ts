@@ -19,12 +19,14 @@ export class HolderServer implements BulkHandler {
   readonly #stopping = new AbortController();
   readonly #reserveBodyMemory = createBodyMemoryLimiter(limits.controlBodyBytesMax);
   readonly #sockets = new Map<unknown, { socket: TunnelSocket; shared: ServerContext }>();
+  readonly #match: ServerContext["match"];
   #server: Server | undefined;
-  #match: ServerContext["match"] | undefined;
   #isDraining = false;
 
   constructor(context: FeatureContext) {
     this.#context = context;
+    const routes = [...context.daemon.features().values()].flatMap((each) => each.routes ?? []);
+    this.#match = createRouter(routes.filter(isDataRoute));
   }
 
   handle(channel: BulkChannel): void {
@@ -51,16 +53,14 @@ export class HolderServer implements BulkHandler {
   }
 
   #contextFor(peer: PeerId): ServerContext {
-    const { clock, daemon, log, metrics } = this.#context;
+    const { clock, log, metrics } = this.#context;
     return {
       clock,
       log,
       metrics,
       checkHeaders: () => undefined,
       match: (method, target) => {
-        const routes = (): Route[] =>
-          [...daemon.features().values()].flatMap((each) => each.routes ?? []);
-        const found = (this.#match ??= createRouter(routes().filter(isDataRoute)))(method, target);
+        const found = this.#match(method, target);
         const check = (): void => this.#check(peer, found.params["ns"]!, accessFor(found.route));
         check();
         const handle: Route["handle"] = async (request) => {
