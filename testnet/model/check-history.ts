@@ -11,11 +11,12 @@
  *
  * Deleting a counter, log or document removes what the deletion had seen, and nothing written concurrently.
  */
+import { CoterieError } from "../../src/core/errors.ts";
 import type { SnapshotContent } from "./snapshot.ts";
 import { couldSee, type History, type RecordedOp } from "./history.ts";
 
 export type Finding = {
-  /** `wrong`: a value that was never written, an impossible order, or half of an atomic write. */
+  /** `wrong`: a value that was never written, an impossible order, half of an atomic write, or an error that no fault explains. */
   readonly kind: "lost" | "resurrected" | "wrong";
   readonly subject: string;
   readonly what: string;
@@ -50,9 +51,19 @@ export function checkHistory(
 ): Finding[] {
   return [
     ...history.subjects.flatMap((subject) => checkSubject(history, subject, content)),
+    ...history.subjects.flatMap((subject) => history.on(subject)).flatMap(checkError),
     ...unwrittenSubjects(history, content),
     ...groups.flatMap((keys) => checkAtomicGroup(keys, content)),
   ];
+}
+
+/** Faults may make a write fail, but never with one of these. */
+const defectCodes = new Set(["INTERNAL", "NO_ROUTE"]);
+
+function checkError({ node, subject, error }: RecordedOp): Finding[] {
+  if (!(error instanceof CoterieError && defectCodes.has(error.code))) return [];
+  const what = `node ${node} answered a write with ${error.code}: ${error.message}`;
+  return [{ kind: "wrong", subject, what }];
 }
 
 function checkSubject(history: History, subject: string, content: SnapshotContent): Finding[] {

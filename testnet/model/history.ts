@@ -17,6 +17,8 @@ export type RecordedOp = {
   /** Infinity without an answer: it may still happen. */
   endedAt: number;
   acked: boolean;
+  /** The error that it got instead of an acknowledgement. */
+  error?: unknown;
   /** Operations on the subject that its node had surely seen. */
   readonly knows: ReadonlySet<RecordedOp>;
   /** Upper bound: which nodes could reach each other at the time. */

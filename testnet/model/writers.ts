@@ -112,8 +112,17 @@ export class Writers {
   ): Promise<void> {
     const { history } = this.#options;
     const op = history.begin(node, subject, options);
-    await write(op);
-    history.ack(op);
+    await this.#settle([op], write(op));
+  }
+
+  async #settle(ops: readonly RecordedOp[], answer: Promise<unknown>): Promise<void> {
+    try {
+      await answer;
+    } catch (error) {
+      for (const op of ops) op.error = error;
+      throw error;
+    }
+    for (const op of ops) this.#options.history.ack(op);
   }
 
   async #put(turn: Turn, key: string): Promise<void> {
@@ -153,13 +162,13 @@ export class Writers {
     const id = history.nextId(node);
     const keys = this.#group(this.#below(groupCount));
     const ops = keys.map((key) => history.begin(node, subjectOf("register", key), { id }));
-    await client.request("POST /v1/kv/{ns}", {
+    const answer = client.request("POST /v1/kv/{ns}", {
       ns,
       json: { ops: keys.map((key) => ({ key, value: id })) },
       query: { atomic: true },
       ...options,
     });
-    for (const op of ops) history.ack(op);
+    await this.#settle(ops, answer);
   }
 
   async #changeMultiValue(turn: Turn, deletes: boolean): Promise<void> {

@@ -130,12 +130,21 @@ async function measure(
     injectFaults(testnet, sampler, { seed, forMs, perHour: perHourWanted, steady }),
   ).finally(() => over.abort());
   await sampling;
-  await testnet.run("heal", "--all");
+  const errors: string[] = [];
+  // an error at the end must not cost the report of hours
+  const noted = (step: string) => (error: unknown) => {
+    errors.push(`${step}: ${toCoterieError(error).message}`);
+    return [];
+  };
+  await testnet.run("heal", "--all").catch(noted("could not heal"));
   const agreement = await waitForAgreement(spaces, testnet.live(), {
     timeoutMs: convergeTimeoutMs,
   });
   const findings: Finding[] = [];
-  for (const live of testnet.live()) findings.push(...(await checkAll(loads, live)));
+  for (const live of testnet.live()) {
+    const unread = noted(`could not read node ${live.node.index}`);
+    findings.push(...(await checkAll(loads, live).catch(unread)));
+  }
   return {
     dir: testnet.dir,
     logs: testnet.record().nodes.map(logEnd),
@@ -149,6 +158,7 @@ async function measure(
     data: countByKind(loads),
     ...agreement,
     findings,
+    errors,
     growth: growthOf(sampler.samples, forMs, spaces.length),
     samples: sampler.samples,
   };

@@ -29,6 +29,8 @@ export type SoakResult = {
   readonly agreedMs: number | null;
   readonly difference: string | undefined;
   readonly findings: readonly Finding[];
+  /** What failed after the last fault, and so left the check incomplete. */
+  readonly errors: readonly string[];
   readonly growth: readonly Growth[];
   /** Command lines of processes that were left behind. */
   readonly leftProcesses: readonly string[];
@@ -44,6 +46,7 @@ export function perHour({ faults, forMs }: SoakResult): number {
 export function failures(result: SoakResult): string[] {
   const { agreedMs, findings, growth, leftProcesses, perHourWanted } = result;
   return [
+    ...result.errors,
     ...(agreedMs === null ? [`the nodes did not agree at the end (${result.difference})`] : []),
     ...(findings.length > 0 ? [`${findings.length} findings about acknowledged writes`] : []),
     ...(growth.length === 0 ? ["too short to tell whether anything grew"] : []),

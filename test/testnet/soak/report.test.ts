@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { plotPage } from "../../../testnet/soak/plot.ts";
+import { failures, type SoakResult } from "../../../testnet/soak/report.ts";
 
 test("a page has a panel for each quantity, a line for each node, and a gap where there is no value", () => {
   const points = [
@@ -23,4 +24,20 @@ test("a soak of some days has a page, too", () => {
   const points = Array.from({ length: 300_000 }, (_, at) => ({ seconds: 5 * at, y: at % 7 }));
   const panel = { title: "memory", unit: "MiB", lines: [{ name: "node 0", points }] };
   expect(plotPage("a soak", [panel], 1_500_000_000)).toContain("memory, MiB");
+});
+
+test("a soak fails if a node could not be checked, even without findings", () => {
+  const passed = {
+    forMs: 3_600_000,
+    perHourWanted: 0,
+    faults: [],
+    agreedMs: 1,
+    findings: [],
+    errors: [],
+    growth: [{ before: 1, after: 1, most: 2 }],
+    leftProcesses: [],
+  } as unknown as SoakResult;
+  const errors = ["could not read node 5: no answer"];
+  expect(failures(passed)).toEqual([]);
+  expect(failures({ ...passed, errors })).toEqual(errors);
 });
