@@ -11,9 +11,11 @@ import type { Benchmark } from "./report.ts";
 
 /** Each prepares its input, and returns the work to time. */
 const cases: Readonly<Record<string, () => () => unknown>> = {
-  "a line of 1 MiB, byte by byte": () => () => {
-    const splitter = new LineSplitter(2 ** 20);
-    for (let index = 0; index < 2 ** 20; index++) Array.from(splitter.push(Uint8Array.of(65)));
+  "a line of 1 MiB, byte by byte": () => {
+    const [splitter, byte] = [new LineSplitter(2 ** 20), Buffer.from("A")];
+    return () => {
+      for (let index = 0; index < 2 ** 20; index++) Array.from(splitter.push(byte));
+    };
   },
   "a JSON object with 250,000 properties": () => {
     const text = `{${Array.from({ length: 250_000 }, (_, index) => `"${index}":1`).join(",")}}`;
