@@ -9,6 +9,7 @@ import { completionCommands } from "./completion.ts";
 import { CommandContext } from "./context.ts";
 import { parseDurationOption } from "./options.ts";
 import { type Io, printError, processIo } from "./output.ts";
+import { avoidExitDeadlock } from "../host/platform/garbage-collector.ts";
 import { isBrokenPipe } from "../host/platform/os.ts";
 
 export type CommandGroup = {
@@ -36,6 +37,7 @@ export async function main(
   commands: CommandList,
   io: Io = processIo(),
 ): Promise<number> {
+  avoidExitDeadlock();
   const words = currentWords(given);
   const root = createProgram(commands, io);
   exitOnClosedOutput(io, () => root.invocation?.command.outlivesReader === true);

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { nodePackages } from "../../bin/pinned-node.js";
 import { outcomeOf, root, temporaryFolder } from "../support/cli-process.ts";
 import { isWindows } from "../../src/host/platform/os.ts";
@@ -108,4 +108,11 @@ test("signals reach the one who works, and its end is the launcher's", async () 
     child.kill("SIGTERM");
     expect(await outcome).toMatchObject(end);
   }
+});
+
+test("a command exits while a compiler thread needs memory", async () => {
+  const preload = new URL("busy-compiler.ts", import.meta.url).href;
+  const child = launch(root, ["--import", preload], ["version"]);
+  onTestFinished(() => void child.kill("SIGKILL"));
+  expect(await outcomeOf(child)).toMatchObject({ code: 0, err: "" });
 });

@@ -5,7 +5,7 @@
  */
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { exposeGarbageCollector } from "../platform/garbage-collector.ts";
 import { systemClock } from "../system.ts";
 
 const MiB = 1024 * 1024;
@@ -16,13 +16,6 @@ const growthPercent = 80;
 const bufferCheckMs = { min: 2, max: 128 };
 /** Stops after this time without a minor collection. */
 const bufferQuietMs = 1_500;
-
-function exposeGarbageCollector(): NodeJS.GCFunction {
-  setFlagsFromString("--expose-gc");
-  const collect = runInNewContext("gc") as NodeJS.GCFunction;
-  setFlagsFromString("--no-expose-gc");
-  return collect;
-}
 
 /** Sizes the heap and starts collecting early; the returned function stops it. Call it once per process, since V8's flags are global. */
 export function collectBuffersEarly(): () => void {

@@ -3,6 +3,7 @@
  * input replaces the deadline, in milliseconds of `process.hrtime`, which all processes of a machine share.
  */
 import { createInterface } from "node:readline";
+import { avoidExitDeadlock } from "../platform/garbage-collector.ts";
 import { isWindows } from "../platform/os.ts";
 import { killProcess, type ProcessIdentity } from "./process-tree.ts";
 
@@ -19,4 +20,5 @@ for await (const line of deadlines) {
   clearTimeout(timer);
   timer = setTimeout(() => deadlines.close(), Math.max(0, leftMs));
 }
+avoidExitDeadlock();
 process.exit((await killProcess(tree)) ? 0 : 1);
