@@ -21,7 +21,11 @@ const git = (...words: string[]): string =>
   execFileSync("git", words, { cwd: root, encoding: "utf8" }).trim();
 const out = resolve(values.out, git("describe", "--always", "--dirty"));
 
-type Step = { readonly words: readonly string[]; readonly input?: string };
+type Step = {
+  readonly words: readonly string[];
+  readonly input?: string;
+  readonly minutesMax?: number;
+};
 
 const script =
   (path: string) =>
@@ -84,7 +88,7 @@ const faults: Readonly<Record<string, Step>> = {
   "sim-sharded": sim("--sharded --from 40200001 --seeds 5000"),
   "sim-private": sim("--private --from 40200001 --seeds 2000"),
   "sim-public": sim("--from 40200001 --seeds 5000"),
-  soak: coterie("testnet soak --for 90m --seed 40"),
+  soak: { ...coterie("testnet soak --for 90m --seed 40"), minutesMax: 120 },
 };
 
 const steps = { ...speed, ...faults };
@@ -93,7 +97,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   faults: Object.keys(faults),
 };
 
-function run(name: string, { words, input }: Step): string {
+function run(name: string, { words, input, minutesMax = 45 }: Step): string {
   const [file, unfinished] = [join(out, `${name}.txt`), join(out, `${name}.unfinished`)];
   const failed = join(out, `${name}.failed`);
   if (existsSync(file)) return "has run before";
@@ -108,16 +112,19 @@ function run(name: string, { words, input }: Step): string {
   const output = openSync(unfinished, "w");
   const beganMs = performance.now();
   const stealPercent = watchSteal();
-  const { status } = spawnSync(process.execPath, words, {
+  const { status, error } = spawnSync(process.execPath, words, {
     cwd: out,
     stdio: ["ignore", output, output],
+    timeout: minutesMax * 60_000,
   });
   closeSync(output);
   const seconds = Math.round((performance.now() - beganMs) / 1_000);
-  const result = `exit code ${status} after ${seconds} s, with ${stealPercent()}% steal time`;
+  const hasPassed = status === 0 && error === undefined;
+  const outcome = error?.message ?? `exit code ${status}`;
+  const result = `${outcome} after ${seconds} s, with ${stealPercent()}% steal time`;
   appendFileSync(unfinished, `${result}\n`);
-  renameSync(unfinished, status === 0 ? file : failed);
-  if (status !== 0) process.exitCode = 1;
+  renameSync(unfinished, hasPassed ? file : failed);
+  if (!hasPassed) process.exitCode = 1;
   return result;
 }
 
