@@ -27,6 +27,7 @@ import { mostSpecificError } from "./connections/dialer.ts";
 import { ticketAddresses } from "./discovery/known-addresses.ts";
 import { netLimits } from "./limits.ts";
 import type { ConnectedPeer, LinkShape, NetDeps, RunningNet } from "./types.ts";
+import { timeoutSignal } from "./timeout-signal.ts";
 
 class Libp2pNet implements RunningNet {
   readonly self: PeerId;
@@ -239,7 +240,7 @@ class Libp2pNet implements RunningNet {
     await options.clock.sleep(this.#pings.borrow(peer, options.clock.monotonicMs(), 1), signal);
     if (!peers.isUp(peer)) await routes.dialPeer(peer, { attempt: 0, probe: false });
     const connection = settledConnection(peers, peer, options.clock);
-    const deadline = AbortSignal.timeout(netLimits.pingTimeoutMs);
+    const deadline = timeoutSignal(netLimits.pingTimeoutMs);
     try {
       return await pingConnection(connection, AbortSignal.any([signal, deadline]));
     } catch (error) {

@@ -13,6 +13,7 @@ import { limits } from "../../../core/limits.ts";
 import type { Clock, FrameChannel, Metrics, PeerId } from "../../../core/ports.ts";
 import { netLimits } from "../limits.ts";
 import { appendChunk } from "./byte-queue.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 const emptyBytes = new Uint8Array(0);
 
@@ -83,7 +84,7 @@ export class StreamChannel implements FrameChannel {
       this.#stream.abort(streamLostError("the peer did not close")),
     );
     try {
-      await this.#stream.close({ signal: AbortSignal.timeout(closeTimeoutMs) });
+      await this.#stream.close({ signal: timeoutSignal(closeTimeoutMs) });
     } catch (error) {
       this.abort(toCoterieError(error));
     }

@@ -6,6 +6,7 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import { netLimits } from "../limits.ts";
 import { StreamChannel, type StreamChannelDeps } from "./frame-stream.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 const settledAfterMs = 500;
 
@@ -43,7 +44,7 @@ export class ProtocolStreams {
   /** Throws `UNREACHABLE`, `TIMEOUT`, or `ABORTED` if the signal aborts. */
   async open(peer: PeerId, signal: AbortSignal): Promise<FrameChannel> {
     const connection = settledConnection(this.#deps.peers, peer, this.#deps.clock);
-    const deadline = AbortSignal.timeout(netLimits.dialMs);
+    const deadline = timeoutSignal(netLimits.dialMs);
     try {
       const stream = await connection.newStream([this.#deps.protocol], {
         signal: AbortSignal.any([signal, deadline]),

@@ -21,6 +21,7 @@ import type { ConnectedPeers } from "./connections.ts";
 import { handshakeRefusedMessage } from "../libp2p/encryption.ts";
 import { gateRefusedPrefix } from "../libp2p/gate.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 /** Long enough for the retries of one dial. */
 const dialPermitMs = 2 * netLimits.dialMs;
@@ -257,7 +258,7 @@ export class Dialer {
 
   async #find(peer: Libp2pPeerId, signal: AbortSignal): Promise<string[]> {
     const { node, stopping } = this.#deps;
-    const until = AbortSignal.any([signal, stopping, AbortSignal.timeout(netLimits.dialMs)]);
+    const until = AbortSignal.any([signal, stopping, timeoutSignal(netLimits.dialMs)]);
     try {
       const found = await node.peerRouting.findPeer(peer, { signal: until, useCache: false });
       return dialableAddresses(found.multiaddrs);
@@ -290,7 +291,7 @@ export class Dialer {
       metrics.count("net.dials_failed");
       throw new CoterieError("UNREACHABLE", "nothing listens at the addresses of the peer");
     }
-    const signals = [stopping, AbortSignal.timeout(netLimits.dialMs)];
+    const signals = [stopping, timeoutSignal(netLimits.dialMs)];
     if (options.signal !== undefined) signals.push(options.signal);
     const signal = AbortSignal.any(signals);
     try {

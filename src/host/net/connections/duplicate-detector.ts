@@ -9,6 +9,7 @@ import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
 import type { Duplicates } from "../types.ts";
 import { pingConnection } from "./keep-alive.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 /** Opening a stream is the whole message. */
 const duplicateProtocol = "/coterie/duplicate/1.0.0";
@@ -62,7 +63,7 @@ export class DuplicateDetector {
   async #watch(pair: readonly Connection[]): Promise<void> {
     const { clock, log } = this.#deps;
     while (pair.every(({ status }) => status === "open")) {
-      const signal = AbortSignal.timeout(netLimits.pingTimeoutMs);
+      const signal = timeoutSignal(netLimits.pingTimeoutMs);
       try {
         await Promise.all(pair.map((each) => pingConnection(each, signal)));
         for (const each of pair) this.#seenMs.set(each, clock.monotonicMs());

@@ -16,6 +16,7 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer, DialLimiter } from "../connections/dialer.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 type DhtDiscoveryDeps = {
   readonly node: Libp2pNode;
@@ -112,7 +113,7 @@ export class DhtDiscovery {
     const [name = ""] = randomSample(peers.names(), 1, random);
     const to = peers.idOf(name);
     if (to === undefined) return false;
-    const signal = AbortSignal.any([AbortSignal.timeout(requestMsMax), this.#stopping.signal]);
+    const signal = AbortSignal.any([timeoutSignal(requestMsMax), this.#stopping.signal]);
     const request = { type: "FIND_NODE", key: this.#key() } as const;
     let foundPeer = false;
     for await (const event of node.services.dht.network.sendRequest(to, request, { signal })) {
@@ -158,7 +159,7 @@ export class DhtDiscovery {
 
   async #dial(peer: PeerInfo): Promise<void> {
     this.#dialing++;
-    const signal = AbortSignal.any([AbortSignal.timeout(netLimits.dialMs), this.#stopping.signal]);
+    const signal = AbortSignal.any([timeoutSignal(netLimits.dialMs), this.#stopping.signal]);
     try {
       const addresses = peer.multiaddrs.map((address) =>
         address.encapsulate(`/p2p/${peer.id.toString()}`),

@@ -26,6 +26,7 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer } from "../connections/dialer.ts";
 import type { ReconnectAttempt } from "../connections/reconnect.ts";
 import type { RendezvousPort } from "./rendezvous-port.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 type KnownAddressesDeps = {
   readonly book: AddressBook;
@@ -70,13 +71,13 @@ export class KnownAddresses {
     // the relay of a peer may be gone, and the peer have another one that its neighbours know
     const mayHaveMoved = attempt % 2 === 1 && known.some(isRelayed);
     const found = mayHaveMoved
-      ? await dialer.findAddresses(peer, AbortSignal.timeout(netLimits.dialMs))
+      ? await dialer.findAddresses(peer, timeoutSignal(netLimits.dialMs))
       : [];
     const own = [...new Set([...found, ...known])]
       .filter((address) => isNamed(address) || portOf(address) !== rendezvous?.port)
       .toSorted((a, b) => Number(isRelayed(b)) - Number(isRelayed(a)));
     if (own.length === 0) {
-      await dialer.dialDiscovered(peer, AbortSignal.timeout(netLimits.dialMs));
+      await dialer.dialDiscovered(peer, timeoutSignal(netLimits.dialMs));
       return;
     }
     const from = own.length > netLimits.dialAddressesMax ? attempt * netLimits.dialAddressesMax : 0;

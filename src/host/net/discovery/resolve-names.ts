@@ -3,6 +3,7 @@ import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { addressAt, ipOf, isNamed, portOf } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 /** Replaces named addresses by bare ones, one for each family. Throws `UNREACHABLE` if that leaves none. */
 export async function resolveNames(addresses: readonly string[]): Promise<readonly string[]> {
@@ -17,7 +18,7 @@ async function resolveName(address: string): Promise<string[]> {
   if (!isNamed(address)) return [address];
   const family = Number(/^\/dns(\d)/.exec(address)?.[1] ?? 0);
   const asked = lookup(ipOf(address), { all: true, family });
-  const ips = await raceSignal(asked, AbortSignal.timeout(netLimits.dialConnectMs));
+  const ips = await raceSignal(asked, timeoutSignal(netLimits.dialConnectMs));
   const families = [...Map.groupBy(ips, (ip) => ip.family).values()];
   return families.map(([first]) => addressAt(first!.address, portOf(address)));
 }

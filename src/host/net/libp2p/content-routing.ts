@@ -11,6 +11,7 @@ import type { Clock, Log, Metrics, PeerId, Providers, Random } from "../../../co
 import type { DialLimiter } from "../connections/dialer.ts";
 import { netLimits } from "../limits.ts";
 import type { Libp2pNode } from "./libp2p.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 type ContentRoutingDeps = {
   readonly node: Libp2pNode;
@@ -77,7 +78,7 @@ export class ContentRouting implements Providers {
 
   async *find(hash: Uint8Array, signal: AbortSignal): AsyncGenerator<PeerId> {
     const { node, log, budget } = this.#deps;
-    const until = [signal, this.#stopping.signal, AbortSignal.timeout(netLimits.findProvidersMs)];
+    const until = [signal, this.#stopping.signal, timeoutSignal(netLimits.findProvidersMs)];
     const key = cidOfHash(hash);
     const found = node.contentRouting.findProviders(key, { signal: AbortSignal.any(until) });
     const end = budget.lookup();
@@ -98,7 +99,7 @@ export class ContentRouting implements Providers {
 
   async #announce(entry: ProvidedKey, signal: AbortSignal): Promise<void> {
     const { node, clock, random, metrics, budget } = this.#deps;
-    const until = [signal, this.#stopping.signal, AbortSignal.timeout(netLimits.provideMs)];
+    const until = [signal, this.#stopping.signal, timeoutSignal(netLimits.provideMs)];
     entry.dueMs = clock.monotonicMs() + netLimits.reprovideRetryMs;
     const end = budget.lookup();
     try {

@@ -4,6 +4,7 @@ import { on } from "node:events";
 import { defaultGateway } from "../../platform/routing.ts";
 import type { Gateway } from "./gateway.ts";
 import { natPmpGateway } from "./nat-pmp.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 /** For the description of a device. Another one may be the router. */
 const descriptionMs = 2_000;
@@ -31,7 +32,7 @@ export async function* findUpnpRouters(ip: string, signal: AbortSignal): AsyncGe
     if (tried.has(description.href)) continue;
     tried.add(description.href);
     const { upnpGateways } = await import("./upnp.ts");
-    const inTime = AbortSignal.any([signal, AbortSignal.timeout(descriptionMs)]);
+    const inTime = AbortSignal.any([signal, timeoutSignal(descriptionMs)]);
     yield* await upnpGateways(description, ip, inTime).catch(() => []); // it is no router
   }
 }

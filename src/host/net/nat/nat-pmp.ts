@@ -2,6 +2,7 @@
 import { createSocket } from "node:dgram";
 import { on, once } from "node:events";
 import { type Gateway, mappingSeconds } from "./gateway.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 const serverPort = 5_351;
 const opcodes = { externalAddress: 0, mapTcp: 2 };
@@ -43,7 +44,7 @@ async function ask(
   request: Buffer,
   stopping: AbortSignal,
 ): Promise<Buffer> {
-  const signal = AbortSignal.any([stopping, AbortSignal.timeout(answerMs)]);
+  const signal = AbortSignal.any([stopping, timeoutSignal(answerMs)]);
   const socket = createSocket("udp4").on("error", () => undefined); // `once` and `on` throw it
   let retries: NodeJS.Timeout | undefined;
   try {

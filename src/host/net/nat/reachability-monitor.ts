@@ -9,6 +9,7 @@ import { netLimits } from "../limits.ts";
 import { encodeRelayRequest, framesOf, relayProtocol, type RelayRequest } from "./messages.ts";
 import { Reachability, type ReachQuestion } from "./reachability.ts";
 import { RelayTransport } from "./relay-transport.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 type ReachabilityMonitorDeps = {
   readonly node: Libp2pNode;
@@ -134,7 +135,7 @@ async function send(
   request: RelayRequest,
   stopping: AbortSignal,
 ): Promise<boolean> {
-  const signal = AbortSignal.any([stopping, AbortSignal.timeout(netLimits.dialMs)]);
+  const signal = AbortSignal.any([stopping, timeoutSignal(netLimits.dialMs)]);
   const stream = await connection.newStream([relayProtocol], { signal });
   const frames = framesOf(stream);
   try {

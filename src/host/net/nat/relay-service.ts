@@ -28,6 +28,7 @@ import {
   relayProtocol,
   sendFirstFrame,
 } from "./messages.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 type RelayServiceDeps = {
   readonly node: Libp2pNode;
@@ -90,7 +91,7 @@ export class RelayService {
 
   async #answer(stream: Stream, connection: Connection): Promise<void> {
     if (!connection.direct) throw new CoterieError("REFUSED", "a relay of a relay");
-    const signal = AbortSignal.any([this.#deps.stopping, AbortSignal.timeout(netLimits.dialMs)]);
+    const signal = AbortSignal.any([this.#deps.stopping, timeoutSignal(netLimits.dialMs)]);
     const frames = framesOf(stream);
     const request = decodeRelayRequest((await frames.read({ signal })).subarray());
     if (request.kind === "connect") {

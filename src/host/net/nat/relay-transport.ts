@@ -37,6 +37,7 @@ import {
   relayProtocol,
   sendFirstFrame,
 } from "./messages.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
 
 /** Listens for relayed connections. */
 export const relayedListenAddress = "/p2p-circuit";
@@ -107,7 +108,7 @@ export class RelayTransport implements Transport {
   createListener({ upgrader }: CreateListenerOptions): Listener {
     const { registrar, logger } = this.#components;
     const handle: StreamHandler = async (stream, connection) => {
-      const signal = AbortSignal.timeout(netLimits.pendingUpgradeMs);
+      const signal = timeoutSignal(netLimits.pendingUpgradeMs);
       const relay = connection.remotePeer.toString();
       try {
         if (!connection.direct) throw new CoterieError("REFUSED", "a relay of a relay");
