@@ -2,14 +2,39 @@ import { WorkerThread } from "../process/worker-thread.ts";
 import { systemClock } from "../system.ts";
 import type { CheckpointRequest } from "./checkpoint-worker.ts";
 
-/** A thread takes about 20 MB, so it exists only while much is written. */
+/** A thread takes about 20 MB, so all stores share one idle thread, and it exists only while much is written. */
+let idle: { readonly thread: WorkerThread; readonly cancel: () => void } | undefined;
 const idleMs = 10_000;
 
-/** Writes memtables to a database without blocking the event loop, one checkpoint at a time. */
+function takeIdleThread(): WorkerThread | undefined {
+  const taken = idle;
+  idle = undefined;
+  taken?.cancel();
+  return taken?.thread;
+}
+
+function keepIdle(thread: WorkerThread): void {
+  void takeIdleThread()?.stop();
+  idle = { thread, cancel: systemClock.after(idleMs, () => void takeIdleThread()?.stop()) };
+}
+
+function createThread(): WorkerThread {
+  const entry = import.meta.url.endsWith(".ts")
+    ? "./checkpoint-worker.ts"
+    : "./checkpoint-worker.js";
+  return new WorkerThread({
+    entry: new URL(entry, import.meta.url),
+    heapMiBMax: 256,
+    youngMiBMax: 3,
+    requestMsMax: 600_000,
+    waitingMax: 1,
+  });
+}
+
+/** Writes memtables to a database without blocking the event loop, one checkpoint at a time. It never waits for another store. */
 export class CheckpointThread {
   readonly #path: string;
-  #thread: WorkerThread | undefined;
-  #cancelIdle: (() => void) | undefined;
+  #busy: WorkerThread | undefined;
 
   constructor(path: string) {
     this.#path = path;
@@ -17,28 +42,20 @@ export class CheckpointThread {
 
   /** Takes `changes` over. */
   async write(generation: number, changes: Uint8Array<ArrayBuffer>): Promise<void> {
-    this.#cancelIdle?.();
-    const entry = import.meta.url.endsWith(".ts")
-      ? "./checkpoint-worker.ts"
-      : "./checkpoint-worker.js";
-    this.#thread ??= new WorkerThread({
-      entry: new URL(entry, import.meta.url),
-      heapMiBMax: 256,
-      youngMiBMax: 3,
-      requestMsMax: 600_000,
-      waitingMax: 1,
-    });
+    const thread = (this.#busy = takeIdleThread() ?? createThread());
     const request: CheckpointRequest = { path: this.#path, generation, changes };
     try {
-      await this.#thread.ask(request, [changes.buffer]);
+      await thread.ask(request, [changes.buffer]);
     } finally {
-      this.#cancelIdle = systemClock.after(idleMs, () => void this.stop());
+      if (this.#busy === thread) keepIdle(thread); // otherwise it was stopped
+      this.#busy = undefined;
     }
   }
 
+  /** Also stops the idle thread, so that none outlives the last store. */
   async stop(): Promise<void> {
-    const thread = this.#thread;
-    this.#thread = undefined;
-    await thread?.stop();
+    const thread = this.#busy;
+    this.#busy = undefined;
+    await Promise.all([thread?.stop(), takeIdleThread()?.stop()]);
   }
 }

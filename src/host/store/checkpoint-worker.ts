@@ -8,7 +8,7 @@ import { storeError } from "./store-errors.ts";
 export type CheckpointRequest = {
   readonly path: string;
   readonly generation: number;
-  readonly changes: Uint8Array;
+  readonly changes: Uint8Array<ArrayBuffer>;
 };
 
 function checkpoint({ path, generation, changes }: CheckpointRequest): WorkerAnswer {
@@ -22,6 +22,8 @@ function checkpoint({ path, generation, changes }: CheckpointRequest): WorkerAns
 }
 
 parentPort?.on("message", (request: CheckpointRequest) => {
-  parentPort?.postMessage(checkpoint(request), []);
-  (request.changes.buffer as ArrayBuffer).transfer(0); // frees it now; an idle thread collects no garbage
+  // a checkpoint that reads the resizable buffer takes 40% longer
+  const changes = new Uint8Array(request.changes.buffer.transferToFixedLength());
+  parentPort?.postMessage(checkpoint({ ...request, changes }), []);
+  changes.buffer.transfer(0); // frees it now; an idle thread collects no garbage
 });

@@ -3,6 +3,7 @@
  * checkpoint hands all of it to another thread. Keys are held as names (`bytesKey`), which sort as their bytes do.
  */
 import { bytesKey, copyRange } from "../../core/codec.ts";
+import { returnBuffer } from "./memtable-buffers.ts";
 
 /** Lengths of the key (u16) and of the value (i32, -1 for a removal). */
 const changeHeadBytes = 6;
@@ -101,6 +102,11 @@ export class Memtable {
     }
   }
 
+  /** Do not use the memtable afterwards. */
+  release(): void {
+    returnBuffer(this.#buffer);
+  }
+
   #append(key: Uint8Array, value: Uint8Array | null): number {
     const at = this.#length;
     const end = at + changeHeadBytes + key.length + (value?.length ?? 0);
@@ -136,7 +142,9 @@ export class Memtable {
 /** The changes of memtables, given the newest first, in a buffer of their own. `Memtable.decode` reads them as one. */
 export function joinMemtables(memtables: readonly Memtable[]): Uint8Array<ArrayBuffer> {
   const parts = memtables.map((memtable) => memtable.encoded()).toReversed();
-  const joined = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
+  const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+  // a resizable buffer bypasses malloc, so it does not fragment this thread's heap
+  const joined = new Uint8Array(new ArrayBuffer(bytes, { maxByteLength: bytes }));
   let at = 0;
   for (const part of parts) {
     joined.set(part, at);

@@ -14,6 +14,7 @@ import { Database, databaseFile } from "./database.ts";
 import { GroupFlush } from "./group-flush.ts";
 import { Journal, removeJournals } from "./journal.ts";
 import { Layers } from "./layers.ts";
+import { takeBuffer } from "./memtable-buffers.ts";
 import { joinMemtables, Memtable } from "./memtable.ts";
 import { checkDiskWritable, failedError, storeError } from "./store-errors.ts";
 import { prepareStore, sizeOf, storeBytes } from "./store-folder.ts";
@@ -224,7 +225,7 @@ class DiskStore implements Store {
   }
 
   #addMemtable(generation = this.#active.generation + 1): void {
-    const buffer = Buffer.allocUnsafeSlow(Math.ceil(1.25 * this.#memtableBytes)); // takes memory only as it fills
+    const buffer = takeBuffer(Math.ceil(1.25 * this.#memtableBytes));
     this.#layers.memtables = [new Memtable(generation, buffer), ...this.#layers.memtables];
   }
 
@@ -280,7 +281,9 @@ class DiskStore implements Store {
 
   /** Forgets the memtables and journals up to a generation. */
   #drop(written: number): void {
-    this.#layers.memtables = this.#layers.memtables.filter((each) => each.generation > written);
+    const { memtables } = this.#layers;
+    this.#layers.memtables = memtables.filter((each) => each.generation > written);
+    for (const each of memtables) if (each.generation <= written) each.release();
     this.#layers.skipped = 0;
     try {
       removeJournals(this.#folder, (generation) => generation <= written);
