@@ -46,6 +46,8 @@ function cursorKey(peer: PeerId, shard: string): string {
 
 const unavailableRetryMsMin = 30_000;
 const unavailableRetryMsMax = 3_600_000;
+/** An id that has not failed again this long after its back-off has most likely arrived or been superseded. */
+const unavailableForgetMs = 300_000;
 
 /**
  * Ids that a peer listed but whose entries it did not send, or that were refused here. They are requested again later, with
@@ -57,6 +59,7 @@ export class UnavailableIds {
   });
   /** How many requests failed for an id that had failed before. */
   repeatedFailures = 0;
+  #pruneAtMs = 0;
 
   isBackedOff(peer: PeerId, id: Uint8Array, nowMs: number): boolean {
     const known = this.#ids.peek(unavailableKey(peer, id));
@@ -64,6 +67,7 @@ export class UnavailableIds {
   }
 
   add(peer: PeerId, id: Uint8Array, nowMs: number): void {
+    if (nowMs >= this.#pruneAtMs) this.#prune(nowMs);
     const key = unavailableKey(peer, id);
     const failures = (this.#ids.peek(key)?.failures ?? 0) + 1;
     if (failures > 1) this.repeatedFailures++;
@@ -74,6 +78,12 @@ export class UnavailableIds {
   forget(peer: PeerId): void {
     const keys = [...this.#ids.keys()].filter((key) => key.startsWith(`${peer}/`));
     for (const key of keys) this.#ids.delete(key);
+  }
+
+  #prune(nowMs: number): void {
+    this.#pruneAtMs = nowMs + unavailableRetryMsMin;
+    const stale = [...this.#ids].filter(([, { retryMs }]) => nowMs > retryMs + unavailableForgetMs);
+    for (const [key] of stale) this.#ids.delete(key);
   }
 }
 

@@ -94,7 +94,7 @@ export class WorkerDocument {
   ): Promise<DocAnswers["edit"]> {
     this.#isKnown = false;
     const answer = await this.#ask({ kind: "edit", doc: this.#doc, client, exists, edits });
-    for (const update of answer.updates) this.#ahead.push(update);
+    for (const update of answer.updates) this.#ahead.push(new Uint8Array(update));
     this.#isKnown = true;
     return answer;
   }
@@ -150,7 +150,7 @@ export class WorkerDocument {
 }
 
 function positionOf({ stamp, index, hash }: DocPiece): PiecePosition {
-  return { stamp, index, hash };
+  return { stamp, index, hash: new Uint8Array(hash) }; // a view would keep its whole slab in memory
 }
 
 function isSamePosition(a: PiecePosition, b: PiecePosition | undefined): boolean {
