@@ -85,9 +85,9 @@ const faults: Readonly<Record<string, Step>> = {
   council: bench("council"),
   jobs: bench("jobs --seed 1226"),
   schedules: bench("schedules"),
-  "sim-sharded": sim("--sharded --from 40200001 --seeds 5000"),
-  "sim-private": sim("--private --from 40200001 --seeds 2000"),
-  "sim-public": sim("--from 40200001 --seeds 5000"),
+  "sim-sharded": sim("--sharded --from 40300001 --seeds 5000"),
+  "sim-private": sim("--private --from 40300001 --seeds 2000"),
+  "sim-public": sim("--from 40300001 --seeds 5000"),
   soak: { ...coterie("testnet soak --for 90m --seed 40"), minutesMax: 120 },
 };
 

@@ -5,6 +5,7 @@
  */
 import { parseArgs } from "node:util";
 import { parseByteSize } from "../../src/core/units.ts";
+import { openFolders } from "../../src/features/jobs/executors/job-folder.ts";
 import { hostilePrograms, runHostile } from "../../test/features/jobs/hostile-programs.ts";
 import { JobRunner } from "../../test/features/jobs/run-job.ts";
 import { printLoad, withTemporaryFolder } from "../measurement.ts";
@@ -39,5 +40,6 @@ await withTemporaryFolder(async (folder) => {
     if (exit.reason === null || overMs > 1_000) process.exitCode = 1;
   }
   printLoad("after");
+  await openFolders(folder); // or only root could remove what the jobs have left
 });
 clearInterval(keepAlive);
