@@ -90,16 +90,13 @@ export class Forwarder {
   }
 
   /** Gives up once the holder counts as failed, which is long before a connection does. */
-  async #ask(peer: PeerId, route: Route, request: AnyRequest): Promise<Reply> {
-    const gone = new AbortController();
-    const unsubscribe = this.#context.members.onChange(() => {
-      if (this.#context.members.isDown(peer))
-        gone.abort(new CoterieError("UNREACHABLE", "it is down"));
-    });
-    return askHolder(this.#agentOf(peer), route, request, {
-      gone: gone.signal,
-      onEnd: unsubscribe,
-    });
+  #ask(peer: PeerId, route: Route, request: AnyRequest): Promise<Reply> {
+    const { members } = this.#context;
+    return askHolder(this.#agentOf(peer), route, request, (giveUp) =>
+      members.onChange(() => {
+        if (members.isDown(peer)) giveUp(new CoterieError("UNREACHABLE", "it is down"));
+      }),
+    );
   }
 
   #agentOf(peer: PeerId): ProviderAgent {

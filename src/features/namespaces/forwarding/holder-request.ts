@@ -6,7 +6,7 @@ import {
   type IncomingMessage,
   request as httpRequest,
 } from "node:http";
-import { pipeline } from "node:stream/promises";
+import { finished, pipeline } from "node:stream/promises";
 import { type RawInput, refusalOf, streamedBody, toRequest } from "../../../api/client/request.ts";
 import { valueTypes } from "../../../api/plain-value.ts";
 import type { ApiRequest, Reply, Route } from "../../../api/route.ts";
@@ -15,8 +15,8 @@ import { untilConnected } from "../../services/gateway/agent.ts";
 
 type AnyRequest = ApiRequest<string, unknown, unknown>;
 
-/** `gone` aborts when the holder is. `onEnd` is called when the exchange is over, which for a stream is after the reply. */
-type Watch = { readonly gone: AbortSignal; readonly onEnd: () => void };
+/** Calls `giveUp` when the holder is gone, and returns a function that unsubscribes. Cheaper than a combined signal for each request. */
+type Watch = (giveUp: (reason: Error) => void) => () => void;
 
 /** The holder has changed nothing, so another may be asked. */
 export class NotDone extends Error {}
@@ -33,15 +33,22 @@ export async function askHolder(
   const input = inputOf(route, request);
   const { method, target, headers, body } = toRequest(route.name, input, request.headers.accept);
   const lastEventId = request.headers["last-event-id"];
-  const signal = AbortSignal.any([request.signal, watch.gone]);
+  const { signal } = request;
   const sent = httpRequest({
     agent,
     method,
     path: target,
     headers: { ...headers, ...(lastEventId && { "last-event-id": lastEventId }) },
-    signal,
   });
-  sent.on("error", () => undefined).once("close", watch.onEnd); // the waits below get its errors
+  let gone: Error | undefined;
+  const unwatch = watch((reason) => sent.destroy((gone = reason)));
+  const onAbort = (): void => void sent.destroy(toCoterieError(signal.reason));
+  signal.addEventListener("abort", onAbort);
+  sent.on("error", () => undefined); // the waits below get its errors
+  sent.once("close", () => {
+    unwatch();
+    signal.removeEventListener("abort", onAbort);
+  });
   const upload = streamedBody(input);
   let isSent = false;
   let answer: Reply | CoterieError;
@@ -51,8 +58,8 @@ export async function askHolder(
     answer = await exchange(sent, route, upload ?? body);
   } catch (error) {
     sent.destroy();
-    request.signal.throwIfAborted();
-    const { message } = toCoterieError(watch.gone.reason ?? error);
+    signal.throwIfAborted();
+    const { message } = toCoterieError(gone ?? error);
     throw isSent && method !== "GET" ? unknownOutcome(message) : new NotDone(message);
   }
   if (!(answer instanceof CoterieError)) return answer;
@@ -89,7 +96,10 @@ async function exchange(
     return { kind: "stream", type: streamType(route), chunks: chunksOf(response) };
   }
   if (!(Number(length) <= answerBytesMax)) throw new Error("its answer is too long");
-  const bytes = Buffer.concat(await response.toArray());
+  const chunks: Buffer[] = [];
+  response.on("data", (chunk: Buffer) => chunks.push(chunk));
+  await finished(response);
+  const bytes = Buffer.concat(chunks);
   if (!isOk) return refusalOf(response.statusCode ?? 0, bytes.toString());
   if (type === valueTypes.json) return { kind: "json", text: bytes.toString() };
   const kind = response.headers["coterie-value-kind"];
