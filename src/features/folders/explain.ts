@@ -74,6 +74,13 @@ function whyItWins(
   if (isConflictCopy(path) && content.kind !== "deleted")
     return "it is the copy of a version that lost a conflict";
   if (others.length === 0) return "it replaces all earlier versions";
+  const contenders = contendersOf(live);
+  if (
+    others.every(
+      (other) => other.isMerge && other.content.kind === "file" && !contenders.includes(other),
+    )
+  )
+    return "it replaces a merge that another member made too";
   if (content.kind === "deleted") return "another member made the same conflict copy concurrently";
   if (!hadConflict && others.every((other) => other.content.kind === "deleted"))
     return "content beats a concurrent deletion";
@@ -89,7 +96,9 @@ function whyItLoses(version: Version, winner: Content, live: readonly Version[])
       : "a deletion loses to concurrent content";
   }
   if (!contendersOf(live).includes(version))
-    return "the same conflict copy was deleted concurrently";
+    return version.isMerge
+      ? "the same merge was edited or deleted concurrently"
+      : "the same conflict copy was deleted concurrently";
   return "it was concurrent; a member that has it will merge it or keep it as a conflict copy";
 }
 

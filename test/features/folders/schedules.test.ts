@@ -22,14 +22,27 @@ function before(machine: Machine, call: string, path: string, act: () => void) {
 }
 
 /** ann and carl have one edit and bob a later one. Both resolve the conflict, and are cut off before anyone hears of it. */
-async function resolvedTwice(path: string, old: string, anns: string, bobs: string) {
+async function resolvedTwice(
+  path: string,
+  old: string,
+  anns: string,
+  bobs: string,
+  onResolved = (_ann: Machine) => {},
+) {
   const all = await group({ [path]: old }, {}, {}, {});
   const { world, ann, bob, carl, settle } = all;
   bob.side = 1;
   save(ann, path, anns);
   await settle();
   save(bob, path, bobs);
-  before(ann, "write", ".coterie/tmp", () => (ann.side = 2));
+  before(ann, "write", ".coterie/tmp", () => {
+    ann.side = 2;
+    ann.beforeCall = () => {
+      if (treeOf(ann)[path] === anns) return;
+      ann.beforeCall = () => undefined;
+      onResolved(ann);
+    };
+  });
   before(carl, "write", ".coterie/tmp", () => (carl.side = 3));
   bob.side = 0;
   world.connectionsChanged();
@@ -91,19 +104,40 @@ describe("concurrent changes", () => {
     everywhere(trees().map(withoutTags), kept);
   });
 
-  test("a merged file stays deleted if another member has made the same merge", async () => {
-    const { ann, carl, settle, meet, trees } = await resolvedTwice(
-      "a.md",
-      "1\n2\n3\n",
-      "ann\n2\n3\n",
-      "1\n2\nbob\n",
-    );
-    everywhere([treeOf(ann), treeOf(carl)], { "a.md": "ann\n2\nbob\n" });
-    remove(ann, "a.md");
-    await settle();
-    await meet();
-    everywhere(trees(), {});
-  });
+  describe.each(["before", "after"])(
+    "a merge by two members, changed %s it is published",
+    (when) => {
+      const texts = ["1\n2\n3\n", "ann\n2\n3\n", "1\n2\nbob\n"] as const;
+      const edit = (ann: Machine) => save(ann, "a.md", "later\n2\nbob\n");
+      const removal = (ann: Machine) => remove(ann, "a.md");
+
+      test.each([
+        ["an edit", [edit], { "a.md": "later\n2\nbob\n" }],
+        ["an edit and a removal", [edit, removal], {}],
+        ["a removal", [removal], {}],
+      ])("does not return after %s", async (_what, changes, tree) => {
+        const [early, ...late] = when === "before" ? changes : [undefined, ...changes];
+        const { ann, carl, settle, meet, trees } = await resolvedTwice("a.md", ...texts, early);
+        for (const change of late) {
+          change!(ann);
+          await settle();
+        }
+        expect([treeOf(ann), treeOf(carl)]).toEqual([tree, { "a.md": "ann\n2\nbob\n" }]);
+        await meet();
+        everywhere(trees(), tree);
+      });
+
+      test("keeps an edit when the other member removes the file", async () => {
+        const early = when === "before" ? edit : undefined;
+        const { ann, carl, settle, meet, trees } = await resolvedTwice("a.md", ...texts, early);
+        if (early === undefined) edit(ann);
+        removal(carl);
+        await settle();
+        await meet();
+        everywhere(trees(), { "a.md": "later\n2\nbob\n" });
+      });
+    },
+  );
 
   test("three members' edits merge, even after several saves and a year", async () => {
     const { world, ann, bob, carl, apart, trees } = await group(

@@ -10,6 +10,7 @@ import {
   isExecutable,
   isSameContent,
 } from "../model/content.ts";
+import { mergeIdOf } from "../model/merge-id.ts";
 import { conflictCopyOf, linkProblem } from "../model/paths.ts";
 import { vectorOf, type Version } from "../model/planner.ts";
 import { joinVectors } from "../model/vector.ts";
@@ -180,7 +181,8 @@ export class Operations {
     if (merged === undefined) return undefined;
     this.#deps.index.remember(path, theirs, merged.theirs);
     const change = this.#put(task, merged.temp, merged.content);
-    const both = { ...theirs, vector: joinVectors([base!.vector, theirs.vector]), isMerge: true };
+    const vector = joinVectors([base!.vector, theirs.vector]);
+    const both = { ...theirs, vector, isMerge: true, mergeId: mergeIdOf(vector, merged.content) };
     return {
       task,
       change,

@@ -14,6 +14,7 @@ import {
   hasSameBytes,
   isSameContent,
 } from "./content.ts";
+import { isResultOf } from "./merge-id.ts";
 import { covers, joinVectors, type Vector } from "./vector.ts";
 
 export type Version = {
@@ -25,6 +26,8 @@ export type Version = {
   readonly atMs: number;
   readonly mtimeMs: number;
   readonly isMerge: boolean;
+  /** Of the latest merge that it is or derives from. */
+  readonly mergeId?: string | undefined;
   /**
    * A vector includes all earlier versions by its author, even one that lost and that this one does not derive from. Such a version
    * starts a branch, which its edits inherit. Vectors name the common ancestor only within one branch.
@@ -32,7 +35,7 @@ export type Version = {
   readonly branch?: string | undefined;
 };
 
-export type Ancestor = Pick<Version, "content" | "vector" | "branch">;
+export type Ancestor = Pick<Version, "content" | "vector" | "branch" | "mergeId">;
 
 export type Situation = {
   readonly disk: Content;
@@ -57,7 +60,11 @@ export type Step =
   /** Put the winner on the disk. */
   | "apply";
 
-/** The versions that may win. The deletion of a conflict copy or a merge beats the same result by a member that resolved the conflict too. */
+/** A user may edit a merged file before it is published. */
+const isUneditedMerge = ({ content, isMerge, mergeId }: Version): boolean =>
+  isMerge && mergeId !== undefined && isResultOf(mergeId, content);
+
+/** The versions that may win. Deleting a conflict copy, or changing a merge, beats the same result by a member that resolved the conflict too. */
 export function contendersOf(live: readonly Version[]): Version[] {
   const isRemoved = ({ content, isMerge }: Version): boolean =>
     live.some(
@@ -66,7 +73,12 @@ export function contendersOf(live: readonly Version[]): Version[] {
         (other.wasCopy || isMerge) &&
         other.removed === bytesId(content),
     );
-  return live.filter((version) => version.content.kind !== "deleted" && !isRemoved(version));
+  const isSuperseded = (version: Version): boolean =>
+    isUneditedMerge(version) &&
+    live.some((other) => other.mergeId === version.mergeId && !isUneditedMerge(other));
+  return live.filter(
+    (each) => each.content.kind !== "deleted" && !isRemoved(each) && !isSuperseded(each),
+  );
 }
 
 /** Directories beat files, content beats deletion, and then the latest wins. A live child implies its directory. */

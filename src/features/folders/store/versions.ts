@@ -20,6 +20,7 @@ import {
 } from "../../../state/write.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, type Content, directory } from "../model/content.ts";
+import { mergeIdChars } from "../model/merge-id.ts";
 import {
   type Ancestor,
   contendersOf,
@@ -67,7 +68,7 @@ function versionsOf(rows: Iterable<LiveEntry>): Version[] {
 function versionOf({ encoded, writer, stamp }: LiveEntry): Version {
   const { body, context = [] } = decodeEntry(encoded);
   const fields = body === undefined ? { kind: "deleted" } : (parseFields(body, bodyBytesMax) ?? {});
-  const { mtimeMs, isMerge, branch } = fields;
+  const { mtimeMs, isMerge, mergeId, branch } = fields;
   const atMs = timestampMs(stamp);
   return {
     content: contentOf(fields),
@@ -76,6 +77,7 @@ function versionOf({ encoded, writer, stamp }: LiveEntry): Version {
     atMs,
     mtimeMs: typeof mtimeMs === "number" && Math.abs(mtimeMs) < 2 ** 43 ? mtimeMs : atMs,
     isMerge: isMerge === true,
+    ...(typeof mergeId === "string" && mergeId.length === mergeIdChars && { mergeId }),
     ...(typeof branch === "string" && branch.length === branchChars && { branch }),
   };
 }
@@ -122,8 +124,11 @@ export function pathWrite(
   base: Ancestor | undefined,
   onWritten: (version: Version, concurrent: readonly Version[]) => void,
 ): DeferredWrite {
+  const mergeId = base?.mergeId;
   const bodyOf = (branch: string | undefined): Uint8Array =>
-    encodeUtf8(JSON.stringify({ ...content, mtimeMs, ...(isMerge && { isMerge }), branch }));
+    encodeUtf8(
+      JSON.stringify({ ...content, mtimeMs, ...(isMerge && { isMerge }), mergeId, branch }),
+    );
   const key = { class: space.class, type: pathType, key: path };
   const writers = Object.keys(base?.vector ?? {}).length + 4;
   let written: Parameters<typeof onWritten>;
@@ -156,6 +161,7 @@ export function pathWrite(
         content,
         mtimeMs,
         isMerge,
+        mergeId,
         vector,
         author,
         atMs: timestampMs(at.stamp),
