@@ -3,6 +3,7 @@
  * run as jobs with these limits. Prints by which limit each was ended, and how long after it was reached. Exit code 0 only if
  * all ended within a second.
  */
+import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { parseByteSize } from "../../src/core/units.ts";
 import { openFolders } from "../../src/features/jobs/executors/job-folder.ts";
@@ -34,6 +35,8 @@ await withTemporaryFolder(async (folder) => {
   printLoad("before");
   process.stdout.write("\nms in all  ms over  program, and why it was ended\n");
   for (const program of hostilePrograms) {
+    // writing back the gigabytes of earlier programs can block the file system for seconds
+    execFileSync("sync", ["--file-system", folder]);
     const { exit, tookMs, overMs } = await runHostile(jobs, program, given);
     const figures = [tookMs, overMs].map((ms) => ms.toFixed().padStart(8)).join(" ");
     process.stdout.write(`${figures}  ${program.name}: ${exit.reason ?? exit.exitCode}\n`);
