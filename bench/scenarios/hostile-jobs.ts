@@ -36,7 +36,7 @@ await withTemporaryFolder(async (folder) => {
   process.stdout.write("\nms in all  ms over  program, and why it was ended\n");
   for (const program of hostilePrograms) {
     // writing back the gigabytes of earlier programs can block the file system for seconds
-    execFileSync("sync", ["--file-system", folder]);
+    execFileSync("sync", { timeout: 300_000 });
     const { exit, tookMs, overMs } = await runHostile(jobs, program, given);
     const figures = [tookMs, overMs].map((ms) => ms.toFixed().padStart(8)).join(" ");
     process.stdout.write(`${figures}  ${program.name}: ${exit.reason ?? exit.exitCode}\n`);

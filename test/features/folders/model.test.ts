@@ -1,7 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parsePastTime } from "../../../src/cli/options.ts";
-import { buildHashLists, hashOf, levelSizes } from "../../../src/features/folders/model/content.ts";
+import {
+  buildHashLists,
+  bytesId,
+  hashOf,
+  levelSizes,
+} from "../../../src/features/folders/model/content.ts";
 import { IgnoreRules } from "../../../src/features/folders/model/ignore-rules.ts";
 import { mergeLines } from "../../../src/features/folders/model/merge-lines.ts";
 import {
@@ -11,6 +16,7 @@ import {
   linkProblem,
   pathProblem,
 } from "../../../src/features/folders/model/paths.ts";
+import { contendersOf } from "../../../src/features/folders/model/planner.ts";
 import { toPrune } from "../../../src/features/folders/model/retention.ts";
 
 const seeded = { seed: 38, numRuns: 300 };
@@ -27,6 +33,14 @@ describe("merging", () => {
     ["", "ann", "bob", undefined],
   ])("%j, %j and %j give %j", (base, one, other, merged) => {
     expect([mergeLines(base, one, other), mergeLines(base, other, one)]).toEqual([merged, merged]);
+  });
+
+  test("a deletion beats an equal merge without an id, but not an equal edit", () => {
+    const content = { kind: "file", hash: hashOf("a"), size: 1, isExecutable: false } as const;
+    const edit = { content, vector: {}, author: "ann", atMs: 0, mtimeMs: 0, isMerge: false };
+    const deletion = { ...edit, content: { kind: "deleted", removed: bytesId(content) } } as const;
+    expect(contendersOf([{ ...edit, isMerge: true }, deletion])).toEqual([]);
+    expect(contendersOf([edit, deletion])).toEqual([edit]);
   });
 
   test("keeps both sides' changes above and below a line that neither changed", () => {

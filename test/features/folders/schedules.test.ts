@@ -118,6 +118,7 @@ describe("concurrent changes", () => {
       ])("does not return after %s", async (_what, changes, tree) => {
         const [early, ...late] = when === "before" ? changes : [undefined, ...changes];
         const { ann, carl, settle, meet, trees } = await resolvedTwice("a.md", ...texts, early);
+        if (early === undefined) expect(treeOf(ann)).toEqual(treeOf(carl));
         for (const change of late) {
           change!(ann);
           await settle();

@@ -66,6 +66,7 @@ const isUneditedMerge = ({ content, isMerge, mergeId }: Version): boolean =>
 
 /** The versions that may win. Deleting a conflict copy, or changing a merge, beats the same result by a member that resolved the conflict too. */
 export function contendersOf(live: readonly Version[]): Version[] {
+  // also catches equal merges whose ids differ or are missing
   const isRemoved = ({ content, isMerge }: Version): boolean =>
     live.some(
       ({ content: other }) =>
@@ -74,6 +75,7 @@ export function contendersOf(live: readonly Version[]): Version[] {
         other.removed === bytesId(content),
     );
   const isSuperseded = (version: Version): boolean =>
+    live.length > 1 &&
     isUneditedMerge(version) &&
     live.some((other) => other.mergeId === version.mergeId && !isUneditedMerge(other));
   return live.filter(
