@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { defineRoute } from "../../src/api/route.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { ask, collect, errorCode, serveRoutes, until } from "../support/api-server.ts";
+import { interruptedShutdowns } from "../support/interrupted-shutdowns.ts";
 
 /** A server with a backup of these chunks. */
 function serving(chunks: () => AsyncIterable<Uint8Array>) {
@@ -26,6 +27,15 @@ describe("a stream of bytes", () => {
     expect([...bytes].every((byte, at) => byte === Math.floor(at / 100))).toBe(true);
     const { headers, status } = await ask(socketPath, "GET", "/v1/backup");
     expect([status, headers["content-type"]]).toEqual([200, "application/octet-stream"]);
+  });
+
+  test("does not close its connection during a shutdown", async () => {
+    const interrupted = interruptedShutdowns();
+    const { client } = await serving(async function* () {
+      yield new Uint8Array(1);
+    });
+    await collect(client.streamBytes("GET /v1/backup"));
+    expect(interrupted).toHaveLength(0);
   });
 
   test("is produced no faster than it is read", async () => {

@@ -36,7 +36,11 @@ export function openRequest(connection: Connection, sent: HttpRequest): OpenRequ
   const options = { socketPath, agent, signal, method, path, headers, servername: "" };
   const request = httpRequest(options);
   const answered = new Promise<IncomingMessage>((resolve, reject) => {
-    request.once("response", resolve);
+    request.once("response", (response) => {
+      // Ahead of Node, which would begin a shutdown: closing a pipe during that can crash Wine.
+      if (!request.shouldKeepAlive) response.prependOnceListener("end", () => request.destroy());
+      resolve(response);
+    });
     request.on("error", reject);
   });
   return { request, response: succeeded(answered, connection) };

@@ -86,7 +86,9 @@ async function readLines(stream: Readable, onLine: (line: string) => void): Prom
     onLine(line === undefined ? "(a very long line)" : Buffer.from(line).toString());
   };
   try {
-    for await (const chunk of stream) for (const line of splitter.push(chunk)) report(line);
+    // The stream closes itself after its shutdown. Closing a pipe during that can crash Wine.
+    const chunks = stream.iterator({ destroyOnReturn: false });
+    for await (const chunk of chunks) for (const line of splitter.push(chunk)) report(line);
   } catch (error) {
     onLine(`(cannot read further output: ${toCoterieError(error).message})`);
   }

@@ -9,6 +9,7 @@ import {
 } from "../../../src/host/process/run-command.ts";
 import { until } from "../../support/api-server.ts";
 import { escapingProcesses } from "../../support/escaping-processes.ts";
+import { interruptedShutdowns } from "../../support/interrupted-shutdowns.ts";
 import { silentLog } from "../../support/silent-log.ts";
 import { needsLinux, needsUnix } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
@@ -41,6 +42,12 @@ test("a command gets its input, and its lines on both outputs are reported", asy
   const run = shell("", { command, input: "one\ntwo\n" });
   await run.ended;
   expect(run.lines.toSorted()).toEqual(["one", "oops", "two"]);
+});
+
+test("no pipe of a command is closed during its shutdown", async () => {
+  const interrupted = interruptedShutdowns();
+  await shell("", { command: nodeCommand("fs.readFileSync(0)") }).ended;
+  expect(interrupted).toHaveLength(0);
 });
 
 test("a command that reads nothing succeeds, however large its input is", async () => {
