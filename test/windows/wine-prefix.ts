@@ -29,7 +29,7 @@ export type NodeOptions = {
   /** A Windows path. */
   readonly cwd?: string;
   readonly env?: Readonly<Record<string, string>>;
-  /** After so long without output, the program is given up, with the code null. */
+  /** After so long without output, the program is given up. */
   readonly silenceMs?: number;
 };
 
@@ -37,6 +37,8 @@ export class WinePrefix {
   readonly folder = mkdtempSync(join(tmpdir(), "coterie-wine-"));
   readonly #node: string;
   #runs = 0;
+  /** Resolves when the wineserver has ended. After a crash, its programs hang. */
+  #serverEnded: Promise<unknown> | undefined;
 
   constructor(node: string) {
     this.#node = node;
@@ -50,12 +52,13 @@ export class WinePrefix {
       symlinkSync(root, drive);
     }
     await this.#run(["wineserver", "--persistent=600"]);
+    this.#serverEnded = this.#run(["wineserver", "--wait"]);
     await this.#run(["wine", "wineboot"]);
   }
 
   async stop(): Promise<void> {
     await this.#run(["wineserver", "--kill"]);
-    await this.#run(["wineserver", "--wait"]);
+    await this.#serverEnded;
   }
 
   async remove(): Promise<void> {
@@ -63,20 +66,21 @@ export class WinePrefix {
     rmSync(this.folder, { recursive: true });
   }
 
-  /** Runs Windows' Node. */
+  /** Runs Windows' Node. If it is given up, the code is null, and stderr ends with the reason. */
   async node(words: readonly string[], options: NodeOptions = {}) {
     const file = join(this.folder, `run-${++this.#runs}`);
     const { cwd = windowsPath(this.folder), env, silenceMs = Infinity } = options;
     const relayed = ["-e", relay, "--", windowsPath(file), cwd, ...words];
     for (const suffix of [".out", ".err"]) writeFileSync(file + suffix, "");
     const read = (suffix: string): string => readFileSync(file + suffix, "utf8");
-    const silent = new AbortController();
+    const givenUp = new AbortController();
+    void this.#serverEnded?.then(() => givenUp.abort("the wineserver has crashed"));
     const watch = setInterval(() => {
-      if (Date.now() - statSync(`${file}.out`).mtimeMs > silenceMs) silent.abort();
+      if (Date.now() - statSync(`${file}.out`).mtimeMs > silenceMs) givenUp.abort("no more output");
     }, 1_000);
     const command = ["wine", inCheckout(this.#node), ...relayed];
-    const code = await this.#run(command, env, silent.signal).finally(() => clearInterval(watch));
-    return { code, stdout: read(".out"), stderr: read(".err") };
+    const code = await this.#run(command, env, givenUp.signal).finally(() => clearInterval(watch));
+    return { code, stdout: read(".out"), stderr: read(".err") + (givenUp.signal.reason ?? "") };
   }
 
   async #run([command = "", ...words]: readonly string[], variables = {}, signal?: AbortSignal) {
