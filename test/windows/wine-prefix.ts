@@ -1,5 +1,5 @@
 /** A Windows machine in a folder: a Wine prefix, whose processes all end with it. Nothing here knows of the test runner. */
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   existsSync,
@@ -24,6 +24,12 @@ export const inCheckout = (path: string): string =>
 const relay = `const [file, cwd, ...words] = process.argv.slice(1);
 const [out, err] = [".out", ".err"].map((suffix) => fs.openSync(file + suffix, "a"));
 process.exit(child_process.spawnSync(process.execPath, words, { cwd, stdio: ["ignore", out, err] }).status ?? 1);`;
+
+/**
+ * Debian's Wine has no preloader to reserve the address 0x7ffe0000. Now and then Linux puts the randomized heap there, and the program
+ * does not start (`spawn UNKNOWN`). Some containers forbid turning randomization off.
+ */
+const fixedAddresses = spawnSync("setarch", ["-R", "true"]).status === 0 ? ["setarch", "-R"] : [];
 
 export type NodeOptions = {
   /** A Windows path. */
@@ -83,11 +89,12 @@ export class WinePrefix {
     return { code, stdout: read(".out"), stderr: read(".err") + (givenUp.signal.reason ?? "") };
   }
 
-  async #run([command = "", ...words]: readonly string[], variables = {}, signal?: AbortSignal) {
+  async #run(command: readonly string[], variables = {}, signal?: AbortSignal) {
+    const [program = "", ...words] = [...fixedAddresses, ...command];
     const { folder } = this;
     const wine = { WINEPREFIX: join(folder, "prefix"), WINEDEBUG: "-all", LC_ALL: "C.UTF-8" };
     const env = { PATH: process.env["PATH"], HOME: folder, ...wine, ...variables };
-    const child = spawn(command, words, { cwd: folder, env, stdio: "ignore" });
+    const child = spawn(program, words, { cwd: folder, env, stdio: "ignore" });
     signal?.addEventListener("abort", () => child.kill("SIGKILL"));
     const [code] = await once(child, "exit");
     return code as number | null;
