@@ -29,7 +29,8 @@ process.exit(child_process.spawnSync(process.execPath, words, { cwd, stdio: ["ig
  * Debian's Wine has no preloader to reserve the address 0x7ffe0000. Now and then Linux puts the randomized heap there, and the program
  * does not start (`spawn UNKNOWN`). Some containers forbid turning randomization off.
  */
-const fixedAddresses = spawnSync("setarch", ["-R", "true"]).status === 0 ? ["setarch", "-R"] : [];
+const fixedAddresses =
+  spawnSync("setarch", ["-R", "wine", "--version"]).status === 0 ? ["setarch", "-R"] : [];
 
 export type NodeOptions = {
   /** A Windows path. */
