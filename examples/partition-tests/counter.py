@@ -12,6 +12,7 @@ import json
 import os
 import sys
 import time
+from http.client import HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from threading import Lock, Thread
@@ -39,16 +40,23 @@ def serve(own, address, file):
 
         def do_POST(self):
             with lock:
+                # A kill can come at any time, so save the number atomically, and before anyone sees it.
+                temporary = file.with_suffix(".tmp")
+                temporary.write_text(str(numbers[own] + 1))
+                temporary.replace(file)
                 numbers[own] += 1
-                file.write_text(str(numbers[own]))
             self.do_GET()
 
-    Thread(target=ThreadingHTTPServer(address, Handler).serve_forever).start()
+    server = ThreadingHTTPServer(address, Handler)
+    print(f"listening on port {server.server_port}", flush=True)
+    Thread(target=server.serve_forever, daemon=True).start()
+    # Not itself: a stale answer would overwrite a concurrent increment.
+    others = [node for node in range(len(PEERS)) if node != own]
     while True:
-        for node in range(len(PEERS)):
+        for node in others:
             try:
                 numbers[node] = max(numbers[node], ask(node)[node])
-            except OSError as error:
+            except (OSError, HTTPException, json.JSONDecodeError) as error:  # a peer can die in mid-response
                 print(f"node {node}: {error}", flush=True)
         time.sleep(0.1)
 
