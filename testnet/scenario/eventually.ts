@@ -25,7 +25,7 @@ export async function runEventually(
   let last: CheckResult = { ok: false, seen: "" };
   let isTold = false;
   const holds = async (): Promise<boolean> => {
-    const result = await check(Math.max(1, withinMs - passedMs())).catch(notFound);
+    const result = await check(Math.max(1, Math.ceil(withinMs - passedMs()))).catch(notFound);
     // one that the deadline cuts short says less than the one before
     if (result.ok || last.seen === "" || passedMs() < withinMs) last = result;
     if (!result.ok && !isTold && passedMs() > quietMs) {
