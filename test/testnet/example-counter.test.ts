@@ -4,15 +4,18 @@ import { once } from "node:events";
 import { linkSync, readFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
-import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { text } from "node:stream/consumers";
+import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import { firstLine } from "../../testnet/processes/background-process.ts";
 import { until } from "../support/daemon-process.ts";
+import { skipAllFor } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const example = join(import.meta.dirname, "../../examples/partition-tests/counter.py");
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 const head = "HTTP/1.0 200 OK\r\n\r\n";
 
-beforeEach(({ skip }) => skip(!hasPython, "Python is not installed"));
+skipAllFor(hasPython ? undefined : "Python is not installed");
 
 /** Starts node 0 of two. The test answers all of its polls, whichever node they are for. */
 async function startCounter() {
@@ -34,10 +37,12 @@ async function startCounter() {
       COTERIE_PEERS: `${peer},${peer}`,
       COTERIE_FOLDER: folder,
     },
-    stdio: ["ignore", "pipe", "ignore"],
   });
   onTestFinished(() => void child.kill("SIGKILL"));
-  const [port] = /\d+/.exec(String(await once(child.stdout, "data")))!;
+  const stderr = text(child.stderr);
+  onTestFailed(async () => console.error(await stderr));
+  const port = (await firstLine(child))?.split(" ").at(-1);
+  if (port === undefined) throw new Error("counter.py exited before it listened");
   const ask = async (method: "GET" | "POST") => {
     const response = await fetch(`http://127.0.0.1:${port}`, { method });
     return (await response.json()) as number[];
