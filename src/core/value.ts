@@ -9,6 +9,7 @@
  */
 import { badFormat, BinaryWriter, decodeUtf8 } from "./codec.ts";
 import { CoterieError, toCoterieError } from "./errors.ts";
+import { closingQuote } from "./json-budget.ts";
 import { limits } from "./limits.ts";
 
 /** The index of a kind is its number in stored entries. */
@@ -40,7 +41,6 @@ const space = 0x20;
 const quote = 0x22;
 const comma = 0x2c;
 const openBracket = 0x5b;
-const backslash = 0x5c;
 const closeBracket = 0x5d;
 const openBrace = 0x7b;
 const closeBrace = 0x7d;
@@ -115,15 +115,8 @@ function skipSpace(text: string, from: number): number {
 
 /** `from` is at the opening quote; returns the position after the closing one. */
 function skipString(text: string, from: number): number {
-  let end = text.indexOf('"', from + 1);
-  while (end >= 0 && isEscaped(text, end)) end = text.indexOf('"', end + 1);
-  return end < 0 ? badFormat("a string without an end") : end + 1;
-}
-
-function isEscaped(text: string, at: number): boolean {
-  let first = at;
-  while (text.charCodeAt(first - 1) === backslash) first--;
-  return (at - first) % 2 === 1;
+  const end = closingQuote(text, from);
+  return end < text.length ? end + 1 : badFormat("a string without an end");
 }
 
 function skipValue(text: string, from: number): number {
