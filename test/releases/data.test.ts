@@ -1,5 +1,5 @@
 /** What a release stored opens whole. */
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { restoreBackup, verifyBackup } from "../../src/features/backup/restore.ts";
@@ -9,6 +9,16 @@ import type { DaemonProcess } from "../support/daemon-process.ts";
 import { recordedReleases } from "./build.ts";
 import { expectedIn, surfaceOf, unpack } from "./fixture.ts";
 import { memberNames, readNode, untilEqual } from "./network.ts";
+import { hasPrivateData, notesOf, privateData, untilFileHas } from "./private-data.ts";
+
+async function expectRecorded(
+  daemons: readonly DaemonProcess[],
+  folder: string,
+  part: keyof typeof privateData,
+): Promise<void> {
+  const found = await Promise.all(daemons.map(({ client }) => privateData[part](client)));
+  expect(found).toMatchObject(expectedIn(folder, `${part}.json`));
+}
 
 describe.each(recordedReleases())("a network of %s", { timeout: 120_000 }, (release) => {
   async function expectAsBefore(folder: string): Promise<DaemonProcess[]> {
@@ -31,7 +41,8 @@ describe.each(recordedReleases())("a network of %s", { timeout: 120_000 }, (rele
 
   test("starts from its data directories", async () => {
     const folder = unpack(release, "network");
-    const [ann] = await expectAsBefore(folder);
+    const daemons = await expectAsBefore(folder);
+    const [ann, ben] = daemons;
     const dataDir = join(folder, "cat");
     await coterieJson(["share", "get", "album", "-o", join(folder, "got")], { dataDir });
     expect(readFileSync(join(folder, "got/photo"), "utf8")).toBe("a photo");
@@ -42,6 +53,16 @@ describe.each(recordedReleases())("a network of %s", { timeout: 120_000 }, (rele
     expect(await coterieJson(["council", "ls"], { dataDir })).toMatchObject({
       councils: [{ name: "main" }],
     });
+    if (!hasPrivateData(surfaceOf(release))) return;
+    await expectRecorded(daemons, folder, "namespaces");
+    await expectRecorded(daemons, folder, "history");
+    // unpacking has moved the folder's directories
+    for (const { info } of [ann!, ben!])
+      await coterieJson(["folder", "join", "notes", notesOf(folder, info.name)], info);
+    writeFileSync(join(notesOf(folder, "ben"), "plan.md"), "third");
+    await untilFileHas(join(notesOf(folder, "ann"), "plan.md"), "third");
+    await coterieJson(["folder", "restore", join(notesOf(folder, "ben"), "gone")], ben!.info);
+    await untilFileHas(join(notesOf(folder, "ann"), "gone"), "first");
   });
 
   test("starts from its backups", async () => {
@@ -52,6 +73,12 @@ describe.each(recordedReleases())("a network of %s", { timeout: 120_000 }, (rele
       expect(await verifyBackup({ file })).toMatchObject({ name, owner: name === "ann" });
       await restoreBackup({ file, dataDir });
     }
-    await expectAsBefore(folder);
+    const daemons = await expectAsBefore(folder);
+    if (!hasPrivateData(surfaceOf(release))) return;
+    await expectRecorded(daemons, folder, "namespaces");
+    const { client, info } = daemons[0]!;
+    await client.kvDelete("default", "edited");
+    await coterieJson(["import", join(folder, "ann.export"), "-n", "default"], info);
+    expect(await coterieJson(["kv", "get", "edited"], info)).toMatchObject({ value: "second" });
   });
 });

@@ -17,5 +17,5 @@ export function unpack(release: string, name: "network" | "types"): string {
 }
 
 /** What the release read on each member of an unpacked network. */
-export const expectedIn = (folder: string) =>
-  JSON.parse(readFileSync(join(folder, "expected.json"), "utf8"));
+export const expectedIn = (folder: string, file = "expected.json") =>
+  JSON.parse(readFileSync(join(folder, file), "utf8"));

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Client } from "../../src/client/client.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
+import { hasPrivateData, writePrivateData } from "./private-data.ts";
 
 /** The first one creates the network. */
 export const memberNames = ["ann", "ben", "cat"];
@@ -60,6 +61,7 @@ export async function writeNetwork(
       "all have the album",
       async () => (await daemons[0]!.client.share("album")).shares[0]!.copies === 3,
     );
+    if (hasPrivateData(surface)) await writePrivateData(daemons, build, folder);
     await untilEqual(daemons);
     for (const [member, name] of memberNames.entries())
       await run(member, `backup ${join(folder, name)}.backup`);

@@ -18,8 +18,8 @@ import { joining } from "../support/daemon-pair.ts";
 vi.setConfig({ testTimeout: 600_000 });
 const run = promisify(execFile);
 
-test("nodes of 94175fe and of this build are one network", async () => {
-  const [folder, old] = [temporaryFolder(), buildRelease("94175fe")];
+test.each(["94175fe", "4a53f3e"])("nodes of %s and this build are one network", async (release) => {
+  const [folder, old] = [temporaryFolder(), buildRelease(release)];
   const daemons: DaemonProcess[] = [];
   for (const [index, build] of [old, root, old].entries()) {
     const name = memberNames[index]!;

@@ -24,7 +24,7 @@ const respelled = (fact: string): string =>
 
 test("all exports, commands, flags, routes, fields, settings and error codes remain", async () => {
   const current = new Set(await readSurface(root, temporaryFolder()));
-  expect(recordedReleases()).toEqual(expect.arrayContaining(["4c7cefb", "94175fe"]));
+  expect(recordedReleases()).toEqual(expect.arrayContaining(["4c7cefb", "94175fe", "4a53f3e"]));
   for (const release of recordedReleases()) {
     const lost = surfaceOf(release).filter(
       (fact) => !current.has(respelled(fact)) && !contradicted.test(fact),
