@@ -29,7 +29,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "src/host/": [core, "src/host/"],
   "src/config/": [core, "src/config/"],
   "src/api/": [core, platform, "src/api/"],
-  // the data directory says where the daemon listens
+  // the data directory says where the daemon listens, and is no place for input and output files
   "src/cli/": [
     core,
     platform,
@@ -37,6 +37,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/cli/",
     "src/client/client.ts",
     "src/host/data-dir/data-dir.ts",
+    "src/host/data-dir/guard.ts",
+    "src/host/data-dir/own-files.ts",
   ],
   "src/migrations/": [
     ...state,

@@ -141,9 +141,13 @@ export class Machine {
       if (clock.hasEnded) throw new Error("the process is dead");
       return Reflect.apply(this.files[name as "stat"], this.files, words);
     };
-    const fs = new Proxy({} as FileSystem, {
-      get: (_target, name: string) =>
-        name === "isWindows" ? this.files.isWindows : (...words: unknown[]) => call(name, words),
+    const facts: Partial<FileSystem> = {
+      isWindows: this.files.isWindows,
+      isInDataDir: () => false,
+    };
+    const fs = new Proxy(facts as FileSystem, {
+      get: (target, name: string) =>
+        Reflect.get(target, name) ?? ((...words: unknown[]) => call(name, words)),
     });
     const later = async <T>(work: () => T): Promise<T> => {
       await clock.sleep(prng.between(0.1, 3));

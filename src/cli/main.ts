@@ -3,6 +3,7 @@ import { type Command as Commander, CommanderError } from "commander";
 import { explainOlderDaemon } from "../compat/older-daemon.ts";
 import { currentWords } from "../compat/words.ts";
 import { exitCodes } from "../core/errors.ts";
+import { addOwnDataDir } from "../host/data-dir/own-files.ts";
 import { resolveDataDir } from "../host/data-dir/data-dir.ts";
 import { Command } from "./command.ts";
 import { completionCommands } from "./completion.ts";
@@ -135,7 +136,12 @@ async function runProgram(root: Command, words: readonly string[], io: Io): Prom
     throw error;
   }
   const call = new CommandContext(io, root.opts());
-  return (await root.invocation?.run(call)) ?? exitCodes.ok;
+  const disown = addOwnDataDir(() => call.dataDir);
+  try {
+    return (await root.invocation?.run(call)) ?? exitCodes.ok;
+  } finally {
+    disown();
+  }
 }
 
 /** `help kv put` is `kv put --help`, and `--version` is `version`. */

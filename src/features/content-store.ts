@@ -29,6 +29,10 @@ export type AddOptions = {
   /** Adds the targets of links that point outside. Only for folders whose author may read every file of this user. */
   readonly followsLinks?: boolean;
   readonly keepsExecutableBits?: boolean;
+  /** The feature chose the path, which may then be inside the data directory. */
+  readonly isWorkplace?: boolean;
+  /** Called for each data directory below the path, which is left out. Without it, they are refused. */
+  readonly onLeftOut?: (path: string) => void;
 };
 
 export type WriteOptions = {

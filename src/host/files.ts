@@ -180,6 +180,25 @@ export function ifPresent<T>(read: () => T, alternative: T): T {
   }
 }
 
+/** Undefined if a system call fails. */
+export function unlessFailing<T>(call: () => T): T | undefined {
+  try {
+    return call();
+  } catch (error) {
+    if (errnoOf(error) === undefined) throw error;
+    return undefined;
+  }
+}
+
+/** The real path. Its end need not exist. */
+export function resolveLinks(path: string): string {
+  try {
+    return fs.realpathSync.native(path);
+  } catch {
+    return dirname(path) === path ? path : join(resolveLinks(dirname(path)), basename(path));
+  }
+}
+
 /** For the result of `statfs`. Some FUSE systems report no sizes at all. */
 export function freeBytesOn({
   bavail,

@@ -3,4 +3,9 @@ export const hostLimits = {
   logTextCharsMax: 4_096,
   metricNamesMax: 1_000,
   bootstrapAddressesMax: 64,
+  keyFileBytesMax: 1_024,
+  /** How long a list of the inodes in a data directory is reused. */
+  ownFilesAgeMsMax: 10_000,
+  /** Of a tree that is searched for data directories. */
+  searchedDirectoriesMax: 20_000,
 } as const;

@@ -19,7 +19,8 @@ import { namespaceOption, type NamespaceOptions } from "../../cli/options.ts";
 import { followLinks, openOutputFile } from "../../cli/output-file.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { encodeLike, encodingOf } from "../../core/text-file.ts";
-import { errnoOf } from "../../host/files.ts";
+import { refuseDataDir } from "../../host/data-dir/guard.ts";
+import { errnoOf, writeFileAtomic } from "../../host/files.ts";
 import { withLineBreaksOf, withLineFeeds } from "./line-breaks.ts";
 
 export function editCommand(doc: Command): void {
@@ -52,6 +53,7 @@ async function edit(
   file: string,
   options: EditOptions,
 ): Promise<void> {
+  refuseDataDir("edit", file);
   const base = await openMergeBase(dataDir, options.namespace, key, file);
   const result = await syncFile({ ...options, client, key, file }, base);
   if (out.json) await out.printJson(result);
@@ -88,15 +90,8 @@ async function openMergeBase(
     },
     async save(base) {
       await mkdir(folder, { recursive: true, mode: 0o700 });
-      const sink = await openOutputFile(record);
-      try {
-        await sink.write(Buffer.from(`${JSON.stringify({ path, namespace, key, base })}\n`));
-        await sink.finish();
-        if (moved !== undefined) await rm(moved, { force: true });
-      } catch (error) {
-        await sink.abort();
-        throw error;
-      }
+      await writeFileAtomic(record, `${JSON.stringify({ path, namespace, key, base })}\n`);
+      if (moved !== undefined) await rm(moved, { force: true });
     },
   };
 }

@@ -1,7 +1,7 @@
 /**
  * Adds a file or folder to the block store. Names and content are kept exactly. Anything that cannot be kept (a device, a
  * name that is not UTF-8, a symbolic link out of the folder, a file that changes while it is read) fails the whole operation
- * with an error that names the path, so a share is never silently incomplete.
+ * with an error that names the path, so a share is never silently incomplete. Data directories are left out, and reported.
  */
 import { constants } from "node:fs";
 import { type FileHandle, lstat, open, opendir, readlink, realpath, stat } from "node:fs/promises";
@@ -10,6 +10,7 @@ import PQueue from "p-queue";
 import { decodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import type { Hasher } from "../../core/ports.ts";
+import { dataDirError, DataDirGuard } from "../../host/data-dir/guard.ts";
 import { errnoOf, pathError } from "../../host/files.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
 import { discardingBlocks } from "./blocks/cid.ts";
@@ -31,6 +32,10 @@ export type AddPathOptions = {
   readonly keepsExecutableBits?: boolean;
   /** Leaves out sockets, pipes and devices instead of refusing the folder. */
   readonly skipsSpecialFiles?: true;
+  /** The daemon chose the path, which may be inside its data directory. */
+  readonly isWorkplace?: boolean;
+  /** Called for each data directory, or link into one, that is left out. Without it, they are refused. */
+  readonly onLeftOut?: (path: string) => void;
   readonly signal: AbortSignal;
   /** Called with the number of bytes read since the last call. */
   onRead(bytes: number): void;
@@ -47,6 +52,9 @@ export async function addPath(
   const facts = await stat(path).catch((error: unknown) => {
     throw pathError("add", path, error, "BAD_FILE");
   });
+  const guard = new DataDirGuard();
+  if (options.isWorkplace ? guard.excludes(path) : guard.covers(path))
+    throw dataDirError("add", path);
   const name = basename(resolve(path));
   const importer = new PathImporter(writer, options);
   if (facts.isDirectory()) return { ...(await importer.folder(path, 0)), name, kind: "folder" };
@@ -68,10 +76,15 @@ export async function fileBytesUnder(path: string, signal: AbortSignal): Promise
   const facts = await stat(path);
   if (!facts.isDirectory()) return facts.size;
   let bytes = 0;
-  const folder = await opendir(path, { recursive: true });
-  for await (const entry of folder) {
-    signal.throwIfAborted();
-    if (entry.isFile()) bytes += (await lstat(join(entry.parentPath, entry.name))).size;
+  const guard = new DataDirGuard();
+  const folders = [path];
+  for (const folder of folders) {
+    if (guard.excludes(folder)) continue;
+    for await (const entry of await opendir(folder)) {
+      signal.throwIfAborted();
+      if (entry.isDirectory()) folders.push(join(folder, entry.name));
+      else if (entry.isFile()) bytes += (await lstat(join(folder, entry.name))).size;
+    }
   }
   return bytes;
 }
@@ -79,6 +92,7 @@ export async function fileBytesUnder(path: string, signal: AbortSignal): Promise
 class PathImporter {
   readonly #writer: BlockWriter;
   readonly #options: AddPathOptions;
+  readonly #guard = new DataDirGuard();
   readonly #files = new PQueue({ concurrency: fileLimits.filesAtOnce });
 
   constructor(writer: BlockWriter, options: AddPathOptions) {
@@ -95,7 +109,9 @@ class PathImporter {
       for (const { name, kind } of await listFolder(path)) {
         this.#options.signal.throwIfAborted();
         const inner = join(path, name);
-        if (kind === "folder") {
+        if (kind !== "link" && this.#guard.excludes(inner)) {
+          this.#leaveOut(inner);
+        } else if (kind === "folder") {
           entries.push({ name, ...(await this.folder(inner, depth + 1, base)) });
         } else if (kind === "link") {
           const built = await this.#link(inner, depth, base);
@@ -185,11 +201,18 @@ class PathImporter {
     return buildSymlink(this.#writer, target);
   }
 
+  #leaveOut(path: string): undefined {
+    const { onLeftOut } = this.#options;
+    if (onLeftOut === undefined) throw dataDirError("read", path);
+    onLeftOut(path);
+  }
+
   async #follow(link: string, depth: number): Promise<BuiltNode | undefined> {
     const target = await realpath(link).catch((error: unknown) => {
       if (errnoOf(error) !== "ENOENT") throw pathError("add", link, error, "BAD_FILE");
     });
     if (target === undefined) return undefined;
+    if (this.#guard.coversReal(target)) return this.#leaveOut(link);
     const facts = await stat(target);
     if (!facts.isDirectory()) return facts.isFile() ? this.file(target) : undefined;
     if (join(await realpath(dirname(link)), sep).startsWith(join(target, sep))) {

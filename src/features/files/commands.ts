@@ -16,7 +16,8 @@ import { writeChunksToFile } from "../../cli/output-file.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
-import type { FilesProgress, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
+import { leftOutWarning } from "../../host/data-dir/guard.ts";
+import type { AddedShare, FilesProgress, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
 import { fileNameProblem } from "../../host/platform/file-names.ts";
 
 export function shareCommands(share: Command): void {
@@ -42,7 +43,7 @@ export function shareCommands(share: Command): void {
     .command("add")
     .summary("share a file or folder")
     .description(
-      "The CID is the one that other IPFS software computes with the profile unixfs-v1-2025. All files of a folder are added, including hidden ones; modes and times are not kept. Symbolic links are never followed; one that points outside the folder is refused unless --links says otherwise.",
+      "The CID is the one that other IPFS software computes with the profile unixfs-v1-2025. All files of a folder are added, including hidden ones, except for nodes' data directories; modes and times are not kept. Symbolic links are never followed; one that points outside the folder is refused unless --links says otherwise.",
     )
     .argument("<path>", "file or folder; - is stdin and needs --name")
     .option("--name <name>", "name of the share (the file's own name)")
@@ -175,7 +176,8 @@ async function add(call: CommandContext, path: string, options: AddOptions): Pro
       : client.stream("POST /v1/shares", {
           query: { ...query, path: resolve(path), links, ...(name === undefined ? {} : { name }) },
         });
-  const share = await showProgress(call, progress);
+  const share: AddedShare = await showProgress(call, progress);
+  for (const each of share.leftOut ?? []) out.noteUnlessJson(leftOutWarning(each));
   await (out.json
     ? out.printJson(share)
     : out.printLine(`${share.root}  ${escapeText(share.name)}`));

@@ -20,17 +20,13 @@ export function createContentStore(deps: FilesDeps, files: Files): ContentStore 
       return { cid: root.toString(), bytes };
     },
     holders: (cid) => [...shares.holders(cid)],
-    async add(
-      path,
-      signal,
-      { followsLinks = false, keepsExecutableBits = false } = {},
-    ): Promise<Content> {
+    async add(path, signal, { followsLinks = false, ...options } = {}): Promise<Content> {
       const session = blocks.session();
       try {
         const writer = new BlockWriter(blocks, hasher);
         const { cid } = await addPath(writer, path, {
+          ...options,
           outsideLinks: followsLinks ? "follow" : "skip",
-          keepsExecutableBits,
           skipsSpecialFiles: true,
           signal,
           onRead: () => undefined,

@@ -7,6 +7,7 @@ import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { Clock, Hasher, Log, Random } from "../../core/ports.ts";
+import { refuseDataDir } from "../../host/data-dir/guard.ts";
 import { addPath, fileBytesUnder } from "./add.ts";
 import { type AllocationCandidates, isAliveOrSuspect } from "./allocation.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
@@ -81,13 +82,16 @@ export class Files {
     return this.#progress(signal, async (progress, inner) => {
       const size = fileBytesUnder(path, inner).then((bytes) => (progress.total = bytes));
       size.catch(() => undefined); // addPath reports the problem
-      return this.#addShare(options, inner, (writer) =>
+      const leftOut: string[] = [];
+      const share = await this.#addShare(options, inner, (writer) =>
         addPath(writer, path, {
           outsideLinks: options.links,
           signal: inner,
           onRead: (bytes) => void (progress.bytes += bytes),
+          onLeftOut: (each) => void leftOut.push(each),
         }),
       );
+      return { ...share, ...(leftOut.length > 0 && { leftOut }) };
     });
   }
 
@@ -109,6 +113,7 @@ export class Files {
     { links = "refuse", replace = false }: { links?: OutsideLinks; replace?: boolean } = {},
   ) {
     return this.#progress(signal, async (progress, inner) => {
+      refuseDataDir("write", path);
       const { protection } = this.#deps;
       const checkReplaced = () => protection.checkUnchanged(nameOrCid, path, inner);
       await (replace ? checkReplaced() : checkPathFree(path)); // before a long download

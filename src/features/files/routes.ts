@@ -9,6 +9,7 @@ import { EntriesQuery, FolderEntries, listEntries } from "./entries.ts";
 import type { AddOptions, Files } from "./files.ts";
 import { fileLimits } from "./limits.ts";
 import {
+  AddedShare,
   CollectResult,
   DiagnosisStep,
   FilesUsage,
@@ -87,7 +88,7 @@ function shareRoutes(files: () => Files) {
     defineRoute("POST /v1/shares", {
       summary: "Share a file or folder of this host",
       query: AddQuery,
-      response: { as: "events", schema: progressSchema(Share) },
+      response: { as: "events", schema: progressSchema(AddedShare) },
       handle: ({ query, signal }) => {
         const options = { ...addOptions(query), links: query.links ?? "refuse" };
         return progressReply(files().add(absolutePath(query.path), options, signal));

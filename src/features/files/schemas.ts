@@ -23,6 +23,17 @@ export const Share = Type.Object(
 );
 export type Share = Static<typeof Share>;
 
+export const LeftOut = Type.Optional(
+  Type.Array(Type.String(), {
+    description: "paths that were left out because they are part of a node's data directory",
+  }),
+);
+export const AddedShare = Type.Object(
+  { ...Share.properties, leftOut: LeftOut },
+  { title: "AddedShare" },
+);
+export type AddedShare = Static<typeof AddedShare>;
+
 export const ShareView = Type.Object(
   {
     ...Share.properties,

@@ -3,8 +3,9 @@ import { existsSync } from "node:fs";
 import { access, constants, mkdir, readdir, stat } from "node:fs/promises";
 import { isAbsolute, join } from "node:path";
 import { CoterieError, quotePath } from "../../core/errors.ts";
-import { pathError } from "../../host/files.ts";
-import { pathWithin, resolveLinks } from "./locate.ts";
+import { refuseDataDir } from "../../host/data-dir/guard.ts";
+import { pathError, resolveLinks } from "../../host/files.ts";
+import { pathWithin } from "./locate.ts";
 import { IgnoreRules } from "./model/ignore-rules.ts";
 import { ownDirectory } from "./model/paths.ts";
 
@@ -29,6 +30,7 @@ export async function checkDirectory(
         hint: `choose a directory that is neither in nor around ${quotePath(real)}`,
       });
     }
+    refuseDataDir("synchronize", path);
     if (creates && !existsSync(path)) await mkdir(path, { recursive: true });
     if (!(await stat(path)).isDirectory()) {
       const hint = "synchronize the directory that it is in, or run: coterie share add";

@@ -1,21 +1,12 @@
 /** Finds the folder that a path of this host is in. */
-import { realpathSync } from "node:fs";
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
+import { resolveLinks } from "../../host/files.ts";
 
 /** The path as the folder at `root` names it, or undefined if it is outside. */
 export function pathWithin(root: string, path: string): string | undefined {
   const within = relative(root, path);
   const names = within.split(sep);
   return names[0] === ".." || isAbsolute(within) ? undefined : names.join("/").normalize();
-}
-
-/** Its end need not exist. */
-export function resolveLinks(path: string): string {
-  try {
-    return realpathSync.native(path);
-  } catch {
-    return dirname(path) === path ? path : join(resolveLinks(dirname(path)), basename(path));
-  }
 }
 
 /** A link in a folder stands for itself, and one outside for its target. */

@@ -12,6 +12,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { DatabaseSync } from "node:sqlite";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { dataDirPaths, type DataDirPaths } from "./data-dir.ts";
+import { addOwnDataDir } from "./own-files.ts";
 import { errnoOf, fileError } from "../files.ts";
 import { openDatabase } from "../sqlite.ts";
 import { systemClock } from "../system.ts";
@@ -85,11 +86,13 @@ function heldLock(paths: DataDirPaths, database: DatabaseSync): DataDirLock {
     database.close();
     throw fileError("write", paths.lockPid, error);
   }
+  const disown = addOwnDataDir(() => paths.root);
   let held = true;
   return {
     release: () => {
       if (!held) return;
       held = false;
+      disown();
       rmSync(paths.lockPid, { force: true });
       database.close();
     },

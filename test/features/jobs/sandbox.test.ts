@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { skipAllFor } from "../../support/skipping.ts";
 import { JobRunner, sandboxProblem } from "./run-job.ts";
 import { isLinux } from "../../../src/host/platform/os.ts";
+import { sandboxCommand } from "../../../src/features/jobs/executors/sandbox.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-jobs-"));
 const jobsFolder = join(folder, "jobs");
@@ -98,4 +99,10 @@ describe("a job in a sandbox cannot", () => {
     const isRunning = await jobs.outputOf(`pgrep -fx '${name}' || true`, { isUnsandboxed: true });
     expect(isRunning).toBe("");
   });
+});
+
+test("a data directory inside /usr is hidden by a later mount", () => {
+  const job = { folder, inputs: [], command: ["true"], cpus: 1, memoryBytes: 1, diskBytes: 1 };
+  const words = sandboxCommand({ ...job, programFolders: [], dataDirs: ["/usr/local/var/node"] });
+  expect(words.join(" ")).toMatch(/--ro-bind \/usr \/usr .*--tmpfs \/usr\/local\/var\/node /);
 });

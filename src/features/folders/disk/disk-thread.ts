@@ -2,6 +2,7 @@ import { constants, open } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../core/ports.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
+import { ownDataDirs } from "../../../host/data-dir/own-files.ts";
 import { errnoOf, fileProblem } from "../../../host/files.ts";
 import { syncFile, syncFolder } from "../../../host/platform/flush.ts";
 import { isWindows } from "../../../host/platform/os.ts";
@@ -43,7 +44,7 @@ export class DiskThread {
     const call = (method: DiskRequest["method"], words: unknown[]): Promise<unknown> => {
       const writes = method === "writeBlocks" ? (words[0] as BlockWrite[]) : [];
       if (!writes.some(({ bytes }) => bytes.length >= directBytesMin)) {
-        return writing.then(() => this.#ask({ root, method, words }));
+        return writing.then(() => this.#ask({ root, dataDirs: ownDataDirs(), method, words }));
       }
       return (writing = writing.then(() => writeDirectly(root, writes)));
     };

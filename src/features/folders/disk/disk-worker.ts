@@ -6,13 +6,14 @@ import { callDisk, type FolderDisk } from "./folder-disk.ts";
 
 export type DiskRequest = {
   readonly root: string;
+  readonly dataDirs: readonly string[];
   readonly method: keyof FolderDisk;
   readonly words: unknown[];
 };
 
-parentPort?.on("message", ({ root, method, words }: DiskRequest) => {
+parentPort?.on("message", ({ root, dataDirs, method, words }: DiskRequest) => {
   try {
-    const value = callDisk(nodeFileSystem(root), method, words);
+    const value = callDisk(nodeFileSystem(root, dataDirs), method, words);
     const blocks =
       method === "readBlocks" ? (value as (Uint8Array<ArrayBuffer> | undefined)[]) : [];
     parentPort?.postMessage(

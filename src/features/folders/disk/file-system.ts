@@ -1,9 +1,10 @@
 /** The system calls that a folder needs. They block, so the daemon makes them in a thread; the simulator has its own. */
 import fs, { constants } from "node:fs";
 import { join } from "node:path";
-import { errnoOf, freeBytesOn } from "../../../host/files.ts";
+import { freeBytesOn, unlessFailing } from "../../../host/files.ts";
 import { syncFileNow } from "../../../host/platform/flush.ts";
 import { isWindows } from "../../../host/platform/os.ts";
+import { DataDirGuard, dataDirReason } from "../../../host/data-dir/guard.ts";
 
 /** What changes when a file does. */
 export type FileStat = {
@@ -18,12 +19,16 @@ export type Inode = FileStat & {
   readonly dev: number;
   readonly mode: number;
   readonly nlink: number;
+  /** It belongs to this node's data directory, as a hard link can. */
+  readonly isNodeFile?: boolean;
 };
 
 /** Paths are relative to the folder. Errors have the `code` of the system. No call follows a link at the end of its path. */
 export interface FileSystem {
   readonly isWindows: boolean;
   list(path: string): string[];
+  /** True if the directory is, or is inside, the data directory of any node. */
+  isInDataDir?(path: string): boolean;
   stat(path: string): Inode | undefined;
   /** Returns how many bytes the file had for `into`. */
   read(path: string, offset: number, into: Uint8Array): number;
@@ -57,18 +62,16 @@ export function statOf({ ino, size, mtimeMs, ctimeMs }: FileStat): FileStat {
 
 /** False if a system call fails. */
 export function attempt(call: () => unknown): boolean {
-  try {
-    call();
-    return true;
-  } catch (error) {
-    if (errnoOf(error) === undefined) throw error;
-    return false;
-  }
+  return unlessFailing(() => [call()]) !== undefined;
 }
 
-export function nodeFileSystem(root: string): FileSystem {
+/** For one request. `dataDirs` are those of this process. */
+export function nodeFileSystem(root: string, dataDirs?: readonly string[]): FileSystem {
+  const guard = new DataDirGuard(dataDirs);
   const at = (path: string): string => join(root, path);
   const withFile = <T>(path: string, flags: number, use: (file: number) => T): T => {
+    // the index may name files that an earlier release synchronized
+    if (guard.coversReal(at(path))) throw new Error(dataDirReason);
     // without O_NONBLOCK, opening a named pipe would block
     const file = fs.openSync(at(path), flags | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     try {
@@ -80,11 +83,14 @@ export function nodeFileSystem(root: string): FileSystem {
   return {
     isWindows,
     list: (path) => fs.readdirSync(at(path)),
+    isInDataDir: (path) => guard.coversReal(at(path)),
     stat: (path) => {
-      const stat = fs.lstatSync(at(path), { throwIfNoEntry: false });
+      const full = at(path);
+      const stat = fs.lstatSync(full, { throwIfNoEntry: false });
       if (stat === undefined) return undefined;
       const { dev, mode, nlink } = stat;
-      return { ...statOf(stat), kind: kindOf(stat), dev, mode: mode & 0o777, nlink };
+      const isNodeFile = guard.isOwn(full, stat);
+      return { ...statOf(stat), kind: kindOf(stat), dev, mode: mode & 0o777, nlink, isNodeFile };
     },
     read: (path, offset, into) =>
       withFile(path, constants.O_RDONLY, (file) => {

@@ -3,13 +3,20 @@
  * need not be in NFC. An instance remembers directories, and so serves one request.
  */
 import { fileProblem } from "../../../host/files.ts";
+import { dataDirReason } from "../../../host/data-dir/guard.ts";
 import { childOf, linkProblem, nameOf, ownDirectory, parentOf } from "../model/paths.ts";
 import { type FileStat, type FileSystem, type Inode, statOf } from "./file-system.ts";
 
 /** Nothing is known about a path that is `unknown`, nor about what is below it. `at` is its spelling on the disk. */
 export type Found =
   | { readonly kind: "absent" }
-  | { readonly kind: "unknown"; readonly reason: string; readonly isInherited?: true }
+  | {
+      readonly kind: "unknown";
+      readonly reason: string;
+      readonly isInherited?: true;
+      /** The data directory that it is in. */
+      readonly dataDir?: string;
+    }
   | { readonly kind: "directory"; readonly at: string; readonly stat: FileStat }
   | { readonly kind: "link"; readonly at: string; readonly stat: FileStat; readonly target: string }
   | { readonly kind: "file"; readonly at: string; readonly stat: FileStat; readonly mode: number };
@@ -62,6 +69,8 @@ export class Listings {
     if (found.kind !== "directory") return found.kind === "unknown" ? found : { kind: "absent" };
     try {
       const names = Map.groupBy(this.#fs.list(found.at), (name) => name.normalize());
+      // after listing, so that no key that appears meanwhile is among the names
+      if (this.#fs.isInDataDir?.(found.at)) return { ...unknown(dataDirReason), dataDir: path };
       for (const [name, spellings] of names) {
         spellings.sort((a, b) => Number(b === name) - Number(a === name) || (a < b ? -1 : 1));
       }
@@ -85,6 +94,7 @@ export class Listings {
   #describe(path: string, at: string, inode: Inode): Found {
     const { kind, mode, dev } = inode;
     const stat = statOf(inode);
+    if (inode.isNodeFile) return unknown(dataDirReason);
     if (kind === "file") return { kind, at, stat, mode };
     if (kind === "other") return unknown("it is a socket, pipe or device");
     if (kind === "directory") {

@@ -149,6 +149,9 @@ export class Scanner {
     for (const [at, found] of (await disk.inspect(paths)).found.entries()) {
       const path = paths[at]!;
       if (!this.#isSettled(path, found, index.base(path))) backlog.add(path);
+      // a scan reports a directory that has become a data directory
+      const dataDir = found.kind === "unknown" ? found.dataDir : undefined;
+      if (dataDir && !rules().ignores(dataDir, true)) this.add(dataDir, dataDir);
       const needsScan = found.kind === "directory" && (areNew[at] || this.#problems.has(path));
       if (needsScan && !rules().ignores(path, true)) this.add(path, found.at);
     }

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { CommandContext } from "../../../cli/context.ts";
 import { CoterieError, toCoterieError, quotePath } from "../../../core/errors.ts";
+import { DataDirGuard, leftOutWarning, refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { pathError } from "../../../host/files.ts";
 import { stdinName } from "../protocol.ts";
 import type { JobRequest } from "../submitter/submit.ts";
@@ -70,12 +71,18 @@ export async function requestsOf(
   if (!words.some(hasPlaceholder)) {
     throw new CoterieError("USAGE", "with --each, the command needs {} for the name of the file");
   }
+  refuseDataDir("read", each);
   const entries = await readdir(each, { withFileTypes: true }).catch((error: unknown) => {
     throw pathError("read", each, error, "BAD_FILE");
   });
+  const guard = new DataDirGuard();
   const isFile = (entry: Dirent): boolean => {
-    if (!entry.isSymbolicLink()) return entry.isFile();
     const path = join(each, entry.name);
+    if (!entry.isDirectory() && guard.covers(path)) {
+      call.out.note(leftOutWarning(path));
+      return false;
+    }
+    if (!entry.isSymbolicLink()) return entry.isFile();
     if (existsSync(path)) return statSync(path).isFile();
     call.out.note(`warning: skipping ${quotePath(path)}, a broken symbolic link`);
     return false;

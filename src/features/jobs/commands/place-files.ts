@@ -2,6 +2,7 @@ import { lstat, mkdtemp, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { CommandContext } from "../../../cli/context.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
+import { refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { errnoOf } from "../../../host/files.ts";
 import { rename } from "../../../host/platform/rename.ts";
 
@@ -34,6 +35,7 @@ async function merge(from: string, { folder, replaces }: PlaceOptions): Promise<
   for (const name of await readdir(from)) {
     const [source, target] = [join(from, name), join(folder, name)];
     const [kind, present] = [await kindOf(source), await kindOf(target)];
+    if (present !== undefined) refuseDataDir("write", target);
     const isReplaced = replaces && kind === "other" && present === "other";
     if (present === undefined || isReplaced) await rename(source, target);
     else if (kind === "folder" && present === "folder") {

@@ -14,6 +14,7 @@ import {
 import { ProgressLine } from "../../../cli/output.ts";
 import { stopSignals } from "../../../cli/stop-signals.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts";
+import { leftOutWarning, refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { jobLimits } from "../limits.ts";
 import { placeFiles } from "./place-files.ts";
 import { type RequestOptions, requestsOf, saveStdin } from "./job-requests.ts";
@@ -62,6 +63,7 @@ async function run(
       hint: "leave out --detach; or get the files later with the CID that coterie jobs show prints",
     });
   }
+  if (options.out !== undefined) refuseDataDir("write", options.out);
   await using stdin = await saveStdin(call.io.stdin, options.in ?? []);
   const requests = await requestsOf(call, words, { ...options, stdin: stdin.path });
   if (options.out !== undefined) await mkdir(options.out, { recursive: true }); // before anything runs
@@ -93,7 +95,7 @@ async function run(
 type Submission = { readonly group: string; readonly requests: readonly JobRequest[] };
 
 async function* submit(
-  { client, io }: CommandContext,
+  { client, io, out }: CommandContext,
   { group, requests }: Submission,
   signal: AbortSignal,
 ): AsyncGenerator<JobView, void> {
@@ -103,6 +105,8 @@ async function* submit(
     for (let at = 0; at < requests.length; at += jobLimits.submittedMax) {
       const json = { group, jobs: requests.slice(at, at + jobLimits.submittedMax) };
       for await (const job of client.stream("POST /v1/jobs", { json, signal })) {
+        if (job.leftOut !== undefined) progress.clear();
+        for (const path of job.leftOut ?? []) out.note(leftOutWarning(path));
         yield job;
         count++;
         if (requests.length > 1)

@@ -3,6 +3,8 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
+import { resolveLinks } from "../../../host/files.ts";
+import { ownDataDirs } from "../../../host/data-dir/own-files.ts";
 import { DiskWatch } from "./disk-watch.ts";
 import type { JobExit, JobToRun } from "./executor.ts";
 import { linkInputs, removeInputs } from "./job-folder.ts";
@@ -62,7 +64,8 @@ async function startInSandbox(job: JobToRun, options: RunOptions): Promise<JobPr
   const { clock, programFolders, hasSystemd } = options;
   await prepareSandbox(job.folder);
   const commandOf = process.getuid?.() === 0 ? sandboxCommandOfRoot : sandboxCommand;
-  const words = commandOf({ ...job, programFolders, isHeld: !hasSystemd });
+  const dataDirs = ownDataDirs().map(resolveLinks);
+  const words = commandOf({ ...job, programFolders, dataDirs, isHeld: !hasSystemd });
   if (!hasSystemd) return startSandboxed(job.folder, words, clock);
   return startUnit(job, { words, list: sandboxLister(job.folder) }, clock);
 }

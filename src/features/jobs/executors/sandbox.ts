@@ -15,6 +15,8 @@ export type SandboxedJob = Pick<
 > & {
   /** Further folders with programs, which jobs can read at the same paths. */
   readonly programFolders: readonly string[];
+  /** Real paths. Those inside `/usr`, which jobs can read, appear empty. */
+  readonly dataDirs?: readonly string[];
   /** If true, the set-up waits until the other end of `holdDescriptor` is closed. */
   readonly isHeld?: boolean;
 };
@@ -114,7 +116,7 @@ export function sandboxCommandOfRoot(job: SandboxedJob): string[] {
     ...user,
     ...capabilities,
   ];
-  const inner = bubblewrap({ ...job, folder: "/mnt/job", inputs });
+  const inner = bubblewrap({ ...job, folder: "/mnt/job", inputs, dataDirs: [] });
   return [...scriptWords(startScript, job), ...words, ...inner];
 }
 
@@ -126,6 +128,7 @@ function bubblewrap({ folder, inputs, programFolders, ...job }: SandboxedJob): s
     ["--clearenv", ...environmentOptions(programFolders, job.cpus)],
     ["--ro-bind", "/usr", "/usr"],
     ...[...systemFiles, ...programFolders].map((path) => ["--ro-bind-try", path, path]),
+    ...(job.dataDirs ?? []).map((path) => (path.startsWith("/usr/") ? ["--tmpfs", path] : [])),
     ...Object.keys(syntheticFiles).map((name) => {
       return ["--ro-bind", `${folder}/etc/${name}`, `/etc/${name}`];
     }),

@@ -1,6 +1,7 @@
 import { type Static, Type } from "typebox";
 import { eventStream, jsonReply } from "../../../api/reply.ts";
 import { defineRoute } from "../../../api/route.ts";
+import { LeftOut } from "../../files/schemas.ts";
 import { Attempt, Job } from "./job.ts";
 import { readJobOutput } from "./job-output.ts";
 import type { Jobs, JobsDeps } from "./jobs.ts";
@@ -18,6 +19,10 @@ export const JobView = Type.Object(
   { title: "Job" },
 );
 export type JobView = Static<typeof JobView>;
+const SubmittedJob = Type.Object(
+  { ...JobView.properties, leftOut: LeftOut },
+  { title: "SubmittedJob" },
+);
 export const JobList = Type.Object({ jobs: Type.Array(JobView) }, { title: "Jobs" });
 
 export const WhyView = Type.Object(
@@ -80,7 +85,7 @@ export function jobRoutes(deps: JobRoutesDeps) {
     defineRoute("POST /v1/jobs", {
       summary: "Run programs on members that accept jobs",
       body: { as: "json", schema: SubmitRequest },
-      response: { as: "events", schema: JobView },
+      response: { as: "events", schema: SubmittedJob },
       handle: ({ body, signal }) => {
         const submitted = submitJobs(
           { ...deps, add: (added) => jobs.add(added) },

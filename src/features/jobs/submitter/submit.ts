@@ -59,19 +59,24 @@ type SubmitDeps = Pick<JobsDeps, "clock" | "content" | "members" | "random" | "u
   add(jobs: readonly Job[]): Promise<void>;
 };
 
-/** Yields the jobs once they are on the disk. Inputs that several jobs have in common are stored once. */
+/**
+ * Yields the jobs once they are on the disk. Inputs that several jobs have in common are stored once, and what is left out of them is
+ * reported once.
+ */
 export async function* submitJobs(
   deps: SubmitDeps,
   { group = toHex(deps.random.bytes(16)), jobs }: SubmitRequest,
   signal: AbortSignal,
-): AsyncGenerator<Job, void> {
+): AsyncGenerator<Job & { readonly leftOut?: string[] }, void> {
+  const leftOut: string[] = [];
+  const onLeftOut = (path: string): void => void leftOut.push(path);
   const stored = new Map<string, Promise<Content>>();
   const targets = jobs.map(({ on = "any" }) => targetOf(on, deps));
   const store = async (path: string): Promise<Content> => {
     if (!isAbsolute(path) || path.includes("\0")) {
       throw new CoterieError("BAD_REQUEST", `${quotePath(path)} is not an absolute path`);
     }
-    const content = await deps.content.add(path, signal, { followsLinks: true });
+    const content = await deps.content.add(path, signal, { followsLinks: true, onLeftOut });
     deps.uses.add([content]);
     return content;
   };
@@ -93,7 +98,8 @@ export async function* submitJobs(
       const made = await Promise.all(batch);
       signal.throwIfAborted();
       await deps.add(made);
-      yield* made;
+      for (const job of made)
+        yield leftOut.length > 0 ? { ...job, leftOut: leftOut.splice(0) } : job;
     }
   } finally {
     // the jobs have their own uses by now; what only a refused job needed is released

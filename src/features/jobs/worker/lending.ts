@@ -1,11 +1,18 @@
 /** Whose jobs this node accepts, with how many CPUs and how much memory, and when. Only the control API changes that: never another member. */
 import { access, constants, mkdir, rm } from "node:fs/promises";
-import { basename } from "node:path";
+import { basename, join, sep } from "node:path";
 import { type Static, Type } from "typebox";
 import { validate } from "../../../api/validate.ts";
-import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
-import { errnoOf, pathError, readTextFile, writeFileAtomic } from "../../../host/files.ts";
+import { findDataDir, refuseDataDir } from "../../../host/data-dir/guard.ts";
+import {
+  errnoOf,
+  pathError,
+  readTextFile,
+  resolveLinks,
+  writeFileAtomic,
+} from "../../../host/files.ts";
 import { lendingRefusal } from "../../../host/platform/refusals.ts";
 import {
   isAllowed,
@@ -90,6 +97,7 @@ export class Lending {
       const content: unknown = JSON.parse(text);
       validate(LendingFile, content, basename(paths.lending));
       const { version: _version, ...settings } = content as Static<typeof LendingFile>;
+      await this.#checkPrograms(settings);
       await this.#makeFolder(settings);
       this.#settings = settings;
     } catch (error) {
@@ -113,12 +121,30 @@ export class Lending {
         hint: "add --folder DIR",
       });
     }
+    const { folder = paths.jobs } = saved;
+    if (![paths.jobs, this.#settings?.folder].includes(folder)) refuseDataDir("use", folder);
+    await this.#checkPrograms(saved);
     await this.#makeFolder(saved);
     const text = JSON.stringify({ version: 1, ...saved }, undefined, 2);
     await writeFileAtomic(paths.lending, `${text}\n`);
     this.#settings = saved;
     this.#problem = undefined;
     return saved;
+  }
+
+  /** Jobs can read everything in these folders, and connect to the sockets there. */
+  async #checkPrograms({ programs }: LendingSettings): Promise<void> {
+    const own = resolveLinks(this.#context.paths.root);
+    for (const folder of programs) {
+      refuseDataDir("let jobs read", folder);
+      const hasOwn = own.startsWith(join(resolveLinks(folder), sep));
+      const found = hasOwn ? own : await findDataDir(folder);
+      if (found === undefined) continue;
+      const message = `cannot let jobs read ${quotePath(folder)}: it contains the data directory ${quotePath(found)}`;
+      throw new CoterieError("BAD_FILE", message, {
+        hint: "give --programs a folder that has only programs",
+      });
+    }
   }
 
   /** Only the folder itself: those above it are missing if a disk is not mounted. */

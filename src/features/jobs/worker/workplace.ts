@@ -2,10 +2,11 @@
  * Where jobs run: gets their inputs, lets an executor run their programs, and adds what these write to the content of this node. The folder
  * has one for each job, and one for inputs.
  */
-import { mkdir, open, readdir, readFile, rm, stat, symlink } from "node:fs/promises";
-import { join } from "node:path";
+import { appendFile, mkdir, open, readdir, readFile, rm, stat, symlink } from "node:fs/promises";
+import { join, relative } from "node:path";
 import { type ErrorCode, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId } from "../../../core/ports.ts";
+import { leftOutWarning } from "../../../host/data-dir/guard.ts";
 import { errnoOf } from "../../../host/files.ts";
 import type { Content, ContentStore } from "../../content-store.ts";
 import type { Executor, ExecutorReport, JobExit, JobToRun } from "../executors/executor.ts";
@@ -145,9 +146,17 @@ async function collect(
 ): Promise<Outcome> {
   let problem =
     reason ?? (exitCode === 0 ? null : await exitText(exitCode, join(folder, "stderr")));
+  let warnings = "";
+  const onLeftOut = (path: string): void => {
+    warnings += `${leftOutWarning(relative(join(folder, "work"), path))}\n`;
+  };
   const add = async (name: string): Promise<Content | null> => {
     try {
-      return await content.add(join(folder, name), signal, { keepsExecutableBits: true });
+      return await content.add(join(folder, name), signal, {
+        keepsExecutableBits: true,
+        isWorkplace: true,
+        onLeftOut,
+      });
     } catch (error) {
       const { code, message } = toCoterieError(error);
       if (!resultErrors.has(code)) throw error;
@@ -162,6 +171,7 @@ async function collect(
   };
   const isEmpty = (await readdir(join(folder, "work"))).length === 0;
   const files = isEmpty ? null : await add("work");
+  if (warnings !== "") await appendFile(join(folder, "stderr"), warnings);
   const [stdout, stderr] = [await output("stdout"), await output("stderr")];
   return { exitCode, reason: problem, files, stdout, stderr };
 }
