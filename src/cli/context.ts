@@ -1,7 +1,8 @@
 /** What the handler of a command works with: the terminal, the daemon, and the options that every command has. */
-import { type Client, createClient } from "../client/client.ts";
+import type { Client } from "../client/client.ts";
 import { CoterieError } from "../core/errors.ts";
-import { controlSocketPath, resolveDataDir } from "../host/data-dir/data-dir.ts";
+import { resolveDataDir } from "../host/data-dir/data-dir.ts";
+import { daemonClient } from "./daemon-client.ts";
 import { humanDuration } from "./format.ts";
 import { runnableCommands } from "./next-steps.ts";
 import { type Io, Output } from "./output.ts";
@@ -34,7 +35,7 @@ export class CommandContext {
 
   /** Of the node's daemon. `--timeout` is the deadline of each request, and of each stream as a whole. */
   get client(): Client {
-    const client = createClient(controlSocketPath(this.dataDir), {
+    const client = daemonClient(this.dataDir, {
       exactJson: true,
       onWarning: (text) => {
         if (!this.#hasWarned) this.out.noteUnlessJson(`warning: ${text}`);

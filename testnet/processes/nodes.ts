@@ -1,5 +1,6 @@
 /** The nodes of a testnet as they run: which are meant, their state, and their clients. */
-import { type Client, createClient } from "../../src/client/client.ts";
+import { daemonClient } from "../../src/cli/daemon-client.ts";
+import type { Client } from "../../src/client/client.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { parseNodeSet } from "../record/node-set.ts";
 import { NodeRecord, ProcessIdentity, TestnetRecord } from "../record/schema.ts";
@@ -50,7 +51,7 @@ export function connect(node: NodeRecord): LiveNode {
   if (node.socketPath === null) {
     throw new CoterieError("NOT_RUNNING", `${node.name} has never been ready`);
   }
-  return { node, client: createClient(node.socketPath) };
+  return { node, client: daemonClient(node.dataDir) };
 }
 
 export function liveNodes(nodes: readonly NodeRecord[]): LiveNode[] {

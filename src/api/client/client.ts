@@ -134,9 +134,10 @@ export function createClient<Routes extends Route>(
   const opening =
     (options: CallOptions): Opening =>
     () => {
+      const path = currentPath(); // may throw, which must not leave a timer running
       const { signal, cancel } = startDeadline(options);
       return {
-        connection: { socketPath: currentPath(), agent: false, signal, onWarning },
+        connection: { socketPath: path, agent: false, signal, onWarning },
         opened: cancel,
       };
     };

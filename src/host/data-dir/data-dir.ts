@@ -198,11 +198,11 @@ export function controlSocketPath(root: string): string {
   const beside = join(real, socketName);
   if (fitsSocketPath(beside)) return beside;
   const elsewhere = readSocketPointer(real);
-  // temporary folders disappear at a reboot
+  if (elsewhere !== undefined && isPrivateFolder(dirname(elsewhere))) return elsewhere;
+  // the folder disappears at a reboot, and at any moment while the daemon stops
   if (elsewhere === undefined || !existsSync(dirname(elsewhere))) {
     throw new CoterieError("NOT_RUNNING", "the daemon is not running", { hint: "run: coterie up" });
   }
-  if (isPrivateFolder(dirname(elsewhere))) return elsewhere;
   throw new CoterieError(
     "BAD_DATA_DIR",
     `${dirname(elsewhere)} is not a private folder of this user`,
