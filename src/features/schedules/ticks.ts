@@ -32,13 +32,22 @@ export async function openTicks(when: When): Promise<Ticks> {
 const cronPattern =
   /^(?:@(?:yearly|annually|monthly|weekly|daily|hourly)|[^\s?]+(?: +[^\s?]+){4})$/i;
 
+/** The last value of each field. */
+const fieldEnds = [59, 23, 31, 12, 6];
+
+/** Translates two spellings of Kubernetes and others: `5/15` is `5-59/15`, and `?` in a day field is `*`. */
+function standardField(field: string, index: number): string {
+  if (field === "?" && (index === 2 || index === 4)) return "*";
+  return field.replaceAll(/(?<=^|,)\w+(?=\/)/g, (first) => `${first}-${fieldEnds[index]}`);
+}
+
 async function parseCron(line: string, timezone: string): Promise<Cron> {
-  const fields = line.trim().split(/\s+/);
+  const fields = line.trim().split(/\s+/).map(standardField);
   const pattern = fields.join(" ").replace(/^@midnight$/i, "@daily");
   // as in Vixie cron and cronie, either day field suffices only if neither begins with an asterisk
   const domAndDow = [fields[2], fields[4]].some((field) => field?.startsWith("*"));
   if (!cronPattern.test(pattern)) {
-    throw new CoterieError("BAD_REQUEST", `${JSON.stringify(pattern)} is no cron expression`, {
+    throw new CoterieError("BAD_REQUEST", `${JSON.stringify(line)} is no cron expression`, {
       hint: "give minute, hour, day of the month, month and day of the week, such as '30 2 * * *'",
     });
   }
@@ -55,9 +64,9 @@ async function parseCron(line: string, timezone: string): Promise<Cron> {
     if (cron.nextRun(new Date(0)) !== null) return cron;
   } catch (error) {
     const reason = toCoterieError(error).message.replace(/^CronPattern: /, "");
-    throw new CoterieError("BAD_REQUEST", `the cron expression ${pattern} is invalid: ${reason}`);
+    throw new CoterieError("BAD_REQUEST", `the cron expression ${line} is invalid: ${reason}`);
   }
-  throw new CoterieError("BAD_REQUEST", `there is no day on which ${pattern} would run`);
+  throw new CoterieError("BAD_REQUEST", `there is no day on which ${line} would run`);
 }
 
 function checkTimeZone(timeZone: string): void {

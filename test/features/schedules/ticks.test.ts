@@ -78,3 +78,16 @@ test.each<[When, string]>([
     message: expect.stringContaining(problem),
   });
 });
+
+test.each([
+  ["0/15 * * * *", "2026-01-05T12:15Z"],
+  ["50,5/20 * * * *", "2026-01-05T12:05Z"],
+  ["0 1/6 * * ?", "2026-01-05T13:00Z"],
+  ["0 0 1/10 * *", "2026-01-11T00:00Z"],
+  ["0 0 1 feb/3 *", "2026-02-01T00:00Z"],
+  ["0 0 ? * MON/2", "2026-01-07T00:00Z"],
+  ["0 0 * * SUN/2", "2026-01-06T00:00Z"],
+])("%s, as Kubernetes reads it, runs next at %s", async (cron, time) => {
+  const ticks = await openTicks({ cron, timeZone: "UTC" });
+  expect(ticks.around(Date.parse("2026-01-05T12:00Z")).next).toBe(Date.parse(time));
+});
