@@ -2,8 +2,11 @@
 import { isIP } from "node:net";
 import { currentValue } from "../compat/settings.ts";
 import { durationMs } from "../core/units.ts";
-import { parseHostPort } from "./ip-endpoint.ts";
+import { asHostPort, parseHostPort } from "./ip-endpoint.ts";
 import type { ConfigKey } from "./schema.ts";
+
+/** For these, a port alone is on loopback: opening one to other machines takes an explicit host. */
+const endpointKeys = new Set(["services.gateway", "metrics.listen", "web.listen"]);
 
 export function canonicalValue({ key, schema }: ConfigKey, given: unknown): unknown {
   const value = currentValue(key, given);
@@ -11,16 +14,22 @@ export function canonicalValue({ key, schema }: ConfigKey, given: unknown): unkn
     return [value]
       .flat()
       .flatMap((each) =>
-        typeof each === "string" ? multiaddrsOf(each, key === "network.listen") : each,
+        isAddress(each) ? multiaddrsOf(String(each), key === "network.listen") : each,
       );
   }
+  if (endpointKeys.has(key) && isAddress(value)) return asHostPort(String(value), "127.0.0.1");
   if (typeof value !== "string") return value;
   if (schema.type === "array") return [value];
   return key.endsWith("Ms") && /[a-z]$/.test(value) ? (durationMs(value) ?? value) : value;
 }
 
+/** In TOML, a port without quotes is a number. */
+function isAddress(value: unknown): value is string | number {
+  return typeof value === "string" || typeof value === "number";
+}
+
 function multiaddrsOf(text: string, isListener: boolean): string[] {
-  const endpoint = parseHostPort(/^\d+$/.test(text) ? `:${text}` : text);
+  const endpoint = parseHostPort(text);
   if (endpoint === undefined) return [text];
   const { host, port } = endpoint;
   if (isIP(host) !== 0) return [`/ip${isIP(host)}/${host}/tcp/${port}`];

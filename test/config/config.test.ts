@@ -106,8 +106,8 @@ describe("a configuration file is refused with path and line for", () => {
       ":3: log.level must be one of error, warn, info",
     ],
     [
-      "a list of numbers",
-      "[network]\nlisten = [1]\n",
+      "a list of booleans",
+      "[network]\nlisten = [true]\n",
       ":2: network.listen must be a list of strings",
     ],
     [

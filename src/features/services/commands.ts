@@ -30,7 +30,7 @@ export function serviceCommands(service: Command): void {
       "No member may connect unless --allow says so, not even this node. Running the command again replaces all settings, and closes the streams of members that are no longer allowed.",
     )
     .argument("<name>", "lower-case letters, digits and inner hyphens")
-    .option("--tcp <address:port>", "where the program listens, such as 127.0.0.1:3000")
+    .option("--tcp <address:port>", "where the program listens, such as 3000 or 127.0.0.1:3000")
     .option("--unix <path>", "the unix socket where the program listens")
     .option("--http", "the program speaks HTTP: add it to the gateway")
     .option(
@@ -66,7 +66,7 @@ export function serviceCommands(service: Command): void {
     .argument("<name>", "name of the service")
     .option(
       "--listen <address:port>",
-      "loopback address, such as 127.0.0.1:8080; port 0 picks a free one (repeatable)",
+      "loopback address, such as 8080 or 127.0.0.1:8080; port 0 picks a free one (repeatable)",
       collectOption,
     )
     .addOption(

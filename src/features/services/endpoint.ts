@@ -2,7 +2,12 @@
 import { connect, type LookupFunction, type Socket } from "node:net";
 import { isAbsolute } from "node:path";
 import { endpointText } from "../../api/local-port.ts";
-import { type IpEndpoint, isLoopbackHost, parseIpEndpoint } from "../../config/ip-endpoint.ts";
+import {
+  asHostPort,
+  type IpEndpoint,
+  isLoopbackHost,
+  parseIpEndpoint,
+} from "../../config/ip-endpoint.ts";
 import { CoterieError, toCoterieError, quotePath } from "../../core/errors.ts";
 import type { Clock } from "../../core/ports.ts";
 import { serviceLimits } from "./limits.ts";
@@ -18,10 +23,10 @@ const unixPathBytesMax = 104;
 
 /** Parses a loopback address. Throws `BAD_REQUEST`, or `REFUSED` for an address of another machine. */
 export function checkEndpoint(text: string, what: string, portMin = 1): TcpEndpoint {
-  const endpoint = parseIpEndpoint(text);
+  const endpoint = parseIpEndpoint(asHostPort(text, "localhost"));
   if (endpoint === undefined || endpoint.port < portMin) {
     throw new CoterieError("BAD_REQUEST", `${JSON.stringify(text)} is not an address for ${what}`, {
-      hint: "give an address and a port, such as 127.0.0.1:8080",
+      hint: "give a port, or an address and a port, such as 127.0.0.1:8080",
     });
   }
   if (isLoopbackHost(endpoint.host)) return endpoint;
@@ -33,7 +38,8 @@ export function checkEndpoint(text: string, what: string, portMin = 1): TcpEndpo
 /** Parses the target of a service. Throws as `checkEndpoint`. */
 export function checkTcpTarget(text: string): ServiceTarget {
   const { host, port } = checkEndpoint(text, "the target of a service");
-  return { kind: "tcp", host: text.startsWith("localhost:") ? "localhost" : host, port };
+  const isLocalhost = /^localhost:/i.test(asHostPort(text, "localhost"));
+  return { kind: "tcp", host: isLocalhost ? "localhost" : host, port };
 }
 
 const lookUpLocalhost: LookupFunction = (_host, _options, done) => {
