@@ -11,13 +11,17 @@ export { quote };
 /** Commands that do not use the data directory. */
 const withoutNode = /^(?:completion|help|testnet)\b/;
 
+/** Users' text, as `quote` and `JSON.stringify` write it. An apostrophe inside a word begins no quotation. */
+const quoted = /(?<![^\s=(])(?:'[^']*'(?:\\')?)+|"(?:[^"\\]|\\.)*"/;
+/** A command begins a clause, or follows a word that introduces it. Elsewhere, `coterie` is a name or part of a path. */
+const command = /(?<=^|[`(]|(?:[:;]|\b(?:as|in|run|see|with)) )coterie ([a-z]+)(?![\w/\\])/;
+const pattern = new RegExp(`${quoted.source}|${command.source}`, "g");
+
 /** Replaces `coterie` in each command of the text. Applying it twice changes nothing. */
 export function runnableCommands(text: string, io: Io, dataDir?: string): string {
   const program = programName(io);
   const folder = dataDir ?? io.env["COTERIE_DATA_DIR"] ?? "";
   const node = folder === "" ? program : `${program} --data-dir ${quote(folder)}`;
-  // paths may contain the word too, as the default data directory does
-  const pattern = /--(?:data-)?dir (?:'[^']*'|\S+)|(?<!npx |[\w./\\-])coterie ([a-z]+)/g;
   return text.replaceAll(pattern, (all, word: string | undefined) =>
     word === undefined ? all : `${withoutNode.test(word) ? program : node} ${word}`,
   );

@@ -54,3 +54,16 @@ test("every next step in the source names a command that exists", async () => {
     expect(exists, `${path} ${text}`).toBe(true);
   }
 });
+
+test.each([
+  "--prefix 'my coterie notes'",
+  "--prefix 'it'\\''s: coterie notes'",
+  "--prefix 'it''s: coterie notes'",
+  '"say \\"hi\\"; coterie notes"',
+  "coterie notes",
+  "/home/fun with coterie notes/log",
+  "or ask coterie to do it on Ann's machine",
+])("the user's text stays as it is in %s", (text) => {
+  const hint = (name: string): string => `run: ${name} kv ls ${text}; then: ${name} kv get 'a b'`;
+  expect(runnableCommands(hint("coterie"), checkout, "/d")).toBe(hint("npx coterie --data-dir /d"));
+});

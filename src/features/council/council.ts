@@ -1,5 +1,6 @@
 /** One council as a member uses it: knows its latest voters, and stamps each question with the epoch that the asker assumes. */
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { quote } from "../../host/platform/shell.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { VoterAction, VoterState } from "./acceptor.ts";
 import { OtherVotersError } from "./local-voters.ts";
@@ -49,7 +50,7 @@ export class Council {
     const own = this.#voters.voters.find(({ peer }) => peer === self);
     if (own !== undefined && !isConnected(own)) {
       const names = this.#voters.voters.map(nameOf).join(",");
-      return `this node was restored and does not vote in the council ${this.name}; run: coterie council voters ${this.name} ${names}`;
+      return `this node was restored and does not vote in the council ${this.name}; run: coterie council voters ${this.name} ${quote(names)}`;
     }
     if (isMajority(this.#voters, isConnected)) return undefined;
     const missing = votersOf(this.#voters).filter((voter) => !isConnected(voter));

@@ -6,6 +6,7 @@ import { Check } from "typebox/schema";
 import { type Static, Type } from "typebox";
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { quote } from "../../host/platform/shell.ts";
 import { toHex } from "../../core/hex.ts";
 import { publicKeyOf } from "../../core/ids.ts";
 import type { PeerId } from "../../core/ports.ts";
@@ -67,7 +68,7 @@ export class Councils {
     const names = voters.map((voter) =>
       isRemoved(voter) ? "NAME" : (members.name(voter.peer) ?? voter.peer),
     );
-    return `the council ${name} still counts on ${removed.join(", ")}, no member any more; choose another voter: coterie council voters ${name} ${names.join(",")}`;
+    return `the council ${name} still counts on ${removed.join(", ")}, no member any more; choose another voter: coterie council voters ${name} ${quote(names.join(","))}`;
   }
 
   /** Throws `NOT_FOUND`, or `CONFLICT` if admins have created two of the name at the same time. */

@@ -22,6 +22,7 @@ import type { Column } from "../../cli/table.ts";
 import { StoredJson } from "../../api/stored-json.ts";
 import type { WrittenValue } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { quote } from "../../host/platform/shell.ts";
 import type { RecordItem } from "./routes.ts";
 
 export function recordCommands(record: Command): void {
@@ -108,7 +109,7 @@ function parseField(field: string): [name: string, value: string | StoredJson] {
     JSON.parse(value);
   } catch (error) {
     throw new CoterieError("BAD_VALUE", `the value of ${name} is not JSON`, {
-      hint: `write ${name}=TEXT to set it to text`,
+      hint: `write ${quote(name)}=TEXT to set it to text`,
       cause: error,
     });
   }

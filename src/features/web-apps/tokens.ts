@@ -4,6 +4,7 @@ import { type Static, Type } from "typebox";
 import { validate } from "../../api/validate.ts";
 import { encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { quote } from "../../host/platform/shell.ts";
 import { fromHex, toHex } from "../../core/hex.ts";
 import { sha256 } from "../../core/identity.ts";
 import { isNamespace, parsePrivateName, systemNamespaces } from "../../core/ids.ts";
@@ -107,7 +108,7 @@ export class Tokens {
     const secret = `coterie_${toHex(random.bytes(32))}`;
     return this.#change(async () => {
       if (this.#tokens.some((token) => token.name === name)) {
-        const hint = `choose another name, or remove it with: coterie token rm ${name}`;
+        const hint = `choose another name, or remove it with: coterie token rm ${quote(name)}`;
         throw new CoterieError("CONFLICT", `there is a token named ${name}`, { hint });
       }
       if (this.#tokens.length >= tokensMax) {

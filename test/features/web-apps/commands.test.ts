@@ -33,3 +33,8 @@ test.each([
   const { code, err } = await here("token", "create", "wrong", ...words);
   expect([code, err]).toEqual([2, expect.stringContaining(problem)]);
 });
+
+test("a hint quotes the name of a token", async () => {
+  await here("token", "create", "my coterie app");
+  expect((await here("token", "create", "my coterie app")).err).toContain("rm 'my coterie app'");
+});
