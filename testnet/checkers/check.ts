@@ -1,7 +1,13 @@
 /** Checks a history against a model of what was tested. */
 import { CoterieError } from "../../src/core/errors.ts";
 import { checkCounter } from "./counter.ts";
-import { isPair, lineError, type Operation, parseHistory, withIndependentKey } from "./history.ts";
+import {
+  historyError,
+  isPair,
+  type Operation,
+  parseHistory,
+  withIndependentKey,
+} from "./history.ts";
 import { checkLeader } from "./leader.ts";
 import { checkLog } from "./log.ts";
 import { checkRegister } from "./register.ts";
@@ -77,7 +83,8 @@ function checkShape(operation: Operation, name: ModelName, { operations }: Model
   const shape = operations[operation.name];
   if (shape === undefined) {
     const known = Object.keys(operations).join(", ");
-    throw lineError(
+    throw historyError(
+      operation.unit,
       operation.startedAt,
       `"${operation.name}" is no operation of a ${name}: ${known}`,
     );
@@ -88,7 +95,11 @@ function checkShape(operation: Operation, name: ModelName, { operations }: Model
   if (hasShape(value, shape)) return;
   const line = isRead ? operation.endedAt : operation.startedAt;
   const range = shape === "number" ? " between -2^53 and 2^53" : "";
-  throw lineError(line, `the "value" of "${operation.name}" must be a ${shape}${range}`);
+  throw historyError(
+    operation.unit,
+    line,
+    `the "value" of "${operation.name}" must be a ${shape}${range}`,
+  );
 }
 
 /** A missing value is null, so a history that has none at all could not fail. */
@@ -96,7 +107,11 @@ function checkValuesPresent(operations: readonly Operation[]): void {
   if (operations.some(({ input, output }) => input !== undefined || output !== undefined)) return;
   const change = operations.find(({ name }) => name !== "read" && name !== "lead");
   if (change === undefined) return;
-  throw lineError(change.startedAt, `"${change.name}" has no "value", nor has any other line`);
+  throw historyError(
+    change.unit,
+    change.startedAt,
+    `"${change.name}" has no "value", nor has any other line`,
+  );
 }
 
 function hasShape(value: unknown, shape: Shape): boolean {

@@ -1,4 +1,4 @@
-/** Parses a line of JSON or EDN so that values with the same meaning have the same `JSON.stringify`, which the checkers compare. */
+/** Parses an event in JSON or EDN so that values with the same meaning have the same `JSON.stringify`, which the checkers compare. */
 import { parseEDNString } from "edn-data";
 
 /** An integer that a double cannot hold. `JSON.stringify` prints its digits. */
@@ -8,13 +8,13 @@ const { rawJSON } = JSON as unknown as { rawJSON: (digits: string) => LargeInteg
 
 /** Throws if the line is neither. */
 export function parseLine(line: string): unknown {
-  const edn = /^(?:#[\w.]+\s*)?(\{\s*:.*\})$/.exec(line)?.[1];
+  const edn = /^(?:#[\w.]+\s*)?(\{\s*:.*\})$/s.exec(line)?.[1];
   return JSON.parse(edn === undefined ? line : ednToJson(edn), canonical);
 }
 
 function ednToJson(edn: string): string {
   // the parser rounds integers that lack the suffix N
-  const exact = edn.replaceAll(/"(?:[^"\\]|\\.)*"|[^\s,"()[\]{}]+/g, (token) =>
+  const exact = edn.replaceAll(/"(?:[^"\\]|\\.)*"|;.*|[^\s,;"()[\]{}]+/g, (token) =>
     /^-?\d{16,}$/.test(token) ? `${token}N` : token,
   );
   const parsed = parseEDNString(exact, {

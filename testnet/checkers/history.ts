@@ -1,7 +1,7 @@
 /**
  * Histories of a program under test: what its clients asked for, and what they were told.
  *
- * A history is a file of JSON or EDN lines in the format of Jepsen (https://github.com/jepsen-io/history): one event when a client begins
+ * A history is a file of JSON or EDN events in the format of Jepsen (https://github.com/jepsen-io/history): one event when a client begins
  * an operation, and one when it has the outcome.
  *
  *     {"process": 0, "type": "invoke", "f": "write", "key": "x", "value": 3}
@@ -13,6 +13,10 @@
  */
 import { CoterieError } from "../../src/core/errors.ts";
 import { type LargeInteger, parseLine } from "./history-line.ts";
+import { splitEvents } from "./split-events.ts";
+
+/** What positions in a history count: lines, unless a line has several events. */
+type Unit = "line" | "event";
 
 export type Operation = {
   readonly process: string;
@@ -24,12 +28,14 @@ export type Operation = {
   /** What an `ok` returned. */
   output: unknown;
   outcome: "ok" | "fail" | "unknown";
-  /** Numbers of the lines, from 1. Without an outcome, the end is Infinity, unless the client was killed. */
+  readonly unit: Unit;
+  /** Positions of its events, from 1. Without an outcome, the end is Infinity, unless the client was killed. */
   readonly startedAt: number;
   endedAt: number;
 };
 
 type HistoryEvent = {
+  readonly line: number;
   readonly process: string;
   readonly type: "invoke" | "ok" | "fail" | "info";
   readonly f: string;
@@ -41,20 +47,15 @@ type HistoryEvent = {
 export function parseHistory(text: string): Operation[] {
   const operations: Operation[] = [];
   const open = new Map<string, Operation>();
-  for (const [index, written] of text.split("\n").entries()) {
-    // the lines may be the elements of an array
-    const line = written
-      .trim()
-      .replaceAll(/^\[|[,\]]$/g, "")
-      .trim();
-    if (line === "") continue;
-    const { process: client, type, f: name, key, value } = parseEvent(line, index + 1);
+  const { events, unit } = parseEvents(text);
+  for (const [index, { line, process: client, type, f: name, key, value }] of events.entries()) {
+    const at = unit === "line" ? line : index + 1;
     if (client === "nemesis") continue; // Jepsen's fault injector
     if (type === "invoke") {
       const last = open.get(client); // left open by a client that was killed and started again
-      if (last !== undefined) last.endedAt = index + 1;
-      const begun = { process: client, name, key, input: value, output: undefined };
-      const operation: Operation = { ...begun, outcome: "unknown", ...span(index + 1) };
+      if (last !== undefined) last.endedAt = at;
+      const begun = { process: client, name, key, input: value, output: undefined, unit };
+      const operation: Operation = { ...begun, outcome: "unknown", ...span(at) };
       open.set(client, operation);
       operations.push(operation);
       continue;
@@ -62,20 +63,20 @@ export function parseHistory(text: string): Operation[] {
     if (name === "killed") {
       for (const [other, operation] of open) {
         if (other !== client && !other.startsWith(`${client}-`)) continue;
-        operation.endedAt = index + 1;
+        operation.endedAt = at;
         open.delete(other);
       }
       continue;
     }
     const operation = open.get(client);
     if (operation?.name !== name) {
-      throw lineError(index + 1, `process ${client} ends "${name}", which it has not begun`);
+      throw historyError(unit, at, `process ${client} ends "${name}", which it has not begun`);
     }
     open.delete(client);
     if (type === "info") continue;
     operation.outcome = type;
     operation.output = value;
-    operation.endedAt = index + 1;
+    operation.endedAt = at;
   }
   return operations;
 }
@@ -84,25 +85,35 @@ function span(startedAt: number): Pick<Operation, "startedAt" | "endedAt"> {
   return { startedAt, endedAt: Number.POSITIVE_INFINITY };
 }
 
-function parseEvent(line: string, number: number): HistoryEvent {
+function parseEvents(history: string): { events: HistoryEvent[]; unit: Unit } {
+  const events: HistoryEvent[] = [];
+  let unit: Unit = "line";
+  for (const { text, line } of splitEvents(history)) {
+    if (line === events.at(-1)?.line) unit = "event";
+    events.push({ line, ...parseEvent(text, unit, unit === "line" ? line : events.length + 1) });
+  }
+  return { events, unit };
+}
+
+function parseEvent(text: string, unit: Unit, at: number): Omit<HistoryEvent, "line"> {
   let event: Partial<HistoryEvent> | null;
   try {
-    event = parseLine(line) as Partial<HistoryEvent> | null;
+    event = parseLine(text) as Partial<HistoryEvent> | null;
   } catch {
-    throw lineError(number, "this is not JSON or EDN with one event per line");
+    throw historyError(unit, at, "this is not JSON or EDN");
   }
   const { type, f, value, key: givenKey = "" } = event ?? {};
   const process = nameOf(event?.process);
-  if (process === undefined) throw lineError(number, '"process" must be a number or a string');
+  if (process === undefined) throw historyError(unit, at, '"process" must be a number or a string');
   if (type === undefined || !["invoke", "ok", "fail", "info"].includes(type)) {
-    throw lineError(number, '"type" must be invoke, ok, fail or info');
+    throw historyError(unit, at, '"type" must be invoke, ok, fail or info');
   }
-  if (typeof f !== "string") throw lineError(number, '"f" must name the operation');
+  if (typeof f !== "string") throw historyError(unit, at, '"f" must name the operation');
   const key = nameOf(givenKey);
-  if (key === undefined) throw lineError(number, '"key" must be a number or a string');
+  if (key === undefined) throw historyError(unit, at, '"key" must be a number or a string');
   const misspelt = Object.keys(event ?? {}).find((field) => /^v[alues]*$/i.test(field));
   if (value === undefined && misspelt !== undefined) {
-    throw lineError(number, `"${f}" has no "value"; rename "${misspelt}"`);
+    throw historyError(unit, at, `"${f}" has no "value"; rename "${misspelt}"`);
   }
   return { process, type, f, key, value };
 }
@@ -118,24 +129,29 @@ export function isPair(value: unknown): value is [unknown, unknown] {
 
 /** Unpacks values of the form `[key, value]`, as `jepsen.independent` writes them. Throws `BAD_REQUEST` for others. */
 export function withIndependentKey(operation: Operation): Operation {
-  const { input, output, name, outcome, startedAt, endedAt } = operation;
+  const { input, output, name, outcome, unit, startedAt, endedAt } = operation;
   const problem = 'with --independent, "value" must be [key, value]';
-  if (!isPair(input)) throw lineError(startedAt, problem);
-  if (name === "read" && outcome === "ok" && !isPair(output)) throw lineError(endedAt, problem);
+  if (!isPair(input)) throw historyError(unit, startedAt, problem);
+  if (name === "read" && outcome === "ok" && !isPair(output))
+    throw historyError(unit, endedAt, problem);
   const key = nameOf(input[0]) ?? JSON.stringify(input[0]);
   return { ...operation, key, input: input[1], output: isPair(output) ? output[1] : undefined };
 }
 
-export function lineError(line: number, problem: string): CoterieError {
-  return new CoterieError("BAD_REQUEST", `line ${line} of the history: ${problem}`);
+export function historyError(unit: Unit, at: number, problem: string): CoterieError {
+  return new CoterieError("BAD_REQUEST", `${unit} ${at} of the history: ${problem}`);
 }
 
 /** Such as `process 3 read 5 (lines 17-20)`. */
 export function operationText(operation: Operation): string {
-  const { process, name, input, output, outcome, startedAt, endedAt } = operation;
+  const { process, name, input, output, outcome } = operation;
   const value = outcome === "ok" && name === "read" ? output : input;
   const text = value === undefined ? "" : ` ${JSON.stringify(value)}`;
-  const lines = Number.isFinite(endedAt) ? `lines ${startedAt}-${endedAt}` : `line ${startedAt}`;
   const end = outcome === "unknown" ? ", outcome unknown" : "";
-  return `process ${process} ${name}${text} (${lines}${end})`;
+  return `process ${process} ${name}${text} (${spanText(operation)}${end})`;
+}
+
+/** Such as `lines 17-20`. */
+export function spanText({ unit, startedAt, endedAt }: Operation): string {
+  return Number.isFinite(endedAt) ? `${unit}s ${startedAt}-${endedAt}` : `${unit} ${startedAt}`;
 }

@@ -1,4 +1,4 @@
-import { type Operation, operationText } from "./history.ts";
+import { type Operation, operationText, spanText } from "./history.ts";
 import { checkRegister } from "./register.ts";
 
 /**
@@ -41,8 +41,7 @@ function findLoss(
     return output === null && added.endedAt < startedAt;
   });
   if (loss === undefined) return undefined;
-  const lines = `lines ${loss.startedAt}-${loss.endedAt}`;
-  return `${operationText(added)} is missing from what process ${loss.process} read (${lines})`;
+  return `${operationText(added)} is missing from what process ${loss.process} read (${spanText(loss)})`;
 }
 
 function nameOf(element: unknown): string {

@@ -1,11 +1,11 @@
-import { buffer } from "node:stream/consumers";
 import { Argument } from "commander";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
-import { readChunks } from "../../src/cli/input.ts";
+import { readChunks, readInput } from "../../src/cli/input.ts";
 import { exitCodes } from "../../src/core/errors.ts";
 import { decodeTextFile } from "../../src/core/text-file.ts";
 import { checkHistory, type CheckOptions, type ModelName, modelNames } from "../checkers/check.ts";
+import { testnetLimits } from "../limits.ts";
 import { historyPath } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";
 
@@ -14,7 +14,7 @@ export function checkCommand(testnet: Command): void {
     .command("check")
     .summary("check a client history against a consistency model")
     .description(
-      "Reads a history, JSON or EDN lines in Jepsen's format, and names operations that contradict each other. The exit code is 1 if there are any.",
+      "Reads a history in Jepsen's format, as lines or an array of JSON or EDN, and names operations that contradict each other. The exit code is 1 if there are any.",
     )
     .addArgument(new Argument("<model>", "consistency model").choices(modelNames))
     .argument("[file]", "the history; - reads it from stdin; by default, that of the testnet")
@@ -30,7 +30,8 @@ async function check(
   file: string | undefined,
   { dir, ...options }: { readonly dir: string } & CheckOptions,
 ): Promise<number> {
-  const history = await buffer(readChunks(file ?? historyPath(readRecord(dir).dir), io.stdin));
+  const chunks = readChunks(file ?? historyPath(readRecord(dir).dir), io.stdin);
+  const history = await readInput(chunks, testnetLimits.historyBytesMax, "a history");
   const verdict = checkHistory(decodeTextFile(history), model, options);
   const { operations, problems } = verdict;
   if (out.json) await out.printJson(verdict);

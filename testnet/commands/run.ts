@@ -1,8 +1,10 @@
-import { readFileSync } from "node:fs";
+import { createReadStream } from "node:fs";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { escapeText } from "../../src/cli/format.ts";
+import { readInput } from "../../src/cli/input.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
 import { decodeTextFile } from "../../src/core/text-file.ts";
+import { testnetLimits } from "../limits.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { parseScenario, type Scenario } from "../scenario/parse.ts";
 import { findFailure, isCheck, type ScenarioReport } from "../scenario/recorder.ts";
@@ -19,7 +21,7 @@ export async function run(
   file: string,
   { dir, report: folder, keep = false }: RunOptions,
 ): Promise<number> {
-  const scenario = readScenario(file);
+  const scenario = await readScenario(file);
   return runInterruptibly(async (signal) => {
     const { title, nodes } = scenario;
     let isUp = false;
@@ -43,11 +45,13 @@ export async function run(
   });
 }
 
-function readScenario(file: string): Scenario {
+async function readScenario(file: string): Promise<Scenario> {
   let text: string;
   try {
-    text = decodeTextFile(readFileSync(file));
+    const chunks = createReadStream(file);
+    text = decodeTextFile(await readInput(chunks, testnetLimits.scenarioBytesMax, "a scenario"));
   } catch (error) {
+    if (error instanceof CoterieError) throw error;
     const reason = `cannot read ${file}: ${toCoterieError(error).message}`;
     throw new CoterieError("NOT_FOUND", reason, {
       hint: "name a scenario file (docs/reference/scenarios.md)",

@@ -1,8 +1,10 @@
 /** Where the clients of a program under test write their operations; see `checkers/history.ts`. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { humanBytes } from "../../src/cli/format.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { renameSync } from "../../src/host/platform/rename.ts";
+import { testnetLimits } from "../limits.ts";
 
 export const historyFileName = "history.jsonl";
 /** Histories of testnets that were in the folder before. */
@@ -16,10 +18,18 @@ export function hasHistory(dir: string): boolean {
   return existsSync(historyPath(dir));
 }
 
-/** The whole lines of the history: clients may be writing another one. Throws `NOT_FOUND`. */
+function isTooLarge(dir: string): boolean {
+  return statSync(historyPath(dir)).size > testnetLimits.historyBytesMax;
+}
+
+/** The whole lines of the history: clients may be writing another one. Throws `NOT_FOUND` or `TOO_LARGE`. */
 export function readHistory(dir: string): string {
   if (!hasHistory(dir)) {
     throw new CoterieError("NOT_FOUND", "no client has written to the file COTERIE_HISTORY");
+  }
+  if (isTooLarge(dir)) {
+    const message = `a history is at most ${humanBytes(testnetLimits.historyBytesMax)}`;
+    throw new CoterieError("TOO_LARGE", message, { hint: "record fewer operations" });
   }
   const text = readFileSync(historyPath(dir), "utf8");
   return text.slice(0, text.lastIndexOf("\n") + 1);
@@ -28,7 +38,8 @@ export function readHistory(dir: string): string {
 /** Puts the history where it survives `down` and the next `up`. Returns its path, or undefined if no client wrote to it. */
 export function keepHistory(dir: string): string | undefined {
   const path = historyPath(dir);
-  if (!existsSync(path) || !readFileSync(path, "utf8").includes('"invoke"')) return undefined;
+  if (!existsSync(path)) return undefined;
+  if (!isTooLarge(dir) && !readFileSync(path, "utf8").includes('"invoke"')) return undefined;
   const kept = join(dir, `history-${timeInName(new Date())}.jsonl`);
   renameSync(path, kept);
   return kept;

@@ -50,7 +50,7 @@ export function operationSpans(
 
 /** Where the operations begin that a problem names by `operationText`. */
 function linesNamedIn(problem: string): number[] {
-  return [...problem.matchAll(/\(lines? (\d+)/g)].map(([, line]) => Number(line));
+  return [...problem.matchAll(/\((?:line|event)s? (\d+)/g)].map(([, line]) => Number(line));
 }
 
 /** Of each line, evenly between two looks at the file. */

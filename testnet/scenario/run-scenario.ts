@@ -120,7 +120,7 @@ function operationsOf(
   try {
     return operationSpans(history, sizes, problems);
   } catch (error) {
-    if (toCoterieError(error).code === "BAD_REQUEST") return [];
+    if (["BAD_REQUEST", "TOO_LARGE"].includes(toCoterieError(error).code)) return [];
     throw error;
   }
 }

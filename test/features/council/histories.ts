@@ -154,6 +154,7 @@ class History {
       input,
       output: undefined,
       outcome: "unknown",
+      unit: "event",
       startedAt: ++this.#events,
       endedAt: Number.POSITIVE_INFINITY,
     };

@@ -1,7 +1,10 @@
-import { writeFileSync } from "node:fs";
+import { truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { checkHistory } from "../../../testnet/checkers/check.ts";
+import { testnetLimits } from "../../../testnet/limits.ts";
+import { historyPath, keepHistory, readHistory } from "../../../testnet/record/history-file.ts";
+import { needsUnix } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { runMain } from "../run-command.ts";
 
@@ -86,4 +89,45 @@ test("a history may be UTF-16", async () => {
   const file = join(temporaryFolder(), "history.jsonl");
   writeFileSync(file, `\ufeff${writeThenRead("1", "1").join("\r\n")}`, "utf16le");
   expect(await runMain(["check", "register", file])).toMatchObject({ code: 0 });
+});
+
+const asArray = (lines: string[], indent?: number): string =>
+  JSON.stringify(JSON.parse(`[${lines.join(",")}]`), null, indent);
+
+test.each([
+  ["an indented array", asArray(stale, 2), "(lines 14-20)"],
+  ["an array on one line", asArray(stale), "(events 3-4)"],
+  ["indented objects", stale.join("\n").replaceAll(", ", ",\n  "), "(lines 9-13)"],
+  ["an EDN list", `; a {comment\n(${staleEdn.join("\n").replaceAll(",", "\n")})`, "(lines 12-17)"],
+])("a contradiction in %s is found and located", (_what, text, place) => {
+  expect(check([text]).problems).toEqual([expect.stringContaining(`read 2 ${place}`)]);
+});
+
+test("brackets and quotes in a string do not end an event", () => {
+  const value = JSON.stringify('}]";{\\');
+  expect(check([asArray(writeThenRead(value, value), 2)])).toEqual({ operations: 2, problems: [] });
+});
+
+test.each([
+  ["a cut event", asArray(stale, 2).slice(0, -9), /^line 20 .*not JSON/],
+  ["a wrong event", asArray(stale).replace('"ok"', '"done"'), /^event 2 .*"type"/],
+  ["deep JSON", json("invoke", "write", "[".repeat(1e6)), /^line 1 .*levels/],
+  ["deep EDN", edn("invoke", "write", "(".repeat(1e6)), /^line 1 .*levels/],
+  ["a huge event", json("invoke", "write", `"${"x".repeat(2 ** 23)}"`), /^line 1 .*characters/],
+])("a history with %s is refused", (_what, text, message) => {
+  expect(() => check([text])).toThrow(message);
+});
+
+test("a testnet's history beyond the limit is not read, but kept", () => {
+  const dir = temporaryFolder();
+  writeFileSync(historyPath(dir), "");
+  truncateSync(historyPath(dir), testnetLimits.historyBytesMax + 1);
+  expect(() => readHistory(dir)).toThrow("a history is at most");
+  expect(keepHistory(dir)).toBeDefined();
+});
+
+test.each(["check register", "run"])("testnet %s refuses an endless file", async (command) => {
+  needsUnix("special files");
+  const words = [...command.split(" "), "/dev/zero"];
+  await expect(runMain(words)).rejects.toMatchObject({ code: "TOO_LARGE" });
 });
