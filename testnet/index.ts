@@ -114,6 +114,11 @@ export class Testnet {
     return peersOf(this.#testnet.record(), this.#node(node).index);
   }
 
+  /** The data directory of a node, for `connect({ dataDir })` in the test itself. */
+  dataDir(node: number): string {
+    return this.#node(node).dataDir;
+  }
+
   /** Cuts groups of nodes from each other, or one way: `"0-1>2"`. Nodes in two groups are a bridge. */
   partition(...groups: readonly Nodes[]): Promise<void> {
     return this.#testnet.run("partition", ...groups.map(setText));

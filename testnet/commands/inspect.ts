@@ -20,7 +20,7 @@ import {
   withShape,
 } from "../faults/faults.ts";
 import { formatPartition, parsePartition } from "../faults/partition.ts";
-import { cleanEnvironment, logPath } from "../processes/launch.ts";
+import { logPath, nodeEnvironment } from "../processes/launch.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { applyLinks } from "../netns/shaping.ts";
 import { checkHasDaemons, programCommand } from "../processes/program.ts";
@@ -94,7 +94,7 @@ export async function exec(
     ? programCommand(dir, chosen, scriptOf(words), io.env)
     : {
         words: [process.execPath, io.script, ...words],
-        env: { ...cleanEnvironment(io.env), COTERIE_DATA_DIR: chosen.dataDir },
+        env: nodeEnvironment(io.env, chosen.dataDir),
       };
   const [file = "", ...rest] = line;
   const child = spawn(file, rest, { env, stdio: "inherit" });

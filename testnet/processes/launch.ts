@@ -84,9 +84,13 @@ export function logPath(dataDir: string): string {
   return join(dataDir, "daemon.log");
 }
 
-/** The environment without COTERIE_ variables: only the command line configures the daemons of a testnet. */
-export function cleanEnvironment(env: LaunchOptions["env"]): Record<string, string | undefined> {
-  return Object.fromEntries(Object.entries(env).filter(([name]) => !name.startsWith("COTERIE_")));
+/**
+ * The environment of whatever runs on a node. `coterie` and `connect()` reach that node, even if it has no daemon, and never the
+ * user's own. The user's COTERIE_ variables, whose case Windows ignores, are left out.
+ */
+export function nodeEnvironment(env: LaunchOptions["env"], dataDir: string): NodeJS.ProcessEnv {
+  const inherited = Object.entries(env).filter(([name]) => !/^COTERIE_/i.test(name));
+  return { ...Object.fromEntries(inherited), COTERIE_DATA_DIR: dataDir };
 }
 
 export function launch(node: NodeRecord, options: LaunchOptions): LaunchedDaemon {
@@ -113,7 +117,7 @@ export function launch(node: NodeRecord, options: LaunchOptions): LaunchedDaemon
   ];
   const child = spawn(program, line, {
     detached: true, // a session of its own: Ctrl-C is for the command alone
-    env: cleanEnvironment(options.env),
+    env: nodeEnvironment(options.env, node.dataDir),
     stdio: ["pipe", "pipe", log],
   });
   closeSync(log);

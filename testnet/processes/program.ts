@@ -20,11 +20,11 @@ import { preloadClock, prepareClock } from "../faults/clock.ts";
 import { waitUntil } from "../../src/host/wait.ts";
 import { hostNameWords } from "../netns/host-names.ts";
 import { historyPath } from "../record/history-file.ts";
-import { cleanEnvironment, logPath, sharedAddress } from "./launch.ts";
+import { logPath, nodeEnvironment, sharedAddress } from "./launch.ts";
 import { addressOf, enterNamespaceWords, type Env, withoutRoot } from "../netns/namespaces.ts";
 import { lastLogLine, limitedLogScript } from "./log-end.ts";
 import { hasMembers } from "../../src/host/process/process-tree.ts";
-import { changeNodes, readRecord } from "../record/testnet.ts";
+import { changeNodes, nodeDir, programDir, readRecord } from "../record/testnet.ts";
 import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 import { isWindows } from "../../src/host/platform/os.ts";
 import { shellCommand } from "../../src/host/platform/shell.ts";
@@ -33,8 +33,9 @@ import { shellCommand } from "../../src/host/platform/shell.ts";
 const startMs = 300;
 
 /** Of the program's own files on a node. They remain when it is killed. */
-function programFolder({ dataDir }: NodeRecord): string {
-  return join(dataDir, "program");
+function programFolder(dir: string, { dataDir, index }: NodeRecord): string {
+  const ofEarlierRelease = join(dataDir, "program");
+  return existsSync(ofEarlierRelease) ? ofEarlierRelease : programDir(dir, index);
 }
 
 function exitPath({ dataDir }: NodeRecord): string {
@@ -80,7 +81,7 @@ function valuesFor(dir: string, record: TestnetRecord, node: NodeRecord | undefi
       index: String(node.index),
       address: forwarder === undefined ? addressOf(node) : sharedAddress,
       port: String(forwarder?.ports[node.index]![node.index] ?? programPort),
-      folder: programFolder(node),
+      folder: programFolder(dir, node),
     }),
   };
 }
@@ -107,7 +108,7 @@ export function checkLoopbackCommand(command: string): void {
   });
 }
 
-/** The words that run a shell command on a node, or where all nodes can be reached, and its environment. */
+/** The words that run a shell command on a node, and its environment. Without a node, it reaches all programs, and the daemon of node 0. */
 export function programCommand(
   dir: string,
   node: NodeRecord | undefined,
@@ -120,16 +121,17 @@ export function programCommand(
   const values = Object.entries(valuesFor(dir, record, node));
   const variables = values.map(([name, value]) => [`COTERIE_${name.toUpperCase()}`, value]);
   const filled = values.reduce(
-    (text, [name, value]) => text.replaceAll(`{${name}}`, value),
+    (text, [name, value]) => text.replaceAll(`{${name}}`, () => value),
     command,
   );
   const { netns, program } = record;
   const within = netns === undefined ? [] : enterNamespaceWords(netns.holder.pid, node?.index);
   const named = netns && node ? hostNameWords(node, record.nodes) : [];
   const clock = preloadClock(node, program?.clockLibrary !== undefined);
+  const dataDir = nodeDir(dir, node?.index ?? 0);
   return {
     words: [...within, ...named, ...clock.words, ...shellCommand(filled, exitFile)],
-    env: { ...cleanEnvironment(env), ...Object.fromEntries(variables), ...clock.env },
+    env: { ...nodeEnvironment(env, dataDir), ...Object.fromEntries(variables), ...clock.env },
   };
 }
 
@@ -149,7 +151,9 @@ export async function startPrograms(
   if (program === undefined) return;
   const command = netns === undefined ? program.command : withoutRoot(program.command);
   const children = nodes.map((node) => {
-    mkdirSync(programFolder(node), { recursive: true, mode: 0o700 });
+    for (const path of [node.dataDir, programFolder(dir, node)]) {
+      mkdirSync(path, { recursive: true, mode: 0o700 });
+    }
     if (program.clockLibrary !== undefined) prepareClock(node, program.clockLibrary);
     rmSync(exitPath(node), { force: true });
     const log = openSync(logPath(node.dataDir), "a", 0o600);

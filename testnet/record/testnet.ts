@@ -47,6 +47,11 @@ export function workloadDir(dir: string, index: number): string {
   return `${nodeDir(dir, index)}.workload`;
 }
 
+/** For the files of the program under test. In the node's data directory, it could not share or synchronize them. */
+export function programDir(dir: string, index: number): string {
+  return `${nodeDir(dir, index)}.program`;
+}
+
 /**
  * Makes the folder and the first record, for nodes that listen on these addresses; returns the folder's real path.
  * Throws `ALREADY_INITIALISED` or `BAD_DATA_DIR` for a folder in use.
@@ -204,7 +209,7 @@ export function removeFiles(dir: string, record: TestnetRecord): void {
   for (const { index, socketPath } of record.nodes) {
     const elsewhere = /^\/.*\/coterie-\w{6}(?=\/control\.sock$)/.exec(socketPath ?? "")?.[0];
     if (elsewhere !== undefined) rmSync(elsewhere, { recursive: true, force: true });
-    for (const path of [nodeDir(dir, index), workloadDir(dir, index)]) {
+    for (const path of [nodeDir(dir, index), workloadDir(dir, index), programDir(dir, index)]) {
       rmSync(path, { recursive: true, force: true, maxRetries: 5 });
     }
   }

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { raceSignal } from "../processes/interruptible.ts";
-import { cleanEnvironment } from "../processes/launch.ts";
+import { nodeEnvironment } from "../processes/launch.ts";
 import type { KeyLoad } from "../model/key-load.ts";
 import { publicSpace } from "../model/spaces.ts";
 import { Workload } from "../model/workload.ts";
@@ -138,7 +138,7 @@ async function runExec(
   const { script, env: environment } = context.call.io;
   const ends = await Promise.all(
     context.nodes(on ?? [0]).map(async ({ node }): Promise<CheckResult> => {
-      const env = { ...cleanEnvironment(environment), COTERIE_DATA_DIR: node.dataDir };
+      const env = nodeEnvironment(environment, node.dataDir);
       const options = { env, signal, timeout: withinMs, maxBuffer: outputBytesMax };
       const ended = await runFile(process.execPath, [script, ...words], {
         ...options,

@@ -14,11 +14,11 @@ export async function notifyServiceManager(state: "READY=1" | "STOPPING=1"): Pro
 
 /**
  * The environment for programs that the daemon starts: without its own settings and secrets, and without its connection to systemd, to
- * which many programs of systemd report how they ended.
+ * which many programs of systemd report how they ended. `COTERIE_DATA_DIR` stays, or a testnet's programs would reach the user's node.
  */
 export function environmentForPrograms(): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => {
-    return !/^(?:COTERIE_|NOTIFY_SOCKET$|WATCHDOG_)/.test(name);
+    return !/^(?:COTERIE_(?!DATA_DIR$)|NOTIFY_SOCKET$|WATCHDOG_)/.test(name);
   });
   return Object.fromEntries(inherited);
 }
