@@ -266,6 +266,8 @@ const actions = {
     });
     const { admitted, offline, removed, waiting, written } = json;
     const { council } = await client.request("GET /v1/status");
+    const { invitations } = await client.request("GET /v1/invitations");
+    const open = invitations.map((invitation) => invitation.id.slice(0, 8));
     const lines = [
       `${nameOf(json)} is removed`,
       ...(offline.length > 0 ? [`Offline, and told when they connect: ${offline.join(", ")}`] : []),
@@ -285,6 +287,13 @@ const actions = {
             "If a thief did that, readmit each of them: coterie members readmit NAME",
           ]
         : []),
+      ...(open.length > 0
+        ? [
+            `A newcomer trusts the machines that its ticket names. These open tickets may name this one: ${listText(open)}`,
+            "Replace them, and tell their holders not to use them: coterie invite revoke ID; coterie invite",
+          ]
+        : []),
+      ...(json.wasAdmin ? ["Tell anyone who has a ticket from it not to use that ticket."] : []),
       ...council.problems,
     ];
     return { json, text: lines.join("\n") };

@@ -160,3 +160,11 @@ test("a removal names members that are offline, and waits for them if asked to",
   setStatus("alive");
   expect(await over).toBe(0);
 });
+
+test("a removal advises replacing the open tickets, if there are any", async () => {
+  const { dataDir } = await ownersNode();
+  expect((await run(["members", "remove", "owl"], { dataDir })).out).not.toContain("ticket");
+  const { invitation } = JSON.parse((await run(["invite", "--json"], { dataDir })).out);
+  const { out } = await run(["members", "remove", "lena"], { dataDir });
+  expect(out).toContain(`may name this one: ${invitation.id.slice(0, 8)}\nReplace them`);
+});

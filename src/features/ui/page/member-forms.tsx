@@ -127,11 +127,15 @@ export function removeMember({ peerId, name, rank }: MemberView): void {
   const run = async (fields: Fields): Promise<string | Form> => {
     const json = { member: peerId, void: fields("void") !== "" };
     const change = await client.request("POST /v1/members/remove", { json });
+    const { invitations } = await client.request("GET /v1/invitations");
     const notes = Object.entries({
       "Members that it admitted, which stay": change.admitted,
       "Members that it admitted, which must be readmitted": change.waiting,
       "Members that learn of it when they connect": change.offline,
       "Keys that it wrote lately": change.written,
+      "Open tickets to replace, since they may lead newcomers to it": invitations.map(({ id }) =>
+        id.slice(0, 8),
+      ),
     }).filter(([, items]) => items.length > 0);
     const body = notes.map(([text, items]) => <p key={text}>{`${text}: ${items.join(", ")}`}</p>);
     return notes.length === 0 ? `Removed ${name}.` : { title: `Removed ${name}`, body };
