@@ -87,6 +87,7 @@ const publishRetryMs = 200;
 const publishRetryMsMax = 2_000;
 
 const inSyncPollMs = 20;
+const firstRosterRetryMs = 1_000;
 
 type ChangeListener = {
   readonly notify: (keys: readonly KeyRef[]) => void;
@@ -168,6 +169,11 @@ export class Node implements Replication {
         if (isTaken) this.scopes.onClockOffset(peer, offsetMs);
         // another session compares again
         else clock.after(0, () => this.#sync.feed({ kind: "missedBatch", peer }));
+      },
+      onRosterFetched: (peer) => {
+        const behindMs = this.clocks.offsets().get(peer);
+        if (behindMs !== undefined)
+          deps.admission?.onRosterFetched(behindMs <= limits.futureToleranceMs);
       },
       onMemberHeard: (peer, ageMs) => this.members.recordHeard(peer, ageMs, clock.wallMs()),
     });
@@ -376,10 +382,19 @@ export class Node implements Replication {
     this.scopes.onPeer(peer, up);
     if (up) {
       this.#deps.admission?.onConnected(peer);
+      this.#fetchFirstRoster(peer);
       return;
     }
     this.#gossip.onPeerLost(peer);
     this.clocks.forget(peer);
+  }
+
+  /** Only the side that opens a session learns when the roster is complete, so a newcomer does not wait for the peer's. */
+  #fetchFirstRoster(peer: PeerId): void {
+    const { admission, clock, net } = this.#deps;
+    if (admission?.needsRoster !== true || !net.connected().includes(peer)) return;
+    this.#sync.feed({ kind: "awaited", peer });
+    clock.after(firstRosterRetryMs, () => this.#fetchFirstRoster(peer));
   }
 
   /** Opens sessions with some neighbours and tells all of them that the state changed. */

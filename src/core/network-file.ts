@@ -8,9 +8,9 @@ import type { NetworkKeys } from "./ports.ts";
 /** The network as a node stores it. */
 export type NetworkRecord = {
   readonly keys: NetworkKeys;
-  /** The grant that proves this node's membership, as encoded by trust/statement.ts; undefined until it is admitted. */
+  /** The grant that proves this node's membership, as encoded by trust/statement.ts; undefined unless it is admitted. */
   readonly grant: Uint8Array | undefined;
-  /** Secret key of the invitation with which it joins; undefined once it has a grant. */
+  /** Secret key of the invitation with which it joins; undefined once it has a grant and the roster. */
   readonly invitation: Uint8Array | undefined;
 };
 

@@ -172,7 +172,10 @@ export interface Net {
 
 /** Decides about each new connection, after the handshake has authenticated the peer and before anything else is sent. */
 export interface Gate {
-  open(peer: PeerId): GateExchange;
+  /** Resolves, within seconds, when it is time to call `open`. */
+  untilReady?(peer: PeerId): Promise<void>;
+  /** Peers with the same `host` share a rate limit. Throws `REFUSED` for a peer that must be told nothing. */
+  open(peer: PeerId, host?: string): GateExchange;
   /** True for peers that are not worth a dial, if only others say where they are. */
   isStranger?(peer: PeerId): boolean;
 }

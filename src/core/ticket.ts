@@ -57,6 +57,11 @@ export function isTicketAddress(address: string): boolean {
   return splitAddress(address) !== undefined;
 }
 
+/** The peers that addresses of tickets name. */
+export function ticketPeers(addresses: readonly string[]): PeerId[] {
+  return addresses.flatMap((address) => splitAddress(address)?.peer ?? []);
+}
+
 /** Throws `BAD_TICKET` if the network or an address is invalid. */
 export function encodeTicket(ticket: Ticket): string {
   const payload = encodePayload(ticket);

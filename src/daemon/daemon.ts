@@ -16,10 +16,12 @@ import type { Client, RouteClient } from "../client/client.ts";
 import { toHex } from "../core/hex.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
+import { ticketPeers } from "../core/ticket.ts";
 import { parseByteSize } from "../core/units.ts";
 import type { Clock, Log } from "../core/ports.ts";
 import { KeyBringer } from "./bring-keys.ts";
 import { LiveJoin } from "./live-join.ts";
+import { NetworkRecordWriter } from "./network-record.ts";
 import { Drain } from "./drain.ts";
 import { underWay } from "../features/reporting.ts";
 import { startFeatures } from "./start-features.ts";
@@ -37,7 +39,6 @@ import { createLog, type DaemonLog } from "../host/log.ts";
 import { MachineMonitor } from "../host/machine.ts";
 import { createMetrics, readProcessStats } from "../host/metrics.ts";
 import { type RunningNet, startNet } from "../host/net/network.ts";
-import { writeNetwork } from "../host/data-dir/node-files.ts";
 import { finishPurges, scopeStores } from "../host/store/scope-stores.ts";
 import type { StoreOptions } from "../host/store/store.ts";
 import { systemClock, systemRandom, version } from "../host/system.ts";
@@ -52,7 +53,6 @@ import { ensureNode, joinNode, type LoadedNode, readConfig } from "./setup.ts";
 import { injectStartFaults } from "./start-faults.ts";
 import { Scrubber } from "../state/scrubber.ts";
 import { Roster } from "../trust/roster.ts";
-import type { Grant } from "../trust/statement.ts";
 
 /**
  * Starts a node in this process, which keeps its signals, exception handlers and output. Throws a coded error if it cannot start.
@@ -177,14 +177,22 @@ class RunningNode {
     scrubber.start();
     this.#started.push({ name: "scrubber", stop: () => scrubber.stop() });
     const { config } = this.#settings;
+    const record = new NetworkRecordWriter(this.#node, this.log);
+    this.#started.push({ name: "network record", stop: () => record.stop() });
     const admission = new Admission({
       clock: this.#clock,
       log: this.log.child("admission"),
       metrics,
       identity,
       roster,
-      invitation,
-      saveGrant: (latest) => this.#saveGrant(latest),
+      invitation: invitation && {
+        secret: invitation,
+        peers: ticketPeers(bootstrap),
+        discard: () => record.update({ invitation: undefined }),
+      },
+      // without a grant there, the node takes a new ticket; the store keeps the void one
+      saveGrant: ({ encoded }, isVoid) =>
+        void record.update({ grant: isVoid ? undefined : encoded }),
     });
     const machine = new MachineMonitor({
       clock: this.#clock,
@@ -339,15 +347,6 @@ class RunningNode {
         onFailure(code === "STORE_DAMAGED");
       },
     };
-  }
-
-  #saveGrant({ encoded }: Grant): void {
-    const { paths, network } = this.#node;
-    const record = { keys: network, grant: encoded, invitation: undefined };
-    writeNetwork(paths, record).catch((error: unknown) => {
-      const { code, message: reason } = toCoterieError(error);
-      this.log.warn("could not save this node's grant", { code, reason });
-    });
   }
 
   readyInfo(created: boolean): ReadyInfo {

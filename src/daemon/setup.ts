@@ -123,13 +123,13 @@ async function readNetworkName(paths: DataDirPaths): Promise<string> {
   return record?.keys.name ?? "unknown";
 }
 
-/** `renewed`: the ticket brought a newer secret of the network this node is in; `merged`: it brought addresses. */
+/** `merged`: the ticket is for the network this node is in. Only earlier releases report `renewed`. */
 export type JoinOutcome = "joined" | "merged" | "renewed";
 
 /**
  * Makes the directory a node of the ticket's network, or adds the ticket's addresses to one. An unused network, such as the
  * first `coterie up` creates, is left for it. Throws `BAD_TICKET`, `ALREADY_INITIALISED` for a node of another network that is
- * used, and `WRONG_NETWORK` for an older or contradicting secret.
+ * used, and `WRONG_NETWORK` for another secret or epoch.
  */
 export async function joinNode(options: {
   readonly dataDir: string;
@@ -146,9 +146,11 @@ export async function joinNode(options: {
     const nodeName = await ensureConfig(paths, options.name);
     const identity = await ensureIdentity(paths);
     const others = ticket.addresses.filter((address) => !address.endsWith(`/${identity.peer}`));
-    const kept = known === undefined ? [] : await readBootstrap(paths);
+    // a newcomer trusts these peers, and its earlier ticket may name one that was removed since
+    const isReplaced = record !== known;
+    const kept = isReplaced ? [] : await readBootstrap(paths);
     await writeBootstrap(paths, [...others, ...kept]);
-    if (record !== known) await writeNetwork(paths, record);
+    if (isReplaced) await writeNetwork(paths, record);
     const info = { ...nodeInfoOf(paths, identity, nodeName, record.keys), outcome };
     return left === undefined ? info : { ...info, left };
   });
@@ -167,27 +169,24 @@ export function applyTicket(
   if (known === undefined) {
     return { outcome: "joined", record: { keys: network, grant: undefined, invitation } };
   }
-  const ours = known.keys;
-  if (network.epoch > ours.epoch) {
-    const keys = { ...ours, secret: network.secret, epoch: network.epoch };
-    return { outcome: "renewed", record: { ...known, keys } };
-  }
-  if (network.epoch < ours.epoch) {
+  if (!hasSameKeys(known.keys, network)) {
     throw new CoterieError(
       "WRONG_NETWORK",
-      `the ticket has the secret of epoch ${network.epoch}; this node is at ${ours.epoch} already`,
-      { hint: "nothing to do; if this node cannot connect, ask a member for a new ticket" },
+      `the ticket names this network but has another secret or epoch (epoch ${network.epoch}; this node is at ${known.keys.epoch})`,
+      {
+        hint: "these never change, so ask an admin whether the ticket is genuine; if it is, an earlier one was forged: coterie down; coterie leave; coterie join",
+      },
     );
   }
-  if (equals(ours.secret, network.secret)) {
-    const isAdmitted = known.grant !== undefined;
-    return { outcome: "merged", record: isAdmitted ? known : { ...known, invitation } };
-  }
-  throw new CoterieError(
-    "WRONG_NETWORK",
-    "the ticket names this network but has another secret of the same epoch",
-    { hint: "one of the two is forged: ask the member who gave you the ticket" },
-  );
+  const stays =
+    known.invitation === undefined
+      ? known.grant !== undefined
+      : equals(known.invitation, invitation);
+  return { outcome: "merged", record: stays ? known : { ...known, invitation } };
+}
+
+export function hasSameKeys(a: NetworkKeys, b: NetworkKeys): boolean {
+  return equals(a.id, b.id) && a.epoch === b.epoch && equals(a.secret, b.secret);
 }
 
 /** Throws `NOT_INITIALISED`, or `BAD_IDENTITY` or `BAD_DATA_DIR` for what is broken. Takes no lock. */

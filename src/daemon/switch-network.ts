@@ -7,6 +7,7 @@ import { copyFile, rm } from "node:fs/promises";
 import { equals } from "uint8arrays/equals";
 import type { Config, ConfigFlags } from "../config/config.ts";
 import { CoterieError } from "../core/errors.ts";
+import type { NetworkKeys } from "../core/ports.ts";
 import { decodeTicket } from "../core/ticket.ts";
 import type { JoinRequest, PreviousNetwork } from "../features/admin/join-schema.ts";
 import { adminLimits } from "../features/admin/limits.ts";
@@ -18,7 +19,7 @@ import { isFinalRefusal } from "../membership/admission.ts";
 import { migrateNode } from "../migrations/index.ts";
 import type { NodeOptions, OpenNode } from "./node-options.ts";
 import { replaceNode } from "./replace-node.ts";
-import { ensureConfig, joinNode, nodeInfoOf, readConfig, withLock } from "./setup.ts";
+import { ensureConfig, hasSameKeys, joinNode, nodeInfoOf, readConfig, withLock } from "./setup.ts";
 
 /** `openNode`, which uses this module itself. */
 export type Opener = (options: NodeOptions) => Promise<OpenNode>;
@@ -70,7 +71,7 @@ export async function admitSuccessor(
   { ticket, name = config.node.name, timeoutMs = adminLimits.admissionMs }: JoinRequest,
   signal?: AbortSignal,
 ): Promise<void> {
-  await prepareFolder(paths, decodeTicket(ticket).network.id);
+  await prepareFolder(paths, decodeTicket(ticket).network);
   const settings = { ...settingsBeside(config), "node.name": name };
   const { client, stop } = await openNode({ dataDir: paths.joining, ticket, settings });
   let reason: string | undefined;
@@ -98,11 +99,11 @@ export async function admitSuccessor(
 }
 
 /** Keeps what an earlier attempt has left if that was for the same network, and is encrypted alike. */
-async function prepareFolder(paths: DataDirPaths, network: Uint8Array): Promise<void> {
+async function prepareFolder(paths: DataDirPaths, network: NetworkKeys): Promise<void> {
   const next = dataDirPaths(paths.joining);
   await unlockCopy(paths, next);
   const known = await readNetwork(next).catch(() => undefined);
-  const isSame = known !== undefined && equals(known.keys.id, network);
+  const isSame = known !== undefined && hasSameKeys(known.keys, network);
   if (isSame && hasPassphrase(next) === hasPassphrase(paths)) return;
   await rm(next.root, { recursive: true, force: true });
   prepareDataDir(next.root);

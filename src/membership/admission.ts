@@ -8,9 +8,9 @@
 import { equals } from "uint8arrays/equals";
 import { bytesKey } from "../core/codec.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
-import type { Identity } from "../core/identity.ts";
 import { authorBytes, isPeerId, publicKeyOf } from "../core/ids.ts";
-import type { Clock, Gate, GateExchange, Log, Metrics, Net, PeerId, Store } from "../core/ports.ts";
+import type { Gate, GateExchange, Metrics, Net, PeerId, Store } from "../core/ports.ts";
+import { TokenBuckets } from "../core/token-bucket.ts";
 import type { Replication } from "../state/local-writes.ts";
 import type { State } from "../state/state.ts";
 import { rosterNamespace, statementEntry } from "../state/statements.ts";
@@ -22,14 +22,15 @@ import {
   encodeJoinRequest,
   type JoinRequest,
   type RefusalReason,
-  signJoinRequest,
 } from "../trust/invitation.ts";
+import { trustLimits } from "../trust/limits.ts";
 import type { Roster } from "../trust/roster.ts";
 import type { Standing } from "../trust/standing.ts";
 import { type Grant, type Rank, ranks, type Statement } from "../trust/statement.ts";
 import { getRegister, registerEntry, registerKeys } from "../crdt/register.ts";
 import { readLearned, updateLearned } from "./learned-statements.ts";
 import { membershipLimits } from "./limits.ts";
+import { Newcomer, type NewcomerDeps } from "./newcomer.ts";
 
 const namespace = "sys";
 /** By then, statements that others signed have arrived in the replicated state, unless their issuer could not write them. */
@@ -39,16 +40,10 @@ const rosterMs = 30_000;
 /** A removed admin can sign any number of grants, and none of them counts. */
 const waitingMax = 64;
 
-export type AdmissionDeps = {
-  readonly clock: Clock;
-  readonly log: Log;
+export type AdmissionDeps = NewcomerDeps & {
   readonly metrics: Metrics;
-  readonly identity: Identity;
-  readonly roster: Roster;
-  /** Secret key of the invitation with which this node joins; undefined once it has a grant. */
-  readonly invitation: Uint8Array | undefined;
-  /** Called with each new grant of this node, to be kept for the next start. */
-  readonly saveGrant: (grant: Grant) => void;
+  /** Called with each new grant of this node, to be kept for the next start, and when it becomes void or valid again. */
+  readonly saveGrant: (grant: Grant, isVoid: boolean) => void;
 };
 
 type Running = {
@@ -63,7 +58,9 @@ export class Admission implements Gate {
   readonly #deps: AdmissionDeps;
   /** Undefined until `start`; connections can be made before. */
   #running: Running | undefined;
-  #savedGrant: Grant | undefined;
+  readonly #newcomer: Newcomer;
+  readonly #checks = new TokenBuckets(trustLimits.gateChecksPerHost);
+  #saved: { readonly grant: Grant; readonly isVoid: boolean } | undefined;
   /** Peers that were refused because their grants are void here, with these grants. An admin can readmit them. */
   readonly #waiting = new Map<PeerId, Grant>();
   /** Newcomers whose requests this node keeps, and their invitations. */
@@ -80,12 +77,18 @@ export class Admission implements Gate {
     this.#deps = deps;
     this.#startedMs = deps.clock.monotonicMs();
     this.roster = deps.roster;
-    this.#savedGrant = deps.roster.proofOf(deps.identity.publicKey);
+    this.#newcomer = new Newcomer(deps);
   }
 
-  /** False before the first grant of this node, and while others refuse it, whatever it knows itself. */
+  /** False before this node has its first grant and roster, and while others refuse it, whatever it knows itself. */
   get isAdmitted(): boolean {
-    return this.#refusal === undefined && this.roster.isMember(this.#deps.identity.peer);
+    const isMember = this.roster.isMember(this.#deps.identity.peer);
+    return isMember && this.#refusal === undefined && !this.needsRoster;
+  }
+
+  /** True while this node joins. */
+  get needsRoster(): boolean {
+    return this.#newcomer.needsRoster;
   }
 
   /** Peers whose grants are void and that tried to connect. Others that wait are in the roster. */
@@ -105,6 +108,8 @@ export class Admission implements Gate {
     this.#running = running;
     const { replication, store } = running;
     this.roster.addEncoded(readLearned(store));
+    this.#newcomer.load(store);
+    this.#saveGrant();
     this.#save([...this.roster.statements]);
     this.roster.onChange(() => this.#onRosterChange());
     this.#answerAll();
@@ -115,6 +120,12 @@ export class Admission implements Gate {
   onConnected(peer: PeerId): void {
     const { net } = this.#running ?? notStarted();
     if (!this.roster.isMember(peer)) net.hangUp(peer, "is no member any more");
+  }
+
+  /** See `Newcomer.onRosterFetched`. */
+  onRosterFetched(isWhole: boolean): void {
+    const { store } = this.#running ?? notStarted();
+    this.#newcomer.onRosterFetched(store, isWhole);
   }
 
   /** Publishes statements that this node signed. Resolves when they are on disk. */
@@ -128,13 +139,29 @@ export class Admission implements Gate {
     return hasRoster && this.isAdmitted && !this.roster.isMember(peer);
   }
 
-  open(peer: PeerId): GateExchange {
-    const { identity, invitation, clock } = this.#deps;
+  untilReady(peer: PeerId): Promise<void> {
+    return this.#newcomer.untilAccepted(peer);
+  }
+
+  open(peer: PeerId, host: string = peer): GateExchange {
+    const { identity, clock, metrics } = this.#deps;
     const { roster } = this;
-    const request = invitation && signJoinRequest(invitation, roster.network, identity);
+    if (!this.#newcomer.accepts(peer)) {
+      metrics.count("trust.refused_joining");
+      throw new CoterieError(
+        "REFUSED",
+        "this node is joining, and its ticket does not name the peer",
+      );
+    }
+    const charge = (checks: number): void => {
+      if (this.#checks.take(host, clock.monotonicMs(), checks)) return;
+      metrics.count("trust.refused_flood");
+      throw new CoterieError("OVERLOADED", "the peer's host has sent too many signatures to check");
+    };
+    const request = this.isAdmitted ? undefined : this.#newcomer.request;
     const issuer = roster.issuer(identity);
     const session = new GateSession(
-      { roster, self: identity.publicKey, request, issuer, nowMs: clock.wallMs() },
+      { roster, self: identity.publicKey, request, issuer, nowMs: clock.wallMs(), charge },
       publicKeyOf(peer),
     );
     return {
@@ -164,6 +191,8 @@ export class Admission implements Gate {
       this.#refusal = result;
       // nobody replicates it to a removed node, which should still know it after a restart
       if (standing?.kind === "removed") this.#saveIfAbsent(this.roster.add([standing.removal]));
+      // so that it stops trusting the admin who admitted it
+      if (standing?.kind === "waiting") this.#saveIfAbsent(this.roster.add(result.statements));
     }
     metrics.count(`trust.refused_${by}`);
     log.debug("a connection was refused", { peer, by, reason });
@@ -224,17 +253,28 @@ export class Admission implements Gate {
     }
   }
 
-  #onRosterChange(): void {
+  #saveGrant(): void {
     const { identity, saveGrant } = this.#deps;
     const grant = this.roster.proofOf(identity.publicKey);
-    if (grant !== undefined && grant !== this.#savedGrant) {
-      this.#savedGrant = grant;
-      saveGrant(grant);
-    }
+    const isVoid = this.roster.standingOf(identity.peer)?.kind === "waiting";
+    if (grant === undefined || (grant === this.#saved?.grant && isVoid === this.#saved.isVoid))
+      return;
+    this.#saved = { grant, isVoid };
+    saveGrant(grant, isVoid);
+  }
+
+  /** True for members and removed keys. A key whose grant is void may ask again. */
+  #isDecided(peer: PeerId): boolean {
+    const kind = this.roster.standingOf(peer)?.kind;
+    return kind === "member" || kind === "removed";
+  }
+
+  #onRosterChange(): void {
+    this.#saveGrant();
     for (const peer of this.#waiting.keys()) {
       if (this.roster.isMember(peer)) this.#waiting.delete(peer);
     }
-    for (const peer of this.#kept.keys()) if (this.roster.standingOf(peer)) this.#dropRequest(peer);
+    for (const peer of this.#kept.keys()) if (this.#isDecided(peer)) this.#dropRequest(peer);
     const { net } = this.#running ?? notStarted();
     for (const peer of net.connected()) this.onConnected(peer);
     if (this.#rank !== this.#ownRank()) {
@@ -308,7 +348,7 @@ export class Admission implements Gate {
         this.#kept.set(newcomer, { invitation: value.slice(0, authorBytes) });
       }
       const issuer = this.roster.issuer(identity);
-      if (issuer === undefined || this.roster.standingOf(newcomer)) continue;
+      if (issuer === undefined || this.#isDecided(newcomer)) continue;
       const subject = publicKeyOf(newcomer);
       try {
         const request = decodeJoinRequest(value, this.roster.network, subject);
@@ -338,7 +378,7 @@ const explanations: Readonly<Record<RefusalReason, readonly [message: string, hi
   removed: ["this node was removed from the network", `ask an admin to readmit it, or ${rejoin}`],
   waiting: [
     "this node was admitted by an admin who has been removed",
-    `ask an admin to readmit it, or ${rejoin}`,
+    "ask an admin to readmit it, or get a new ticket and run: coterie join",
   ],
   asked: [
     "no admin is online to admit this node",
@@ -369,6 +409,10 @@ function refusalError(result: GateResult): CoterieError {
 
 function explain(reason: RefusalReason, standing: Standing | undefined): CoterieError {
   const [message, hint] = explanations[reason];
+  if (standing?.kind === "waiting" && isFinalRefusal(message)) {
+    const [cause, remedy] = explanations.waiting;
+    return new CoterieError("REFUSED", `${message}, and ${cause}`, { hint: remedy });
+  }
   const when = standing?.kind === "removed" ? ` on ${dateOf(standing.removal.signedAtMs)}` : "";
   return new CoterieError("REFUSED", message + when, { hint });
 }

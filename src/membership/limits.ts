@@ -46,6 +46,8 @@ export const membershipLimits = {
   memberUpdatesPerSecond: 200,
   indirectPingsMax: 256,
   probeIdleMs: 30_000,
+  /** How long a newcomer holds a connection of a peer outside its ticket; less than the handshake timeout. */
+  firstRosterWaitMs: 4_000,
   hiddenMembersMax: 1_024,
   metadataUnknownBytesMax: 4 * KiB,
 } as const;

@@ -64,6 +64,8 @@ export type SyncEffect =
       readonly ranges: number;
       readonly same: boolean;
     }
+  /** This node has all of the peer's roster that a session covers. Other shards may take much longer. */
+  | { readonly kind: "rosterFetched"; readonly peer: PeerId }
   | { readonly kind: "sessionEnded"; readonly report: SessionReport }
   /** The peer broke the protocol. */
   | {

@@ -139,6 +139,7 @@ export class Initiator implements SessionHandler {
   #compareDigests(now: Now): void {
     this.#hasCompared = true;
     this.#queue = this.#differingShards();
+    if (!this.#queue.includes("roster")) this.#onRosterFetched();
     if (this.#queue.length > 0) return;
     const { corruptionChecker } = this.#context;
     this.#hashCheckShard = corruptionChecker.next([...this.#theirDigests.keys()], now.monotonicMs);
@@ -256,9 +257,14 @@ export class Initiator implements SessionHandler {
 
   #settle(isEqual: boolean, isFetched = false): void {
     if (!isEqual && !isFetched) this.#isAllFetched = false;
+    else if (this.#current?.shard === "roster") this.#onRosterFetched();
     if (!isEqual) this.#isAllEqual = false;
     this.#context.leases.release(this.#session.id);
     this.#current = undefined;
+  }
+
+  #onRosterFetched(): void {
+    this.#context.emit({ kind: "rosterFetched", peer: this.#session.peer });
   }
 
   #close(now: Now): void {

@@ -38,6 +38,7 @@ export type SyncRunnerDeps = {
   readonly recency: SessionContext["recency"];
   /** Called if a neighbour heard from a member `ageMs` ago. */
   readonly onMemberHeard: (member: PeerId, ageMs: number) => void;
+  readonly onRosterFetched?: (peer: PeerId) => void;
   readonly penalize: (peer: PeerId, reason: PenaltyReason) => void;
   /** The stream is undefined if it never opened or was lost. It must not feed this runner in the same turn. */
   readonly onSessionEnded?: (report: SessionReport, stream: FrameChannel | undefined) => void;
@@ -156,6 +157,9 @@ export class SyncRunner {
         this.#deps.metrics.count("sync.hash_checks", effect.ranges);
         if (!effect.same) this.#onHashMismatch(effect.peer);
         return;
+      case "rosterFetched":
+        this.#deps.onRosterFetched?.(effect.peer);
+        return;
       case "sessionEnded":
         this.#onSessionEnded(effect.report);
         return;
@@ -181,6 +185,7 @@ export class SyncRunner {
     const { clock, log, metrics } = this.#deps;
     const { session: _session, ...report } = ended;
     this.#agreement.record(ended, clock.monotonicMs());
+    if (report.equal) this.#deps.onRosterFetched?.(report.peer); // also if the peer opened it
     log.debug("sync session ended", report);
     metrics.count("sync.entries_received", report.received);
     metrics.observe("sync.session", report.durationMs);

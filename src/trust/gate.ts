@@ -27,6 +27,7 @@ import {
   type Issuer,
   ranks,
   type Statement,
+  statementHash,
   withIssuers,
 } from "./statement.ts";
 
@@ -34,11 +35,13 @@ export type GateDeps = {
   readonly roster: Roster;
   /** Raw public key of this node. */
   readonly self: Uint8Array;
-  /** For a node that was invited and has no grant yet. */
+  /** For a node that was invited and has no grant yet, or one that may be void. */
   readonly request: JoinRequest | undefined;
   /** To answer newcomers; undefined unless this node is an admin or owner. */
   readonly issuer: Issuer | undefined;
   readonly nowMs: number;
+  /** Called before that many statements and requests are verified. Throws to end the exchange. */
+  readonly charge?: (checks: number) => void;
 };
 
 export type GateResult =
@@ -56,6 +59,8 @@ export type GateResult =
       readonly asked: JoinRequest | undefined;
       /** What the statements say about the refused side. */
       readonly standing: Standing | undefined;
+      /** What both sides have sent. */
+      readonly statements: readonly Statement[];
     };
 
 export type GateStep = { readonly send: Uint8Array } | { readonly result: GateResult };
@@ -105,7 +110,7 @@ export class GateSession {
     const proof = roster.proofOf(self);
     return this.#send({
       verdict: "none",
-      request: request === undefined || proof !== undefined ? noBytes : encodeJoinRequest(request),
+      request: request === undefined ? noBytes : encodeJoinRequest(request),
       statements: proof === undefined ? [] : [proof],
     });
   }
@@ -127,18 +132,24 @@ export class GateSession {
 
   /** Reads statements only from those who proved in the first round that they were members once. */
   #read({ request, statements }: Frame, isFirst: boolean): boolean {
-    const { network } = this.#deps.roster;
-    if (isFirst) {
-      if (statements.length > 1) badFormat("one grant proves membership");
-      if (request.length > 0) this.#asked = decodeJoinRequest(request, network, this.#peer);
-      for (const encoded of statements) {
-        const grant = decodeGrant(encoded, network);
-        if (bytesKey(grant.subject) !== bytesKey(this.#peer)) badFormat("the grant of another");
+    const { roster, charge } = this.#deps;
+    const { network } = roster;
+    if (isFirst && statements.length > 1) badFormat("one grant proves membership");
+    if (!isFirst && statements.length > 0 && !this.#hasGrant) badFormat("statements of a stranger");
+    const hasRequest = isFirst && request.length > 0;
+    const known = statements.map((encoded) => roster.get(statementHash(encoded)));
+    charge?.(known.filter((one) => one === undefined).length + Number(hasRequest));
+    if (hasRequest) this.#asked = decodeJoinRequest(request, network, this.#peer);
+    const before = this.#exchanged.size;
+    for (const [index, encoded] of statements.entries()) {
+      const statement = known[index] ?? (isFirst ? decodeGrant : decodeStatement)(encoded, network);
+      if (isFirst) {
+        if (statement.kind !== "grant") badFormat("not a grant");
+        if (bytesKey(statement.subject) !== bytesKey(this.#peer)) badFormat("the grant of another");
         this.#hasGrant = true;
       }
-    } else if (statements.length > 0 && !this.#hasGrant) badFormat("statements of a stranger");
-    const before = this.#exchanged.size;
-    for (const encoded of statements) this.#remember(decodeStatement(encoded, network));
+      this.#remember(statement);
+    }
     return this.#exchanged.size > before;
   }
 
@@ -195,13 +206,15 @@ export class GateSession {
     const isMine = this.#verdict !== "accepted";
     const verdict = isMine ? this.#verdict : theirVerdict;
     const reason = verdict === "none" || verdict === "accepted" ? "stranger" : verdict;
-    const { byKey } = roster.with([...this.#exchanged.values()]);
+    const statements = [...this.#exchanged.values()];
+    const { byKey } = roster.with(statements);
     return {
       admitted: false,
       by: isMine ? "self" : "peer",
       reason,
       asked: reason === "asked" ? this.#asked : undefined,
       standing: byKey.get(bytesKey(isMine ? this.#peer : self)),
+      statements,
     };
   }
 }
@@ -235,6 +248,9 @@ function decodeFrame(bytes: Uint8Array): Frame {
         : (reasons[code - verdicts.refused] ?? badFormat("unknown verdict"));
   const request = reader.prefixed(trustLimits.grantBytesMax);
   const statements: Uint8Array[] = [];
-  while (reader.remaining > 0) statements.push(reader.prefixed(trustLimits.gateStatementsBytesMax));
+  while (reader.remaining > 0) {
+    if (statements.length === trustLimits.gateStatementsMax) badFormat("too many statements");
+    statements.push(reader.prefixed(trustLimits.gateStatementsBytesMax));
+  }
   return { verdict, request, statements };
 }

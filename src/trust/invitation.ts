@@ -47,30 +47,37 @@ export function encodeJoinRequest({ invitation, signature }: JoinRequest): Uint8
   return new BinaryWriter().bytes(invitation).bytes(signature).finish();
 }
 
+/** Does not verify the signature. Throws `BAD_FORMAT`. */
+export function readJoinRequest(bytes: Uint8Array): JoinRequest {
+  const reader = new BinaryReader(bytes);
+  const invitation = reader.bytes(authorBytes).slice();
+  const signature = reader.bytes(signatureBytes).slice();
+  reader.end();
+  return { invitation, signature };
+}
+
 /** Throws `BAD_FORMAT`, also for a wrong signature. `subject` is the newcomer's key. */
 export function decodeJoinRequest(
   bytes: Uint8Array,
   network: Uint8Array,
   subject: Uint8Array,
 ): JoinRequest {
-  const reader = new BinaryReader(bytes);
-  const invitation = reader.bytes(authorBytes).slice();
-  const signature = reader.bytes(signatureBytes).slice();
-  reader.end();
+  const { invitation, signature } = readJoinRequest(bytes);
   if (!verifySignature(invitation, requestMessage(network, subject), signature)) {
     badFormat("a request to join with a wrong signature");
   }
   return { invitation, signature };
 }
 
-/** Returns the number of keys that joined with an invitation. */
-export function usesOf(roster: Roster, invitation: Uint8Array): number {
+/** Returns the number of keys that joined with an invitation, other than `except`. */
+export function usesOf(roster: Roster, invitation: Uint8Array, except?: Uint8Array): number {
   const name = bytesKey(invitation);
   const subjects = new Set<string>();
   for (const statement of roster.statements) {
     if (statement.kind !== "grant" || statement.invitation === undefined) continue;
     if (bytesKey(statement.invitation) === name) subjects.add(bytesKey(statement.subject));
   }
+  if (except !== undefined) subjects.delete(bytesKey(except));
   return subjects.size;
 }
 
@@ -89,7 +96,7 @@ export function answerJoinRequest(
   const terms = invitations.get(bytesKey(invitation));
   if (terms === undefined) return isRevoked(roster, invitation) ? "revoked" : "unknown";
   if (at.nowMs > terms.expiresAtMs) return "expired";
-  if (usesOf(roster, invitation) >= terms.uses) return "usedUp";
+  if (usesOf(roster, invitation, at.subject) >= terms.uses) return "usedUp";
   if (issuer === undefined || !canGrant(issuer, terms.rank)) return "asked";
   const { rank, tags } = terms;
   return signGrant(issuer, { subject: at.subject, rank, tags, invitation, signedAtMs: at.nowMs });

@@ -7,4 +7,8 @@ export const trustLimits = {
   grantsCached: 4_096,
   /** Statements in one frame of the gate; each costs a signature check. */
   gateStatementsBytesMax: 64 * KiB,
+  /** More than fit in those bytes, unless they are garbage. */
+  gateStatementsMax: 512,
+  /** Unknown statements and join requests that the gate verifies for one host. The burst covers the longest exchange. */
+  gateChecksPerHost: { burst: 2_500, perSecond: 200 },
 } as const;

@@ -74,6 +74,10 @@ export class Roster {
     return this.#statements.has(bytesKey(hash));
   }
 
+  get(hash: Uint8Array): Statement | undefined {
+    return this.#statements.get(bytesKey(hash));
+  }
+
   /** The standings if these statements were added. */
   with(statements: readonly Statement[]): Standings {
     const isKnown = statements.every(({ hash }) => this.has(hash));

@@ -202,16 +202,18 @@ describe("join", () => {
     expect(bootstrap[0]).toBe(addressOf(73));
   });
 
-  test("takes the secret of a newer epoch", async () => {
+  test("forgets the peers of a ticket that another replaces", async () => {
     const dataDir = newDir();
     await joinNode({ dataDir, ticket: ticketOf() });
-    const secret = new Uint8Array(32).fill(7);
-    const info = await joinNode({ dataDir, ticket: ticketOf({ secret, epoch: 3 }) });
-    expect(info.outcome).toBe("renewed");
-    expect((await loadNode(dataDir)).network).toMatchObject({ secret, epoch: 3 });
+    const invitation = new Uint8Array(32).fill(77);
+    const ticket = encodeTicket({ ...decodeTicket(ticketOf({}, [addressOf(2)])), invitation });
+    await joinNode({ dataDir, ticket });
+    expect(await loadNode(dataDir)).toMatchObject({ invitation, bootstrap: [addressOf(2)] });
   });
 
   test.each([
+    ["a newer epoch", { epoch: 3 }, /epoch 3; this node is at 2/],
+    ["a newer epoch and secret", { epoch: 3, secret: new Uint8Array(32) }, /another secret/],
     ["an older epoch", { epoch: 1 }, /epoch 1; this node is at 2/],
     ["another secret of the same epoch", { secret: new Uint8Array(32) }, /another secret/],
   ])("is refused with a ticket of %s, and changes nothing", async (_what, change, reason) => {

@@ -11,23 +11,23 @@ import {
   signJoinRequest,
 } from "../../src/trust/invitation.ts";
 import { Roster } from "../../src/trust/roster.ts";
-import { ranks, signInvitation, signRemoval } from "../../src/trust/statement.ts";
+import { ranks, signGrant, signInvitation, signRemoval } from "../../src/trust/statement.ts";
 import { getRegister, registerEntry, registerKeyRef } from "../../src/crdt/register.ts";
 import { until } from "../support/api-server.ts";
 import { failingStore } from "../support/failing-store.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../support/feature-context.ts";
 import { memoryStore } from "../support/memory-store.ts";
-import { keyOf, root } from "../trust/fixture.ts";
+import { holder, keyOf, root } from "../trust/fixture.ts";
 
 /** An invitation by the root key that expires after a time, and the requests of those who have it. */
-function ticket(network: Uint8Array, expiresInMs: number) {
+function ticket(network: Uint8Array, expiresInMs: number, uses = 100) {
   const secret = sha256(encodeUtf8(`ticket ${expiresInMs}`));
   const signedAtMs = systemClock.wallMs();
   const invitation = signInvitation(root, {
     subject: identityFromSeed(secret).publicKey,
     rank: ranks.member,
     tags: {},
-    uses: 100,
+    uses,
     signedAtMs,
     expiresAtMs: signedAtMs + expiresInMs,
   });
@@ -154,5 +154,28 @@ test.each([
   await node.write("sys", [registerEntry(key, value)]);
   admission.roster.add([invitation]);
   if (rank === ranks.member) admission.roster.add([grantTo(identity.peer, ranks.admin)]);
+  expect(admission.roster.isMember(newcomer.peer)).toBe(true);
+});
+
+test("an admin answers a kept request of a newcomer whose grant is void", async () => {
+  const { admission, network, node, stop } = await createFeatureContext();
+  onTestFinished(stop);
+  const newcomer = keyOf("newcomer");
+  const { invitation, request } = ticket(network.id, 60_000, 1);
+  const { subject, signedAtMs } = invitation;
+  const bob = holder("bob", ranks.admin, root);
+  admission.roster.add([
+    invitation,
+    signGrant(bob, {
+      subject: newcomer.publicKey,
+      rank: ranks.member,
+      invitation: subject,
+      signedAtMs,
+    }),
+    signRemoval(root, { subject: bob.proof.subject, signedAtMs, keeps: [] }),
+  ]);
+  const value = { kind: "bytes", bytes: encodeJoinRequest(request(newcomer)) } as const;
+  const key = `members/${keyOf("keeper").peer}/requests/${newcomer.peer}`;
+  await node.write("sys", [registerEntry(key, value)]);
   expect(admission.roster.isMember(newcomer.peer)).toBe(true);
 });

@@ -93,6 +93,7 @@ export class Syncs {
         throw new Error(`an honest node was penalized: ${effect.reason}`);
       case "memberHeard":
       case "clockOffset":
+      case "rosterFetched":
       case "hashCheck":
       case "sessionEnded":
     }

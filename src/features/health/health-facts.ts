@@ -32,7 +32,13 @@ export function refusalOf({
     const tried = new Set(ofTicket.map((address) => address.replace(/\/p2p\/.*/, "")));
     return {
       message: `no member has answered yet at ${[...tried].join(", ")}`,
-      hint: "check whether this machine can reach one of these; if all are behind a router, forward a port, set network.announce there, and use a new ticket: coterie join",
+      hint: "a member that the ticket names must be online: check whether this machine can reach one of these; if all are behind a router, forward a port, set network.announce there, and use a new ticket: coterie join",
+    };
+  }
+  if (admission.roster.isMember(net.self)) {
+    return {
+      message: "this node has not received the list of members yet",
+      hint: "leave it running while a member that the ticket names is online, or use a new ticket: coterie join",
     };
   }
   return {

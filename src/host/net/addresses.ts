@@ -106,6 +106,11 @@ export function hostOf(ip: string): string {
   return `${groups.map((group) => Number.parseInt(group, 16).toString(16)).join(":")}::/64`;
 }
 
+/** The host whose limits a connection counts against: the relay, if it is relayed. */
+export function hostOfConnection({ remoteAddr }: { readonly remoteAddr: Multiaddr }): string {
+  return relayIn(remoteAddr) ?? hostOf(ipOf(bareAddress(remoteAddr) ?? ""));
+}
+
 export function isUnspecified(ip: string): boolean {
   return unspecifiedIps.has(ip);
 }

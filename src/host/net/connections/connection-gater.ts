@@ -10,15 +10,7 @@ import type {
 } from "@libp2p/interface";
 import { limits } from "../../../core/limits.ts";
 import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
-import {
-  bareAddress,
-  dialableAddress,
-  hostOf,
-  ipOf,
-  isNamed,
-  peerOf,
-  relayIn,
-} from "../addresses.ts";
+import { dialableAddress, hostOfConnection, isNamed, peerOf } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
 import type { DialLimiter } from "./dialer.ts";
 import { FairPool } from "../channels/fair-pool.ts";
@@ -107,9 +99,4 @@ export class DenyList {
     this.#until.delete(peer);
     return false;
   }
-}
-
-/** The relay of a relayed connection. */
-function hostOfConnection({ remoteAddr }: MultiaddrConnection): string {
-  return relayIn(remoteAddr) ?? hostOf(ipOf(bareAddress(remoteAddr) ?? ""));
 }

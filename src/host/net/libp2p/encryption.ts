@@ -8,6 +8,8 @@
 import { createSecretKey, type KeyObject } from "node:crypto";
 import {
   type ConnectionEncrypter,
+  type MessageStream,
+  type MultiaddrConnection,
   type SecureConnectionOptions,
   serviceCapabilities,
 } from "@libp2p/interface";
@@ -16,6 +18,7 @@ import { defaultCrypto, nodeCrypto } from "@libp2p/noise/crypto";
 import { concatBytes, BinaryWriter } from "../../../core/codec.ts";
 import { domainTag, sha256 } from "../../../core/identity.ts";
 import type { Gate, Metrics, NetworkKeys } from "../../../core/ports.ts";
+import { hostOfConnection } from "../addresses.ts";
 import { passGate } from "./gate.ts";
 import { withJoinedWrites } from "./patches/joined-writes.ts";
 import { withQuietDecoder } from "./patches/noise-frames.ts";
@@ -92,7 +95,9 @@ export function networkEncrypter({ network, metrics, gate }: EncrypterDeps) {
       secureInbound: (stream, options) =>
         inner
           .secureInbound(withJoinedWrites(stream), options)
-          .then((secured) => passGate(gate, withQuietDecoder(secured), options?.signal))
+          .then((secured) =>
+            passGate(gate, withQuietDecoder(secured), hostOf(stream), options?.signal),
+          )
           .catch((error: unknown) => {
             metrics.count("net.handshakes_failed_inbound");
             throw error;
@@ -100,7 +105,9 @@ export function networkEncrypter({ network, metrics, gate }: EncrypterDeps) {
       secureOutbound: (stream, options?: SecureConnectionOptions) =>
         inner
           .secureOutbound(withJoinedWrites(stream), options)
-          .then((secured) => passGate(gate, withQuietDecoder(secured), options?.signal))
+          .then((secured) =>
+            passGate(gate, withQuietDecoder(secured), hostOf(stream), options?.signal),
+          )
           .catch((error: unknown) => {
             metrics.count("net.handshakes_failed_outbound");
             throw isCryptoFailure(error)
@@ -113,6 +120,11 @@ export function networkEncrypter({ network, metrics, gate }: EncrypterDeps) {
       [serviceCapabilities]: ["@libp2p/connection-encryption"],
     });
   };
+}
+
+/** libp2p passes the transport's connection, though its types promise only a stream. */
+function hostOf(stream: MessageStream | MultiaddrConnection): string {
+  return "remoteAddr" in stream ? hostOfConnection(stream) : "";
 }
 
 /** True if the initiator could not decrypt the responder's first message. */

@@ -12,14 +12,17 @@ export const gateRefusedPrefix = "refused at the gate: ";
 export async function passGate(
   gate: Gate | undefined,
   secured: SecuredConnection,
+  host: string,
   signal?: AbortSignal,
 ): Promise<SecuredConnection> {
   if (gate === undefined) return secured;
   const options = signal === undefined ? {} : { signal };
   const frames = lpStream(secured.connection, { maxDataLength: netLimits.gateFrameBytesMax });
-  const exchange = gate.open(secured.remotePeer.toString());
-  let next: Uint8Array | undefined = exchange.start();
+  const peer = secured.remotePeer.toString();
   try {
+    await gate.untilReady?.(peer);
+    const exchange = gate.open(peer, host);
+    let next: Uint8Array | undefined = exchange.start();
     while (next !== undefined) {
       await frames.write(next, options);
       next = exchange.receive((await frames.read(options)).subarray());
