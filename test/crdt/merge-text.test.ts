@@ -1,7 +1,9 @@
+import { diffArrays } from "diff";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { hunksBetween, mergeTexts } from "../../src/crdt/merge-text.ts";
 import type { Splice } from "../../src/crdt/splices.ts";
+import { align } from "../../src/crdt/token-diff.ts";
 
 function done(text: string, splices: readonly Splice[]): string {
   return splices.reduce((before, { at, remove, insert }) => {
@@ -105,4 +107,36 @@ test("two texts that have nothing in common are one hunk", () => {
   const of = (salt: number): string =>
     Array.from({ length: 20_000 }, (_, line) => `${(line * salt) % 7_919} ${salt}\n`).join("");
   expect(merged(of(31), of(57), of(31))).toBe(of(57));
+});
+
+test("tokens are aligned as by the package that earlier releases merge with", () => {
+  const tokens = fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 30, size: "max" });
+  const property = fc.property(tokens, tokens, (before, after) => {
+    let next = 0;
+    const expected = diffArrays(before, after).flatMap(({ value, added, removed }) => {
+      const indexes = value.map(() => (removed ? -1 : next++));
+      return added ? [] : indexes;
+    });
+    expect([...align(before, after, { steps: Infinity })!]).toEqual(expected);
+  });
+  fc.assert(property, { seed: 1, numRuns: 1_000 });
+});
+
+test("all paragraphs share one budget, and the hunks are right wherever it ends", () => {
+  const [base, other] = ["a b c\n\n".repeat(10), "x b y\n\n".repeat(10)];
+  const counts = Array.from({ length: 200 }, (_, at) => {
+    const splices = hunksBetween(base, other, { steps: 10 * at }).map(({ from, to, insert }) => ({
+      at: from,
+      remove: to - from,
+      insert,
+    }));
+    expect(done(base, splices.toReversed())).toBe(other);
+    return splices.length;
+  });
+  expect(counts).toEqual(expect.arrayContaining([1, 10, 15, 20]));
+});
+
+test("a document of one long word can be replaced", () => {
+  const base = "я".repeat(4 * 2 ** 20);
+  expect(merged(base, "x", base)).toBe("x");
 });

@@ -14,6 +14,11 @@ export const folderLimits = {
   smallFileChunks: 8,
   /** The most that the disk thread reads for one request, so that other requests get their turn. */
   sliceChunks: 32,
+  /** Work for merging one file, in two turns of the event loop. */
+  mergeStepsMax: 1_600_000,
+  /** Patterns in an ignore file, and the total length of those with wildcards, which sets the cost of matching a path. */
+  patternsMax: 50_000,
+  wildcardCharsMax: 65_536,
 
   /** A file is read once it has not changed for this long, or has kept changing for `restMsMax`. */
   restMs: 200,

@@ -31,8 +31,11 @@ describe("merging", () => {
     ["1\n2\n", "x\n2\n", "1\ny\n", undefined],
     ["1\n", "1\nann\n", "1\nbob\n", undefined],
     ["", "ann", "bob", undefined],
-  ])("%j, %j and %j give %j", (base, one, other, merged) => {
-    expect([mergeLines(base, one, other), mergeLines(base, other, one)]).toEqual([merged, merged]);
+  ])("%j, %j and %j give %j", async (base, one, other, merged) => {
+    expect([await mergeLines(base, one, other), await mergeLines(base, other, one)]).toEqual([
+      merged,
+      merged,
+    ]);
   });
 
   test("a deletion beats an equal merge without an id, but not an equal edit", () => {
@@ -43,7 +46,7 @@ describe("merging", () => {
     expect(contendersOf([edit, deletion])).toEqual([edit]);
   });
 
-  test("keeps both sides' changes above and below a line that neither changed", () => {
+  test("keeps both sides' changes above and below a line that neither changed", async () => {
     const linesOf = (letters: string) =>
       fc
         .array(fc.stringMatching(new RegExp(`^[${letters}]{1,3}( [${letters}]{1,3})?\n$`)), {
@@ -51,12 +54,42 @@ describe("merging", () => {
         })
         .map((lines) => lines.join(""));
     const [above, below] = [linesOf("abc"), linesOf("xyz")];
-    const property = fc.property(above, above, below, below, (top, newTop, end, newEnd) => {
-      const text = (first: string, last: string) => `${first}---\n${last}`;
-      const merged = mergeLines(text(top, end), text(newTop, end), text(top, newEnd));
-      expect(merged).toBe(text(newTop, newEnd));
-    });
-    fc.assert(property, seeded);
+    const property = fc.asyncProperty(
+      above,
+      above,
+      below,
+      below,
+      async (top, newTop, end, newEnd) => {
+        const text = (first: string, last: string) => `${first}---\n${last}`;
+        const merged = await mergeLines(text(top, end), text(newTop, end), text(top, newEnd));
+        expect(merged).toBe(text(newTop, newEnd));
+      },
+    );
+    await fc.assert(property, seeded);
+  });
+
+  test("merges 100 rewritten paragraphs, though the budget does not reach to their words", async () => {
+    const [base, rewritten] = ["old ", "fresh "].map((word) =>
+      `${word.repeat(400)}\n\n`.repeat(100),
+    );
+    expect(await mergeLines(base!, rewritten!, `${base}more\n`)).toBe(`${rewritten}more\n`);
+  });
+
+  test("merges 500 changed lines on each side of a long text", async () => {
+    const edited = (...changed: number[]): string =>
+      Array.from(
+        { length: 10_000 },
+        (_, at) => `${changed.includes(at % 20) ? "new" : "old"} ${at}\n`,
+      ).join("");
+    expect(await mergeLines(edited(), edited(0), edited(10))).toBe(edited(0, 10));
+  });
+
+  test("past the budget, a change between two others is a conflict", async () => {
+    const merges = async (lines: number): Promise<boolean> => {
+      const text = (letters: string): string => letters.split("").join("\n".repeat(lines));
+      return (await mergeLines(text("abc"), text("AbC"), text("aBc"))) !== undefined;
+    };
+    expect([await merges(1_000), await merges(200_000)]).toEqual([true, false]);
   });
 });
 

@@ -1,4 +1,5 @@
 import type * as Y from "yjs";
+import { crdtLimits } from "../../../crdt/limits.ts";
 import { hunksBetween, mergeTexts, spliceBetween } from "../../../crdt/merge-text.ts";
 
 /** The part of `HTMLTextAreaElement` that is used. */
@@ -69,7 +70,9 @@ export class SharedTextArea {
 /** Where a position in `before` is in `after`. */
 export function movedPosition(position: number, before: string, after: string): number {
   let shift = 0;
-  for (const { from, to, insert } of hunksBetween(before, after)) {
+  for (const { from, to, insert } of hunksBetween(before, after, {
+    steps: crdtLimits.cursorStepsMax,
+  })) {
     if (from >= position) break;
     if (to > position) return from + shift + Math.min(position - from, insert.length);
     shift += insert.length - (to - from);
