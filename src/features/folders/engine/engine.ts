@@ -291,7 +291,7 @@ export class Engine {
 
   /** Returns false while the ignore file may be about to change, since nothing must be sent by outdated rules. */
   async #settleRules(): Promise<boolean> {
-    const { backlog, examiner, index, mayWrite, rules, scanner } = this.#parts;
+    const { backlog, deletions, examiner, index, mayWrite, rules, scanner } = this.#parts;
     const [task] = await examiner.examine([ignoreFile]);
     if (rules.reload()) {
       this.#feed.rewind();
@@ -305,6 +305,11 @@ export class Engine {
       return false;
     }
     if (task.step === "withhold") return true;
+    if (rules.current.problem !== undefined) {
+      // the refused file is gone, but until its deletion has rested, an editor may be saving it
+      await deletions.review();
+      return false;
+    }
     if (content.kind !== "deleted") {
       return !mayWrite || (base?.stat !== undefined && hasSameBytes(base.content, content));
     }

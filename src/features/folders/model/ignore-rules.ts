@@ -1,4 +1,6 @@
-import ignore, { type Ignore } from "ignore";
+import { folderLimits } from "../limits.ts";
+import { GlobMatcher, isPlain } from "./glob-matcher.ts";
+import { parseRule, type Rule } from "./glob.ts";
 import { ignoreFile, isReserved } from "./paths.ts";
 
 /** What systems and editors leave behind. A folder's own rules can include them again with `!`. */
@@ -9,23 +11,46 @@ const defaults = [
   [".*.sw[a-px]", "*~", ".#*", "\\#*#", "~$*", ".~lock.*#", "*___jb_tmp___", "*___jb_old___"],
 ].flat();
 
-/** The library remembers every path that it was asked about. */
-const questionsMax = 10_000;
+/** Lines other than comments. */
+const patternLines = /(?<![^\r\n])[^#\r\n][^\r\n]*/g;
+/** Normalizing takes quadratic time in the length of such a run. */
+const longRunOfMarks = /(?<!\p{M})\p{M}{31}/u;
+
+/** Returns the rules, or why they are refused. */
+function parseRules(text: string): Rule[] | string {
+  const { patternsMax, wildcardCharsMax } = folderLimits;
+  if (/[\0\ufffd]/.test(text)) return "is not text in UTF-8; save it in that encoding";
+  if (longRunOfMarks.test(text)) return "has over 30 combining marks in a row; replace them with *";
+  const rules: Rule[] = [];
+  let wildcardChars = 0;
+  for (const [line] of text.normalize().matchAll(patternLines)) {
+    const rule = parseRule(line);
+    if (rules.push(rule) > patternsMax) {
+      return `has over ${patternsMax} patterns; name directories instead of their files`;
+    }
+    if (!isPlain(rule)) wildcardChars += rule.glob.length;
+    if (wildcardChars > wildcardCharsMax) {
+      return `has over ${wildcardCharsMax} characters in patterns with wildcards; shorten or remove some`;
+    }
+  }
+  return rules;
+}
 
 /** Patterns in gitignore syntax. */
 export class Patterns {
-  readonly #text: string;
-  #matcher: Ignore | undefined;
-  #questions = 0;
+  /** Why the text is refused, if it is. None of its patterns apply then. */
+  readonly problem: string | undefined;
+  readonly #matcher: GlobMatcher;
 
-  constructor(text: string) {
-    this.#text = text.normalize().replaceAll(/\r\n?/g, "\n");
+  constructor(text: string, builtIn: readonly string[] = []) {
+    const rules = parseRules(text);
+    const isRefused = typeof rules === "string";
+    this.problem = isRefused ? rules : undefined;
+    this.#matcher = new GlobMatcher(builtIn.map(parseRule).concat(isRefused ? [] : rules));
   }
 
   matches(path: string, isDirectory = false): boolean {
-    if (this.#questions++ % questionsMax === 0) this.#matcher = undefined;
-    this.#matcher ??= ignore({ ignorecase: false, allowRelativePaths: true }).add(this.#text);
-    return this.#matcher.ignores(isDirectory ? `${path}/` : path);
+    return this.#matcher.matches(path, isDirectory);
   }
 }
 
@@ -39,8 +64,13 @@ export class IgnoreRules {
   /** Unless `only` is empty, everything outside its paths is ignored. */
   constructor(text: string, only: readonly string[] = []) {
     this.text = text;
-    this.#patterns = new Patterns([...defaults, text].join("\n"));
+    this.#patterns = new Patterns(text, defaults);
     this.#only = only;
+  }
+
+  /** Why the ignore file is refused, if it is. Nothing may be sent by these rules then. */
+  get problem(): string | undefined {
+    return this.#patterns.problem;
   }
 
   ignores(path: string, isDirectory: boolean): boolean {
