@@ -39,7 +39,7 @@ function validationProblem(errors: ValidationErrors, where: string): string {
     if (error.keyword === "const") {
       return `${place} must be one of ${allowedValues(errors, error.instancePath)}`;
     }
-    const [, duration] = /(\w+)Ms$/.exec(error.instancePath) ?? [];
+    const [, duration] = /\b(\w+)Ms$/.exec(error.instancePath) ?? [];
     if (duration !== undefined && (error.keyword === "maximum" || error.keyword === "minimum")) {
       // in the terms of the flag that it usually comes from
       const bound = error.keyword === "maximum" ? "at most" : "at least";

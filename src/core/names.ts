@@ -22,5 +22,10 @@ export function textProblem(text: string, what: string, bytesMax: number): strin
 
 /** True if the texts read the same. Keyboards and file systems may write é as one character or as two. */
 export function isSameText(a: string, b: string): boolean {
-  return a.normalize("NFC") === b.normalize("NFC");
+  return normalizeName(a) === normalizeName(b);
+}
+
+/** Returns the form NFC. A text far longer than any name stays as it is, since normalizing can take quadratic time. */
+export function normalizeName(text: string): string {
+  return text.length > 4 * limits.keyBytesMax ? text : text.normalize("NFC");
 }

@@ -6,6 +6,7 @@
 import { lstat } from "node:fs/promises";
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, toCoterieError, quotePath } from "../../core/errors.ts";
+import { normalizeName } from "../../core/names.ts";
 import type { Hasher, Log, PeerId, Store } from "../../core/ports.ts";
 import { metaKey } from "../../state/tables.ts";
 import { rootOfPath } from "./add.ts";
@@ -125,5 +126,5 @@ export class ShareProtection {
 }
 
 function knownKey(name: string): Uint8Array {
-  return metaKey(`share/${name.normalize("NFC")}`);
+  return metaKey(`share/${normalizeName(name)}`);
 }

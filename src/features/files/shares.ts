@@ -9,6 +9,7 @@
  */
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { normalizeName } from "../../core/names.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { State } from "../../state/state.ts";
 import {
@@ -127,7 +128,7 @@ function listHolders(state: State, root: string): PeerId[] {
 }
 
 function nameKey(name: string): string {
-  return `name/${name.normalize("NFC")}`;
+  return `name/${normalizeName(name)}`;
 }
 
 function holderKey(root: string, peer: PeerId): string {
