@@ -10,7 +10,7 @@ export function encodeJsonLine(value: object): Uint8Array {
   return encodeUtf8(`${JSON.stringify(value)}\n`);
 }
 
-/** Throws `BAD_FORMAT` for a line that is too long or has another shape. */
+/** Throws `BAD_FORMAT` for a line that is too long or has another shape, and `TOO_LARGE` for one that is too costly to parse. */
 export async function* readJsonLines<Shape extends TSchema>(
   chunks: AsyncIterable<Uint8Array>,
   shape: Shape,

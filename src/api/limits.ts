@@ -3,6 +3,8 @@ const MiB = 1024 * KiB;
 
 export const apiLimits = {
   requestBodyBytesMax: 8 * MiB,
+  /** The largest JSON bodies have 1,000 jobs of 256 arguments and 64 inputs, or a record of 64 KiB. */
+  requestBudget: { depthMax: 33_000, itemsMax: 500_000, propertiesMax: 16_384 },
   streamsMax: 256,
   controlSocketsMax: 512,
   controlHeadersMs: 10_000,

@@ -5,11 +5,10 @@
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable } from "node:stream";
-import type { TSchema } from "typebox";
 import { decodeUtf8 } from "../core/codec.ts";
 import { abortable } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
-import { parseJson } from "../core/value.ts";
+import { parseEnvelope, parseJson } from "../core/value.ts";
 import { apiLimits } from "./limits.ts";
 import type { BodySpec } from "./route.ts";
 import { validate } from "./validate.ts";
@@ -55,7 +54,7 @@ export async function readBody(
   if (spec.as === "stream") return chunksOf(request, signal);
   const bytesMax = spec.as === "json" ? apiLimits.requestBodyBytesMax : spec.bytesMax;
   const bytes = await readBytes(request, bytesMax, lease, signal);
-  return spec.as === "json" ? parseBody(bytes, spec.schema) : { type, bytes };
+  return spec.as === "json" ? parseBody(bytes, spec) : { type, bytes };
 }
 
 function requireNoBody(request: RequestBody): undefined {
@@ -131,17 +130,21 @@ function bodyTooLarge(bytesMax: number): CoterieError {
   return new CoterieError("TOO_LARGE", `a body is at most ${bytesMax} bytes here`);
 }
 
-function parseBody(bytes: Uint8Array, schema: TSchema): { value: unknown; text: string } {
-  const [text, value] = parseUtf8(bytes);
-  validate(schema, value, "body");
+type JsonBodySpec = Extract<BodySpec, { as: "json" }>;
+
+function parseBody(bytes: Uint8Array, spec: JsonBodySpec): { value: unknown; text: string } {
+  const [text, value] = parseUtf8(bytes, spec.valueDepth);
+  validate(spec.schema, value, "body");
   return { value, text };
 }
 
-function parseUtf8(bytes: Uint8Array): [text: string, value: unknown] {
+function parseUtf8(bytes: Uint8Array, valueDepth?: number): [text: string, value: unknown] {
   try {
     const text = decodeUtf8(bytes);
-    return [text, parseJson(text)];
+    if (valueDepth !== undefined) return [text, parseEnvelope(text, valueDepth)];
+    return [text, parseJson(text, apiLimits.requestBudget)];
   } catch (error) {
+    if (toCoterieError(error).code === "TOO_LARGE") throw error;
     throw new CoterieError("BAD_REQUEST", `the body is ${toCoterieError(error).message}`);
   }
 }

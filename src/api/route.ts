@@ -14,7 +14,12 @@ export type RouteName = `${Method} /v1/${string}`;
 
 /** What a request may carry. A `stream` has no size limit and no deadline; its handler bounds what it keeps. */
 export type BodySpec =
-  | { readonly as: "json"; readonly schema: TSchema }
+  | {
+      readonly as: "json";
+      readonly schema: TSchema;
+      /** The brackets around stored values, which the handler must take from the text of the body. */
+      readonly valueDepth?: number;
+    }
   | { readonly as: "bytes"; readonly types: readonly string[]; readonly bytesMax: number }
   | { readonly as: "stream"; readonly types: readonly string[] };
 

@@ -9,11 +9,15 @@ export type JsonBudget = {
   readonly depthMax: number;
   /** Elements of arrays and properties of objects, over all levels. */
   readonly itemsMax: number;
+  /** Properties of one object, which cost far more than elements. */
+  readonly propertiesMax?: number;
 };
 
 /** Throws `TOO_LARGE` as soon as the text exceeds the budget. The text may be invalid JSON, which is left to the parser. */
-export function checkJsonBudget(text: string, { depthMax, itemsMax }: JsonBudget): void {
-  if (text.length <= Math.min(depthMax, itemsMax)) return;
+export function checkJsonBudget(text: string, budget: JsonBudget): void {
+  const { depthMax, itemsMax, propertiesMax = itemsMax } = budget;
+  if (text.length <= Math.min(depthMax, itemsMax, propertiesMax)) return;
+  const propertiesAtDepth = [0];
   let depth = 0;
   let items = 0;
   let isFirstItem = false;
@@ -27,7 +31,10 @@ export function checkJsonBudget(text: string, { depthMax, itemsMax }: JsonBudget
     isFirstItem = char === "[" || char === "{";
     if (isFirstItem && ++depth > depthMax)
       throw tooLarge(`more than ${depthMax} levels of nesting`);
-    if (char === '"') at = closingQuote(text, at);
+    if (isFirstItem) propertiesAtDepth[depth] = 0;
+    else if (char === ":" && ++propertiesAtDepth[depth]! > propertiesMax) {
+      throw tooLarge(`an object with more than ${propertiesMax} properties`);
+    } else if (char === '"') at = closingQuote(text, at);
     if (depth <= 0) return; // the parser stops at whatever follows the first value
   }
 }

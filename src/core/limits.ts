@@ -11,6 +11,8 @@ export const limits = {
   valueBytesMax: 256 * KiB,
   /** JSON nested more deeply appears as base64 in replies. PHP reads 512 levels by default, Python about 1,000. */
   jsonDepthMax: 500,
+  /** JSON that is parsed in one piece: whatever fits into a value, and the line or request around it. */
+  jsonBudget: { depthMax: 132_000, itemsMax: 132_000 },
   typeBytesMax: 32,
   namespaceBytesMax: 63,
   nameBytesMax: 64,
@@ -77,6 +79,10 @@ export const limits = {
 
   // control
   importLineBytesMax: 2 * MiB,
+  importLinesAtOnce: 256,
+  /** An import stops after this much input without a valid line. */
+  importInvalidLinesMax: 100_000,
+  importInvalidBytesMax: 64 * MiB,
   listItemsMax: 10_000,
   /** Concurrent values returned for one key; all are counted. */
   multiValuesMax: 256,

@@ -1,10 +1,11 @@
-/** Splits a stream of bytes into lines. A line over the size limit is reported, but its bytes are not kept. */
+/** Splits a stream of bytes into lines. A line over the size limit is reported at once, as it may never end, and is not kept. */
 import { BinaryWriter } from "./codec.ts";
 
 /** A line without its line feed; undefined if it is over the limit. */
 export type LineBytes = Uint8Array | undefined;
 
 const lineFeed = 0x0a;
+const empty = new Uint8Array();
 
 export class LineSplitter {
   readonly #bytesMax: number;
@@ -20,27 +21,27 @@ export class LineSplitter {
   *push(chunk: Uint8Array): Generator<LineBytes, void> {
     let from = 0;
     for (;;) {
-      const end = chunk.indexOf(lineFeed, from);
+      const end = chunk[from] === lineFeed ? from : chunk.indexOf(lineFeed, from);
       if (end < 0) break;
-      yield this.#finish(chunk.subarray(from, end));
+      if (this.#tooLong) this.#tooLong = false;
+      else yield this.#finish(end === from ? empty : chunk.subarray(from, end));
       from = end + 1;
     }
-    this.#keep(chunk.subarray(from));
+    if (this.#tooLong) return;
+    const rest = chunk.subarray(from);
+    this.#tooLong = !this.#fits(rest);
+    if (this.#tooLong) yield this.#finish(rest);
+    else this.#begun.bytes(rest);
   }
 
   /** Yields the last line if the stream ended without a line feed. */
   *end(): Generator<LineBytes, void> {
-    if (this.#begun.length > 0 || this.#tooLong) yield this.#finish(new Uint8Array());
-  }
-
-  #keep(piece: Uint8Array): void {
-    if (this.#fits(piece)) this.#begun.bytes(piece);
-    else this.#forget(true);
+    if (this.#begun.length > 0) yield this.#finish(empty);
   }
 
   #finish(piece: Uint8Array): LineBytes {
     const line = this.#fits(piece) ? this.#joined(piece) : undefined;
-    this.#forget(false);
+    if (this.#begun.length > 0) this.#begun = new BinaryWriter();
     return line;
   }
 
@@ -49,11 +50,6 @@ export class LineSplitter {
   }
 
   #fits(piece: Uint8Array): boolean {
-    return !this.#tooLong && this.#begun.length + piece.length <= this.#bytesMax;
-  }
-
-  #forget(tooLong: boolean): void {
-    if (this.#begun.length > 0) this.#begun = new BinaryWriter();
-    this.#tooLong = tooLong;
+    return this.#begun.length + piece.length <= this.#bytesMax;
   }
 }

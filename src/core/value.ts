@@ -9,7 +9,7 @@
  */
 import { badFormat, BinaryWriter, decodeUtf8 } from "./codec.ts";
 import { CoterieError, toCoterieError } from "./errors.ts";
-import { closingQuote } from "./json-budget.ts";
+import { checkJsonBudget, closingQuote, type JsonBudget } from "./json-budget.ts";
 import { limits } from "./limits.ts";
 
 /** The index of a kind is its number in stored entries. */
@@ -45,13 +45,39 @@ const closeBracket = 0x5d;
 const openBrace = 0x7b;
 const closeBrace = 0x7d;
 
-/** Throws `BAD_FORMAT` for invalid JSON. */
-export function parseJson(text: string): unknown {
+/** Throws `BAD_FORMAT` for invalid JSON, and `TOO_LARGE` for JSON over the budget. */
+export function parseJson(text: string, budget: JsonBudget = limits.jsonBudget): unknown {
+  checkJsonBudget(text, budget);
   try {
     return JSON.parse(text);
   } catch {
     return badFormat("not JSON");
   }
+}
+
+/**
+ * As `parseJson`, for JSON that carries many values within `valueDepth` brackets. Each value has a budget of its own, and may be
+ * an empty array in the result, so that they are never all in memory. The caller slices them from the text.
+ */
+export function parseEnvelope(text: string, valueDepth: number): unknown {
+  if (text.length <= limits.valueBytesMax) return parseJson(text);
+  const around: string[] = [];
+  let from = 0;
+  let depth = 0;
+  for (let at = 0; at < text.length && around.length <= limits.jsonBudget.itemsMax; at++) {
+    const char = text.charCodeAt(at);
+    if (char === quote) at = closingQuote(text, at);
+    else if (char === closeBrace || char === closeBracket) depth--;
+    else if (char !== openBrace && char !== openBracket) continue;
+    else if (depth < valueDepth) depth++;
+    else {
+      around.push(text.slice(from, at));
+      from = skipNested(text, at);
+      parseJson(text.slice(at, from));
+      at = from - 1;
+    }
+  }
+  return parseJson([...around, text.slice(from)].join("[]"));
 }
 
 /**
@@ -116,7 +142,7 @@ function skipSpace(text: string, from: number): number {
 /** `from` is at the opening quote; returns the position after the closing one. */
 function skipString(text: string, from: number): number {
   const end = closingQuote(text, from);
-  return end < text.length ? end + 1 : badFormat("a string without an end");
+  return end < text.length ? end + 1 : badFormat("not JSON: a string is not closed");
 }
 
 function skipValue(text: string, from: number): number {
@@ -139,7 +165,7 @@ function skipNested(text: string, from: number): number {
     if (char === openBrace || char === openBracket) depth++;
     else if ((char === closeBrace || char === closeBracket) && --depth === 0) return at;
   }
-  return badFormat("brackets without an end");
+  return badFormat("not JSON: a bracket is not closed");
 }
 
 /** A number, `true`, `false` or `null`. */

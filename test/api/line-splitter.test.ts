@@ -48,6 +48,10 @@ test("a line of the largest size can arrive byte by byte", () => {
   expect(line).toHaveLength(2 ** 20);
 });
 
+test("a line over the limit is reported before it ends", () => {
+  expect([...new LineSplitter(2).push(new Uint8Array(3))]).toEqual([undefined]);
+});
+
 function expect0(lines: Iterable<unknown>): void {
   for (const line of lines) throw new Error(`a line that has not ended: ${String(line)}`);
 }

@@ -28,3 +28,9 @@ test.each(["[", '{"a":', "[],", "{},", "0,"])("unfinished JSON of %s is refused"
     expect.objectContaining({ code: "TOO_LARGE" }),
   );
 });
+
+test("properties are counted for each object", () => {
+  const budget = { depthMax: 10, itemsMax: 100, propertiesMax: 2 };
+  checkJsonBudget('{"a":{"a":1,"b":2},"b":{"a":":","b":2}}', budget);
+  expect(() => checkJsonBudget('{"a":{},"b":{},"c":{}}', budget)).toThrow("2 properties");
+});

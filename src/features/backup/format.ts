@@ -17,6 +17,7 @@ import { fromHex, toHex } from "../../core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { hashBytes } from "../../core/ids.ts";
+import { checkJsonBudget } from "../../core/json-budget.ts";
 import { limits } from "../../core/limits.ts";
 import { parseObject } from "../../core/network-file.ts";
 import type { PeerId } from "../../core/ports.ts";
@@ -286,14 +287,14 @@ function encodeBody(record: BackupRecord): Uint8Array {
   return out.finish();
 }
 
-/** Throws `BAD_FORMAT`. Bundles are views into the body and are not checked. */
+/** Throws `BAD_FORMAT` or `TOO_LARGE`. Bundles are views into the body and are not checked. */
 function decodeRecord(kind: BackupRecord["kind"], body: Uint8Array): BackupRecord {
   const reader = new BinaryReader(body);
-  if (kind === "info") return { kind, info: decodeInfo(decodeUtf8(body)) };
+  if (kind === "info") return { kind, info: decodeInfo(decodeText(body)) };
   if (kind === "file") {
     const name = decodeUtf8(reader.prefixed(body.length));
     if (!isBackupFile(name)) badFormat("invalid file name");
-    return { kind, name, text: decodeUtf8(reader.bytes(reader.remaining)) };
+    return { kind, name, text: decodeText(reader.bytes(reader.remaining)) };
   }
   if (kind === "end") {
     const digest = toHex(reader.bytes(hashBytes));
@@ -311,15 +312,16 @@ function decodeRecord(kind: BackupRecord["kind"], body: Uint8Array): BackupRecor
   return { ...head, bundles };
 }
 
+/** Most texts of a backup are parsed as JSON later. */
+function decodeText(bytes: Uint8Array): string {
+  const text = decodeUtf8(bytes);
+  checkJsonBudget(text, limits.jsonBudget);
+  return text;
+}
+
 function decodeInfo(text: string): BackupInfo {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return badFormat("the info is not JSON");
-  }
   const { version, createdAt, peerId, name, network, encrypted, privateNamespaces } =
-    fieldsOf(value);
+    parseObject(text);
   const { id, name: networkName } = fieldsOf(network);
   if (typeof createdAt !== "number") badFormat("createdAt must be a number");
   return {

@@ -1,8 +1,10 @@
 /** The lines of an export: a header, items, and an end. Layout: docs/reference/formats/export.md. */
 import { badFormat, decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { checkJsonBudget } from "../../core/json-budget.ts";
 import { limits } from "../../core/limits.ts";
 import {
+  parseEnvelope,
   parseJson,
   sliceElements,
   sliceProperties,
@@ -15,10 +17,12 @@ import {
 import { fieldNameProblem } from "../../crdt/record.ts";
 import { setKey, setKeyProblem } from "../../crdt/set.ts";
 import { checkKey } from "../../state/local-writes.ts";
+import { exportLimits } from "./limits.ts";
 import { type ItemType, itemTypes } from "./selection.ts";
 
 const format = "coterie-export";
 const version = 1;
+const lineBudget = { ...limits.jsonBudget, itemsMax: exportLimits.lineItemsMax };
 
 type Field = { readonly name: string; readonly value: Value };
 
@@ -102,10 +106,14 @@ type Properties = ReadonlyMap<string, string>;
 
 /** Throws `BAD_FORMAT`, `BAD_KEY`, `BAD_VALUE` or `TOO_LARGE`. The namespace is not checked. */
 export function parseLine(text: string): ParsedLine {
-  parseJson(text);
+  checkJsonBudget(text, lineBudget);
+  parseEnvelope(text, 3); // as in {"values":[{"value":
   const line = propertiesOf(text);
   if (line.get("format") === `"${format}"`) {
-    return { kind: "header", version: JSON.parse(line.get("version") ?? "null") };
+    return {
+      kind: "header",
+      version: parseJson(line.get("version") ?? "null", { depthMax: 0, itemsMax: 0 }),
+    };
   }
   if (line.get("end") === "true") {
     const entries = Number(line.get("entries"));
@@ -192,8 +200,10 @@ function required(object: Properties, name: string): string {
 }
 
 function stringIn(object: Properties, name: string): string {
-  const value: unknown = JSON.parse(required(object, name));
-  return typeof value === "string" ? value : badFormat(`"${name}" is not a string`);
+  const text = required(object, name);
+  return text.startsWith('"')
+    ? (JSON.parse(text) as string)
+    : badFormat(`"${name}" is not a string`);
 }
 
 function refuseKey(problem: string | undefined): void {

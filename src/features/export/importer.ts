@@ -2,7 +2,8 @@
 import { isUtf8 } from "node:buffer";
 import { decodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { type LineBytes, LineSplitter } from "../../core/line-splitter.ts";
+import { type ImportLine, ImportLines } from "../../core/import-lines.ts";
+import type { LineBytes } from "../../core/line-splitter.ts";
 import { checkVersion, type Item, type ParsedLine, parseLine } from "./format.ts";
 import { addFailure, type ImportReport } from "./import-report.ts";
 import { ItemWriter, type ItemWriterDeps } from "./item-writer.ts";
@@ -13,6 +14,7 @@ export class Importer {
   readonly #selection: Selection;
   readonly #report: ImportReport;
   readonly #writer: ItemWriter;
+  readonly #lines: ImportLines;
   #line = 0;
   /** Lines since the header. */
   #entries = 0;
@@ -22,23 +24,24 @@ export class Importer {
     this.#selection = selection;
     this.#report = report;
     this.#writer = new ItemWriter(deps, report);
+    this.#lines = new ImportLines(exportLimits.lineBytesMax, deps.context.clock);
   }
 
   /** Settles when no write is under way. Throws `BAD_FORMAT` if the file is truncated or no export, and errors of the upload. */
   async run(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const splitter = new LineSplitter(exportLimits.lineBytesMax);
-    for await (const chunk of chunks) await this.#addLines(splitter.push(chunk));
-    await this.#addLines(splitter.end());
+    for await (const lines of this.#lines.read(chunks)) await this.#addLines(lines);
     await this.#writer.flush();
+    if (this.#lines.stopped !== undefined) throw this.#lines.stopped;
     if (this.#at === "start") throw new CoterieError("BAD_FORMAT", "it is empty");
     if (this.#at === "items") throw truncated(this.#line);
   }
 
-  async #addLines(lines: Iterable<LineBytes>): Promise<void> {
-    for (const bytes of lines) {
-      this.#line++;
+  async #addLines(lines: readonly ImportLine[]): Promise<void> {
+    for (const { number, bytes } of lines) {
+      this.#line = number;
       const line = this.#parse(bytes);
       if (line === undefined) continue;
+      this.#lines.markValid();
       if (line.kind === "header") await this.#begin(line.version);
       else if (line.kind === "end") this.#end(line.entries);
       else if (this.#isSelected(line.namespace, line.item)) {

@@ -4,6 +4,8 @@ const MiB = 1024 * KiB;
 export const exportLimits = {
   /** Holds the largest document, even if each of its characters is escaped. */
   lineBytesMax: 32 * MiB,
+  /** Elements and properties of a line: the 4 MiB of values that are read of one key, and one more value, at two bytes each. */
+  lineItemsMax: 2_250_000,
   /** Of a log, read at a time. */
   logPage: { items: 1_024, bytes: 1 * MiB },
   /** Lines that an import holds in memory and writes together. */

@@ -13,6 +13,7 @@ export const ImportProgress = Type.Object(
     errors: Type.Array(Type.Object({ line: Count, code: Type.String(), message: Type.String() }), {
       description: "the first errors, with line numbers from 1",
     }),
+    stopped: Type.Optional(Type.String({ description: "why the rest of the input was not read" })),
   },
   { title: "ImportProgress" },
 );
@@ -50,13 +51,14 @@ export class ImportStats {
   }
 
   /** An `ImportProgress` as a line of the response. */
-  progressLine(done: boolean): string {
+  progressLine(done: boolean, stopped?: Error): string {
     const progress: ImportProgress = {
       lines: this.#lines,
       written: this.#written,
       failed: this.#failed,
       done,
       errors: this.#errors.toSorted((a, b) => a.line - b.line),
+      ...(stopped && { stopped: stopped.message }),
     };
     return `${JSON.stringify(progress)}\n`;
   }

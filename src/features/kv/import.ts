@@ -7,8 +7,8 @@ import { pipe } from "it-pipe";
 import { Type } from "typebox";
 import { defineRoute } from "../../api/route.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { type ImportLine, ImportLines } from "../../core/import-lines.ts";
 import { limits } from "../../core/limits.ts";
-import { type LineBytes, LineSplitter } from "../../core/line-splitter.ts";
 import type { Clock } from "../../core/ports.ts";
 import { valueProperty } from "../../core/value.ts";
 import type { Entry } from "../../state/entry.ts";
@@ -63,7 +63,7 @@ export function importExportRoutes(context: ResolverContext) {
           const { namespace, node } = openNamespace(context, params, "write");
           await node.write(namespace, entries, signal, { atomic, onWritten });
         };
-        const chunks = atomic ? importAtomically(body, write) : importLines(body, write, clock);
+        const chunks = (atomic ? importAtomically : importLines)(body, write, clock);
         return { kind: "stream", type: ndjson, chunks };
       },
     }),
@@ -102,45 +102,18 @@ async function* importLines(
 ): AsyncGenerator<string, void> {
   const stats = new ImportStats();
   const writer = new ImportBatcher(write, clock, stats);
-  const finished = pipe(chunks, splitLines, parseLines(stats), writeGroups(writer)).then(
+  const input = new ImportLines(limits.importLineBytesMax, clock);
+  const finished = pipe(input.read(chunks), parseLines(input, stats), writeGroups(writer)).then(
     () => true,
   );
   const waited = (): Promise<boolean> => clock.sleep(kvLimits.importProgressMs).then(() => false);
   while (!(await Promise.race([finished, waited()]))) yield stats.progressLine(false);
-  yield stats.progressLine(true);
+  yield stats.progressLine(true, input.stopped);
 }
 
-/** `bytes` is undefined for a line over the limit. */
-type Line = { readonly number: number; readonly bytes: LineBytes };
-
-/** The lines that end in each chunk, without blank ones. */
-async function* splitLines(
-  chunks: AsyncIterable<Uint8Array>,
-): AsyncGenerator<readonly Line[], void> {
-  const splitter = new LineSplitter(limits.importLineBytesMax);
-  let number = 0;
-  const toLines = (found: Iterable<LineBytes>): Line[] =>
-    Array.from(found, (bytes) => {
-      number++;
-      return { number, bytes: number === 1 ? withoutByteOrderMark(bytes) : bytes };
-    }).filter(({ bytes }) => bytes === undefined || !isBlank(bytes));
-  for await (const chunk of chunks) yield toLines(splitter.push(chunk));
-  yield toLines(splitter.end());
-}
-
-/** Some editors put a byte order mark in front of UTF-8. */
-function withoutByteOrderMark(line: LineBytes): LineBytes {
-  const isMarked = line?.[0] === 0xef && line[1] === 0xbb && line[2] === 0xbf;
-  return isMarked ? line.subarray(3) : line;
-}
-
-function isBlank(line: Uint8Array): boolean {
-  return line.every((byte) => byte === 0x20 || byte === 0x09 || byte === 0x0d);
-}
-
-function parseLines(stats: ImportStats) {
+function parseLines(input: ImportLines, stats: ImportStats) {
   return async function* (
-    source: AsyncIterable<readonly Line[]>,
+    source: AsyncIterable<readonly ImportLine[]>,
   ): AsyncGenerator<readonly ImportedWrite[], void> {
     const parseLine = lineParser();
     for await (const lines of source) {
@@ -150,6 +123,7 @@ function parseLines(stats: ImportStats) {
         try {
           const bytes = line.bytes?.length ?? 0;
           writes.push({ line: line.number, bytes, entry: parseLine(line) });
+          input.markValid();
         } catch (error) {
           stats.addFailed(line.number, error);
         }
@@ -160,7 +134,7 @@ function parseLines(stats: ImportStats) {
 }
 
 /** If the first line shows that the file is JSON but not JSON lines, all lines fail with the same error. */
-function lineParser(): (line: Line) => Entry {
+function lineParser(): (line: ImportLine) => Entry {
   let otherFormat: CoterieError | undefined;
   let isFirst = true;
   return ({ bytes }) => {
@@ -195,10 +169,12 @@ function writeGroups(writer: ImportBatcher) {
 async function* importAtomically(
   chunks: AsyncIterable<Uint8Array>,
   write: WriteEntries,
+  clock: Clock,
 ): AsyncGenerator<string, void> {
   const stats = new ImportStats();
-  const entries = await pipe(chunks, splitLines, parseBatch(stats));
-  if (entries.length > 0) {
+  const input = new ImportLines(limits.importLineBytesMax, clock);
+  const entries = await pipe(input.read(chunks), parseBatch(stats));
+  if (entries.length > 0 && input.stopped === undefined) {
     try {
       await write(entries);
       stats.addWritten(entries.length);
@@ -206,12 +182,12 @@ async function* importAtomically(
       stats.addFailed(1, error, entries.length);
     }
   }
-  yield stats.progressLine(true);
+  yield stats.progressLine(true, input.stopped);
 }
 
 /** Resolves with no entries if a line is invalid. Reads the rest even then, so that the client receives the response. */
 function parseBatch(stats: ImportStats) {
-  return async (source: AsyncIterable<readonly Line[]>): Promise<readonly Entry[]> => {
+  return async (source: AsyncIterable<readonly ImportLine[]>): Promise<readonly Entry[]> => {
     const parseLine = lineParser();
     const entries: Entry[] = [];
     let isInvalid = false;

@@ -97,7 +97,7 @@ export function registerRoutes(context: ResolverContext) {
     defineRoute("POST /v1/kv/{ns}", {
       summary: "Write and delete many keys at once",
       query: BatchQuery,
-      body: { as: "json", schema: KvBatch },
+      body: { as: "json", schema: KvBatch, valueDepth: 3 },
       response: { as: "json", schema: WriteResult },
       handle: ({ params, query, body, signal }) => {
         const entries = parseBatch(body.text);

@@ -210,3 +210,9 @@ describe("refused by name:", () => {
     expect(refusal(await encoded([{ kind: "end", sum }]))).toMatch(/only info record$/);
   });
 });
+
+test("a file with JSON that is too costly to parse is refused", async () => {
+  const text = "[".repeat(200_000);
+  const { bytes } = await backupOf([{ kind: "file", name: "network.json", text }]);
+  expect(refusal(bytes)).toMatch(/BAD_BACKUP.*levels of nesting/);
+});
