@@ -6,6 +6,7 @@ import { basename } from "node:path";
 import { humanBytes } from "../../cli/format.ts";
 import { badFormat } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { limits } from "../../core/limits.ts";
 import type { ConvertedLines } from "./formats/converted-lines.ts";
 import { recode, requireText } from "./formats/encoding.ts";
 import { readEnv, startsLikeEnv } from "./formats/env.ts";
@@ -14,6 +15,7 @@ import { Lookahead } from "./formats/lookahead.ts";
 import {
   haveBase64Values,
   isConsulEntry,
+  isConsulWithoutFlags,
   isEtcdEntry,
   isEtcdResponse,
   readConsul,
@@ -34,9 +36,10 @@ export type ImportFile = {
 export async function openImportFile(
   source: AsyncIterable<Uint8Array>,
   path: string,
-  { format, encoding }: FileOptions,
+  options: FileOptions,
 ): Promise<ImportFile> {
-  const file = new Lookahead(recode(source, encoding));
+  const format = givenFormat(options);
+  const file = new Lookahead(recode(source, options.encoding));
   try {
     const head = (await file.readFirstLine()).toString().trimStart();
     const first = tryJson(head.split("\n", 1)[0]!);
@@ -55,11 +58,22 @@ export async function openImportFile(
     if (format === undefined && hasBadFirstLine(text, path)) return { lines: file.all() };
     if (bytes.length > kvLimits.importFileBytesMax) throw tooLarge();
     requireText(bytes);
-    return format === undefined ? detect(text, path) : read(text, format);
+    if (text.trim() === "") return { lines: new Uint8Array() };
+    if (format === "csv" || format === "tsv") return converted(await readTable(text, options));
+    return format === undefined ? await detect(text, path) : read(text, format);
   } catch (error) {
     await file.close();
     throw error;
   }
+}
+
+/** Names of columns imply a table. */
+function givenFormat({ format, keyColumn, valueColumn }: FileOptions): ImportFormat | undefined {
+  if ((keyColumn ?? valueColumn) === undefined || format === "tsv") return format;
+  if (format === undefined || format === "csv") return "csv";
+  throw new CoterieError("USAGE", `--format ${format} has no columns`, {
+    hint: "leave out --key-column and --value-column",
+  });
 }
 
 function tooLarge(): CoterieError {
@@ -81,8 +95,12 @@ function isEntry(line: unknown): boolean {
 function hasBadFirstLine(text: string, path: string): boolean {
   const start = text.trimStart();
   if (/^(?:\[|\{[ \t\r]*\n)/.test(start) || formatOfName(path) !== undefined) return false;
-  if (startsLikeEnv(text) || tryJson(text) !== undefined) return false;
-  for (const [line] of text.matchAll(/^[ \t]*\{[^\n]*/gm)) if (isEntry(tryJson(line))) return true;
+  let tried = 0;
+  for (const [line] of text.matchAll(/^[ \t]*\{[^\n]*/gm)) {
+    if (++tried > limits.importInvalidLinesMax) break;
+    if (line.length > limits.importLineBytesMax) continue;
+    if (isEntry(tryJson(line))) return !startsLikeEnv(text) && tryJson(text) === undefined;
+  }
   return false;
 }
 
@@ -92,13 +110,15 @@ function formatOfName(path: string): "table" | "env" | undefined {
   return /^\.env\b|\.env$/.test(name) ? "env" : undefined;
 }
 
-function read(text: string, format: ImportFormat): ImportFile {
-  if (text.trim() === "") return { lines: new Uint8Array() };
-  if (format === "csv" || format === "tsv") return converted(readTable(text, format));
+function read(text: string, format: Exclude<ImportFormat, "csv" | "tsv">): ImportFile {
   if (format === "env") return converted(readEnv(text));
   const documents = parseDocuments(text);
   if (format === "consul") return converted(readConsul(documents));
   if (format === "etcd") return converted(readEtcd(documents, true));
+  return readJson(text, documents);
+}
+
+function readJson(text: string, documents: readonly unknown[]): ImportFile {
   if (documents.length > 1) return badFormat("the file has more than one JSON document");
   if (!Array.isArray(documents[0])) return converted(readObject(text));
   return { lines: linesOfArray(text), hint: entriesHint };
@@ -113,26 +133,25 @@ function converted(lines: ConvertedLines): ImportFile {
 
 const beforeJson = /^\s*(?:(?:\/[/*]|#|```)[^\n]*\n\s*)+[[{]/;
 
-function detect(text: string, path: string): ImportFile {
+async function detect(text: string, path: string): Promise<ImportFile> {
   const named = formatOfName(path);
   const startsLikeJson = /^\s*[[{]/.test(text);
-  if (text.trim() === "") return { lines: new Uint8Array() };
   if (startsLikeJson && (named === undefined || tryJson(text) !== undefined))
-    return detectJson(text);
+    return detectJson(text, path);
   if (named === undefined && beforeJson.test(text.slice(0, kvLimits.importHeadChars))) {
     throw new CoterieError("BAD_FORMAT", "a comment or a code fence precedes the JSON", {
       hint: "remove it",
     });
   }
   if (named === "env" || (named === undefined && startsLikeEnv(text))) return read(text, "env");
-  if (named === "table" || startsLikeTable(text)) return converted(readTable(text));
+  if (named === "table" || startsLikeTable(text)) return converted(await readTable(text, {}));
   return refusedLines(
     text,
     "the format was not recognised; see --format in coterie kv import --help",
   );
 }
 
-function detectJson(text: string): ImportFile {
+function detectJson(text: string, path: string): ImportFile {
   const startsLikeEntry = /^\s*\{[ \t]*"(?:key|value|valueBase64)"/.test(text);
   const firstLine = text.trimStart().split("\n", 1)[0]!;
   if (startsLikeEntry && tryJson(firstLine) === undefined && tryJson(text) === undefined) {
@@ -146,21 +165,40 @@ function detectJson(text: string): ImportFile {
     return converted(readEtcd(documents, false));
   }
   const [document] = documents;
-  if (Array.isArray(document)) return { ...read(text, "json"), warnings: base64Warnings(document) };
+  // not JSON lines, in which `kv export` writes text as it is
+  if (Array.isArray(document) && entries.every(hasKeyProperty) && isConsulWithoutFlags(entries)) {
+    const lines = readConsul(documents);
+    lines.warnings.push(
+      "the values were decoded from base64, as in a Consul export; --format json keeps them as written",
+    );
+    return converted(lines);
+  }
+  if (Array.isArray(document))
+    return { ...readJson(text, documents), warnings: base64Warnings(document) };
   if (documents.length > 1 || !isObject(document)) return refusedLines(text, entriesHint);
   const asObject = "give --format json to make each of its properties a key";
   if (hasKeyProperty(document)) {
     return refusedLines(text, `an object with "key" is taken for one entry; ${asObject}`);
   }
-  const list = Object.entries(document).find(([, value]) => [value].flat().some(hasKeyAndValue));
+  if (/\.(?:jsonl|ndjson|jsonlines)$/i.test(path) || isMisspeltEntry(Object.keys(document))) {
+    return refusedLines(
+      text,
+      `the object is taken for one entry, with "key" and "value"; ${asObject}`,
+    );
+  }
+  const list = Object.keys(document).find((name) => [document[name]].flat().some(hasKeyAndValue));
   if (list === undefined) return converted(readObject(text));
   throw new CoterieError(
     "BAD_FORMAT",
-    `the keys may be those within ${JSON.stringify(list[0])}, or the object's own`,
+    `the keys may be those within ${JSON.stringify(list)}, or the object's own`,
     {
       hint: `import only that part, or ${asObject}`,
     },
   );
+}
+
+function isMisspeltEntry(names: readonly string[]): boolean {
+  return names.length <= 2 && names.some((name) => /^value(?:Base64)?$/i.test(name));
 }
 
 function hasKeyProperty(value: unknown): boolean {

@@ -2,4 +2,9 @@ export const importFormats = ["jsonl", "json", "csv", "tsv", "env", "consul", "e
 export type ImportFormat = (typeof importFormats)[number];
 
 /** What the user says about the file of `kv import`. */
-export type FileOptions = { readonly format?: ImportFormat; readonly encoding?: string };
+export type FileOptions = {
+  readonly format?: ImportFormat;
+  readonly encoding?: string;
+  readonly keyColumn?: string;
+  readonly valueColumn?: string;
+};

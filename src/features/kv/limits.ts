@@ -5,6 +5,10 @@ export const kvLimits = {
   explainEntriesMax: 256,
   /** A file that is not JSON lines is read into memory. */
   importFileBytesMax: 32 * KiB * KiB,
+  /** Elements and properties of such a file, and its entries: more than 32 MiB of the shortest entries have. */
+  importFileItemsMax: 4_000_000,
+  importEntriesMax: 1_600_000,
+  importRowBytesMax: 4 * KiB * KiB,
   /** The beginning of a file, which shows its format and has the header of a table. */
   importHeadLines: 50,
   importHeadChars: 1024 * KiB,
@@ -13,4 +17,5 @@ export const kvLimits = {
   importGroupsInFlight: 8,
   importProgressMs: 250,
   importErrorsReported: 20,
+  importSkipsReported: 20,
 } as const;

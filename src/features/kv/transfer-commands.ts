@@ -20,7 +20,7 @@ export function transferCommands(kv: Command): void {
   kv.command("import")
     .summary("write many keys from JSON, CSV, .env, Consul or etcd")
     .description(
-      'Reads JSON lines, a JSON object, CSV or TSV with the columns key and value, .env files, and the output of "consul kv export" and "etcdctl get --prefix -w json". The format is detected, also on stdin.\n\nIn JSON lines, each line is {"key": ..., "value": ...}, or {"key": ..., "valueBase64": ...} for bytes; an array of such objects works too. Refused lines are counted, and the first ones are shown. The exit code is 5 if some lines were refused, and 1 if all were. A file in another format is checked first, and writes nothing if it has an error.\n\nWith --atomic, up to 128 lines (1 MiB) are written in one signed batch or not at all; nodes that receive the whole batch see all of them at once.',
+      'Reads JSON lines, a JSON object, CSV or TSV with a column of keys and one of values, .env files, and the output of "consul kv export" and "etcdctl get --prefix -w json". The format is detected, also on stdin.\n\nIn JSON lines, each line is {"key": ..., "value": ...}, or {"key": ..., "valueBase64": ...} for bytes; an array of such objects works too. Refused lines are counted, and the first ones are shown. The exit code is 5 if some lines were refused, and 1 if all were. A file in another format is checked first, and writes nothing if it has an error.\n\nWith --atomic, up to 128 lines (1 MiB) are written in one signed batch or not at all; nodes that receive the whole batch see all of them at once.',
     )
     .argument("<file>", "the file to read; - reads stdin")
     .addOption(namespaceOption())
@@ -28,10 +28,13 @@ export function transferCommands(kv: Command): void {
       choiceOption("--format <format>", "format of the file, if it is ambiguous", importFormats),
     )
     .option("--encoding <name>", "encoding of a file that is not UTF-8, such as windows-1252")
+    .option("--key-column <name>", "column of a table that has the keys (default: key or name)")
+    .option("--value-column <name>", "column of a table that has the values (default: value)")
     .option("--atomic", "write all lines or none")
     .examples(
       "coterie kv import data.jsonl",
       "coterie kv import settings.csv --encoding windows-1252",
+      "coterie kv import settings.csv --key-column Setting",
       "consul kv export | coterie kv import -",
       "generate | coterie kv import -",
       "coterie kv import move.jsonl --atomic",
@@ -188,5 +191,10 @@ async function importLines(
     for (const { line, code, message } of last.errors)
       out.note(`line ${line}: ${message} (${code})`);
   }
-  if (last.failed > 0) throw atomic ? atomicFailure(last, advice) : importFailure(last, advice);
+  if (atomic && last.failed > 0) throw atomicFailure(last, advice);
+  if (last.stopped !== undefined) {
+    const { hint = "check that this is the right file" } = advice;
+    throw new CoterieError(last.written > 0 ? "PARTIAL" : "BAD_FORMAT", last.stopped, { hint });
+  }
+  if (last.failed > 0) throw importFailure(last, advice);
 }

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { openImportFile } from "../../../src/features/kv/import-file.ts";
 import { temporaryFolder } from "../../support/cli-process.ts";
 import { runPiped } from "../../support/cli-terminal.ts";
@@ -78,6 +78,14 @@ test.each<[string, string, string | Buffer, string?]>([
   ["joined tables", "a", `${csv}${csv}`, "line 4, which repeats the header"],
   ["no header", "a --format csv", "city;Köln €\nzip;007"],
   [".env", "a", "# a, b\r\nexport city = 'Köln €' # c\r\n\r\nzip=007 # d"],
+  ["backticks", "a", "city=`Köln €` # c\nzip=`007`"],
+  ["bare names", "a", "HOME\ncity=Köln €\nexport B # c\nzip=007", "line 3, where B has no value"],
+  ["many bare names", "a", `${"A\r\n".repeat(99)}city=Köln €\nzip=007`, "skipped 99 such lines"],
+  ["a named column", "a --key-column setting", csv.replace("key,value", "Setting,Value")],
+  ["named columns", "a --key-column value --value-column É", "é;Value\nKöln €;city\n007;zip"],
+  ["blank lines above the header", "a", `${"\r\n".repeat(99)}Title\n${csv}`, "line 100, a title"],
+  ["Consul's array without flags", "a", consulArray.replaceAll('"flags":0,', ""), "were decoded"],
+  ["Consul's array with some flags", "a", consulArray.replace('"flags":0,', ""), "were decoded"],
   ["a repeated key", "a", "zip=1\ncity=Köln €\nzip=007", 'line 3 repeats the key "zip"'],
   ["an object", "a", '{\n "city": "Köln €",\n "zip": "007"\n}'],
   ["an object on one line", "a", '{"city":"Köln €","zip":"007"}\n'],
@@ -156,6 +164,17 @@ test.each<[string, string | Buffer, RegExp]>([
   ["a", linesOf({ a: "1", b: "2" }).replaceAll("\n", "\r"), /lines end with CR/],
   ["a", '{"a":1,"a":2}', /"a" appears twice/],
   ["a", '{"key":"a","vlaue":1}', /taken for one entry.*--format json/],
+  ["a.jsonl", '{"kye":"a","value":1}', /unknown property "kye"/],
+  ["a.NDJSON", '{"kye":"a","vlaue":1}', /unknown property "kye"/],
+  ["a", '{"kye":"a","value":1}', /taken for one entry.*--format json/],
+  ["a", "Setting,Value\na,1", /--key-column/],
+  ["a --format csv --key-column Seting", "Setting,Value\na,1", /"Seting".*"Setting,Value"/],
+  ["a --format env --key-column a", "A=1", /has no columns/],
+  ["a", "A=`open\nB=1", /line 1: the value of A/],
+  ["a", `\n${csv}\r\n\n \n,,\nTotal`, /line 9: the row has too few cells/],
+  ["a", "[".repeat(200_000), /levels of nesting/],
+  ["a", `[${"{},".repeat(4_000_000)}`, /elements and properties/],
+  ["a", `${csv}a,"${"x".repeat(9_000_000)}`, /line 4: a row is at most/],
   ["a", '{"items":[{"key":"a","value":1}]}', /within "items".*--format json/],
   ["a", consulArray.replace("MDA3", "007"), /entry 2: the value is not base64/],
   ["a", etcd('{"key":"YQ=="}'), /--keys-only.*--format etcd/],
@@ -174,7 +193,8 @@ test.each<[string, string | Buffer, RegExp]>([
 
 test.each([
   [etcd('{"key":"YQ==","value":"YQ=="}', 9), "only 1 of 9 keys", "a"],
-  ['[{"key":"a","value":"bmFz"}]', "--format consul", "bmFz"],
+  ['[{"key":"a","value":"bmFz"}]', "--format json", "nas"],
+  ['[{"key":"a","value":"Kyle"}]', "--format consul", "Kyle"],
   ['{"key":"a","value":"bmFz"}', "--format consul", "bmFz"],
 ])("%s is imported with a warning", async (content, warning, a) => {
   const err = expect.stringContaining(warning);
@@ -208,4 +228,11 @@ test("JSON lines pass on without waiting for the end, and other formats have a l
   const open = (line: string) => openImportFile(Readable.from(endless(line)), "-", {});
   expect((await open(linesOf({ a: "1" }))).lines).not.toBeInstanceOf(Uint8Array);
   await expect(open("A=1234567890\n")).rejects.toMatchObject({ code: "TOO_LARGE" });
+});
+
+test("blank, empty and ragged rows build no errors, which cost ten times as much as rows", async () => {
+  using errors = vi.spyOn(Error, "captureStackTrace");
+  const text = `${csv}${'\n \n,,\n""\na,b,\n'.repeat(100)}`;
+  await openImportFile(Readable.from([Buffer.from(text)]), "a.csv", {});
+  expect(errors.mock.calls.length).toBeLessThan(10);
 });

@@ -2,6 +2,7 @@ import { BinaryWriter } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { keyProblem } from "../../../core/ids.ts";
 import { valueFromBase64, valueFromJson } from "../../../core/value.ts";
+import { kvLimits } from "../limits.ts";
 
 /** `json` is JSON text on one line. */
 export type ConvertedValue = { readonly json: string } | { readonly base64: string };
@@ -18,6 +19,7 @@ export class ConvertedLines {
   readonly #keys = new Set<string>();
   #number = 1;
   #hasRepeats = false;
+  #skipped = 0;
 
   constructor(unit: "line" | "entry") {
     this.#unit = unit;
@@ -45,6 +47,12 @@ export class ConvertedLines {
     this.add(number, key, { json: JSON.stringify(text) });
   }
 
+  /** Warns of the first lines that are left out. `finish` counts the others. */
+  skip(line: number, reason: string): void {
+    if (++this.#skipped > kvLimits.importSkipsReported) return;
+    this.warnings.push(`skipped line ${line}, ${reason}`);
+  }
+
   refuse(number: number, reason: string, hint?: string): never {
     throw new CoterieError(
       "BAD_FORMAT",
@@ -54,6 +62,9 @@ export class ConvertedLines {
   }
 
   finish(): Uint8Array {
+    if (this.#skipped > kvLimits.importSkipsReported) {
+      this.warnings.push(`skipped ${this.#skipped} such lines in all`);
+    }
     return this.#lines.finish();
   }
 
@@ -68,5 +79,9 @@ export class ConvertedLines {
 }
 
 export function countLineEnds(text: string): number {
-  return text.match(/\r\n?|\n/g)?.length ?? 0;
+  let count = 0;
+  for (let at = 0; at < text.length; at++) {
+    if (text[at] === "\n" || (text[at] === "\r" && text[at + 1] !== "\n")) count++;
+  }
+  return count;
 }

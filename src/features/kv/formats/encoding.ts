@@ -3,6 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { badFormat, encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { asUtf8, encodingOf } from "../../../core/text-file.ts";
+import { countLineEnds } from "./converted-lines.ts";
 
 /** The chunks as UTF-8. A byte order mark overrides `encoding`. Throws `USAGE` or `BAD_FORMAT`. */
 export function recode(
@@ -54,8 +55,9 @@ export function requireText(bytes: Buffer): void {
     });
   }
   if (isUtf8(bytes)) return;
-  const lines = bytes.toString("latin1").split(/\r\n?|\n/);
-  const line = lines.findIndex((each) => !isUtf8(Buffer.from(each, "latin1"))) + 1;
+  const repaired = Buffer.from(bytes.toString());
+  const invalid = repaired.findIndex((byte, at) => byte !== bytes[at]);
+  const line = countLineEnds(bytes.toString("latin1", 0, invalid)) + 1;
   throw new CoterieError("BAD_FORMAT", `line ${line} is not UTF-8`, {
     hint: "save the file as UTF-8, or name its encoding, as in --encoding windows-1252",
   });

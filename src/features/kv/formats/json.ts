@@ -1,7 +1,10 @@
 /** Reads JSON documents. Values are slices of the text, so that large numbers keep their digits. */
 import { badFormat, encodeUtf8 } from "../../../core/codec.ts";
-import { toCoterieError } from "../../../core/errors.ts";
-import { sliceElements, sliceProperties } from "../../../core/value.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { checkJsonBudget } from "../../../core/json-budget.ts";
+import { limits } from "../../../core/limits.ts";
+import { parseJson, sliceElements, sliceProperties } from "../../../core/value.ts";
+import { kvLimits } from "../limits.ts";
 import { ConvertedLines } from "./converted-lines.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
@@ -10,24 +13,44 @@ export function isObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Undefined for invalid JSON. */
+const fileBudget = { ...limits.jsonBudget, itemsMax: kvLimits.importFileItemsMax };
+
+/** Undefined for JSON that is invalid or over the budget. */
 export function tryJson(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseJson(text, fileBudget);
   } catch {
     return undefined;
   }
 }
 
-/** The one document of a file, or those of its lines. Throws `BAD_FORMAT`. */
+/** The one document of a file, or those of its lines. Throws `BAD_FORMAT` or `TOO_LARGE`. */
 export function parseDocuments(text: string): unknown[] {
+  checkJsonBudget(`[${text}`, fileBudget); // the bracket makes all lines share the budget
+  const documents: unknown[] = [];
+  let entries = 0;
+  for (const document of eachDocument(text)) {
+    entries += Array.isArray(document) ? Math.max(document.length, 1) : 1;
+    if (entries > kvLimits.importEntriesMax) {
+      const message = `the file has more than ${kvLimits.importEntriesMax} entries`;
+      throw new CoterieError("TOO_LARGE", message, { hint: "split it into smaller parts" });
+    }
+    documents.push(document);
+  }
+  return documents;
+}
+
+function* eachDocument(text: string): Generator<unknown, void> {
   try {
-    return [JSON.parse(text)];
+    yield JSON.parse(text);
   } catch (error) {
-    const lines = text.split("\n").filter((line) => line.trim() !== "");
-    if (lines.every((line) => tryJson(line) !== undefined)) return lines.map(tryJson);
     const what = text.trimStart().startsWith("[") ? "array" : "file";
-    return badFormat(`the ${what} is not valid JSON: ${toCoterieError(error).message}`);
+    const why = toCoterieError(error).message.replaceAll(/\s+/g, " "); // it quotes the file
+    const problem = `the ${what} is not valid JSON: ${why}`;
+    for (const [line] of text.matchAll(/\S[^\n]*/g)) {
+      const document = tryJson(line);
+      yield document === undefined ? badFormat(problem) : document;
+    }
   }
 }
 
@@ -53,5 +76,5 @@ function oneLine(
   text: string,
   { from, to }: { readonly from: number; readonly to: number },
 ): string {
-  return text.slice(from, to).replaceAll(/[\r\n][ \t]*/g, "");
+  return text.slice(from, to).replaceAll(/[\r\n][ \t\r\n]*/g, "");
 }

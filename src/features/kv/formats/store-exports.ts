@@ -32,7 +32,7 @@ export function readConsul(documents: readonly unknown[]): ConvertedLines {
   for (const [at, entry] of documents.flat().entries()) {
     const fields = isObject(entry) ? entry : {};
     const key = fields["key"] ?? fields["Key"];
-    const value = "value" in fields ? fields["value"] : fields["Value"];
+    const value = consulValue(entry);
     if (typeof key !== "string" || value === undefined) {
       return lines.refuse(at + 1, 'an entry of Consul has a "key" and a "value"');
     }
@@ -95,11 +95,31 @@ function storedValue(bytes: Buffer): ConvertedValue {
     : { base64: bytes.toString("base64") };
 }
 
-/** Whether these may be entries of Consul whose flags were removed: every value is base64 of ASCII text. */
+/** Whether these may be entries of Consul whose flags were removed: all values are base64, and at least half of them of text. */
 export function haveBase64Values(entries: readonly unknown[]): boolean {
-  const values = entries.map((entry) => decodeBase64(isObject(entry) ? entry["value"] : undefined));
+  let values = 0;
+  let texts = 0;
+  for (const entry of entries) {
+    const value = consulValue(entry);
+    if (value === null || value === "") continue;
+    const bytes = decodeBase64(value);
+    if (bytes === undefined) return false;
+    values++;
+    if (isText(bytes)) texts++;
+  }
+  return texts > 0 && 2 * texts >= values;
+}
+
+/** Words and numbers prove nothing, since some, such as "Kyle", happen to be base64 of text. */
+export function isConsulWithoutFlags(entries: readonly unknown[]): boolean {
+  const isPlain = (value: unknown): boolean =>
+    typeof value !== "string" || /^(?:[A-Z]?[a-z]*|[A-Z]+|\d+)$/.test(value);
   return (
-    values.some((bytes) => bytes !== undefined && bytes.length > 0) &&
-    values.every((bytes) => bytes !== undefined && /^[ -~\t\n\r]*$/.test(bytes.toString("latin1")))
+    haveBase64Values(entries) &&
+    haveBase64Values(entries.filter((entry) => !isPlain(consulValue(entry))))
   );
+}
+
+function consulValue(entry: unknown): unknown {
+  return isObject(entry) ? entry["value" in entry ? "value" : "Value"] : undefined;
 }
