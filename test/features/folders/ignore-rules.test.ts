@@ -57,7 +57,7 @@ test.each([
 describe.each([
   ["refused", "secret\n\0"],
   ["oversized", `secret${"\n".repeat(chunkBytes)}`],
-])("what a %s ignore file names", (_what, text) => {
+])("what the %s ignore file names", (_what, text) => {
   test("is not sent while an editor replaces that file", async () => {
     const { world, ann, bob, settle } = await group({ [ignoreFile]: text, secret: "s", x: "x" });
     expect(problemsOf(ann)[ignoreFile]).toContain("nothing is synchronized");
