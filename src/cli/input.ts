@@ -5,6 +5,7 @@ import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { CoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
+import { refuseDataDir } from "../host/data-dir/guard.ts";
 import { humanBytes } from "./format.ts";
 import type { Io } from "./output.ts";
 
@@ -82,6 +83,7 @@ export async function* readChunks(
   path: string,
   stdin: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
+  if (path !== "-") refuseDataDir("read", path);
   const source: AsyncIterable<Uint8Array> = path === "-" ? stdin : createReadStream(path);
   try {
     for await (const chunk of source) yield chunk;

@@ -4,6 +4,7 @@ import { fromHex, toHex } from "./hex.ts";
 import { CoterieError } from "./errors.ts";
 import { invitationSecretBytes, checkNetworkKeys } from "./network.ts";
 import type { NetworkKeys } from "./ports.ts";
+import { parseJson } from "./value.ts";
 
 /** The network as a node stores it. */
 export type NetworkRecord = {
@@ -73,7 +74,7 @@ export function parseNetworkFile(text: string): NetworkRecord {
 export function parseObject(text: string): Record<string, unknown> {
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch {
     badFormat("it is not JSON"); // the parser's own message would quote the secret
   }

@@ -56,7 +56,15 @@ test("commands refuse paths in a data directory", async () => {
   const path = home();
   fs.symlinkSync(others("new"), join(path, "dangling"));
   await cli("share", "add", join(path, "notes"));
+  await cli("kv", "put", "key", "value");
   for (const words of [
+    ["kv", "put", "key", "--file", own("root.key")],
+    ["kv", "import", own("network.json")],
+    ["kv", "get", "key", "-o", join(path, "dangling")],
+    ["kv", "get", "key", "-o", join(path, "hard-store")],
+    ["log", "append", "key", "--file", others("identity.key")],
+    ["import", own("network.json")],
+    ["share", "import", own("root.key")],
     ["share", "add", own("root.key")],
     ["share", "add", others("store")],
     ["share", "add", join(path, "hard-lock")],

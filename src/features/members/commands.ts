@@ -331,7 +331,9 @@ async function changeMember(
   const { client, out } = call;
   const { json, text } = await actions[action](client, { member, ...change });
   if (out.json) return out.printJson(json);
-  for (const line of text.split("\n")) await out.printLine(escapeText(call.runnable(line)));
+  // the first line begins with the member's name, which may be "coterie"
+  for (const [at, line] of text.split("\n").entries())
+    await out.printLine(escapeText(at === 0 ? line : call.runnable(line)));
 }
 
 export function pathText({ path, relay }: Peer): string {

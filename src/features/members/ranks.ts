@@ -25,6 +25,7 @@ import {
 import type { FeatureContext } from "../feature.ts";
 import { rootIssuer, RootKeyText } from "./recovery.ts";
 import { parseTags } from "./tags.ts";
+import { quote } from "../../host/platform/shell.ts";
 
 type RanksContext = Pick<
   FeatureContext,
@@ -289,8 +290,8 @@ async function grant(
   const by = [...new Set(names)].join(", ");
   throw new CoterieError("REFUSED", `${nameOf(context, peer)} was removed by ${by}`, {
     hint: readmits
-      ? `each of them has to readmit it, or a higher rank; with the root key: coterie members readmit ${nameOf(context, peer)} --root-key`
-      : `run: coterie members readmit ${nameOf(context, peer)}`,
+      ? `each of them has to readmit it, or a higher rank; with the root key: coterie members readmit ${quote(nameOf(context, peer))} --root-key`
+      : `run: coterie members readmit ${quote(nameOf(context, peer))}`,
   });
 }
 

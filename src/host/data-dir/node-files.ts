@@ -21,6 +21,7 @@ import type { DataDirPaths } from "./data-dir.ts";
 import { createFileAtomic, writeFileAtomic } from "../files.ts";
 import { readSecretFile, secretFileContent } from "./passphrase.ts";
 import { systemRandom } from "../system.ts";
+import { parseJson } from "../../core/value.ts";
 
 type FileKind<T> = { readonly code: ErrorCode; readonly remedy: string; parse(text: string): T };
 
@@ -114,7 +115,7 @@ export async function readBootstrap(paths: DataDirPaths): Promise<readonly strin
 function parseAddresses(text: string): string[] {
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch {
     badFormat("not valid JSON");
   }

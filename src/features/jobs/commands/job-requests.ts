@@ -4,6 +4,7 @@ import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { CommandContext } from "../../../cli/context.ts";
+import { humanBytes } from "../../../cli/format.ts";
 import { CoterieError, toCoterieError, quotePath } from "../../../core/errors.ts";
 import { DataDirGuard, leftOutWarning, refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { pathError } from "../../../host/files.ts";
@@ -23,18 +24,40 @@ export type RequestOptions = {
 type StdinPath = { readonly stdin: string | undefined };
 type Input = NonNullable<JobRequest["inputs"]>[number];
 
-/** Writes stdin to a temporary file if it is one of the inputs. */
+/** Writes stdin to a temporary file if it is one of the inputs. Throws `TOO_LARGE` once the node could not store it. */
 export async function saveStdin(
-  stream: NodeJS.ReadStream,
+  { client, io }: CommandContext,
   inputs: readonly string[],
 ): Promise<AsyncDisposable & { readonly path: string | undefined }> {
   if (!inputs.includes(stdinName)) {
     return { path: undefined, [Symbol.asyncDispose]: async () => undefined };
   }
+  const { files } = await client.request("GET /v1/status");
   const folder = await mkdtemp(join(tmpdir(), "coterie-stdin-"));
   const path = join(folder, "stdin");
-  await writeFile(path, stream, { mode: 0o600 });
-  return { path, [Symbol.asyncDispose]: () => rm(folder, { recursive: true }) };
+  const remove = (): Promise<void> => rm(folder, { recursive: true });
+  try {
+    await writeFile(path, withinQuota(io.stdin, files?.quotaBytes ?? 0), { mode: 0o600 });
+  } catch (error) {
+    await remove();
+    throw error;
+  }
+  return { path, [Symbol.asyncDispose]: remove };
+}
+
+async function* withinQuota(
+  chunks: AsyncIterable<Uint8Array>,
+  quotaBytes: number,
+): AsyncGenerator<Uint8Array> {
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    bytes += chunk.length;
+    if (bytes > quotaBytes) {
+      const message = `stdin exceeds this node's space for files, ${humanBytes(quotaBytes)}`;
+      throw new CoterieError("TOO_LARGE", message, { hint: "raise the setting files.quota" });
+    }
+    yield chunk;
+  }
 }
 
 async function inputOf(

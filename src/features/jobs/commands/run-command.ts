@@ -64,7 +64,7 @@ async function run(
     });
   }
   if (options.out !== undefined) refuseDataDir("write", options.out);
-  await using stdin = await saveStdin(call.io.stdin, options.in ?? []);
+  await using stdin = await saveStdin(call, options.in ?? []);
   const requests = await requestsOf(call, words, { ...options, stdin: stdin.path });
   if (options.out !== undefined) await mkdir(options.out, { recursive: true }); // before anything runs
   const stopped = stopSignals();

@@ -144,7 +144,7 @@ const folderVariable = "COTERIE_JOB_FOLDER";
 /** Variables that are no secrets. A sandbox keeps only `PATH`, to find bubblewrap. */
 export function jobEnvironment(folder: string): Record<string, string> {
   const environment: Record<string, string> = { [folderVariable]: folder };
-  for (const name of ["PATH", "HOME", "USER", "LANG"]) {
+  for (const name of ["PATH", "HOME", "USER", "LANG", "COTERIE_DATA_DIR"]) {
     const value = process.env[name];
     if (value !== undefined) environment[name] = value;
   }
