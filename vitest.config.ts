@@ -13,6 +13,7 @@ const slowTests = [
   "test/daemon/forks.test.ts",
   "test/daemon/full-disk.test.ts",
   "test/daemon/many-fetches.test.ts",
+  "test/daemon/removed-admin.test.ts",
   "test/daemon/services.test.ts",
   "test/daemon/signals.test.ts",
   "test/daemon/stolen-laptop.test.ts",

@@ -22,6 +22,9 @@ import type {
   Store,
   ValidationResult,
 } from "./core/ports.ts";
+import type { DataSet } from "./durability/data-set.ts";
+import { Durability } from "./durability/durability.ts";
+import { publicData } from "./durability/state-data.ts";
 import { membersTopic, stateTopic } from "./gossip/messages.ts";
 import { GossipRateLimiter } from "./gossip/rate-limits.ts";
 import { StateGossip } from "./gossip/state-gossip.ts";
@@ -107,6 +110,9 @@ export class Node implements Replication {
   readonly clocks: ClockCorrection;
   readonly recentBatches: RecentBatches;
   readonly scopes: Scopes;
+  /** Knows which members have this node's data, once its host has started it. */
+  readonly durability: Durability;
+  readonly publicData: DataSet;
   readonly #sync: SyncRunner;
   readonly #gossip: StateGossip;
   readonly #writes: LocalWrites;
@@ -153,6 +159,7 @@ export class Node implements Replication {
       roster: deps.admission?.roster ?? new Roster(network),
       members: this.members,
       replication: this,
+      onEntriesChanged: () => this.durability.onChange(),
       clockOffsets: () => this.clocks.offsets(),
       penalize: shared.penalize,
       onCommitResult: shared.onCommitResult,
@@ -185,6 +192,14 @@ export class Node implements Replication {
     });
     const writeTime = (): WriteTime => this.clocks.writeTime();
     this.#writes = new LocalWrites({ ...shared, writeTime });
+    this.durability = new Durability({ ...deps, members: this.members });
+    this.publicData = publicData({
+      ...deps,
+      members: this.members,
+      isReady: () => this.clocks.isReady,
+      hurry: (peer) => this.#sync.feed({ kind: "awaited", peer }),
+    });
+    this.onChange(() => this.durability.onChange());
   }
 
   get members(): MemberList {
@@ -220,6 +235,7 @@ export class Node implements Replication {
 
   /** Ends all sessions and rejects pending writes. The caller then awaits `scopes.close`, stops the network and closes the store. */
   stop(): void {
+    this.durability.stop();
     this.#collector.stop();
     this.#gossip.stop();
     this.#writes.stop();
@@ -381,6 +397,7 @@ export class Node implements Replication {
     this.#sync.feed({ kind: "peer", peer, up });
     this.scopes.onPeer(peer, up);
     if (up) {
+      this.durability.onConnected(peer);
       this.#deps.admission?.onConnected(peer);
       this.#fetchFirstRoster(peer);
       return;

@@ -26,6 +26,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "src/gossip/": [...state, "src/gossip/"],
   "src/membership/": [...state, "src/crdt/", "src/membership/"],
   "src/scopes/": [...state, "src/crdt/", "src/membership/", "src/sync/", "src/scopes/"],
+  "src/durability/": [...state, "src/membership/", "src/sync/", "src/scopes/", "src/durability/"],
   "src/host/": [core, "src/host/"],
   "src/config/": [core, "src/config/"],
   "src/api/": [core, platform, "src/api/"],
@@ -56,6 +57,10 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/api/",
     "src/cli/",
     "src/client/client.ts",
+    "src/client/node-client.ts",
+    "src/features/sync/schema.ts",
+    "src/features/sync/text.ts",
+    "src/host/data-dir/guard.ts",
     // for a testnet's programs on loopback
     "src/host/net/faults/shaped-connection.ts",
     "src/host/files.ts",
@@ -73,9 +78,16 @@ const belowFeatures = [
   "src/client/client.ts",
   "src/migrations/",
   "src/yjs.ts",
-  ...["content-store", "feature", "namespace-errors", "namespace-resolver", "reporting"].map(
-    (name) => `src/features/${name}.ts`,
-  ),
+  "src/features/sync/", // verdicts and farewells all word its reports
+  ...[
+    "content-store",
+    "feature",
+    "member-calls",
+    "problem",
+    "namespace-errors",
+    "namespace-resolver",
+    "reporting",
+  ].map((name) => `src/features/${name}.ts`),
   ...state,
   ...[
     "crdt",
@@ -83,6 +95,7 @@ const belowFeatures = [
     "gossip",
     "membership",
     "scopes",
+    "durability",
     "host",
     "config",
     "api",
@@ -131,6 +144,7 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
   "src/gossip/": [],
   "src/membership/": [],
   "src/scopes/": [],
+  "src/durability/": [],
   // browsers load these
   "src/client/node-client.ts": [],
   "src/client/follow.ts": [],

@@ -50,7 +50,8 @@ test("the guide to the library has all of its methods", () => {
   const guide = readFileSync(join(root, "docs/guides/library.md"), "utf8");
   const methods = Object.getOwnPropertyNames(NodeClient.prototype);
   const missing = methods.filter(
-    (name) => name !== "constructor" && !guide.includes(`\`${name}(ns`),
+    (name) =>
+      name !== "constructor" && !guide.includes(`\`${name}(${name === "sync" ? "{" : "ns"}`),
   );
   expect(missing).toEqual([]);
 });

@@ -12,9 +12,10 @@ import {
   readPlainValue,
 } from "../api/plain-value.ts";
 import type { Client } from "./client.ts";
-import { toCoterieError } from "../core/errors.ts";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { KvList } from "../features/kv/routes.ts";
 import type { RecordList } from "../features/records/routes.ts";
+import type { SyncProgress, SyncRequest } from "../features/sync/schema.ts";
 import { followNamespace, type FollowEvent, type FollowOptions } from "./follow.ts";
 
 /** A key with its value, as `get` returns it. */
@@ -24,6 +25,11 @@ export type Writes = {
   /** Values by their keys. */
   readonly put?: Readonly<Record<string, unknown>>;
   readonly delete?: readonly string[];
+};
+
+export type SyncOptions = SyncRequest & {
+  readonly signal?: AbortSignal;
+  readonly onProgress?: (progress: SyncProgress) => void;
 };
 
 /**
@@ -144,6 +150,26 @@ export class NodeClient {
    */
   follow(namespace: string, options: FollowOptions = {}): AsyncGenerator<FollowEvent, void> {
     return followNamespace(this.client, namespace, options, this.#closed);
+  }
+
+  /**
+   * Resolves once another member, or those asked for, has on disk all that this node has now, and this node has theirs. Rejects with
+   * `TIMEOUT`, whose `cause` is the last progress and says who lacks what.
+   */
+  async sync({ signal, onProgress, ...json }: SyncOptions = {}): Promise<SyncProgress> {
+    for await (const progress of this.client.stream("POST /v1/sync", {
+      json,
+      ...(signal && { signal }),
+    })) {
+      onProgress?.(progress);
+      if (progress.outcome === "synced") return progress;
+      if (progress.outcome === "waiting") continue;
+      const open = progress.data.filter(({ phase }) => phase !== "done").map(({ name }) => name);
+      throw new CoterieError("TIMEOUT", `not synced in time: ${open.join(", ")}`, {
+        cause: progress,
+      });
+    }
+    throw new CoterieError("SHUTTING_DOWN", "the node stopped before the sync ended");
   }
 }
 

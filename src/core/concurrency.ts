@@ -1,4 +1,5 @@
 /** Helpers for long-running work: yielding to the event loop, and waiting that ends when a signal aborts. */
+import { CoterieError } from "./errors.ts";
 import type { Clock } from "./ports.ts";
 
 /** Returns a function to await between steps of work. It yields to the event loop once a turn has lasted `turnMs`. */
@@ -20,6 +21,41 @@ export function raceSignal<T>(work: Promise<T>, signal: AbortSignal): Promise<T>
     const settled = (): void => signal.removeEventListener("abort", onAbort);
     work.then(resolve, reject).finally(settled);
   });
+}
+
+/** Resolves with true once `work` has settled either way, or with false after `withinMs`. */
+export function settledWithin(
+  clock: Clock,
+  withinMs: number,
+  work: Promise<unknown>,
+): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const cancel = clock.after(withinMs, () => resolve(false));
+  const settled = (): void => resolve(true);
+  work.then(settled, settled);
+  return promise.finally(cancel);
+}
+
+/** Runs `work` with a signal that aborts when the given one does, or with `TIMEOUT` after `withinMs`. */
+export async function withDeadline<T>(
+  clock: Clock,
+  withinMs: number,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  signal.throwIfAborted();
+  const own = new AbortController();
+  const cancel = clock.after(withinMs, () =>
+    own.abort(new CoterieError("TIMEOUT", "no answer in time")),
+  );
+  const onAbort = (): void => own.abort(signal.reason);
+  signal.addEventListener("abort", onAbort);
+  try {
+    return await work(own.signal);
+  } finally {
+    cancel();
+    signal.removeEventListener("abort", onAbort);
+  }
 }
 
 /** Yields the same items; throws the signal's reason as soon as it aborts. */

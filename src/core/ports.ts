@@ -235,6 +235,14 @@ export interface BulkNet {
   on(purpose: string, handler: BulkHandler): () => void;
 }
 
+/** One kind of request to other members, each with one response. */
+export interface MemberCalls {
+  /** Connects first if necessary. Rejects with `NO_ROUTE` if the member's version lacks this request, and always by a deadline. */
+  call(peer: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+  /** The returned function removes the handler. */
+  serve(handler: MemberCalls["call"]): () => void;
+}
+
 /** SHA-256 in a worker thread, for data that would block the event loop. */
 export interface Hasher {
   /**

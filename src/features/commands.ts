@@ -43,6 +43,11 @@ export const commands: CommandList = {
           load: async () => (await import("./ui/commands.ts")).uiCommand,
         },
         {
+          name: "sync",
+          summary: "wait until other members have this node's data",
+          load: async () => (await import("./sync/commands.ts")).syncCommand,
+        },
+        {
           name: "doctor",
           summary: "diagnose problems and suggest fixes",
           load: async () => (await import("./admin/commands.ts")).doctorCommand,

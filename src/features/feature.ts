@@ -8,6 +8,7 @@ import type { Config, LoadedConfig } from "../config/config.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
 import type { Clock, Log, Machine, Metrics, NetworkKeys, Random, Store } from "../core/ports.ts";
+import type { DataSet } from "../durability/data-set.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import type { DaemonLog } from "../host/log.ts";
 import type { ProcessStats } from "../host/metrics.ts";
@@ -41,6 +42,8 @@ export type RunningFeature<Api = unknown> = {
   gauges?(): readonly Gauge[];
   /** Its checks of `coterie doctor`. */
   checks?(): Promise<readonly DoctorCheckResult[]>;
+  /** The data that it replicates and that this node has, for `coterie sync` and all verdicts. Cheap to compute. */
+  dataSets?(): readonly DataSet[];
   /** Files and folders by their CIDs, for plugins. */
   readonly content?: ContentStore;
   /** Names of its files in the data directory that a backup holds, such as `services.json`. They must be text. */

@@ -20,6 +20,7 @@ import { feature as records } from "./records/index.ts";
 import { feature as schedules } from "./schedules/index.ts";
 import { feature as services } from "./services/index.ts";
 import { feature as sets } from "./sets/index.ts";
+import { feature as sync } from "./sync/index.ts";
 import { feature as trace } from "./trace/index.ts";
 import { feature as ui } from "./ui/index.ts";
 import { feature as webApps } from "./web-apps/index.ts";
@@ -45,6 +46,7 @@ export const builtInFeatures: readonly Feature[] = [
   schedules,
   services,
   sets,
+  sync, // after all that have data sets, or it would tell members that this node has none
   trace,
   ui,
   webApps,

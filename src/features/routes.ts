@@ -23,6 +23,7 @@ import type { recordRoutes } from "./records/routes.ts";
 import type { scheduleRoutes } from "./schedules/routes.ts";
 import type { serviceRoutes } from "./services/routes.ts";
 import type { setRoutes } from "./sets/routes.ts";
+import type { syncRoutes } from "./sync/routes.ts";
 import type { traceRoutes } from "./trace/routes.ts";
 import type { uiRoutes } from "./ui/routes.ts";
 import type { tokenRoutes } from "./web-apps/routes.ts";
@@ -54,6 +55,7 @@ export type Routes = ReturnType<
   | typeof scheduleRoutes
   | typeof serviceRoutes
   | typeof setRoutes
+  | typeof syncRoutes
   | typeof traceRoutes
   | typeof tokenRoutes
   | typeof uiRoutes

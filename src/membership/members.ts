@@ -118,6 +118,10 @@ export class MemberList {
     return peer === this.#self ? "alive" : (this.#statuses.get(peer) ?? "suspect");
   }
 
+  isConnected(peer: PeerId): boolean {
+    return this.#connected.has(peer);
+  }
+
   isDown(peer: PeerId): boolean {
     return ["failed", "offline"].includes(this.status(peer));
   }

@@ -23,6 +23,7 @@ export type ScopeCopyDeps = {
   readonly id: ScopeId;
   readonly historyLimits?: HistoryLimits;
   readonly policy: () => Policy | undefined;
+  readonly onEntriesChanged?: () => void;
 };
 
 type ChangeListener = Parameters<Replication["onChange"]>[0];
@@ -74,6 +75,7 @@ export class ScopeCopy {
     }
     this.storeText = toHex(this.state.storeId);
     this.#isReady = store.get(readyKey) !== undefined;
+    if (deps.onEntriesChanged) this.#listeners.add(deps.onEntriesChanged);
     this.state.listen({
       changed: (keys) => this.#listeners.forEach((notify) => notify(keys)),
       forked: () => metrics.count("state.forks"),

@@ -6,7 +6,6 @@ import type { VerifiedBundle, VerifiedEntry } from "./bundle.ts";
 import { deletionKey, deletionRow, isCollectable, readHorizon } from "./deletions.ts";
 import { isScattered, isWorthCopying } from "./entry-copies.ts";
 import { type Entry, mergeClasses } from "./entry.ts";
-import type { History } from "./history.ts";
 import { entriesSupersededBy, type LiveEntry } from "./live-entries.ts";
 import { LeafSet } from "./merkle.ts";
 import { ValueCounter } from "./namespaces.ts";
@@ -27,6 +26,9 @@ export type ApplyResult = {
   readonly forked: boolean;
 };
 
+/** Gets an entry while it can still be read, and the timestamp of the one that supersedes it. */
+type OverwriteHandler = (entry: LiveEntry, stamp: bigint) => void;
+
 /** The bundle that is being applied, with the entries of it that live so far. */
 type BundleProgress = {
   readonly batchNumber: number;
@@ -44,11 +46,16 @@ export class LiveEntriesWriter {
   readonly #values: ValueCounter;
   readonly #batches: BatchLogWriter;
   readonly #horizon: bigint;
-  readonly #history: History;
+  readonly #onOverwrite: OverwriteHandler;
 
   /** For `own` see `BatchLogWriter`. */
-  constructor(tx: StoreWriter, index: RangeIndexWriter, own: LocalWriter, history: History) {
-    this.#history = history;
+  constructor(
+    tx: StoreWriter,
+    index: RangeIndexWriter,
+    own: LocalWriter,
+    onOverwrite: OverwriteHandler,
+  ) {
+    this.#onOverwrite = onOverwrite;
     this.#tx = tx;
     this.#index = index;
     this.#values = new ValueCounter(tx);
@@ -110,7 +117,7 @@ export class LiveEntriesWriter {
       : entriesSupersededBy(this.#tx, keyRef, { key, entry, writer, stamp, hash }, incoming);
     if (overwritten === undefined) return false;
     for (const row of overwritten) {
-      if (entry.class === mergeClasses.lastWriterWins) this.#history.record(this.#tx, row, stamp);
+      this.#onOverwrite(row, stamp);
       this.#remove(row, incoming);
     }
     const locator = { batchNumber, index };

@@ -196,16 +196,37 @@ export function entriesSupersededBy(
   if (store.get(x.key) !== undefined) return undefined;
   const overwritten: LiveEntry[] = [];
   for (const row of comparableEntries(store, keyRef, x, new EntrySource(store, incoming))) {
-    const y = {
-      entry: decodeEntry(row.encoded),
-      writer: row.writer,
-      stamp: row.stamp,
-      hash: row.hash,
-    };
+    const y = versionedOf(row);
     if (supersedesEntry(y, x)) return undefined;
     if (supersedesEntry(x, y)) overwritten.push(row);
   }
   return overwritten;
+}
+
+/**
+ * `covered`: x is known or superseded. `newer`: it supersedes a live entry. The order is transitive, so the first live entry that is
+ * comparable decides, however many x would supersede.
+ */
+export function compareWithLive(
+  store: StoreReader,
+  keyRef: KeyRef,
+  x: IncomingEntry,
+): "covered" | "newer" | "unrelated" {
+  if (x.entry.class === mergeClasses.lastWriterWins) {
+    const overwritten = registerOverwrittenBy(store, keyRef, x);
+    return overwritten === undefined ? "covered" : overwritten.length > 0 ? "newer" : "unrelated";
+  }
+  if (store.get(x.key) !== undefined) return "covered";
+  for (const row of comparableEntries(store, keyRef, x, new EntrySource(store))) {
+    const y = versionedOf(row);
+    if (supersedesEntry(y, x)) return "covered";
+    if (supersedesEntry(x, y)) return "newer";
+  }
+  return "unrelated";
+}
+
+function versionedOf({ encoded, writer, stamp, hash }: LiveEntry): VersionedEntry {
+  return { entry: decodeEntry(encoded), writer, stamp, hash };
 }
 
 /** In class `lastWriterWins`, a live entry need not be read unless it is a deletion, which can have an epoch. */

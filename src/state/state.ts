@@ -34,7 +34,7 @@ import {
   type RawBatchRecord,
 } from "./change-feed.ts";
 import { removeEntries, saveCollected } from "./deletions.ts";
-import type { Entry } from "./entry.ts";
+import { type Entry, mergeClasses } from "./entry.ts";
 import { detectForks, missingRetirements } from "./fork-detector.ts";
 import { History, type HistoryLimits } from "./history.ts";
 import { HybridClock, nextTimestamp, timestampLimit, timestampMs } from "./hybrid-clock.ts";
@@ -128,6 +128,7 @@ export class State {
   readonly #skipped: SkippedNumbers;
   /** Of the last write, if that was committed. */
   #index: RangeIndexWriter | undefined;
+  readonly #overwriteListeners = new Set<(entry: LiveEntry) => void>();
   #forks: number;
   #events: StateEvents | undefined;
 
@@ -166,6 +167,12 @@ export class State {
 
   listen(events: StateEvents): void {
     this.#events = events;
+  }
+
+  /** Calls `listener` inside the transaction that supersedes an entry. The returned function unsubscribes. */
+  onOverwrite(listener: (entry: LiveEntry) => void): () => void {
+    this.#overwriteListeners.add(listener);
+    return () => this.#overwriteListeners.delete(listener);
   }
 
   /** Author and nonce of this node, 40 bytes. */
@@ -381,7 +388,10 @@ export class State {
   ): LiveEntriesWriter {
     this.#index = undefined;
     skipBatchNumbers(tx, this.#skipped); // the disk may have been full at the start
-    return new LiveEntriesWriter(tx, index, this.#own, this.history);
+    return new LiveEntriesWriter(tx, index, this.#own, (entry, stamp) => {
+      if (entry.keyRef.class === mergeClasses.lastWriterWins) this.history.record(tx, entry, stamp);
+      for (const listener of this.#overwriteListeners) listener(entry);
+    });
   }
 
   /** Updates the fields after a commit, and calls the listener. */

@@ -1,5 +1,6 @@
 /** Private namespaces: creating, joining and managing them. Their data is served by the routes of each type. */
 import { plural } from "../../cli/format.ts";
+import { scopeDataSets } from "../../durability/scope-data.ts";
 import { feature as counters } from "../counters/index.ts";
 import { feature as documents } from "../documents/index.ts";
 import { feature as exportAndImport } from "../export/index.ts";
@@ -33,6 +34,7 @@ export const feature: Feature = {
         forwarder.stop();
       },
       routes: namespaceRoutes(context),
+      dataSets: () => scopeDataSets(context.node.scopes, context.clock),
       status: () => ({
         held: heldSummaries(context),
         problems: problemsOf(context).map(({ message }) => message),

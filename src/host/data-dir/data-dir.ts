@@ -76,6 +76,8 @@ export type DataDirPaths = {
   /** Port and sessions of the page in the browser. */
   readonly page: string;
   readonly addresses: string;
+  /** What other members have confirmed of this node's data. */
+  readonly receipts: string;
   readonly startFaults: string;
   readonly store: string;
   /** The stores of private namespaces. */
@@ -118,6 +120,7 @@ export function dataDirPaths(root: string): DataDirPaths {
     tokens: join(root, "tokens.json"),
     page: join(root, "page.json"),
     addresses: join(root, "addresses.json"),
+    receipts: join(root, "receipts.json"),
     startFaults: join(root, "start-faults.json"),
     store: join(root, "store"),
     scopes: join(root, "scopes"),

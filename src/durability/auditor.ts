@@ -1,0 +1,169 @@
+/** Runs audits, keeps their receipts, and reports from those. */
+import QuickLRU from "quick-lru";
+import { raceSignal } from "../core/concurrency.ts";
+import { toCoterieError } from "../core/errors.ts";
+import type { Clock, Log, MemberCalls, Metrics, PeerId, Random } from "../core/ports.ts";
+import type { MemberList } from "../membership/members.ts";
+import { type Amount, type Lack, nothing, sumOf } from "./amount.ts";
+import { type Ask, type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
+import { durabilityLimits } from "./limits.ts";
+import { decodeLack, decodeResponse, encodeRequest, PeerObstacle } from "./messages.ts";
+import { type Receipt, Receipts, type Standing } from "./receipts.ts";
+
+export type DurabilityDeps = {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly metrics: Pick<Metrics, "count">;
+  readonly members: Pick<MemberList, "isConnected" | "isDown">;
+};
+
+/** What the daemon or the simulator provides. */
+export type DurabilityHost = {
+  /** For the questions of audits. */
+  readonly questions: MemberCalls;
+  /** For asking a member to audit this node. These wait for questions, so they must not share a queue with them. */
+  readonly reverseAudits: MemberCalls;
+  dataSets(): readonly DataSet[];
+  /** Those of an earlier run. */
+  readonly receipts?: readonly Receipt[];
+  onReceipt?(): void;
+};
+
+/** `silent`: it seems to be online, but the last request got no answer. */
+export type Contact = "online" | "offline" | "silent" | "tooOld";
+
+export type HolderReport = Standing & { readonly peer: PeerId; readonly contact: Contact };
+
+export type DataReport = Pick<DataSet, "id" | "kind" | "name"> & {
+  /** What no other member is known to have. */
+  readonly onlyHere: Lack;
+  readonly incoming: Amount;
+  readonly holders: readonly HolderReport[];
+};
+
+export class Auditor {
+  readonly receipts = new Receipts();
+  readonly #deps: DurabilityDeps;
+  readonly #host: DurabilityHost;
+  readonly #failures = new QuickLRU<PeerId, Contact>({ maxSize: durabilityLimits.rememberedMax });
+
+  constructor(deps: DurabilityDeps, host: DurabilityHost) {
+    this.#deps = deps;
+    this.#host = host;
+    for (const receipt of host.receipts ?? []) this.receipts.add(receipt);
+  }
+
+  /** Without those that another one includes. */
+  dataSets(): DataSet[] {
+    const all = this.#host.dataSets();
+    const included = new Set(all.map(({ includes }) => includes));
+    return all.filter(({ id }) => !included.has(id));
+  }
+
+  find(id: string): DataSet | undefined {
+    return this.#host.dataSets().find((data) => data.id === id);
+  }
+
+  contactOf(peer: PeerId): Contact {
+    const { members } = this.#deps;
+    if (members.isDown(peer) && !members.isConnected(peer)) return "offline";
+    return this.#failures.get(peer) ?? "online";
+  }
+
+  onConnected(peer: PeerId): void {
+    this.#failures.delete(peer);
+  }
+
+  report(data: DataSet): DataReport {
+    const { id, kind, name } = data;
+    const judged = this.receipts.judge(data);
+    const holders = Array.from(judged.holders, ([peer, standing]) => ({
+      peer,
+      contact: this.contactOf(peer),
+      ...standing,
+    }));
+    return {
+      id,
+      kind,
+      name,
+      onlyHere: judged.onlyHere,
+      incoming: data.incoming?.() ?? nothing,
+      holders,
+    };
+  }
+
+  /** Resolves with what the member lacks, or with undefined if it could not be found out. */
+  async audit(
+    data: DataSet,
+    snapshot: Snapshot,
+    peer: PeerId,
+    signal: AbortSignal,
+  ): Promise<Lack | undefined> {
+    const { clock, metrics } = this.#deps;
+    const copy = data.holders().get(peer);
+    const ask: Ask = async (dataSet, question) => {
+      if (!data.mayAsk(peer)) throw new Obstacle("the member has no access");
+      return this.#call(this.#host.questions, peer, encodeRequest(dataSet, question), signal);
+    };
+    metrics.count("durability.audits");
+    let lack = await this.#unlessFailed(peer, raceSignal(snapshot.audit(ask), signal));
+    if (lack instanceof PeerObstacle) {
+      if (this.find(data.id) === undefined) return undefined; // its store is closed
+      lack = { ...sumOf(data.changesSince(undefined).values()), reason: lack.message };
+    }
+    if (lack === undefined || copy === undefined) return lack;
+    const { version } = snapshot;
+    this.receipts.add({
+      dataSet: data.id,
+      peer,
+      copy,
+      version,
+      lack,
+      at: Math.floor(clock.wallMs()),
+    });
+    this.#host.onReceipt?.();
+    return lack;
+  }
+
+  /** Resolves with what this node lacks of what the member had at the first request with this token; undefined as for `audit`. */
+  async reverseAudit(
+    data: DataSet,
+    token: Uint8Array,
+    peer: PeerId,
+    signal: AbortSignal,
+  ): Promise<Lack | undefined> {
+    const asked = this.#call(this.#host.reverseAudits, peer, encodeRequest(data.id, token), signal);
+    const lack = await this.#unlessFailed(peer, asked.then(decodeLack));
+    return lack instanceof PeerObstacle ? { ...nothing, reason: lack.message } : lack;
+  }
+
+  async #unlessFailed(peer: PeerId, work: Promise<Lack>): Promise<Lack | PeerObstacle | undefined> {
+    try {
+      return await work;
+    } catch (thrown) {
+      if (thrown instanceof PeerObstacle) return thrown;
+      const { code, message: reason } = toCoterieError(thrown);
+      const isFault = code === "INTERNAL" || code === "BAD_FORMAT";
+      this.#deps.metrics.count("durability.audits_failed");
+      this.#deps.log[isFault ? "warn" : "debug"]("an audit failed", { peer, code, reason });
+      return undefined;
+    }
+  }
+
+  async #call(
+    calls: MemberCalls,
+    peer: PeerId,
+    request: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
+    const response = await calls.call(peer, request, signal).catch((error: unknown) => {
+      const { code } = toCoterieError(error);
+      if (!signal.aborted && code !== "OVERLOADED")
+        this.#failures.set(peer, code === "NO_ROUTE" ? "tooOld" : "silent");
+      throw error;
+    });
+    this.#failures.delete(peer);
+    return decodeResponse(response);
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * What each kind of replicated data implements to answer "who has my data?". An *audit* asks one member what it lacks of a snapshot, and
+ * its result is kept as a *receipt*. Design: docs/internals/durability.md.
+ */
+import { CoterieError } from "../core/errors.ts";
+import type { PeerId } from "../core/ports.ts";
+import type { Amount, Lack } from "./amount.ts";
+
+/** Data that is replicated as a unit: the public state, a private namespace, a folder or a share. */
+export interface DataSet {
+  /** The same on all members. */
+  readonly id: string;
+  /** `state`, `namespace`, `folder`, `share`, or a plugin's word. */
+  readonly kind: string;
+  /** As users know it. */
+  readonly name: string;
+  /** The id of a data set that its snapshots audit too. That one still answers questions, but is not reported. */
+  readonly includes?: string;
+  /** True if no member can have more of it than this node, so that `sync` has nothing to wait for in return. */
+  readonly isImmutable?: boolean;
+
+  /** The other members that should keep it, each with a name for its copy. A receipt is void once that name changes. */
+  holders(): ReadonlyMap<PeerId, string>;
+  /** Members without access get the same answer as if it did not exist here. */
+  mayAsk(peer: PeerId): boolean;
+  /** What is newer than a snapshot's version, by author; everything if the version is undefined or unknown. Cheap if nothing is. */
+  changesSince(version: string | undefined): ReadonlyMap<PeerId, Amount>;
+  /** What exists here and is not on offer, such as edits in a paused folder. */
+  withheld?(): Lack;
+  /** What this node knows of and has yet to fetch. */
+  incoming?(): Amount;
+  /** With `scan`, it first looks for changes that it has not noticed. Rejects with an `Obstacle`. */
+  snapshot(options: { readonly scan: boolean; readonly signal: AbortSignal }): Promise<Snapshot>;
+  /** Answers a question of `Snapshot.audit`. What it confirms must survive a power cut. Rejects with an `Obstacle` or `BAD_FORMAT`. */
+  answer(peer: PeerId, question: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+  /** A user waits for this member to catch up: skip any back-off. */
+  hurry?(peer: PeerId): void;
+}
+
+/** A data set at one moment. Later changes neither add to it nor take from it. */
+export interface Snapshot {
+  /** For `DataSet.changesSince`; it stays valid across restarts. */
+  readonly version: string;
+  readonly isEmpty: boolean;
+  /** The part of it that is still not on offer. Audits leave that out. */
+  withheld?(): Lack;
+  /** Finds what a member has not on disk, neither itself nor as something that replaces it. Several can run at once. */
+  audit(ask: Ask): Promise<Lack>;
+  release(): void;
+}
+
+/** Calls `answer` of a data set on the audited member. */
+export type Ask = (dataSet: string, question: Uint8Array) => Promise<Uint8Array>;
+
+/** Why a copy cannot be audited now. Members with access see the message, so it names no local path. */
+export class Obstacle extends CoterieError {
+  constructor(message: string) {
+    super("CONFLICT", message);
+  }
+}

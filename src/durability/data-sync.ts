@@ -1,0 +1,226 @@
+/**
+ * One data set's part of `coterie sync`: it takes a snapshot, and audits members in both directions until enough have all of it. Only
+ * audits of this run count, since a member can have lost its disk after an earlier one.
+ */
+import { toCoterieError } from "../core/errors.ts";
+import type { PeerId } from "../core/ports.ts";
+import { isNothing, isSettled, type Lack, nothing } from "./amount.ts";
+import type { Auditor, Contact, DurabilityDeps } from "./auditor.ts";
+import type { DataSet, Snapshot } from "./data-set.ts";
+import { durabilityLimits } from "./limits.ts";
+import { tokenBytes } from "./responder.ts";
+
+export type SyncGoal = {
+  /** Other members that must have all of each data set. */
+  readonly copies: number;
+  /** Besides, these must be up to date with each data set that they keep. */
+  readonly members: readonly PeerId[] | "all";
+  /** True if named members must have all of each data set, even of one that they do not keep. */
+  readonly isStrict?: boolean;
+};
+
+export type MemberProgress = {
+  readonly peer: PeerId;
+  readonly contact: Contact;
+  /** True if the goal names it. */
+  readonly isRequired: boolean;
+  /** True if each side has all that it takes of the other's data. */
+  readonly isDone: boolean;
+  /** False until it has answered in this run. `lacks` is then from earlier receipts. */
+  readonly isChecked: boolean;
+  readonly lacks: Lack;
+  /** What this node lacks of its data. */
+  readonly offers: Lack | undefined;
+};
+
+export type DataProgress = Pick<DataSet, "id" | "kind" | "name"> & {
+  readonly phase: "scanning" | "waiting" | "done";
+  /** Other members that have all of it, and how many must. */
+  readonly copies: number;
+  readonly copiesWanted: number;
+  /** What this node does not offer, or why it has no snapshot. */
+  readonly withheld: Lack;
+  readonly members: readonly MemberProgress[];
+};
+
+export type DataSyncDeps = DurabilityDeps & {
+  readonly auditor: Auditor;
+  readonly goal: SyncGoal;
+  /** Runs the work when the member has a turn. */
+  readonly inTurn: (peer: PeerId, work: () => Promise<void>) => void;
+  readonly onProgress: () => void;
+  readonly signal: AbortSignal;
+};
+
+type Exchange = {
+  /** See `DataSet.holders`. */
+  readonly copy: string;
+  lacks?: Lack | undefined;
+  offers?: Lack | undefined;
+  /** Infinite while a round runs. */
+  nextMs: number;
+  rounds: number;
+  /** The smallest remainder so far. */
+  least: number;
+};
+
+/** Each time this passes, one more member is asked than the goal needs. */
+const widenMs = 250;
+const pollMs = 25;
+const pollMsMax = 1_000;
+const transferMsMax = 5_000;
+const snapshotRetryMs = 1_000;
+
+const isDone = ({ lacks, offers }: Partial<Exchange> = {}): boolean =>
+  lacks !== undefined && offers !== undefined && isSettled(lacks) && isSettled(offers);
+
+/** Only for telling progress. */
+function remainderOf({ lacks = nothing, offers = nothing }: Exchange): number {
+  return [lacks, offers].reduce(
+    (sum, each) => sum + each.items + (each.isAtLeast ? 0 : each.bytes),
+    0,
+  );
+}
+
+export class DataSync {
+  /** When it last came closer to its goal. */
+  advancedMs = -Infinity;
+  readonly #deps: DataSyncDeps;
+  readonly #token: Uint8Array;
+  readonly #exchanges = new Map<PeerId, Exchange>();
+  #snapshot: Snapshot | undefined;
+  #obstacle: string | undefined;
+  /** When the snapshot was taken, or when to try next. */
+  #snapshotMs = -Infinity;
+  #isReleased = false;
+
+  constructor(deps: DataSyncDeps) {
+    this.#deps = deps;
+    this.#token = deps.random.bytes(tokenBytes);
+  }
+
+  /** Starts what is due, and says how far it is. */
+  step(data: DataSet): DataProgress {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (this.#snapshot === undefined && this.#snapshotMs <= nowMs) void this.#takeSnapshot(data);
+    const holders = data.holders();
+    for (const [peer, { copy }] of this.#exchanges)
+      if (holders.get(peer) !== copy) this.#exchanges.delete(peer);
+    const progress = this.#progress(data);
+    if (progress.phase === "scanning") this.advancedMs = nowMs;
+    if (this.#snapshot === undefined || progress.phase === "done") return progress;
+    for (const peer of this.#choose(progress, nowMs).filter((each) => holders.has(each))) {
+      const exchange = this.#exchanges.get(peer) ?? {
+        copy: holders.get(peer)!,
+        nextMs: nowMs,
+        rounds: 0,
+        least: Infinity,
+      };
+      this.#exchanges.set(peer, exchange);
+      if (exchange.nextMs > nowMs) continue;
+      exchange.nextMs = Infinity;
+      this.#deps.inTurn(peer, () => this.#runRound(data, peer, exchange));
+    }
+    return progress;
+  }
+
+  release(): void {
+    this.#isReleased = true;
+    this.#snapshot?.release();
+  }
+
+  async #takeSnapshot(data: DataSet): Promise<void> {
+    const { clock, onProgress, signal } = this.#deps;
+    this.#snapshotMs = Infinity;
+    try {
+      this.#snapshot = await data.snapshot({ scan: true, signal });
+      [this.#obstacle, this.#snapshotMs] = [undefined, clock.monotonicMs()];
+      if (this.#isReleased) this.release();
+    } catch (error) {
+      this.#obstacle = toCoterieError(error).message;
+      this.#snapshotMs = clock.monotonicMs() + snapshotRetryMs;
+    }
+    onProgress();
+  }
+
+  #progress(data: DataSet): DataProgress {
+    const { goal } = this.#deps;
+    const snapshot = this.#snapshot;
+    const members = this.#members(data);
+    const hasAll = (member: MemberProgress): boolean => member.isDone && isNothing(member.lacks);
+    const copies = members.filter(hasAll).length;
+    const copiesWanted = snapshot?.isEmpty ? Math.min(goal.copies, members.length) : goal.copies;
+    const withheld = snapshot?.withheld?.() ?? { ...nothing, reason: this.#obstacle };
+    const isMet =
+      snapshot !== undefined &&
+      isNothing(withheld) &&
+      copies >= copiesWanted &&
+      members.every((each) => !each.isRequired || (goal.isStrict ? hasAll(each) : each.isDone));
+    const isScanning = snapshot === undefined && this.#obstacle === undefined;
+    const phase = isMet ? "done" : isScanning ? "scanning" : "waiting";
+    return {
+      id: data.id,
+      kind: data.kind,
+      name: data.name,
+      phase,
+      copies,
+      copiesWanted,
+      withheld,
+      members,
+    };
+  }
+
+  #members(data: DataSet): MemberProgress[] {
+    const { auditor, goal } = this.#deps;
+    const known = new Map(auditor.report(data).holders.map(({ peer, lacks }) => [peer, lacks]));
+    const named = goal.isStrict && goal.members !== "all" ? goal.members : [];
+    return Array.from(new Set([...known.keys(), ...named]), (peer) => {
+      const exchange = this.#exchanges.get(peer);
+      return {
+        peer,
+        contact: auditor.contactOf(peer),
+        isRequired: goal.members === "all" || goal.members.includes(peer),
+        isDone: isDone(exchange),
+        isChecked: exchange?.lacks !== undefined,
+        lacks: exchange?.lacks ?? known.get(peer) ?? { ...nothing, reason: "it keeps no copy" },
+        offers: exchange?.offers,
+      };
+    });
+  }
+
+  /** The required members, and the most promising others. */
+  #choose({ members, copies, copiesWanted }: DataProgress, nowMs: number): PeerId[] {
+    const open = members.filter((each) => !each.isDone && each.contact !== "offline");
+    const required = open.filter(({ isRequired }) => isRequired);
+    const spare = Math.min(durabilityLimits.spareMembersMax, (nowMs - this.#snapshotMs) / widenMs);
+    const wanted = copies >= copiesWanted ? 0 : copiesWanted - copies - required.length + spare;
+    const rankOf = ({ peer, contact, lacks }: MemberProgress): number =>
+      contact !== "online" || lacks.reason !== undefined
+        ? 2
+        : Number(!this.#deps.members.isConnected(peer));
+    const others = open
+      .filter(({ isRequired }) => !isRequired)
+      .toSorted((a, b) => rankOf(a) - rankOf(b) || a.lacks.items - b.lacks.items);
+    return [...required, ...others.slice(0, Math.max(0, wanted))].map(({ peer }) => peer);
+  }
+
+  /** The member is audited last: by then it has scanned its own copy. */
+  async #runRound(data: DataSet, peer: PeerId, exchange: Exchange): Promise<void> {
+    const { auditor, clock, onProgress, signal } = this.#deps;
+    const beganMs = clock.monotonicMs();
+    let offers = data.isImmutable ? nothing : exchange.offers;
+    if (offers === undefined || !isSettled(offers))
+      offers = (await auditor.reverseAudit(data, this.#token, peer, signal)) ?? offers;
+    const lacks = await auditor.audit(data, this.#snapshot!, peer, signal);
+    if (lacks !== undefined) Object.assign(exchange, { lacks, offers });
+    const nowMs = clock.monotonicMs();
+    if (lacks !== undefined && offers !== undefined && remainderOf(exchange) < exchange.least)
+      [this.advancedMs, exchange.least] = [nowMs, remainderOf(exchange)];
+    else if (!signal.aborted) data.hurry?.(peer);
+    // on a slow link, most of the time is left to the transfer
+    const transferMs = lacks === undefined ? 0 : Math.min(transferMsMax, 2 * (nowMs - beganMs));
+    exchange.nextMs =
+      nowMs + Math.max(transferMs, Math.min(pollMsMax, pollMs * 2 ** exchange.rounds++));
+    onProgress();
+  }
+}

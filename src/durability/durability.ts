@@ -1,0 +1,139 @@
+/** Answers "who has my data?" for all kinds of replicated data. Design and invariants: docs/internals/durability.md. */
+import { withDeadline } from "../core/concurrency.ts";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
+import type { PeerId } from "../core/ports.ts";
+import { Auditor, type DataReport, type DurabilityDeps, type DurabilityHost } from "./auditor.ts";
+import type { DataSet } from "./data-set.ts";
+import { pairKey, type Receipt } from "./receipts.ts";
+import { Refresher } from "./refresher.ts";
+import { Responder } from "./responder.ts";
+import { memberTurns, runSync, type SyncProgress, type SyncRequest } from "./sync-run.ts";
+
+type Selection = (data: DataSet) => boolean;
+
+export type CheckRequest = {
+  readonly select?: Selection | undefined;
+  readonly withinMs: number;
+  readonly signal: AbortSignal;
+};
+
+type Running = {
+  readonly auditor: Auditor;
+  readonly refresher: Refresher;
+  readonly stops: readonly (() => void)[];
+};
+
+export class Durability {
+  readonly #deps: DurabilityDeps;
+  readonly #stopped = new AbortController();
+  #running: Running | undefined;
+
+  constructor(deps: DurabilityDeps) {
+    this.#deps = deps;
+  }
+
+  /** Until then, it knows of no data. */
+  start(host: DurabilityHost): void {
+    const auditor = new Auditor(this.#deps, host);
+    const responder = new Responder(this.#deps, auditor);
+    const stops = [
+      host.questions.serve(responder.onQuestion),
+      host.reverseAudits.serve(responder.onReverseAudit),
+      () => responder.stop(),
+    ];
+    const refresher = new Refresher(this.#deps, auditor, this.#stopped.signal);
+    this.#running = { auditor, refresher, stops };
+    refresher.onChange();
+  }
+
+  stop(): void {
+    this.#stopped.abort(new CoterieError("SHUTTING_DOWN", "the daemon is stopping"));
+    for (const stop of this.#running?.stops ?? []) stop();
+  }
+
+  /** Call it when a data set or its holders may have changed. */
+  onChange(): void {
+    this.#running?.refresher.onChange();
+  }
+
+  onConnected(peer: PeerId): void {
+    this.#running?.auditor.onConnected(peer);
+    this.#running?.refresher.onConnected(peer);
+  }
+
+  dataSets(select: Selection = () => true): DataSet[] {
+    return this.#running?.auditor.dataSets().filter(select) ?? [];
+  }
+
+  /** To be saved for the next start. */
+  receipts(): Receipt[] {
+    return this.#running?.auditor.receipts.prune(this.dataSets()) ?? [];
+  }
+
+  /** From receipts alone. */
+  report(select?: Selection): DataReport[] {
+    return this.dataSets(select).map((data) => this.#auditor.report(data));
+  }
+
+  /** For verdicts: first audits the neighbours whose receipts are outdated, for a moment at most. If none is, it sends nothing. */
+  async refresh(select?: Selection): Promise<DataReport[]> {
+    await this.#running?.refresher.refresh(this.dataSets(select));
+    return this.report(select);
+  }
+
+  /**
+   * For farewells: scans, and audits every holder that is online once. One that does not answer in time is `silent`, and is reported by its
+   * earlier receipt. If a scan fails or does not end, `onlyHere` has the reason.
+   */
+  async check({ select, withinMs, signal: given }: CheckRequest): Promise<DataReport[]> {
+    const unscanned = new Map<string, string>();
+    const answered = new Set<string>();
+    await withDeadline(this.#deps.clock, withinMs, given, async (signal) => {
+      const inTurn = memberTurns(signal);
+      const checkOne = async (data: DataSet): Promise<void> => {
+        const snapshot = await data.snapshot({ scan: true, signal });
+        const audit = async (peer: PeerId): Promise<void> => {
+          if (this.#auditor.contactOf(peer) === "offline") return;
+          if (await this.#auditor.audit(data, snapshot, peer, signal))
+            answered.add(pairKey(data.id, peer));
+        };
+        await Promise.allSettled(
+          data
+            .holders()
+            .keys()
+            .map((peer) => inTurn(peer, () => audit(peer))),
+        );
+        snapshot.release();
+      };
+      const reasonOf = (error: unknown): string =>
+        signal.aborted ? "its scan did not end in time" : toCoterieError(error).message;
+      await Promise.all(
+        this.dataSets(select).map((data) =>
+          checkOne(data).catch((error: unknown) => unscanned.set(data.id, reasonOf(error))),
+        ),
+      );
+    });
+    given.throwIfAborted();
+    return this.report(select).map(({ onlyHere, holders, ...data }) => ({
+      ...data,
+      onlyHere: { ...onlyHere, reason: onlyHere.reason ?? unscanned.get(data.id) },
+      holders: holders.map((holder) => {
+        const isAsked = holder.contact === "online" && !unscanned.has(data.id);
+        return isAsked && !answered.has(pairKey(data.id, holder.peer))
+          ? { ...holder, contact: "silent" }
+          : holder;
+      }),
+    }));
+  }
+
+  /** Waits until other members have on disk what this node has now, and this node has theirs. */
+  sync(request: SyncRequest): AsyncGenerator<SyncProgress, void> {
+    const signal = AbortSignal.any([request.signal, this.#stopped.signal]);
+    return runSync(this.#deps, this.#auditor, { ...request, signal });
+  }
+
+  get #auditor(): Auditor {
+    if (this.#running === undefined) throw new CoterieError("INTERNAL", "audits have not started");
+    return this.#running.auditor;
+  }
+}

@@ -1,0 +1,83 @@
+/** What the last audit of each member found, and what follows from that for the data as it is now. */
+import type { PeerId } from "../core/ports.ts";
+import { isNothing, type Lack, nothing, sumOf } from "./amount.ts";
+import type { DataSet } from "./data-set.ts";
+
+export type Receipt = {
+  readonly dataSet: string;
+  readonly peer: PeerId;
+  /** See `DataSet.holders`. */
+  readonly copy: string;
+  /** Of the snapshot that was audited. */
+  readonly version: string;
+  readonly lack: Lack;
+  /** Unix ms. */
+  readonly at: number;
+};
+
+export type Standing = {
+  /** What it lacked at the last audit, and what others have changed since. */
+  readonly lacks: Lack;
+  /** Of the last audit, in Unix ms. */
+  readonly checkedAt: number | undefined;
+};
+
+export const pairKey = (dataSet: string, peer: PeerId): string => `${dataSet} ${peer}`;
+
+export class Receipts {
+  readonly #receipts = new Map<string, Receipt>();
+
+  add(receipt: Receipt): void {
+    this.#receipts.set(pairKey(receipt.dataSet, receipt.peer), receipt);
+  }
+
+  /** Forgets those of other data sets and of former holders, and returns the rest. */
+  prune(dataSets: readonly DataSet[]): Receipt[] {
+    const holders = new Map(dataSets.map((data) => [data.id, data.holders()]));
+    for (const [key, { dataSet, peer }] of this.#receipts)
+      if (holders.get(dataSet)?.has(peer) !== true) this.#receipts.delete(key);
+    return [...this.#receipts.values()];
+  }
+
+  /**
+   * A member has what it wrote itself, unless an audit has found a gap. `onlyHere` is what the best member lacks, so it errs on the
+   * safe side where each of two members has one half.
+   */
+  judge(data: DataSet): { readonly onlyHere: Lack; readonly holders: Map<PeerId, Standing> } {
+    const receipts = new Map<PeerId, Receipt | undefined>();
+    const trusted = new Set<PeerId>();
+    for (const [peer, copy] of data.holders()) {
+      const last = this.#receipts.get(pairKey(data.id, peer));
+      receipts.set(peer, last?.copy === copy ? last : undefined);
+      if (last === undefined || (last.copy === copy && last.lack.reason === undefined))
+        trusted.add(peer);
+    }
+    const changes = new Map<string | undefined, ReturnType<DataSet["changesSince"]>>();
+    const unconfirmed = (
+      receipt: Receipt | undefined,
+      hasOwn: (author: PeerId) => boolean,
+    ): Lack => {
+      const { version, lack = nothing } = receipt ?? {};
+      if (!changes.has(version)) changes.set(version, data.changesSince(version));
+      const since = changes.get(version)!.entries();
+      return sumOf([
+        lack,
+        ...since.flatMap(([author, amount]) => (hasOwn(author) ? [] : [amount])),
+      ]);
+    };
+    const isComplete = (peer: PeerId): boolean =>
+      trusted.has(peer) && isNothing(receipts.get(peer)?.lack ?? nothing);
+    const holders = new Map<PeerId, Standing>();
+    let least = receipts.size === 0 ? unconfirmed(undefined, () => false) : undefined;
+    for (const [peer, receipt] of receipts) {
+      const isOwn = (author: PeerId): boolean => author === peer && trusted.has(peer);
+      holders.set(peer, { lacks: unconfirmed(receipt, isOwn), checkedAt: receipt?.at });
+      if (least?.items === 0) continue;
+      const rest = unconfirmed(receipt, (author) => isOwn(author) || isComplete(author));
+      if (least === undefined || rest.items < least.items) least = rest;
+    }
+    // a member's reason is about that member
+    const offered = { ...least!, reason: undefined, declined: undefined };
+    return { onlyHere: sumOf([data.withheld?.() ?? nothing, offered]), holders };
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Keeps receipts current: with a few neighbours soon after a change, so that a node that goes offline knows what it has passed on, and
+ * with all neighbours when a user looks. While nothing changes, it has no timer and sends nothing.
+ */
+import QuickLRU from "quick-lru";
+import { settledWithin, withDeadline } from "../core/concurrency.ts";
+import { toCoterieError } from "../core/errors.ts";
+import type { PeerId } from "../core/ports.ts";
+import { IntervalTokenBucket } from "../core/token-bucket.ts";
+import { isNothing, isSettled, type Lack } from "./amount.ts";
+import type { Auditor, DataReport, DurabilityDeps, HolderReport } from "./auditor.ts";
+import type { DataSet } from "./data-set.ts";
+import { durabilityLimits } from "./limits.ts";
+
+/** Gossip has delivered a change by then. */
+const afterChangeMs = 500;
+const roundsBurst = 10;
+const roundIntervalMs = 2_000;
+/** After an audit, the next one of that member and data set waits for this multiple of its duration. */
+const pauses = {
+  forUser: { factor: 2, msMax: 2_000 },
+  inBackground: { factor: 50, msMax: 30_000 },
+};
+/** Changes that came from others are safe there, and can wait this long. */
+const relaxedMs = 30_000;
+const backoffMs = 1_000;
+const backoffMsMax = 600_000;
+
+type Attempt = {
+  readonly beganMs: number;
+  readonly ended: Promise<void>;
+  tookMs?: number;
+  /** Attempts in a row after which the member lacked something, or did not answer. */
+  misses: number;
+};
+
+export class Refresher {
+  readonly #deps: DurabilityDeps;
+  readonly #auditor: Auditor;
+  readonly #signal: AbortSignal;
+  /** The last one for each member and data set, since that member connected. */
+  readonly #attempts = new QuickLRU<PeerId, Map<string, Attempt>>({
+    maxSize: durabilityLimits.rememberedMax,
+  });
+  readonly #rounds = new IntervalTokenBucket(roundsBurst, roundIntervalMs);
+  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
+  readonly #running = new Map<PeerId, number>();
+
+  constructor(deps: DurabilityDeps, auditor: Auditor, signal: AbortSignal) {
+    this.#deps = deps;
+    this.#auditor = auditor;
+    this.#signal = signal;
+    signal.addEventListener("abort", () => this.#timer?.cancel());
+  }
+
+  onChange(): void {
+    this.#schedule(this.#deps.clock.monotonicMs() + afterChangeMs);
+  }
+
+  /** It may have been restored or upgraded meanwhile. */
+  onConnected(peer: PeerId): void {
+    this.#attempts.delete(peer);
+    this.onChange();
+  }
+
+  /** Audits the neighbours whose receipts are outdated, and waits a moment for them. */
+  async refresh(dataSets: readonly DataSet[]): Promise<void> {
+    const { clock } = this.#deps;
+    const { refreshMs } = durabilityLimits;
+    const nowMs = clock.monotonicMs();
+    const awaited: Promise<void>[] = [];
+    for (const data of dataSets) {
+      for (const { peer } of this.#outdated(this.#auditor.report(data))) {
+        if (dueMs(this.#last(data.id, peer), pauses.forUser) <= nowMs) this.#start(data, peer);
+        const last = this.#last(data.id, peer);
+        if (last !== undefined && last.beganMs > nowMs - refreshMs) awaited.push(last.ended);
+      }
+    }
+    if (awaited.length > 0) await settledWithin(clock, refreshMs, Promise.all(awaited));
+  }
+
+  #schedule(wantedMs: number): void {
+    const { clock } = this.#deps;
+    if (wantedMs >= (this.#timer?.atMs ?? Infinity) || this.#signal.aborted) return;
+    const nowMs = clock.monotonicMs();
+    const atMs = this.#rounds.has(nowMs) ? wantedMs : Math.max(wantedMs, this.#rounds.nextMs);
+    if (atMs >= (this.#timer?.atMs ?? Infinity)) return;
+    this.#timer?.cancel();
+    this.#timer = { atMs, cancel: clock.after(atMs - nowMs, () => this.#runRound()) };
+  }
+
+  #runRound(): void {
+    const { clock, log } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    this.#timer = undefined;
+    if (this.#rounds.has(nowMs)) this.#rounds.take(nowMs);
+    try {
+      const dataSets = this.#auditor.dataSets();
+      const ids = new Set(dataSets.map(({ id }) => id));
+      for (const attempts of this.#attempts.values())
+        for (const id of attempts.keys()) if (!ids.has(id)) attempts.delete(id);
+      for (const data of dataSets) this.#confirm(data, nowMs);
+    } catch (error) {
+      log.warn("could not audit other members", { reason: toCoterieError(error).message });
+    }
+  }
+
+  #confirm(data: DataSet, nowMs: number): void {
+    const report = this.#auditor.report(data);
+    const outdated = this.#outdated(report);
+    const current = report.holders.filter(
+      (each) => isNothing(each.lacks) && !outdated.includes(each),
+    );
+    const wanted = Math.max(0, durabilityLimits.backgroundCopies - current.length);
+    const missesOf = ({ peer }: HolderReport): number => this.#last(data.id, peer)?.misses ?? 0;
+    for (const { peer } of outdated
+      .toSorted((a, b) => missesOf(a) - missesOf(b))
+      .slice(0, wanted)) {
+      const last = this.#last(data.id, peer);
+      const backoff = Math.min(backoffMsMax, backoffMs * (2 ** (last?.misses ?? 0) - 1));
+      const leastMs = Math.max(backoff, report.onlyHere.items > 0 ? 0 : relaxedMs);
+      const atMs = dueMs(last, pauses.inBackground, leastMs);
+      if (atMs <= nowMs) this.#start(data, peer);
+      else this.#schedule(atMs);
+    }
+  }
+
+  #outdated({ id, holders }: DataReport): HolderReport[] {
+    return holders.filter(({ peer, contact, lacks }) => {
+      if (contact === "tooOld" || !this.#deps.members.isConnected(peer)) return false;
+      const last = this.#last(id, peer);
+      return !isSettled(lacks) || last?.tookMs === undefined || last.misses > 0;
+    });
+  }
+
+  #last(dataSet: string, peer: PeerId): Attempt | undefined {
+    return this.#attempts.get(peer)?.get(dataSet);
+  }
+
+  /** Does nothing while the member has many under way; the end of one brings the next round. */
+  #start(data: DataSet, peer: PeerId): void {
+    const { clock } = this.#deps;
+    const attempts = this.#attempts.get(peer) ?? new Map<string, Attempt>();
+    this.#attempts.set(peer, attempts);
+    const running = this.#running.get(peer) ?? 0;
+    if (running >= durabilityLimits.auditsPerPeerMax) return;
+    this.#running.set(peer, running + 1);
+    const ended = this.#audit(data, peer).then((lack) => {
+      const left = this.#running.get(peer)! - 1;
+      if (left === 0) this.#running.delete(peer);
+      else this.#running.set(peer, left);
+      attempt.tookMs = clock.monotonicMs() - attempt.beganMs;
+      attempt.misses =
+        lack !== undefined && isKeepingUp(lack, clock.wallMs()) ? 0 : attempt.misses + 1;
+      this.onChange();
+    });
+    const attempt: Attempt = {
+      beganMs: clock.monotonicMs(),
+      ended,
+      misses: attempts.get(data.id)?.misses ?? 0,
+    };
+    attempts.set(data.id, attempt);
+  }
+
+  #audit(data: DataSet, peer: PeerId): Promise<Lack | undefined> {
+    const { clock, log } = this.#deps;
+    return withDeadline(clock, durabilityLimits.auditMsMax, this.#signal, async (signal) => {
+      const snapshot = await data.snapshot({ scan: false, signal });
+      return this.#auditor.audit(data, snapshot, peer, signal).finally(() => snapshot.release());
+    }).catch((error: unknown) => {
+      log.debug("could not take a snapshot", { reason: toCoterieError(error).message });
+      return undefined;
+    });
+  }
+}
+
+/** Under continuous writes a member always lacks the latest, which is no reason to back off. */
+function isKeepingUp(lack: Lack, wallMs: number): boolean {
+  return isSettled(lack) || Math.abs(wallMs - (lack.oldestAt ?? 0)) < relaxedMs;
+}
+
+function dueMs(last: Attempt | undefined, pause: typeof pauses.forUser, leastMs = 0): number {
+  if (last === undefined) return -Infinity;
+  const { beganMs, tookMs = Infinity } = last;
+  return beganMs + tookMs + Math.max(leastMs, Math.min(pause.msMax, tookMs * pause.factor));
+}

@@ -1,0 +1,86 @@
+/** The copies of private and sharded namespaces as data sets. */
+import type { Clock, PeerId } from "../core/ports.ts";
+import type { HeldScope } from "../scopes/held-scope.ts";
+import type { Policy } from "../scopes/policy.ts";
+import type { Scopes } from "../scopes/scopes.ts";
+import { type Lack, sumOf } from "./amount.ts";
+import { type DataSet, Obstacle } from "./data-set.ts";
+import { changesSince } from "./state-changes.ts";
+import { stateData } from "./state-data.ts";
+
+export const scopeDataId = (scope: string): string => `namespace/${scope}`;
+
+export function scopeDataSets(scopes: Scopes, clock: Clock): DataSet[] {
+  return scopes.held().flatMap((held) => {
+    const name = nameOf(scopes, held);
+    const old = held.setAside.map((generation) => frozenData(held, name, generation));
+    return [scopeData(scopes, held, clock), ...old];
+  });
+}
+
+export function scopeData(scopes: Scopes, held: HeldScope, clock: Clock): DataSet {
+  const { id, current: copy } = held;
+  const name = nameOf(scopes, held);
+  if (held.access === "none") return frozenData(held, name, copy.generation);
+  const { state, store } = copy;
+  const data = stateData(scopeDataId(id), {
+    clock,
+    state,
+    store,
+    isReady: () => held.sync.clocks.isReady,
+  });
+  const checkStays = (): void => {
+    if (!held.sync.copy.isReady || held.current !== copy)
+      throw new Obstacle("its copy is still filling");
+    if (held.sync.isLeaving || scopes.get(id) !== held)
+      throw new Obstacle("it is giving up its copy");
+  };
+  return {
+    ...data,
+    kind: "namespace",
+    name,
+    holders: () => holdersOf(scopes, scopes.policies.get(id)),
+    mayAsk: (peer) => held.sync.maySendTo(peer),
+    answer: async (...question) => {
+      checkStays();
+      const answer = await data.answer(...question);
+      checkStays();
+      return answer;
+    },
+    hurry: (peer) => held.sync.runner.feed({ kind: "awaited", peer }),
+  };
+}
+
+const nameOf = (scopes: Scopes, { id }: HeldScope): string =>
+  `@${scopes.policies.get(id)?.genesis.name ?? id.slice(0, 8)}`;
+
+/** Of a sharded scope, a copy that is about to be handed off does not count: it may be handed to this node. */
+function holdersOf(scopes: Scopes, policy: Policy | undefined): Map<PeerId, string> {
+  if (policy === undefined) return new Map();
+  const isKept = (peer: PeerId): boolean =>
+    policy.sharding === undefined || policy.joined.get(peer)?.keepsCopy === true;
+  const all = [...policy.holders().filter(isKept), ...scopes.placer.chosen(policy)];
+  const others = all.filter((peer) => peer !== scopes.self);
+  return new Map(others.map((peer) => [peer, policy.copies.get(peer)?.store ?? ""]));
+}
+
+/** A copy that was set aside or has lost access. No member can be asked about it. */
+function frozenData(held: HeldScope, name: string, generation: number): DataSet {
+  const withheld = (): Lack => {
+    const all = sumOf(changesSince(held.serve(generation).state, undefined).values());
+    const reason = "this copy is no longer replicated; export what you need, then purge it";
+    return all.items === 0 ? all : { ...all, reason };
+  };
+  const refuse = (): Promise<never> => Promise.reject(new Obstacle("it is no longer replicated"));
+  return {
+    id: `${scopeDataId(held.id)}/${generation}`,
+    kind: "namespace",
+    name: `${name}.old-${generation}`,
+    holders: () => new Map(),
+    mayAsk: () => false,
+    changesSince: () => new Map(),
+    withheld,
+    snapshot: async () => ({ version: "", isEmpty: true, withheld, audit: refuse, release() {} }),
+    answer: refuse,
+  };
+}

@@ -1,0 +1,87 @@
+/** A replicated state as a data set. */
+import { createYielder } from "../core/concurrency.ts";
+import { CoterieError } from "../core/errors.ts";
+import type { Clock, PeerId, Store } from "../core/ports.ts";
+import type { MemberList } from "../membership/members.ts";
+import { stateHash } from "../state/fingerprints.ts";
+import type { State } from "../state/state.ts";
+import type { DataSet, Snapshot } from "./data-set.ts";
+import { changesSince, versionOf } from "./state-changes.ts";
+import { answerQuestion } from "./state-questions.ts";
+import { StateSnapshot } from "./state-snapshot.ts";
+
+export type StateDataDeps = {
+  readonly clock: Clock;
+  readonly state: State;
+  readonly store: Pick<Store, "flushed">;
+  /** False while writes may be signed again with other timestamps; see sync/clock-correction.ts. */
+  readonly isReady: () => boolean;
+};
+
+/** What all states have in common. */
+export function stateData(
+  id: string,
+  deps: StateDataDeps,
+): Pick<DataSet, "id" | "changesSince" | "snapshot" | "answer"> {
+  const { clock, state, store } = deps;
+  return {
+    id,
+    changesSince: (version) => changesSince(state, version),
+    snapshot: async () => snapshotOf(id, deps),
+    answer: async (_peer, question) => {
+      // a write that overwrites the asker's now could still move behind it
+      if (!deps.isReady()) throw new CoterieError("OVERLOADED", notCompared);
+      const answer = await answerQuestion(state.store, question, createYielder(clock));
+      await store.flushed();
+      return answer;
+    },
+  };
+}
+
+const notCompared = "it has not compared its clock with a member's yet";
+
+/** A later snapshot covers an earlier one, so it can stand in where the earlier one cannot be taken or kept. */
+function snapshotOf(id: string, { clock, state, isReady }: StateDataDeps): Snapshot {
+  const version = versionOf(state);
+  let taken = isReady() ? new StateSnapshot(state, clock) : undefined;
+  let isReleased = false;
+  return {
+    version,
+    isEmpty: stateHash(state).entries === 0,
+    async audit(ask) {
+      while (!isReleased) {
+        if (taken?.isWhole !== true) {
+          if (!isReady()) throw new CoterieError("OVERLOADED", notCompared);
+          taken?.release();
+          taken = new StateSnapshot(state, clock);
+        }
+        const audited = taken;
+        const lack = await audited.audit((question) => ask(id, question));
+        if (audited.isWhole && !isReleased) return lack;
+      }
+      throw new CoterieError("ABORTED", "the snapshot was released");
+    },
+    release() {
+      isReleased = true;
+      taken?.release();
+    },
+  };
+}
+
+/** The public state, which every member keeps. */
+export function publicData(
+  deps: StateDataDeps & { readonly members: MemberList; readonly hurry: (peer: PeerId) => void },
+): DataSet {
+  const { clock, members, hurry } = deps;
+  return {
+    ...stateData("state", deps),
+    kind: "state",
+    name: "public state",
+    holders: () => {
+      const others = members.list(clock.wallMs()).filter(({ self }) => !self);
+      return new Map(others.map(({ peer }) => [peer, ""]));
+    },
+    mayAsk: () => true,
+    hurry,
+  };
+}

@@ -1,0 +1,120 @@
+/** Requests to other members. Each has a channel of its own, on which either side sends its message and ends. */
+import { badFormat, plainBytes } from "../core/codec.ts";
+import { raceSignal, withDeadline } from "../core/concurrency.ts";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
+import type { BulkChannel, MemberCalls, PeerId } from "../core/ports.ts";
+import { Semaphore } from "../core/semaphore.ts";
+import { TokenBuckets } from "../core/token-bucket.ts";
+import type { FeatureContext } from "./feature.ts";
+
+type CallContext = Pick<FeatureContext, "clock" | "members" | "net" | "node">;
+
+/** `since` is the first version of Coterie that answers it. */
+export type CallProtocol = { readonly purpose: string; readonly since: string };
+
+export const callLimits = {
+  messageBytesMax: 128 * 1024,
+  callMsMax: 20_000,
+  /** Further calls to a member wait. A node serves twice as many, since channels take a moment to close. */
+  callsPerPeerMax: 4,
+  servedMax: 128,
+  /** Of the calls by one member; further ones are delayed. */
+  rate: { burst: 500, perSecond: 200 },
+} as const;
+
+export function memberCalls(context: CallContext, protocol: CallProtocol): MemberCalls {
+  const { clock, net } = context;
+  const queues = new Map<PeerId, { readonly turns: Semaphore; calls: number }>();
+  return {
+    async call(peer, request, signal) {
+      const queue = queues.get(peer) ?? {
+        turns: new Semaphore(callLimits.callsPerPeerMax),
+        calls: 0,
+      };
+      queues.set(peer, queue);
+      queue.calls++;
+      const send = (inTime: AbortSignal): Promise<Uint8Array> =>
+        exchange(context, protocol, { peer, request, signal: inTime });
+      try {
+        return await queue.turns.run(
+          () => withDeadline(clock, callLimits.callMsMax, signal, send),
+          signal,
+        );
+      } finally {
+        if (--queue.calls === 0) queues.delete(peer);
+      }
+    },
+    serve(handler) {
+      const rates = new TokenBuckets(callLimits.rate);
+      const paced: typeof handler = async (peer, request, signal) => {
+        const waitMs = rates.borrow(peer, clock.monotonicMs(), 1);
+        if (waitMs > 0) await clock.sleep(waitMs, signal);
+        return handler(peer, request, signal);
+      };
+      return net.bulk.on(protocol.purpose, {
+        channelsMax: callLimits.servedMax,
+        channelsPerPeerMax: 2 * callLimits.callsPerPeerMax,
+        handle: (channel) => void respond(context, channel, paced),
+      });
+    },
+  };
+}
+
+async function exchange(
+  { members, net }: CallContext,
+  { purpose, since }: CallProtocol,
+  { peer, request, signal }: { peer: PeerId; request: Uint8Array; signal: AbortSignal },
+): Promise<Uint8Array> {
+  const channel = await net.bulk.open(peer, purpose, signal, "libp2p");
+  try {
+    // a failed write also fails the read, which has the member's reason
+    sendMessage(channel, request).catch(() => undefined);
+    return await raceSignal(readMessage(channel), signal);
+  } catch (thrown) {
+    const error = toCoterieError(thrown);
+    channel.abort(error);
+    // a current version refuses too, while it starts or stops
+    const version = members.metadata(peer)?.version ?? since;
+    const isOlder = version.localeCompare(since, "en", { numeric: true }) < 0;
+    if (error.code !== "REFUSED" || !isOlder) throw error;
+    throw new CoterieError("NO_ROUTE", `it runs a version before ${since}`);
+  }
+}
+
+async function respond(
+  { clock, node }: CallContext,
+  channel: BulkChannel,
+  handler: MemberCalls["call"],
+): Promise<void> {
+  const { peer } = channel;
+  const closed = new AbortController();
+  channel.onClose(() => closed.abort(new CoterieError("UNREACHABLE", "the caller is gone")));
+  const late = (): void => channel.abort(new CoterieError("TIMEOUT", "the call took too long"));
+  const cancel = clock.after(callLimits.callMsMax, late);
+  try {
+    await sendMessage(channel, await handler(peer, await readMessage(channel), closed.signal));
+  } catch (thrown) {
+    const error = toCoterieError(thrown);
+    if (error.code === "BAD_FORMAT")
+      node.penalize(peer, { code: error.code, reason: error.message });
+    channel.abort(error);
+  } finally {
+    cancel();
+  }
+}
+
+async function sendMessage(channel: BulkChannel, message: Uint8Array): Promise<void> {
+  if (message.length > 0) await channel.write(message);
+  await channel.end();
+}
+
+async function readMessage({ chunks }: BulkChannel): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    bytes += chunk.length;
+    if (bytes > callLimits.messageBytesMax) badFormat("the message is too large");
+    parts.push(chunk);
+  }
+  return plainBytes(Buffer.concat(parts));
+}

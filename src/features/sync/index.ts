@@ -1,0 +1,30 @@
+/** `coterie sync`. It also starts the node's audits (durability/) over the data sets of all features, and answers for the public state. */
+import type { Feature } from "../feature.ts";
+import { memberCalls } from "../member-calls.ts";
+import { ReceiptsFile } from "./receipts-file.ts";
+import { syncRoutes } from "./routes.ts";
+
+const since = "0.3.0";
+
+export const feature: Feature = {
+  name: "sync",
+  async start(context) {
+    const { daemon, node } = context;
+    const file = new ReceiptsFile(context, () => node.durability.receipts());
+    node.durability.start({
+      questions: memberCalls(context, { purpose: "/coterie/audit/1.0.0", since }),
+      reverseAudits: memberCalls(context, { purpose: "/coterie/reverse-audit/1.0.0", since }),
+      dataSets: () => [...daemon.features().values()].flatMap((each) => each.dataSets?.() ?? []),
+      receipts: await file.read(),
+      onReceipt: () => file.saveSoon(),
+    });
+    return {
+      routes: syncRoutes(context),
+      dataSets: () => [node.publicData],
+      stop: () => {
+        node.durability.stop();
+        return file.close();
+      },
+    };
+  },
+};

@@ -1,0 +1,102 @@
+/** What `coterie sync` prints. The results are not escaped. */
+import { plural } from "../../cli/format.ts";
+import { isNothing, isSettled } from "../../durability/amount.ts";
+import type { SyncProgress } from "./schema.ts";
+import { dataTitle, lackText, namesText } from "./text.ts";
+
+type Data = SyncProgress["data"][number];
+type Member = Data["members"][number];
+
+const namesOf = (members: readonly Member[]): string => namesText(members.map(({ name }) => name));
+
+/** Who has what. Data sets with the same members share a line. */
+export function doneLines({ data }: SyncProgress): string[] {
+  const done = data.filter(({ phase, copies }) => phase === "done" && copies > 0);
+  const holdersOf = ({ members }: Data): Member[] =>
+    members
+      .filter(({ isDone, lacks }) => isDone && isNothing(lacks))
+      .toSorted((a, b) => a.name.localeCompare(b.name));
+  const groups = Map.groupBy(done, (each) =>
+    holdersOf(each)
+      .map(({ peerId }) => peerId)
+      .join(),
+  );
+  return Array.from(
+    groups.values(),
+    (group) => `${namesText(group.map(dataTitle))}: on ${namesOf(holdersOf(group[0]!))}`,
+  );
+}
+
+/** What a success does not cover. */
+export function caveatLines({ data }: SyncProgress, hasNamedMembers: boolean): string[] {
+  const all = [
+    ...new Map(data.flatMap(({ members }) => members.map((each) => [each.peerId, each]))).values(),
+  ];
+  const lines = all
+    .filter(({ isRequired }) => isRequired && hasNamedMembers)
+    .flatMap(({ peerId, name }) => {
+      const skipped = data.filter(
+        ({ members, copies }) =>
+          copies > 0 && !members.some((each) => each.peerId === peerId && isNothing(each.lacks)),
+      );
+      return skipped.length === 0
+        ? []
+        : `${name} keeps no full copy of ${namesText(skipped.map(dataTitle))}`;
+    });
+  const old = all.filter(({ contact }) => contact === "tooOld");
+  return old.length === 0
+    ? lines
+    : [...lines, `not counted: ${namesOf(old)} (${contactTexts.tooOld})`];
+}
+
+/** Who lacks what. Members in the same situation share a line. */
+export function waitingLines({ data }: SyncProgress): string[] {
+  return data.flatMap((each) => obstaclesOf(each).map((text) => `${dataTitle(each)}: ${text}`));
+}
+
+function obstaclesOf(data: Data): string[] {
+  const { phase, copies, copiesWanted, withheld, members } = data;
+  if (phase !== "waiting") return phase === "done" ? [] : ["scanning"];
+  const lines: string[] = [];
+  if (!isNothing(withheld)) {
+    const amount = withheld.items > 0 ? `not sent: ${lackText(data, withheld)}` : undefined;
+    lines.push([amount, withheld.reason].filter(Boolean).join("; "));
+    if (!members.some(({ isChecked }) => isChecked)) return lines;
+  }
+  if (members.length < copiesWanted) {
+    const few = `only ${plural(members.length, "other member keeps", "other members keep")} it, not ${copiesWanted}`;
+    lines.push(members.length === 0 ? "no other member keeps it" : few);
+  }
+  const awaited = members.filter(
+    ({ isRequired, isDone, lacks }) =>
+      (isRequired || copies < copiesWanted) && !(isDone && isNothing(lacks)),
+  );
+  for (const group of Map.groupBy(awaited, (member) => situationOf(data, member, 1)).values())
+    lines.push(`${namesOf(group)} ${situationOf(data, group[0]!, group.length)}`);
+  return lines;
+}
+
+const contactTexts = {
+  online: undefined,
+  offline: "offline",
+  silent: "no answer",
+  tooOld: "too old to confirm; upgrade to 0.3.0",
+};
+
+function situationOf(
+  data: Data,
+  { contact, isChecked, lacks, offers }: Member,
+  count: number,
+): string {
+  const [has, lack] = count === 1 ? ["has", "lacks"] : ["have", "lack"];
+  const parts: string[] = [];
+  if (lacks.items > 0) parts.push(`${isChecked ? lack : "may lack"} ${lackText(data, lacks)}`);
+  if (offers !== null && offers.items > 0 && !isSettled(offers))
+    parts.push(`${has} yet to send ${lackText(data, offers)}`);
+  const why =
+    contactTexts[contact] ??
+    lacks.reason ??
+    offers?.reason ??
+    (lacks.declined ? "excluded there" : isChecked ? undefined : "no answer yet");
+  return `${parts.join(", and ") || `${has} not confirmed it`}${why === undefined ? "" : ` (${why})`}`;
+}

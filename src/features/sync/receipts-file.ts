@@ -1,0 +1,81 @@
+/** Keeps receipts across restarts. Without the file, data only counts as unconfirmed until the next audit. */
+import { type Static, Type } from "typebox";
+import { validate } from "../../api/validate.ts";
+import { toCoterieError } from "../../core/errors.ts";
+import type { Receipt } from "../../durability/receipts.ts";
+import { readTextFile, writeFileAtomic } from "../../host/files.ts";
+import type { FeatureContext } from "../feature.ts";
+import { Lack } from "./schema.ts";
+
+const Content = Type.Object({
+  version: Type.Literal(1),
+  receipts: Type.Array(
+    Type.Object({
+      dataSet: Type.String(),
+      peer: Type.String(),
+      copy: Type.String(),
+      version: Type.String(),
+      lack: Lack,
+      at: Type.Number(),
+    }),
+  ),
+});
+
+const saveDelayMs = 10_000;
+/** The latest ones. */
+const savedMax = 10_000;
+
+type FileContext = Pick<FeatureContext, "clock" | "log" | "paths">;
+
+export class ReceiptsFile {
+  readonly #context: FileContext;
+  readonly #receipts: () => Receipt[];
+  #cancelSave: (() => void) | undefined;
+  #saved: Promise<void> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(context: FileContext, receipts: () => Receipt[]) {
+    this.#context = context;
+    this.#receipts = receipts;
+  }
+
+  async read(): Promise<Receipt[]> {
+    const { log, paths } = this.#context;
+    try {
+      const text = await readTextFile(paths.receipts, { code: "BAD_DATA_DIR" });
+      if (text === undefined) return [];
+      const content: unknown = JSON.parse(text);
+      validate(Content, content, paths.receipts);
+      return (content as Static<typeof Content>).receipts;
+    } catch (error) {
+      log.warn("ignoring the saved receipts", { reason: toCoterieError(error).message });
+      return [];
+    }
+  }
+
+  saveSoon(): void {
+    if (!this.#isClosed)
+      this.#cancelSave ??= this.#context.clock.after(saveDelayMs, () => this.#save());
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    if (this.#cancelSave !== undefined) this.#save();
+    return this.#saved;
+  }
+
+  #save(): void {
+    const { log, paths } = this.#context;
+    this.#cancelSave?.();
+    this.#cancelSave = undefined;
+    const write = (): Promise<void> => {
+      const receipts = this.#receipts()
+        .toSorted((a, b) => b.at - a.at)
+        .slice(0, savedMax);
+      return writeFileAtomic(paths.receipts, JSON.stringify({ version: 1, receipts }));
+    };
+    this.#saved = this.#saved.then(write).catch((error: unknown) => {
+      log.warn("could not save the receipts", { reason: toCoterieError(error).message });
+    });
+  }
+}

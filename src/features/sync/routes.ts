@@ -1,0 +1,86 @@
+import { eventStream, jsonReply } from "../../api/reply.ts";
+import { defineRoute } from "../../api/route.ts";
+import { namespaceParam } from "../../api/router.ts";
+import { CoterieError } from "../../core/errors.ts";
+import type { DataSet } from "../../durability/data-set.ts";
+import type { SyncGoal } from "../../durability/data-sync.ts";
+import { durabilityLimits } from "../../durability/limits.ts";
+import { scopeDataId } from "../../durability/scope-data.ts";
+import type { FeatureContext } from "../feature.ts";
+import { findHeld, privateName } from "../namespace-resolver.ts";
+import { Copies, CopiesQuery, SyncProgress, SyncRequest } from "./schema.ts";
+import { copiesView, progressView } from "./views.ts";
+
+export function syncRoutes(context: FeatureContext) {
+  const { durability } = context.node;
+  return [
+    defineRoute("GET /v1/copies", {
+      summary: "Tell what each member lacks of this node's data, and what exists only here",
+      query: CopiesQuery,
+      response: { as: "json", schema: Copies },
+      handle: async ({ query, signal }) => {
+        const select = selectionOf(context, query);
+        const reports = await (query.check
+          ? durability.check({ select, withinMs: durabilityLimits.checkMs, signal })
+          : durability.refresh(select));
+        return jsonReply({ data: reports.map((report) => copiesView(context, report)) });
+      },
+    }),
+    defineRoute("POST /v1/sync", {
+      summary: "Wait until other members have this node's data on disk, and this node has theirs",
+      body: { as: "json", schema: SyncRequest },
+      response: { as: "events", schema: SyncProgress },
+      handle: ({ body: { value }, signal }) => {
+        const select = selectionOf(context, value);
+        const goal = { ...goalOf(context, value), isStrict: select !== undefined && !value.all };
+        const events = durability.sync({ ...goal, select, timeoutMs: value.timeoutMs, signal });
+        return eventStream(events, (event) => ({
+          data: JSON.stringify(progressView(context, event)),
+        }));
+      },
+    }),
+  ];
+}
+
+function goalOf({ members, net }: FeatureContext, request: SyncRequest): SyncGoal {
+  const { copies = 1, with: names = [], all = false } = request;
+  if ([request.copies, request.with, all].filter(Boolean).length > 1)
+    throw new CoterieError("BAD_REQUEST", "give only one of copies, with and all");
+  const peers = names.map((name) => members.find(name));
+  if (peers.includes(net.self)) {
+    const hint = "name another member; list them with: coterie members";
+    throw new CoterieError("BAD_REQUEST", "a node cannot sync with itself", { hint });
+  }
+  return { copies, members: all ? "all" : peers };
+}
+
+/** Undefined for all data. */
+function selectionOf(
+  context: FeatureContext,
+  { namespace, folder }: Pick<SyncRequest, "namespace" | "folder">,
+): ((data: DataSet) => boolean) | undefined {
+  const { durability, publicData } = context.node;
+  if (folder !== undefined) {
+    if (namespace !== undefined)
+      throw new CoterieError("BAD_REQUEST", "give either a namespace or a folder");
+    const [found] = durability.dataSets(
+      ({ kind, name }) => kind === "folder" && name === folder.replace(/^@/, ""),
+    );
+    if (found !== undefined) return isPartOf(found.includes ?? found.id);
+    const hint = "list them with: coterie folder ls";
+    throw new CoterieError("NOT_FOUND", `this node has no folder ${JSON.stringify(folder)}`, {
+      hint,
+    });
+  }
+  if (namespace === undefined) return undefined;
+  if (namespace.startsWith("@"))
+    return isPartOf(scopeDataId(findHeld(context, privateName(namespace)).held.id));
+  namespaceParam({ ns: namespace });
+  return isPartOf(publicData.id);
+}
+
+/** With the folder that is built on a namespace, and the namespace's old copies. */
+const isPartOf =
+  (wanted: string) =>
+  ({ id, includes }: DataSet): boolean =>
+    id === wanted || includes === wanted || id.startsWith(`${wanted}/`);

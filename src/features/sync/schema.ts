@@ -1,0 +1,119 @@
+import { type Static, Type } from "typebox";
+import { Count } from "../../api/schema.ts";
+
+export const Lack = Type.Object(
+  {
+    items: Type.Integer({ minimum: 0, description: "changes, paths of a folder, or shares" }),
+    bytes: Count,
+    oldestAt: Type.Optional(Type.Number({ description: "when the oldest was written, Unix ms" })),
+    isAtLeast: Type.Optional(Type.Boolean({ description: "true if counting stopped early" })),
+    declined: Type.Optional(Type.Integer({ description: "items that the member will never take" })),
+    reason: Type.Optional(Type.String({ description: "why waiting may not help" })),
+    examples: Type.Optional(Type.Array(Type.String(), { description: "a few of the paths" })),
+  },
+  { title: "Lack" },
+);
+export type Lack = Static<typeof Lack>;
+
+const dataSet = {
+  kind: Type.String({ description: "state, namespace, folder or share" }),
+  name: Type.String(),
+};
+
+const member = {
+  peerId: Type.String(),
+  name: Type.String(),
+  contact: Type.Enum(["online", "offline", "silent", "tooOld"], {
+    description: "silent: it did not answer; tooOld: its version cannot",
+  }),
+  lacks: Lack,
+};
+
+export const DataCopies = Type.Object(
+  {
+    ...dataSet,
+    onlyHere: Lack,
+    incoming: Lack,
+    members: Type.Array(
+      Type.Object({
+        ...member,
+        checkedAt: Type.Union([Type.Number(), Type.Null()], {
+          description: "its last answer, Unix ms; later changes count as lacking",
+        }),
+      }),
+      { description: "the others that should keep it" },
+    ),
+  },
+  { title: "DataCopies" },
+);
+export type DataCopies = Static<typeof DataCopies>;
+
+export const Copies = Type.Object({ data: Type.Array(DataCopies) }, { title: "Copies" });
+
+const selection = {
+  namespace: Type.Optional(
+    Type.String({ maxLength: 200, description: "only this one; the public ones go together" }),
+  ),
+  folder: Type.Optional(Type.String({ maxLength: 200, description: "only this one" })),
+};
+
+export const CopiesQuery = Type.Object(
+  {
+    ...selection,
+    check: Type.Optional(Type.Boolean({ description: "scan folders, and ask every member again" })),
+  },
+  { additionalProperties: false },
+);
+
+export const SyncRequest = Type.Object(
+  {
+    ...selection,
+    copies: Type.Optional(
+      Type.Integer({ minimum: 1, description: "on other members; 1 by default" }),
+    ),
+    with: Type.Optional(
+      Type.Array(Type.String({ maxLength: 400 }), {
+        minItems: 1,
+        maxItems: 64,
+        description: "names or ids of members",
+      }),
+    ),
+    all: Type.Optional(Type.Boolean({ description: "wait for every member" })),
+    timeoutMs: Type.Optional(
+      Type.Number({
+        minimum: 0,
+        description: "by default, it gives up after 30 s without progress",
+      }),
+    ),
+  },
+  { title: "SyncRequest", additionalProperties: false },
+);
+export type SyncRequest = Static<typeof SyncRequest>;
+
+export const SyncProgress = Type.Object(
+  {
+    outcome: Type.Enum(["waiting", "synced", "timeout"], {
+      description: "waiting in all events but the last",
+    }),
+    data: Type.Array(
+      Type.Object({
+        ...dataSet,
+        phase: Type.Enum(["scanning", "waiting", "done"]),
+        copies: Type.Integer({ description: "other members that have all of it" }),
+        copiesWanted: Count,
+        withheld: Lack,
+        members: Type.Array(
+          Type.Object({
+            ...member,
+            isRequired: Type.Boolean(),
+            isDone: Type.Boolean(),
+            isChecked: Type.Boolean({ description: "false if `lacks` is from earlier answers" }),
+            offers: Type.Union([Lack, Type.Null()], { description: "what this node lacks" }),
+          }),
+        ),
+      }),
+    ),
+  },
+  { title: "SyncProgress" },
+);
+export type SyncProgress = Static<typeof SyncProgress>;

@@ -1,0 +1,39 @@
+/** Words for who lacks what. The results are not escaped. */
+import { humanBytes, humanCount } from "../../cli/format.ts";
+import type { Lack } from "../../durability/amount.ts";
+
+type Named = { readonly kind: string; readonly name: string };
+
+const namesMax = 3;
+
+/** Such as `public state`, `@pay` or `folder notes`. */
+export function dataTitle({ kind, name }: Named): string {
+  return kind === "state" || kind === "namespace" ? name : `${kind} ${name}`;
+}
+
+/** Such as `3 changes` or `1 file (40 MiB)`; of a share, only the size. */
+export function amountText(
+  { kind }: Pick<Named, "kind">,
+  { items, bytes, isAtLeast }: Lack,
+): string {
+  if (kind === "share") return humanBytes(bytes);
+  const hasFiles = kind === "folder" && bytes > 0;
+  const noun = `${hasFiles ? "file" : "change"}${items === 1 && !isAtLeast ? "" : "s"}`;
+  return `${humanCount(items)}${isAtLeast ? "+" : ""} ${noun}${hasFiles ? ` (${humanBytes(bytes)})` : ""}`;
+}
+
+/** As `amountText`, with the examples. */
+export function lackText(data: Pick<Named, "kind">, lack: Lack): string {
+  const { examples = [], items } = lack;
+  const lead = examples.length < items ? ", such as" : ":";
+  return `${amountText(data, lack)}${examples.length === 0 ? "" : `${lead} ${examples.join(", ")}`}`;
+}
+
+/** Such as `lena, tom and 3 others`. */
+export function namesText(names: readonly string[]): string {
+  const parts =
+    names.length > namesMax
+      ? [...names.slice(0, namesMax - 1), `${names.length - namesMax + 1} others`]
+      : names;
+  return parts.length < 2 ? parts.join("") : `${parts.slice(0, -1).join(", ")} and ${parts.at(-1)}`;
+}

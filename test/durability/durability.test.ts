@@ -1,0 +1,163 @@
+import { describe, expect, test } from "vitest";
+import { Obstacle } from "../../src/durability/data-set.ts";
+import { Group } from "./group.ts";
+
+function trio() {
+  const group = new Group(3);
+  const [ann, bob, cat] = group.members;
+  return { group, ann: ann!, bob: bob!, cat: cat! };
+}
+
+describe("sync", () => {
+  test("waits for as many members as asked, and says who lacks what", async () => {
+    const { ann, bob, cat } = trio();
+    ann.put("a", "b");
+    expect(await ann.sync()).toMatchObject({ outcome: "timeout", copies: 0 });
+    ann.sendTo(cat);
+    expect(await ann.sync()).toMatchObject({ outcome: "synced", copies: 1 });
+    const members = [{ lacks: { items: 2 } }, {}];
+    for (const goal of [{ copies: 2 }, { members: "all" as const }, { members: [bob.peer] }])
+      expect(await ann.sync(goal)).toMatchObject({ outcome: "timeout", members });
+    ann.sendTo(bob);
+    expect(await ann.sync({ members: "all" })).toMatchObject({ outcome: "synced", copies: 2 });
+  });
+
+  test("waits for what the other member has", async () => {
+    const { ann, bob } = trio();
+    bob.put("a");
+    const members = [{ lacks: { items: 0 }, offers: { items: 1 } }, {}];
+    expect(await ann.sync({ members: [bob.peer] })).toMatchObject({ outcome: "timeout", members });
+  });
+
+  test("succeeds only when a power cut takes nothing", async () => {
+    const { ann, bob } = trio();
+    for (let count = 0; count < 20; count++) {
+      ann.put(`key ${count}`);
+      ann.sendTo(bob);
+    }
+    expect(await ann.sync({ members: [bob.peer] })).toMatchObject({ outcome: "synced" });
+    expect(bob.disk.powerCut(bob.clock.monotonicMs())).toBe(0);
+  });
+
+  test("is not prolonged by later writes of either side", async () => {
+    const { group, ann, bob } = trio();
+    ann.put("a");
+    group.time.after(1_000, () => ann.sendTo(bob));
+    for (let atMs = 100; atMs < 6_000; atMs += 50)
+      group.time.after(atMs, () => [ann, bob].forEach((each) => each.put("hot", `${atMs}`)));
+    expect(await ann.sync()).toMatchObject({ outcome: "synced" });
+  });
+
+  test("does not pass because an unsent value was overwritten meanwhile", async () => {
+    const { group, ann } = trio();
+    ann.put("a");
+    group.time.after(100, () => ann.put("a"));
+    expect(await ann.sync()).toMatchObject({ outcome: "timeout" });
+  });
+
+  test.each([
+    ["cut", "silent"],
+    ["offline", "offline"],
+    ["old", "tooOld"],
+  ] as const)(
+    "does not count a member that is %s, whatever it confirmed before",
+    async (link, contact) => {
+      const { ann, bob } = trio();
+      ann.put("a");
+      ann.sendTo(bob);
+      await ann.sync();
+      bob.link = link;
+      expect(await ann.sync({ timeoutMs: undefined })).toMatchObject({
+        outcome: "timeout",
+        members: [{ contact }, {}],
+      });
+    },
+  );
+
+  test("without a timeout, outlasts a slow transfer", async () => {
+    const { group, ann, bob } = trio();
+    for (const key of "abcde") ann.put(key);
+    for (const [at, { bundle }] of ann.state.batchRecordsAfter(0, Infinity).entries())
+      group.time.after(at * 20_000, () => bob.state.ingest(bundle, ann.peer, bob.clock.wallMs()));
+    expect(await ann.sync({ timeoutMs: undefined })).toMatchObject({ outcome: "synced" });
+  });
+
+  test("passes on a member's obstacle, but not to one without access", async () => {
+    const { ann, bob, cat } = trio();
+    ann.put("a");
+    ann.sendTo(bob, cat);
+    for (const { data } of [bob, cat]) data.answer = () => Promise.reject(new Obstacle("paused"));
+    cat.data.mayAsk = () => false;
+    const members = ["paused", "it has no copy"].map((reason) => ({ lacks: { items: 1, reason } }));
+    expect(await ann.sync()).toMatchObject({ outcome: "timeout", members });
+  });
+});
+
+describe("the report", () => {
+  test("has a write as only here until a member confirms it, and remembers that offline", async () => {
+    const { group, ann, bob, cat } = trio();
+    ann.put("a");
+    await group.run(3_000);
+    expect(ann.report.onlyHere.items).toBe(1);
+    ann.sendTo(bob);
+    await group.run(5_000);
+    bob.link = cat.link = "offline";
+    ann.start(ann.durability.receipts());
+    expect(ann.report).toMatchObject({
+      onlyHere: { items: 0 },
+      holders: [{ lacks: { items: 0 } }, { lacks: { items: 1 } }],
+    });
+    ann.put("b", "c");
+    expect(ann.report).toMatchObject({
+      onlyHere: { items: 2 },
+      holders: [{ lacks: { items: 2 } }, { lacks: { items: 3 } }],
+    });
+  });
+
+  test("takes a member's own writes as safe until its copy is gone", async () => {
+    const { group, ann, bob, cat } = trio();
+    cat.link = "offline";
+    bob.put("a");
+    bob.sendTo(ann);
+    expect(ann.report.onlyHere.items).toBe(0);
+    await group.run(1_000);
+    bob.copy = "a new store";
+    expect(ann.report.onlyHere.items).toBe(1);
+    group.members.splice(1, 1);
+    expect(ann.report.onlyHere.items).toBe(1);
+  });
+
+  test("is refreshed within a moment, also over a cut link", async () => {
+    const { group, ann, bob, cat } = trio();
+    cat.link = "cut";
+    ann.put("a");
+    ann.sendTo(bob, cat);
+    const holders = [{ lacks: { items: 0 } }, { lacks: { items: 1 } }];
+    expect(await group.finish(ann.durability.refresh())).toMatchObject([{ holders }]);
+    expect(group.time.nowMs).toBeLessThan(400);
+  });
+
+  test("of a check names the members that did not answer", async () => {
+    const { group, ann, cat } = trio();
+    cat.link = "cut";
+    const checked = ann.durability.check({ withinMs: 1_000, signal: new AbortController().signal });
+    expect(await group.finish(checked)).toMatchObject([
+      { holders: [{ contact: "online" }, { contact: "silent" }] },
+    ]);
+  });
+
+  test("costs a few requests for each member after a write, and then nothing", async () => {
+    const group = new Group(20);
+    const [ann, ...others] = group.members;
+    ann!.put("a");
+    ann!.sendTo(...others);
+    await group.run(100_000);
+    expect(group.calls).toBe(3 * 20);
+    await group.finish(ann!.durability.refresh());
+    await group.run(100_000);
+    group.calls = 0;
+    await group.finish(ann!.durability.refresh());
+    expect(group.calls).toBe(0);
+    expect(group.members.filter(({ clock }) => clock.pending > 0)).toHaveLength(0);
+  });
+});
