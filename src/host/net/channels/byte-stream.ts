@@ -76,7 +76,8 @@ export function createBulkChannel(
       return bytes.sent - before.sent;
     },
     write: (chunk) => bytes.write(chunk),
-    end: () => bytes.end(),
+    // libp2p resets a stream that is half-closed before it has negotiated the protocol
+    end: () => (begun === undefined ? bytes.end() : begun.then(() => bytes.end())),
     abort: (reason) => bytes.abort(reason),
     onClose: (handler) => bytes.onClose(handler),
   };

@@ -150,6 +150,17 @@ test("the first bytes over libp2p are sent along with the request, without any a
   expect(near.bytesIn).toBe(2);
 });
 
+test("a channel can be ended before the peer has accepted it", async () => {
+  const [first, second] = await pair("ended early");
+  first.bulk.on("test", { handle: (far) => void digest(far).then(() => far.end()) });
+  for (let count = 0; count < 20; count++) {
+    const near = await second.bulk.open(first.self, "test", signal(), "libp2p");
+    await near.write(Uint8Array.of(7));
+    await near.end();
+    expect(await Array.fromAsync(near.chunks)).toEqual([]);
+  }
+});
+
 test("a peer that has dialled this node is also reached by a TLS socket", async () => {
   const [first, second] = await pair("inbound");
   const { near } = await channels([second, first], "direct");
