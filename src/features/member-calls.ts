@@ -1,5 +1,5 @@
 /** Requests to other members. Each has a channel of its own, on which either side sends its message and ends. */
-import { badFormat, plainBytes } from "../core/codec.ts";
+import { badFormat, BinaryReader, BinaryWriter, concatBytes } from "../core/codec.ts";
 import { raceSignal, withDeadline } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { BulkChannel, MemberCalls, PeerId } from "../core/ports.ts";
@@ -90,7 +90,7 @@ async function respond(
   const closed = new AbortController();
   channel.onClose(() => closed.abort(new CoterieError("UNREACHABLE", "the caller is gone")));
   const late = (): void => channel.abort(new CoterieError("TIMEOUT", "the call took too long"));
-  const cancel = clock.after(callLimits.callMsMax, late);
+  channel.onClose(clock.after(callLimits.callMsMax, late));
   try {
     await sendMessage(channel, await handler(peer, await readMessage(channel), closed.signal));
   } catch (thrown) {
@@ -98,23 +98,24 @@ async function respond(
     if (error.code === "BAD_FORMAT")
       node.penalize(peer, { code: error.code, reason: error.message });
     channel.abort(error);
-  } finally {
-    cancel();
   }
 }
 
 async function sendMessage(channel: BulkChannel, message: Uint8Array): Promise<void> {
-  if (message.length > 0) await channel.write(message);
+  await channel.write(new BinaryWriter().u32(message.length).bytes(message).finish());
   await channel.end();
 }
 
+/** It does not wait for the end of the channel, which a caller sends a round trip later. */
 async function readMessage({ chunks }: BulkChannel): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  let bytes = 0;
+  let bytes: Uint8Array = new Uint8Array(0);
   for await (const chunk of chunks) {
-    bytes += chunk.length;
-    if (bytes > callLimits.messageBytesMax) badFormat("the message is too large");
-    parts.push(chunk);
+    bytes = concatBytes(bytes, chunk);
+    if (bytes.length < 4) continue;
+    const reader = new BinaryReader(bytes);
+    const length = reader.u32();
+    if (length > callLimits.messageBytesMax) badFormat("the message is too large");
+    if (reader.remaining >= length) return reader.bytes(length);
   }
-  return plainBytes(Buffer.concat(parts));
+  throw new CoterieError("UNREACHABLE", "the channel ended before its message");
 }
