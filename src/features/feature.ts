@@ -20,6 +20,7 @@ import type { Node } from "../node.ts";
 import type { State } from "../state/state.ts";
 import type { Joins } from "./admin/join-schema.ts";
 import type { ContentStore } from "./content-store.ts";
+import type { Problem } from "./problem.ts";
 
 export type Feature<Api = unknown> = {
   /** Names its section in `coterie status` and its log records. */
@@ -40,7 +41,9 @@ export type RunningFeature<Api = unknown> = {
   status?(): unknown;
   /** Its measurements in `GET /v1/metrics`: few, and cheap to compute. */
   gauges?(): readonly Gauge[];
-  /** Its checks of `coterie doctor`. */
+  /** What is wrong now, for all verdicts. Cheap to compute, and without I/O: health hooks poll it. */
+  problems?(): readonly Problem[];
+  /** Its checks of `coterie doctor`, which must cover its problems (`checksOf`). Without it, `doctor` lists those under its name. */
   checks?(): Promise<readonly DoctorCheckResult[]>;
   /** The data that it replicates and that this node has, for `coterie sync` and all verdicts. Cheap to compute. */
   dataSets?(): readonly DataSet[];

@@ -2,6 +2,23 @@
 import type { LocalPort } from "../api/local-port.ts";
 import { plural } from "../cli/format.ts";
 import type { DoctorCheckResult } from "./feature.ts";
+import type { Problem } from "./problem.ts";
+
+/** One check for each problem. Without problems, one that passes with the detail `fine`, if that is given. */
+export function checksOf(
+  name: string,
+  problems: readonly Problem[],
+  fine?: string,
+): DoctorCheckResult[] {
+  if (problems.length === 0 && fine !== undefined)
+    return [{ name, verdict: "ok", detail: fine, remedy: null }];
+  return problems.map(({ severity, message, fix }) => ({
+    name,
+    verdict: severity === "error" ? "fail" : "warn",
+    detail: message,
+    remedy: fix,
+  }));
+}
 
 /** The check for the port that a setting opens. While another program uses the port, the node runs without it. */
 export function checkPort(
