@@ -25,7 +25,7 @@ function parseTime(text: string, msMax?: number): number {
 
 /** A duration before now, or an ISO date, in local time unless it has a zone. */
 export function parsePastTime(text: string): number {
-  const agoMs = durationMs(text.replace(/\s*ago$/, ""));
+  const agoMs = durationMs(text.replace(/(?<!\s)\s*ago$/, ""));
   if (agoMs !== undefined) return Date.now() - agoMs;
   const [, day, time = "00:00"] =
     /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d.*))?$/.exec(text.trim()) ?? [];

@@ -16,7 +16,7 @@ type ErrorFormat = {
 export function errorLine({ code, message, hint }: ErrorBody, json: boolean): string {
   if (json) return JSON.stringify({ error: { code, message, hint } });
   const text = hint === undefined ? message : `${message}; ${hint}`;
-  return `coterie: ${escapeText(text.replaceAll(/\s*\n\s*/g, " "))}`;
+  return `coterie: ${escapeText(text.replaceAll(/(?<!\s)\s*\n\s*/g, " "))}`;
 }
 
 /** Prints the error and returns its exit code. */
