@@ -1,0 +1,94 @@
+/** The command line's side of a farewell: find what it would lose, then ask a person or warn a script. */
+import type { CommandContext } from "../../cli/context.ts";
+import { escapeText, humanCount } from "../../cli/format.ts";
+import { confirm } from "../../cli/input.ts";
+import { ProgressLine } from "../../cli/output.ts";
+import { wrap } from "../../cli/wrap.ts";
+import { type ErrorCode, toCoterieError } from "../../core/errors.ts";
+import type { Loss, Losses } from "./loss-schema.ts";
+import { lossesOf, unchecked } from "./losses.ts";
+import type { SyncRequest } from "./schema.ts";
+
+export type Farewell = {
+  readonly losses: readonly Loss[];
+  /** Such as `removing nas`. */
+  readonly doing: string;
+  /** Such as `Remove nas anyway?`. */
+  readonly question: string;
+  /** How to avoid the loss; shown before the question. */
+  readonly advice?: string;
+  readonly yes: boolean | undefined;
+};
+
+export const yesHelp = "do not ask, even if data would lose its last copy";
+
+/** So that the question fits on a small terminal. */
+const shownMax = 8;
+
+/** The farewell itself reports these better. */
+const refusals: readonly ErrorCode[] = [
+  "BAD_NAMESPACE",
+  "BAD_REQUEST",
+  "CONFLICT",
+  "NOT_FOUND",
+  "NOT_RUNNING",
+  "REFUSED",
+];
+
+/** Never rejects: a check that fails must not stop the farewell, and is reported as `unchecked`. */
+export async function findLosses({ io }: CommandContext, check: Promise<Losses>): Promise<Loss[]> {
+  const line = new ProgressLine(io.stderr);
+  line.show(() => "checking for last copies");
+  try {
+    return (await check).losses;
+  } catch (error) {
+    const { code, message } = toCoterieError(error);
+    if (refusals.includes(code)) return [];
+    return [unchecked(code === "NO_ROUTE" ? "the running daemon is too old" : message)];
+  } finally {
+    line.clear();
+  }
+}
+
+/** What would be lost with this node's copy of a namespace or folder. Scans, and asks the members. Never rejects. */
+export function lossesHere(
+  call: CommandContext,
+  selection: Pick<SyncRequest, "namespace" | "folder">,
+): Promise<Loss[]> {
+  const copies = call.client.request("GET /v1/copies", { query: { ...selection, check: true } });
+  return findLosses(
+    call,
+    copies.then(({ data }) => ({ losses: lossesOf(data) })),
+  );
+}
+
+export function wouldAsk({ io, out }: CommandContext, yes: boolean | undefined): boolean {
+  return yes !== true && !out.json && io.stderr.isTTY === true && io.stdin.isTTY === true;
+}
+
+/** Names the losses, if any. On a terminal it then asks, and throws `ABORTED` unless the answer is yes. */
+export async function warnOrAsk(call: CommandContext, farewell: Farewell): Promise<void> {
+  const { losses, doing, question, advice, yes } = farewell;
+  if (losses.length === 0) return;
+  const isKnown = losses.some(({ risk }) => risk !== "unchecked");
+  printLosses(call, `warning: ${doing} ${isKnown ? "puts" : "may put"} data at risk:`, losses);
+  if (!wouldAsk(call, yes)) return;
+  if (advice !== undefined) printWrapped(call, call.runnable(advice));
+  await confirm(call.io, escapeText(question));
+}
+
+/** On stderr. With `--json` that is reserved for the error, and the caller adds the losses to its result. */
+export function printLosses(call: CommandContext, title: string, losses: readonly Loss[]): void {
+  if (losses.length === 0 || call.out.json) return;
+  const shown = call.io.stderr.isTTY === true ? losses.slice(0, shownMax) : losses;
+  printWrapped(call, title);
+  for (const { message } of shown) printWrapped(call, message, "  ");
+  if (shown.length < losses.length)
+    call.out.note(`  and ${humanCount(losses.length - shown.length)} more`);
+}
+
+function printWrapped({ io: { stderr } }: CommandContext, text: string, indent = ""): void {
+  const columns = stderr.isTTY === true ? stderr.columns || 80 : Infinity;
+  const lines = wrap(escapeText(text), columns - 2 * indent.length);
+  stderr.write(`${indent}${lines.join(`\n${indent}${indent}`)}\n`);
+}

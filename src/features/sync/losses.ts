@@ -1,0 +1,41 @@
+/** What a farewell would lose, in words. For the daemon, the command line and the page; the results are not escaped. */
+import { isNothing } from "../../durability/amount.ts";
+import type { Loss } from "./loss-schema.ts";
+import type { DataCopies } from "./schema.ts";
+import { dataTitle, lackText, namesText } from "./text.ts";
+
+export function lossOf(
+  { kind, name }: Pick<Loss, "kind" | "name">,
+  risk: Loss["risk"],
+  detail: string,
+): Loss {
+  return { kind, name, risk, message: `${dataTitle({ kind, name })}: ${detail}` };
+}
+
+export function unchecked(reason: string): Loss {
+  return { kind: "node", name: "", risk: "unchecked", message: `not checked: ${reason}` };
+}
+
+/** Adds the field only if there are any, so that other output stays as released. */
+export function withLosses<T extends object>(
+  result: T,
+  losses: readonly Loss[],
+): T & { losses?: Loss[] } {
+  return losses.length === 0 ? result : { ...result, losses: [...losses] };
+}
+
+/** What would be lost with this node's copies. */
+export function lossesOf(copies: readonly DataCopies[]): Loss[] {
+  return copies.flatMap((data) => {
+    const { onlyHere: amount, members } = data;
+    if (isNothing(amount)) return [];
+    if (amount.items === 0) return lossOf(data, "unchecked", `not checked: ${amount.reason}`);
+    const what = [lackText(data, amount), amount.reason].filter(Boolean).join("; ");
+    const old = members.filter(({ contact }) => contact === "tooOld").map(({ name }) => name);
+    const loss =
+      old.length === 0
+        ? lossOf(data, "lastCopy", `only this machine has ${what}`)
+        : lossOf(data, "unconfirmed", `${namesText(old)} must be upgraded to confirm ${what}`);
+    return { ...loss, amount };
+  });
+}
