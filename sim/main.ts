@@ -1,7 +1,7 @@
 /**
  * `npm run sim -- [--seeds 1000] [--from 1] [--nodes 10] [--jobs 2] [--twice 0.01] [--plant NAME] [--json]`: runs seeds of
  * the simulator and says how many an hour; `--seed S [--trace]`: runs one. With `--absence`, nodes are away in every seed for
- * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one (scopes/), and `--folders` a synchronized folder (folders/). A seed that breaks something is printed with its
+ * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one (scopes/), and `--folders` a synchronized folder (folders/). `--sync` checks `coterie sync`, alone (sync/) or with `--folders`. A seed that breaks something is printed with its
  * faults, and cut down. Exit code 1 when something broke.
  */
 import { fork } from "node:child_process";
@@ -23,6 +23,7 @@ const { values } = parseArgs({
     private: { type: "boolean", default: false },
     sharded: { type: "boolean", default: false },
     folders: { type: "boolean", default: false },
+    sync: { type: "boolean", default: false },
     absence: { type: "boolean", default: false },
     "stop-at-first": { type: "boolean", default: false },
     json: { type: "boolean", default: false },
@@ -37,6 +38,7 @@ type Report = {
   readonly events: number;
   readonly virtualMs: number;
   readonly acknowledged: number;
+  readonly syncs: number;
   /** From the heal until all agreed. */
   readonly agreedMs: readonly number[];
   readonly broken: readonly Broken[];
@@ -58,17 +60,19 @@ const { drawScopePlan } = await import("./scopes/plan.ts");
 const { simulateScope } = await import("./scopes/simulation.ts");
 const { simulateSharded } = await import("./scopes/sharded.ts");
 const { simulateFolder } = await import("./folders/simulation.ts");
+const { simulateSync } = await import("./sync/simulation.ts");
 
 const nodesMax = Number(values.nodes);
 const planOptions = { nodesMax, absence: values.absence };
 const flushesEarly = plant === "early-flush";
-const hasPlans = !values.private && !values.folders && !values.sharded;
+const hasPlans = !values.private && !values.folders && !values.sharded && !values.sync;
 const from = Number(values.from);
 const seeds = Number(values.seeds);
 
 function simulateSeed(seed: number, print?: (line: string) => void): ReturnType<typeof simulate> {
-  const options = { flushesEarly, print };
+  const options = { flushesEarly, print, sync: values.sync };
   if (values.folders) return simulateFolder(seed, options);
+  if (values.sync) return simulateSync(seed, options);
   if (values.sharded) return simulateSharded(seed, options);
   if (values.private) return simulateScope(drawScopePlan(seed), options);
   return simulate(drawPlan(seed, planOptions), options);
@@ -84,6 +88,7 @@ async function runSeed(seed: number, twice: boolean): Promise<Broken & Omit<Repo
     events: outcome.events,
     virtualMs: outcome.virtualMs,
     acknowledged: outcome.acknowledged,
+    syncs: outcome.syncs ?? 0,
     agreedMs: outcome.agreedMs === undefined ? [] : [outcome.agreedMs],
     violations: [...outcome.violations, ...differs],
   };
@@ -101,7 +106,7 @@ async function work(worker: number, jobs: number): Promise<void> {
 
 async function runAll(): Promise<Report> {
   const jobs = Math.max(1, Number(values.jobs));
-  const sum = { seeds: 0, events: 0, virtualMs: 0, acknowledged: 0 };
+  const sum = { seeds: 0, events: 0, virtualMs: 0, acknowledged: 0, syncs: 0 };
   const agreedMs: number[] = [];
   const broken: Broken[] = [];
   const beganMs = performance.now();
@@ -111,7 +116,7 @@ async function runAll(): Promise<Report> {
     return fork(import.meta.filename, [...process.argv.slice(2), "--worker", `${index}`]);
   });
   const take = (done: Awaited<ReturnType<typeof runSeed>>): void => {
-    for (const name of ["seeds", "events", "virtualMs", "acknowledged"] as const) {
+    for (const name of ["seeds", "events", "virtualMs", "acknowledged", "syncs"] as const) {
       sum[name] += done[name];
     }
     agreedMs.push(...done.agreedMs);

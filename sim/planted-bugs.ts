@@ -159,6 +159,20 @@ const plants: Readonly<Record<string, Plant | undefined>> = {
     from: "await this.#rescue(entry);",
     to: "",
   },
+  /** With `--sync`: a member confirms entries before it has flushed them. */
+  "unflushed-audits": {
+    file: "src/durability/state-data.ts",
+    from: "await store.flushed();",
+    to: "",
+  },
+  /** With `--sync`: an entry that is overwritten during the sync need not arrive. */
+  "shrinking-snapshot": {
+    file: "src/durability/state-snapshot.ts",
+    from: "this.#overwritten.push(kept);",
+    to: "",
+  },
+  /** With `--sync`: it does not wait for the other member's data. */
+  "one-way-sync": { file: "src/durability/data-sync.ts", from: " && isSettled(offers);", to: ";" },
   /** Reconciliation takes the last range of a message for equal; not found yet, the states of a run are too small. */
   "range-short": {
     file: "src/sync/reconcile.ts",

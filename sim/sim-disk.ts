@@ -138,6 +138,12 @@ export class SimDisk {
     for (const key of this.#keys) yield [key, this.#values.get(key)!];
   }
 
+  /** What the worst power cut would leave, in no order. */
+  *flushedRows(): Generator<[string, Uint8Array]> {
+    const undone = this.#unsynced.toReversed().flatMap(({ undo }) => [...undo]);
+    for (const [key, value] of new Map([...this.#values, ...undone])) if (value) yield [key, value];
+  }
+
   async #flushed(clock: ProcessClock): Promise<void> {
     if (this.#options.flushesEarly) return;
     const last = this.#unsynced.at(-1);

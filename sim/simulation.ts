@@ -35,11 +35,15 @@ export type Outcome = {
   /** From the heal until all agreed; undefined when they never did. */
   readonly agreedMs: number | undefined;
   readonly acknowledged: number;
+  /** Successes of `sync` that were checked. */
+  readonly syncs?: number;
 };
 
 export type SimulationOptions = {
   readonly print?: ((line: string) => void) | undefined;
   readonly flushesEarly?: boolean;
+  /** For folders: machines also run `sync`. */
+  readonly sync?: boolean;
 };
 
 /** Virtual time within which everybody agrees after everything healed. */
