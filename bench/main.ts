@@ -15,6 +15,7 @@ const measurements: Readonly<Record<string, string>> = {
   private: "a private namespace beside a public one, and the cost of 50 idle ones",
   history: "what the history of keys costs puts, beside daemons without one",
   sharded: "48 namespaces on twelve daemons, forwarded gets, and a thirteenth member",
+  verdicts: "status, sync and idle CPU with 100,000 keys and 20,000 files",
   export: "export and import of a million entries: time and peak memory",
   sleep: "how fast laptops agree with the others after they wake in another network",
   crash: "writes lost when a daemon is killed with -9 under load",

@@ -69,6 +69,7 @@ const speed: Readonly<Record<string, Step>> = {
   "council-speed": bench("council-speed"),
   photos: reading("photos", bench("job-overhead --each INPUT -- convert {} -resize 50% small-{}")),
   "hostile-jobs": bench("hostile-jobs"),
+  verdicts: bench("verdicts"),
   links: bench("links"),
   "slow-link": bench("slow-link"),
   partitions: coterie(
@@ -87,6 +88,7 @@ const faults: Readonly<Record<string, Step>> = {
   schedules: bench("schedules"),
   "sim-sharded": sim("--sharded --from 40300001 --seeds 5000"),
   "sim-private": sim("--private --from 40300001 --seeds 2000"),
+  "sim-sync": sim("--sync --from 55000001 --seeds 2000"),
   "sim-public": sim("--from 40300001 --seeds 5000"),
   soak: { ...coterie("testnet soak --for 90m --seed 40"), minutesMax: 120 },
 };

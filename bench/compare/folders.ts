@@ -90,7 +90,7 @@ function comparison(title: string, rows: readonly Row[], work: Work): Comparison
 }
 
 /** Files of 2 KiB, a hundred in each directory. */
-function plant(root: string, count: number): string[] {
+export function plant(root: string, count: number): string[] {
   const paths = Array.from({ length: count }, (_, at) => `d${Math.floor(at / 100)}/f${at}.dat`);
   for (const path of paths) {
     fs.mkdirSync(dirname(join(root, path)), { recursive: true });
