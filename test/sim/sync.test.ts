@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { simulateSync } from "../../sim/sync/simulation.ts";
+
+test.each([1, 2, 12])("a node that has synced can be destroyed: seed %i", async (seed) => {
+  const { violations, syncs } = await simulateSync(seed);
+  expect(violations).toEqual([]);
+  expect(syncs).toBeGreaterThan(0);
+});
+
+test("a success before the flush is found", async () => {
+  const { violations } = await simulateSync(1, { flushesEarly: true });
+  expect(violations.join()).toContain("could lose entries");
+});
