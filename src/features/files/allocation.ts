@@ -60,17 +60,30 @@ export function allocationOf(
   { counts = () => true, spareFetchers = 0 }: AllocationOptions = {},
 ): Allocation {
   const statusOf = (peer: PeerId): MemberStatus | undefined => candidates.get(peer)?.status;
-  const present = [...new Set(holders)].filter((peer) => isAliveOrSuspect(statusOf(peer)));
-  const counted = present.filter((peer) => peer === self || counts(peer));
-  if (present.includes(self)) {
+  if (holders.includes(self) && isAliveOrSuspect(statusOf(self))) {
+    const counted = [...new Set(holders)].filter((peer) => peer === self || counts(peer));
     const alive = counted.filter((peer) => statusOf(peer) === "alive");
     return isExcessCopy(self, share, alive) ? "drop" : "stay";
   }
-  const missing = share.copiesMin - counted.length;
-  if (missing <= 0) return "stay";
+  const fetchers = expectedFetchers(share, holders, candidates, { counts, spareFetchers });
+  return fetchers.includes(self) ? "fetch" : "stay";
+}
+
+/** The members that should fetch a missing copy. */
+export function expectedFetchers(
+  share: ReplicationTarget,
+  holders: readonly PeerId[],
+  candidates: ReadonlyMap<PeerId, AllocationCandidate>,
+  { counts = () => true, spareFetchers = 0 }: AllocationOptions = {},
+): PeerId[] {
+  const present = [...new Set(holders)].filter((peer) =>
+    isAliveOrSuspect(candidates.get(peer)?.status),
+  );
+  const missing = share.copiesMin - present.filter(counts).length;
+  if (missing <= 0) return [];
   const ranked = rankCandidates(share, [...candidates.values()]);
   const others = ranked.filter((peer) => !present.includes(peer));
-  return others.slice(0, missing + spareFetchers).includes(self) ? "fetch" : "stay";
+  return others.slice(0, missing + spareFetchers);
 }
 
 export function isAliveOrSuspect(status: MemberStatus | undefined): boolean {

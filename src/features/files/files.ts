@@ -5,6 +5,7 @@
 import { CID } from "multiformats/cid";
 import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { normalizeName } from "../../core/names.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { Clock, Hasher, Log, Random } from "../../core/ports.ts";
 import { refuseDataDir } from "../../host/data-dir/guard.ts";
@@ -333,7 +334,7 @@ export class Files {
       await writer.end();
       const bytes = await this.#offline.sizeOf(cid, signal);
       const root = cid.toString();
-      const name = (options.name ?? (built.name || root.slice(-12))).normalize("NFC");
+      const name = normalizeName(options.name ?? (built.name || root.slice(-12)));
       checkShareName(name);
       const existing = shares.get(name);
       const check = (replaced: readonly Share[]): void =>

@@ -6,14 +6,17 @@ import { toCoterieError } from "../../core/errors.ts";
 import { parseByteSize } from "../../core/units.ts";
 import type { ContentStore } from "../content-store.ts";
 import type { Feature, FeatureContext, Gauge, RunningFeature } from "../feature.ts";
-import { underWay } from "../reporting.ts";
+import { failure, messagesOf } from "../problem.ts";
+import { checksOf, underWay } from "../reporting.ts";
 import { BlockStore } from "./blocks/block-store.ts";
 import { createContentStore, unavailableContent } from "./content.ts";
-import { checkCopies, copyProblems } from "./copy-problems.ts";
+import { copyProblems } from "./copy-problems.ts";
 import { Files } from "./files.ts";
 import { FreeSpaceCache, freeSpaceOf, publishFreeSpace } from "./free-space.ts";
 import { Replicator } from "./replicator.ts";
 import { filesRoutes } from "./routes.ts";
+import { ShareCatalog } from "./share-catalog.ts";
+import { ShareData, unavailableData } from "./share-data.ts";
 import { ShareProtection } from "./share-protection.ts";
 import { createShareState } from "./shares.ts";
 import { createRateLimiters, type RateLimiters, startTransfers } from "./transfer/transfer.ts";
@@ -42,9 +45,17 @@ export const feature: Feature<ContentStore & TransferTools> = {
       const content = unavailableContent(reason);
       return {
         api: { ...content, ...tools },
+        dataSets: () => [unavailableData(reason)],
         content,
         routes: filesRoutes(unavailable),
         status: () => null,
+        problems: () => [
+          failure(
+            "SHARES_UNAVAILABLE",
+            `shared files are unavailable: ${reason.message}`,
+            "remove the cause, then restart the daemon",
+          ),
+        ],
         stop: () => tools.hasher.stop(),
       };
     }
@@ -114,6 +125,11 @@ async function startFiles(
   };
   const concurrent = (): number => (machine.isMetered ? 0 : context.config().files.concurrent);
   const replicator = new Replicator({ ...deps, concurrent });
+  const catalog = new ShareCatalog(deps);
+  await catalog.start();
+  const data = new ShareData({ ...deps, catalog, replicator }, () =>
+    context.node.durability.onChange(),
+  );
   replicator.start();
   const stopPublishing = await publishFreeSpace(context, freeSpace);
   const filesDeps = {
@@ -123,12 +139,16 @@ async function startFiles(
   };
   const files = new Files(filesDeps);
   const content = createContentStore(filesDeps, files);
+  const problems = () => copyProblems(replicator.shortShares);
   return {
     api: { ...content, ...tools },
+    holdings: () => catalog.all().map(({ name, holders }) => ({ kind: "share", name, holders })),
+    dataSets: () => data.dataSets(),
     content,
     routes: filesRoutes(() => files),
-    status: () => ({ ...blocks.usage(), problems: copyProblems(replicator.shortShares) }),
-    checks: async () => [checkCopies(replicator.shortShares)],
+    status: () => ({ ...blocks.usage(), problems: messagesOf(problems()) }),
+    problems,
+    checks: async () => checksOf("shares", problems(), "all have enough copies"),
     gauges: () => fileGauges(blocks.usage(), replicator.shortShares.length),
     drain: () => {
       transfers.stopServing();
@@ -136,6 +156,8 @@ async function startFiles(
     },
     stop: async () => {
       stopPublishing();
+      catalog.stop();
+      data.stop();
       transfers.stopServing();
       await Promise.all([hasher.stop(), replicator.stop()]);
       await blocks.close();

@@ -129,6 +129,8 @@ export const fileLimits = {
   /** Time for the members ranked first to fetch a missing copy, plus its size at this rate, until the next one does it too. */
   copyFetchMs: 600_000,
   copyFetchBytesPerSecond: 1 * MiB,
+  /** A copy that a member should be fetching is reported as missing after this time, plus its size at that rate. */
+  copyInFlightMs: 30_000,
   /** Versions of a share that a node remembers for its user. */
   knownVersionsMax: 32,
   /** Failed attempts in a row with one provider, and the first pause between them, which doubles. */

@@ -9,7 +9,7 @@
  * members that are about to drop theirs at the same moment see it in time.
  */
 import type { CID } from "multiformats/cid";
-import { toCoterieError } from "../../core/errors.ts";
+import { type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { createYielder } from "../../core/concurrency.ts";
 import type { Clock, Log, Metrics, PeerId, Random } from "../../core/ports.ts";
 import {
@@ -17,6 +17,7 @@ import {
   type AllocationCandidate,
   type AllocationCandidates,
   allocationOf,
+  expectedFetchers,
   mergeCopies,
   type SharedRoot,
 } from "./allocation.ts";
@@ -43,10 +44,23 @@ export type ReplicatorDeps = {
 };
 
 /** A share with fewer copies than it asks for, although there are enough members. */
-export type ShortShare = Pick<ShareView, "name" | "copies" | "copiesMin">;
+export type ShortShare = Pick<ShareView, "name" | "copies" | "copiesMin"> & {
+  /** True if the missing copies are on their way, and not overdue. */
+  readonly isInFlight: boolean;
+};
+
+type Backoff = {
+  /** Monotonic times. */
+  readonly failedMs: number;
+  nextMs: number;
+  readonly attempts: number;
+  readonly code: ErrorCode;
+};
 
 /** Pause after a scan in multiples of its duration: with many shares that keep changing, scans take a tenth of the time. */
 const scanPauseFactor = 9;
+
+const transferMs = (bytes: number): number => (bytes * 1_000) / fileLimits.copyFetchBytesPerSecond;
 
 export class Replicator {
   readonly #deps: ReplicatorDeps;
@@ -54,8 +68,12 @@ export class Replicator {
   readonly #stopped = new AbortController();
   readonly #unsubscribe: (() => void)[] = [];
   readonly #fetching = new Map<string, Promise<void>>();
-  /** Shares that could not be fetched, with the monotonic time of the next attempt. */
-  readonly #backoffs = new Map<string, { readonly ms: number; readonly attempts: number }>();
+  /** Shares to fetch as soon as another fetch ends. */
+  readonly #waiting = new Map<string, SharedRoot>();
+  /** Of incomplete copies, over all attempts. */
+  readonly #fetchedBytes = new Map<string, number>();
+  /** Shares that could not be fetched. */
+  readonly #backoffs = new Map<string, Backoff>();
   /** Names and roots of shares that changed since the last scan. */
   #changed = new Set<string>();
   /**
@@ -65,6 +83,8 @@ export class Replicator {
   #verifyAtMs = 0;
   /** Since when shares have too few copies that this member could fetch, in monotonic time. */
   readonly #missingSinceMs = new Map<string, number>();
+  /** Since when shares are short, in Unix ms. */
+  readonly #shortSince = new Map<string, number>();
   /** Roots that are announced in the DHT, or are about to be. */
   readonly #provided = new Map<string, CID>();
   #providing: Promise<void> = Promise.resolve();
@@ -99,6 +119,19 @@ export class Replicator {
     return this.#shortShares;
   }
 
+  /** Of a copy that this node lacks. Other members see the obstacle. */
+  progressOf(root: string): { fetchedBytes: number; obstacle: string | undefined } {
+    return { fetchedBytes: this.#fetchedBytes.get(root) ?? 0, obstacle: this.#obstacleTo(root) };
+  }
+
+  /** A user waits for this copy: shortens its back-off to the first step. */
+  hurry(root: string): void {
+    if (this.#fetching.has(root)) return;
+    const backoff = this.#backoffs.get(root);
+    if (backoff !== undefined) backoff.nextMs = backoff.failedMs + fileLimits.replicatorBackoffMs;
+    this.#scanSoon();
+  }
+
   async stop(): Promise<void> {
     this.#stopped.abort();
     this.#cancelScan?.();
@@ -107,6 +140,13 @@ export class Replicator {
     await this.#copies.stop();
     await this.#providing;
     await Promise.allSettled(this.#fetching.values());
+  }
+
+  #obstacleTo(root: string): string | undefined {
+    if (this.#deps.concurrent() === 0) return "it fetches no shares on a metered connection";
+    const code = this.#fetching.has(root) ? undefined : this.#backoffs.get(root)?.code;
+    if (code === "FILES_QUOTA") return "its files.quota is full";
+    return code && `its last fetch failed (${code})`;
   }
 
   /** With a random delay: one scan covers many changes, and members do not all react at the same moment. */
@@ -165,8 +205,13 @@ export class Replicator {
         const isVerifying = isVerifyingAll || changed.has(share.root);
         const copies = await this.#scanShare(share, members, isVerifying);
         if (copies < Math.min(copiesMin, members.size)) {
-          shortShares.push({ name, copies, copiesMin });
-        }
+          shortShares.push({
+            name,
+            copies,
+            copiesMin,
+            isInFlight: this.#isInFlight(share, copies, members),
+          });
+        } else this.#shortSince.delete(share.root);
         await breathe();
         signal.throwIfAborted();
       }
@@ -190,10 +235,26 @@ export class Replicator {
     const holders = shares.holders(share.root);
     await this.#correctReport(share.root, holders);
     const allocation = this.#allocate(share, holders, members, isVerifying);
+    this.#waiting.delete(share.root);
     if (allocation === "fetch" || this.#isDamaged(share.root)) this.#startFetch(share);
     if (allocation === "drop") await this.#drop(share.root);
-    if (allocation === "stay") this.#releasePartial(share.root);
+    if (allocation === "stay") await this.#settle(share.root);
     return holders.filter((peer) => (members.get(peer)?.status ?? "failed") !== "failed").length;
+  }
+
+  #isInFlight(
+    share: SharedRoot,
+    copies: number,
+    members: ReadonlyMap<PeerId, AllocationCandidate>,
+  ): boolean {
+    const { clock, shares } = this.#deps;
+    const since = this.#shortSince.get(share.root) ?? clock.wallMs();
+    this.#shortSince.set(share.root, since);
+    const allowedMs = fileLimits.copyInFlightMs + (copies === 0 ? 0 : transferMs(share.bytes));
+    if (Math.abs(clock.wallMs() - since) > allowedMs) return false;
+    // an owner reports its copy just after the share
+    if (copies === 0) return share.owners.some((peer) => members.get(peer)?.status === "alive");
+    return expectedFetchers(share, shares.holders(share.root), members).length > 0;
   }
 
   /** Undefined while it depends on copies that are not verified. Then one of them is checked. */
@@ -245,7 +306,7 @@ export class Replicator {
     const nowMs = this.#deps.clock.monotonicMs();
     const sinceMs = this.#missingSinceMs.get(root) ?? nowMs;
     this.#missingSinceMs.set(root, sinceMs);
-    const fetchMs = fileLimits.copyFetchMs + (bytes * 1_000) / fileLimits.copyFetchBytesPerSecond;
+    const fetchMs = fileLimits.copyFetchMs + transferMs(bytes);
     return Math.floor((nowMs - sinceMs) / fetchMs);
   }
 
@@ -265,10 +326,15 @@ export class Replicator {
 
   #startFetch(share: SharedRoot): void {
     const { clock, concurrent } = this.#deps;
-    if (this.#fetching.has(share.root) || this.#fetching.size >= concurrent()) return;
-    if ((this.#backoffs.get(share.root)?.ms ?? 0) > clock.monotonicMs()) return;
+    if (this.#fetching.has(share.root) || this.#stopped.signal.aborted) return;
+    if ((this.#backoffs.get(share.root)?.nextMs ?? 0) > clock.monotonicMs()) return;
+    if (this.#fetching.size >= concurrent()) return void this.#waiting.set(share.root, share);
+    this.#waiting.delete(share.root);
     const done = this.#fetch(share).finally(() => {
       this.#fetching.delete(share.root);
+      const [next] = this.#waiting.values();
+      // after a failure, the next one would probably fail too
+      if (next !== undefined && !this.#backoffs.has(share.root)) this.#startFetch(next);
       this.#scanSoon();
     });
     this.#fetching.set(share.root, done);
@@ -280,7 +346,9 @@ export class Replicator {
     const session = blocks.session();
     const paused = new AbortController();
     const signal = AbortSignal.any([this.#stopped.signal, paused.signal]);
-    const onProgress = (): void => {
+    const earlierBytes = this.#fetchedBytes.get(share.root) ?? 0;
+    const onProgress = ({ bytes }: { readonly bytes: number }): void => {
+      this.#fetchedBytes.set(share.root, earlierBytes + bytes);
       if (concurrent() === 0) paused.abort();
     };
     try {
@@ -290,6 +358,7 @@ export class Replicator {
       await blocks.retain(root, "kept", { whole: true });
       await shares.setHeld(share.root, true);
       this.#backoffs.delete(share.root);
+      this.#fetchedBytes.delete(share.root);
       this.repairedAt.set(share.root, clock.wallMs());
       metrics.count("files.repaired");
       log.debug("fetched a copy of a share", { root: share.root });
@@ -305,19 +374,28 @@ export class Replicator {
     const attempts = (this.#backoffs.get(root)?.attempts ?? 0) + 1;
     const { replicatorBackoffMs, replicatorBackoffMsMax } = fileLimits;
     const retryMs = Math.min(replicatorBackoffMsMax, replicatorBackoffMs * 2 ** (attempts - 1));
-    this.#backoffs.set(root, { ms: clock.monotonicMs() + retryMs, attempts });
     const { code, message } = toCoterieError(error);
+    const failedMs = clock.monotonicMs();
+    this.#backoffs.set(root, { failedMs, nextMs: failedMs + retryMs, attempts, code });
     metrics.count("files.repair_failed");
     log.warn("could not fetch a share", { root, code, reason: message, retryMs });
   }
 
-  /** Releases what an interrupted fetch left, once other members have made the copy. */
-  #releasePartial(root: string): void {
+  /**
+   * Releases what an interrupted fetch left, once other members have made the copy. Keeps a copy that only a job uses, since
+   * others count on it.
+   */
+  async #settle(root: string): Promise<void> {
     const { blocks } = this.#deps;
     const cid = parseRootCid(root);
     const row = blocks.root(cid);
     const isPartial = row?.complete === false && row.reasons.includes("kept");
-    if (isPartial && !this.#fetching.has(root)) blocks.release(cid, "kept");
+    if (isPartial && !this.#fetching.has(root)) {
+      blocks.release(cid, "kept");
+      this.#fetchedBytes.delete(root);
+    }
+    const isOnlyUsed = row?.reasons.filter((reason) => reason !== "cached").join() === "used";
+    if (isOnlyUsed && row.complete) await blocks.retain(cid, "kept");
   }
 
   async #drop(root: string): Promise<void> {
@@ -340,8 +418,14 @@ export class Replicator {
     settledMs: number,
   ): Promise<void> {
     const { blocks, shares, candidates } = this.#deps;
-    for (const root of this.#missingSinceMs.keys())
-      if (!shared.has(root)) this.#missingSinceMs.delete(root);
+    for (const byRoot of [
+      this.#missingSinceMs,
+      this.#shortSince,
+      this.#waiting,
+      this.#fetchedBytes,
+      this.#backoffs,
+    ])
+      for (const root of byRoot.keys()) if (!shared.has(root)) byRoot.delete(root);
     for (const { cid, reasons, usedAt } of Array.from(blocks.roots())) {
       const root = cid.toString();
       const isSettled = usedAt < settledMs;

@@ -1,12 +1,13 @@
 import { expect, test } from "vitest";
-import { checkCopies, copyProblems } from "../../../src/features/files/copy-problems.ts";
-import { done, member, options, patience, plant, signal } from "./member-of-test.ts";
+import { copyProblems } from "../../../src/features/files/copy-problems.ts";
+import { messagesOf } from "../../../src/features/problem.ts";
+import { done, member, options, patience, plant, quickClock, signal } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
 
 test("copies are two by default, and too few are reported until another member has one", async () => {
   const network = new Network();
   const a = await member(network, "a");
-  const problems = () => copyProblems(a.replicator.shortShares);
+  const problems = () => messagesOf(copyProblems(a.replicator.shortShares));
   const share = (seed: number) => done(a.files.add(plant(a.folder, seed), options, signal));
   const { root } = await share(1);
   const full = await member(network, "full", { concurrent: () => 0 });
@@ -22,6 +23,19 @@ test("copies are two by default, and too few are reported until another member h
   const late = await member(network, "c", { concurrent: () => 0 });
   for (const { peer } of [a, b, full]) network.setStatus(peer, "failed");
   await expect
-    .poll(() => checkCopies(late.replicator.shortShares), patience)
-    .toMatchObject({ verdict: "warn", detail: "no copy can be reached of share-1, share-2" });
+    .poll(() => copyProblems(late.replicator.shortShares), patience)
+    .toMatchObject([{ severity: "error", message: "no copy can be reached of share-1, share-2" }]);
+});
+
+test("a copy that is on its way is no problem until it is overdue", async () => {
+  const network = new Network();
+  let now = 0;
+  const a = await member(network, "a", { clock: { ...quickClock, wallMs: () => now } });
+  await member(network, "b", { isReplicating: false });
+  await done(a.files.add(plant(a.folder, 1), options, signal));
+  await expect.poll(() => a.replicator.shortShares, patience).toHaveLength(1);
+  const problems = () => copyProblems(a.replicator.shortShares);
+  expect(problems()).toEqual([]);
+  now += 60_000;
+  await expect.poll(problems, patience).toMatchObject([{ severity: "warning" }]);
 });

@@ -70,7 +70,7 @@ export async function member(
   };
   const files = new Files(deps);
   const content = createContentStore(deps, files);
-  return { files, replicator, content, blocks, folder, peer, metrics: parts.metrics };
+  return { ...parts, files, replicator, content, store, folder, peer };
 }
 
 /** Waits until each of the members has scanned all shares ten more times. */

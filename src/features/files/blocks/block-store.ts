@@ -43,6 +43,7 @@ export class BlockStore implements Blocks {
   readonly #awaited = new AwaitedBlocks();
   readonly #cache = new BlockCache(fileLimits.blockCacheBytesMax);
   readonly #sessions = new Set<number>();
+  readonly #rootListeners: ((cid: CID) => void)[] = [];
   #epoch = 1;
   readonly #queue: PendingWrite[] = [];
   #writing: Promise<void> | undefined;
@@ -87,6 +88,16 @@ export class BlockStore implements Blocks {
     return this.#packs.find(keyFromCid(cid))?.length;
   }
 
+  /** As `lengthOf`, for a block that is committed and whose pack is still there. */
+  lengthOnDisk(cid: CID): number | undefined {
+    return this.#packs.findOnDisk(keyFromCid(cid))?.length;
+  }
+
+  /** How many were found since the start. */
+  get damagedBlocks(): number {
+    return this.#packs.damagedBlocks;
+  }
+
   /** Undefined if the block is not on this node or is damaged. */
   async get(cid: CID, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     signal?.throwIfAborted();
@@ -123,6 +134,11 @@ export class BlockStore implements Blocks {
     await this.#packs.sync();
   }
 
+  /** Flushes and indexes the blocks that can be read now. Unlike `flush`, it does not wait for queued writes. */
+  commit(): Promise<void> {
+    return this.#packs.commit();
+  }
+
   session(): WriteSession {
     const epoch = ++this.#epoch;
     this.#sessions.add(epoch);
@@ -141,7 +157,7 @@ export class BlockStore implements Blocks {
   async retain(cid: CID, reason: RetentionReason, facts: { whole?: boolean; bytes?: number } = {}) {
     await this.#packs.commit();
     const usedAt = this.#deps.clock.wallMs();
-    this.#packs.index.updateRoot(keyFromCid(cid), (row) => ({
+    this.#updateRoot(cid, (row) => ({
       reasons: [...new Set([...(row?.reasons ?? []), reason])],
       complete: facts.whole ?? row?.complete ?? false,
       usedAt,
@@ -152,22 +168,25 @@ export class BlockStore implements Blocks {
 
   /** Records that blocks under a root are missing. */
   markIncomplete(cid: CID): void {
-    const key = keyFromCid(cid);
-    const row = this.#packs.index.root(key);
-    if (row !== undefined) this.#packs.index.updateRoot(key, () => ({ ...row, complete: false }));
+    const row = this.root(cid);
+    if (row !== undefined) this.#updateRoot(cid, () => ({ ...row, complete: false }));
   }
 
   /** Removes a reason to keep a root. Without any, its blocks may be collected. */
   release(cid: CID, reason: RetentionReason): void {
-    const key = keyFromCid(cid);
-    if (this.#packs.index.root(key) === undefined) return;
-    this.#packs.index.updateRoot(key, (row) => ({
+    if (this.root(cid) === undefined) return;
+    this.#updateRoot(cid, (row) => ({
       reasons: (row?.reasons ?? []).filter((one) => one !== reason),
       complete: row?.complete ?? false,
       usedAt: row?.usedAt ?? 0,
       bytes: row?.bytes ?? 0,
     }));
     this.#collector.wake();
+  }
+
+  /** Not called for the eviction of a root that is only cached. */
+  onRootChange(listener: (cid: CID) => void): void {
+    this.#rootListeners.push(listener);
   }
 
   root(cid: CID): RootRow | undefined {
@@ -209,6 +228,11 @@ export class BlockStore implements Blocks {
     await this.#collector.stop();
     await this.#writing;
     await this.#packs.close();
+  }
+
+  #updateRoot(cid: CID, change: (row: RootRow | undefined) => RootRow): void {
+    this.#packs.index.updateRoot(keyFromCid(cid), change);
+    for (const listener of this.#rootListeners) listener(cid.toV1());
   }
 
   async #check(key: Uint8Array): Promise<BlockCheck | undefined> {

@@ -61,6 +61,8 @@ export class PackLog {
   #isFlushBroken = false;
   /** How many pending items are a block or link it, by its key. */
   readonly #pendingKeys = new Map<string, number>();
+  /** How many were found since the start. */
+  damagedBlocks = 0;
 
   private constructor(
     deps: PackLogDeps,
@@ -110,6 +112,15 @@ export class PackLog {
     return this.#places.get(keyString(key)) ?? this.index.block(key)?.place;
   }
 
+  /** As `find`, without blocks that are not committed, or whose pack was missing or too short at the start. */
+  findOnDisk(key: Uint8Array): BlockLocation | undefined {
+    const place = this.index.block(key)?.place;
+    if (place === undefined) return undefined;
+    const { active } = this.#files;
+    const size = place.pack === active?.id ? active.size : (this.#sizes.get(place.pack) ?? 0);
+    return place.at + recordBytes(place.length) <= size ? place : undefined;
+  }
+
   /** True if a block without a row is this one or links it. */
   isPending(key: Uint8Array): boolean {
     return this.#pendingKeys.has(keyString(key));
@@ -132,6 +143,7 @@ export class PackLog {
     if (this.#places.has(keyString(key))) await this.commit();
     this.#deps.metrics.count("files.damaged_blocks");
     this.#deps.log.error("a block is damaged", { pack: place.pack, at: place.at });
+    this.damagedBlocks++;
     this.index.markMissing(key, place);
   }
 

@@ -1,0 +1,177 @@
+/** The content that this node keeps, as one data set for each root: shares, replicas, and pins that no share names. */
+import type { CID } from "multiformats/cid";
+import type { CoterieError } from "../../core/errors.ts";
+import type { PeerId } from "../../core/ports.ts";
+import { type Amount, isNothing, type Lack, nothing } from "../../durability/amount.ts";
+import { type Ask, type DataSet, Obstacle, type Snapshot } from "../../durability/data-set.ts";
+import { decodeLack } from "../../durability/messages.ts";
+import { expectedFetchers } from "./allocation.ts";
+import type { RootRow } from "./blocks/index-rows.ts";
+import { encodeQuestion, ShareAnswers, type ShareAnswersDeps } from "./share-answers.ts";
+import type { CatalogEntry, ShareCatalog } from "./share-catalog.ts";
+
+const questionsId = "shares";
+
+/** Takes the questions about all roots, so that a member can also say why it has no copy yet. */
+const questions = {
+  id: questionsId,
+  kind: "share",
+  name: "(all)",
+  holders: () => new Map<PeerId, string>(),
+  mayAsk: () => true,
+  changesSince: () => new Map<PeerId, Amount>(),
+};
+
+const refuse = (reason: string) => (): Promise<never> => Promise.reject(new Obstacle(reason));
+
+/** Without the block store, it is unknown what only this node has. */
+export function unavailableData({ code }: CoterieError): DataSet {
+  const reason = `the block store could not be opened (${code})`;
+  const withheld = (): Lack => ({ ...nothing, reason });
+  return { ...questions, withheld, snapshot: refuse(reason), answer: refuse(reason) };
+}
+
+export class ShareData {
+  readonly #deps: ShareAnswersDeps;
+  readonly #answers: ShareAnswers;
+  readonly #questions: DataSet;
+  readonly #roots = new Map<string, RootData>();
+
+  constructor(deps: ShareAnswersDeps, onChange: () => void) {
+    this.#deps = deps;
+    this.#answers = new ShareAnswers(deps);
+    this.#questions = {
+      ...questions,
+      includes: questionsId, // never reported
+      snapshot: refuse("it only answers questions"),
+      answer: (_peer, question, signal) => this.#answers.answer(question, signal),
+    };
+    for (const { cid, ...row } of deps.blocks.roots()) this.#set(cid, row);
+    deps.blocks.onRootChange((cid) => {
+      this.#set(cid, deps.blocks.root(cid));
+      onChange();
+    });
+  }
+
+  dataSets(): DataSet[] {
+    return [this.#questions, ...this.#roots.values().filter((data) => data.isWanted)];
+  }
+
+  stop(): void {
+    this.#answers.stop();
+  }
+
+  /** The user's own content is listed even when damaged, since the rest of it may be only here. */
+  #set(cid: CID, row: RootRow | undefined): void {
+    const root = cid.toString();
+    const isOwn = row?.reasons.some((reason) => reason === "shared" || reason === "pinned");
+    if (row !== undefined && (isOwn || (row.complete && row.reasons.includes("kept"))))
+      this.#roots.set(root, new RootData(this.#deps, root, row));
+    else this.#roots.delete(root);
+  }
+}
+
+type KnownHolders = {
+  readonly share: CatalogEntry | undefined;
+  readonly members: ShareCatalog["members"];
+  readonly copies: ReadonlyMap<PeerId, string>;
+};
+
+class RootData implements DataSet {
+  readonly id: string;
+  readonly kind = "share";
+  readonly isImmutable = true;
+  readonly mayAsk = questions.mayAsk;
+  readonly answer = refuse("it takes no questions");
+  readonly #catalog: ShareCatalog;
+  readonly #self: PeerId;
+  readonly #root: string;
+  readonly #row: RootRow;
+  readonly #urgent = new Set<PeerId>();
+  #known: KnownHolders | undefined;
+
+  constructor({ catalog, candidates }: ShareAnswersDeps, root: string, row: RootRow) {
+    this.id = `share/${root}`;
+    this.#catalog = catalog;
+    this.#self = candidates.self;
+    this.#root = root;
+    this.#row = row;
+  }
+
+  get name(): string {
+    return this.#share?.name ?? this.#root;
+  }
+
+  /** False for a version that was removed or replaced, and waits to be released. */
+  get isWanted(): boolean {
+    return this.#share !== undefined || this.#row.reasons.includes("pinned");
+  }
+
+  /** Pins without a share are not reported, so any member may have one. Withdrawing a report voids the receipt. */
+  holders(): ReadonlyMap<PeerId, string> {
+    const [share, { members }] = [this.#share, this.#catalog];
+    if (this.#known?.members === members && this.#known.share === share) return this.#known.copies;
+    const expected =
+      share === undefined ? members.keys() : expectedFetchers(share, share.holders, members);
+    const copies = new Map<PeerId, string>();
+    for (const peer of expected) copies.set(peer, share === undefined ? "pinned" : "expected");
+    for (const peer of share?.holders ?? []) if (members.has(peer)) copies.set(peer, "reported");
+    copies.delete(this.#self);
+    this.#known = { share, members, copies };
+    return copies;
+  }
+
+  changesSince(version: string | undefined): ReadonlyMap<PeerId, Amount> {
+    if (version === this.#root) return new Map();
+    const author = this.#share?.owners.find((owner) => this.holders().get(owner) === "reported");
+    const { bytes, usedAt } = this.#row;
+    return new Map([[author ?? this.#self, { items: 1, bytes, oldestAt: usedAt || undefined }]]);
+  }
+
+  async snapshot(): Promise<Snapshot> {
+    let isConfirmed = false;
+    return {
+      version: this.#root,
+      isEmpty: false,
+      withheld: () => ({ ...nothing, reason: isConfirmed ? undefined : this.#whyNotCopied() }),
+      audit: async (ask) => {
+        const lack = await this.#audit(ask);
+        isConfirmed ||= isNothing(lack);
+        return lack;
+      },
+      release() {},
+    };
+  }
+
+  hurry(peer: PeerId): void {
+    this.#urgent.add(peer);
+  }
+
+  get #share(): CatalogEntry | undefined {
+    return this.#catalog.get(this.#root);
+  }
+
+  async #audit(ask: Ask): Promise<Lack> {
+    const { bytes, usedAt } = this.#row;
+    // an audit does not know whom it asks, so each hurried member makes one question urgent
+    const [hurried = ""] = this.#urgent;
+    const isUrgent = this.#urgent.delete(hurried);
+    const question = encodeQuestion({ root: this.#root, bytes, isUrgent });
+    const lack = decodeLack(await ask(questionsId, question));
+    if (isNothing(lack)) return nothing;
+    const declined = this.#share === undefined ? 1 : lack.declined;
+    return { ...lack, declined, oldestAt: usedAt || undefined };
+  }
+
+  #whyNotCopied(): string | undefined {
+    const share = this.#share;
+    if (share === undefined) return "it is only pinned; pin it on another member too, or unpin it";
+    if (this.holders().size > 0 || this.#catalog.members.size <= 1) return undefined;
+    if (share.copiesMin === 1)
+      return "it asks for one copy; add it with --copies 2..3, or pin it on another member";
+    const others = this.#catalog.members.values().filter(({ peer }) => peer !== this.#self);
+    return others.some(({ status }) => status === "alive")
+      ? "no member that is online has room for it (files.quota)"
+      : "no other member is online";
+  }
+}
