@@ -113,6 +113,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   jobs: ["council", "files"],
   namespaces: ["counters", "documents", "export", "kv", "logs", "records", "services", "sets"],
   schedules: ["council"],
+  top: ["health"],
   ui: ["folders", "health"],
 };
 /** Commands that create a node or start its daemon may also import `src/daemon`. */

@@ -261,8 +261,10 @@ class SyncSimulation {
       (synced) => (had = synced),
     );
     await time.runUntil(time.nowMs + settleMsMax + 1_000, () => had !== undefined);
-    if (had === undefined)
-      return void this.#model.violation(`sync of ${node.name} failed without any fault`);
+    if (had === undefined) {
+      this.#model.violation(`sync of ${node.name} failed without any fault`);
+      return undefined;
+    }
     for (const each of this.#nodes) each.crash("power cut");
     for (const each of others) each.start();
     let missing: string | undefined;
@@ -274,7 +276,8 @@ class SyncSimulation {
       );
       if (missing === undefined) return time.nowMs - fromMs;
     }
-    return void this.#model.violation(`lost with ${node.name}: ${missing}`);
+    this.#model.violation(`lost with ${node.name}: ${missing}`);
+    return undefined;
   }
 }
 

@@ -49,7 +49,8 @@ function snapshotOf(id: string, { clock, state, isReady }: StateDataDeps): Snaps
     version,
     isEmpty: stateHash(state).entries === 0,
     async audit(ask) {
-      while (!isReleased) {
+      for (;;) {
+        if (isReleased) throw new CoterieError("ABORTED", "the snapshot was released");
         if (taken?.isWhole !== true) {
           if (!isReady()) throw new CoterieError("OVERLOADED", notCompared);
           taken?.release();
@@ -59,7 +60,6 @@ function snapshotOf(id: string, { clock, state, isReady }: StateDataDeps): Snaps
         const lack = await audited.audit((question) => ask(id, question));
         if (audited.isWhole && !isReleased) return lack;
       }
-      throw new CoterieError("ABORTED", "the snapshot was released");
     },
     release() {
       isReleased = true;

@@ -65,7 +65,8 @@ function obstaclesOf(data: Data): string[] {
   }
   if (members.length < copiesWanted) {
     const few = `only ${plural(members.length, "other member keeps", "other members keep")} it, not ${copiesWanted}`;
-    lines.push(members.length === 0 ? "no other member keeps it" : few);
+    const fix = data.kind === "share" ? "; pin it on another member" : "";
+    lines.push(`${members.length === 0 ? "no other member keeps it" : few}${fix}`);
   }
   const awaited = members.filter(
     ({ isRequired, isDone, lacks }) =>
