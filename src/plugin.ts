@@ -7,4 +7,5 @@ export { defineRoute, type Route } from "./api/route.ts";
 export { CoterieError } from "./core/errors.ts";
 export type { Feature, FeatureContext, RunningFeature } from "./features/feature.ts";
 export type { Plugin } from "./features/plugins.ts";
+export type { Problem } from "./features/problem.ts";
 export { getRegister, listRegisters, registerEntry } from "./crdt/register.ts";

@@ -7,7 +7,16 @@ import type { Reply, Route } from "../api/route.ts";
 import type { Config, LoadedConfig } from "../config/config.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
-import type { Clock, Log, Machine, Metrics, NetworkKeys, Random, Store } from "../core/ports.ts";
+import type {
+  Clock,
+  Log,
+  Machine,
+  Metrics,
+  NetworkKeys,
+  PeerId,
+  Random,
+  Store,
+} from "../core/ports.ts";
 import type { DataSet } from "../durability/data-set.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import type { DaemonLog } from "../host/log.ts";
@@ -47,6 +56,8 @@ export type RunningFeature<Api = unknown> = {
   checks?(): Promise<readonly DoctorCheckResult[]>;
   /** The data that it replicates and that this node has, for `coterie sync` and all verdicts. Cheap to compute. */
   dataSets?(): readonly DataSet[];
+  /** What only some members keep, whether or not this node does, for farewells. Namespaces and folders are covered already. */
+  holdings?(): Iterable<Holding>;
   /** Files and folders by their CIDs, for plugins. */
   readonly content?: ContentStore;
   /** Names of its files in the data directory that a backup holds, such as `services.json`. They must be text. */
@@ -58,6 +69,14 @@ export type RunningFeature<Api = unknown> = {
   drain?(): readonly string[];
   /** Called in reverse order of the starts, while the node still runs. */
   stop?(): void | Promise<void>;
+};
+
+export type Holding = {
+  readonly kind: string;
+  readonly name: string;
+  readonly holders: readonly PeerId[];
+  /** False or absent if one holder is enough. */
+  readonly needsMajority?: boolean;
 };
 
 /** A value that goes up and down. */

@@ -9,6 +9,7 @@ import { feature as events } from "./events/index.ts";
 import { feature as exportAndImport } from "./export/index.ts";
 import { feature as files } from "./files/index.ts";
 import { feature as folders } from "./folders/index.ts";
+import { feature as memberHealth } from "./health/index.ts";
 import { feature as hooks } from "./hooks/index.ts";
 import { feature as jobs } from "./jobs/index.ts";
 import { feature as kv } from "./kv/index.ts";
@@ -50,4 +51,5 @@ export const builtInFeatures: readonly Feature[] = [
   trace,
   ui,
   webApps,
+  memberHealth, // last, or it would tell members that features which have not started are fine
 ];

@@ -1,8 +1,8 @@
-/** Results of `checks` and `drain` that several features have. */
+/** Results of `problems`, `checks` and `drain` that several features have. */
 import type { LocalPort } from "../api/local-port.ts";
 import { plural } from "../cli/format.ts";
-import type { DoctorCheckResult } from "./feature.ts";
-import type { Problem } from "./problem.ts";
+import type { DoctorCheckResult, RunningFeature } from "./feature.ts";
+import { type Problem, warning } from "./problem.ts";
 
 /** One check for each problem. Without problems, one that passes with the detail `fine`, if that is given. */
 export function checksOf(
@@ -20,14 +20,32 @@ export function checksOf(
   }));
 }
 
-/** The check for the port that a setting opens. While another program uses the port, the node runs without it. */
-export function checkPort(
+/** For warnings about a part that the node runs without. It stays healthy, but `doctor` fails, since the installation is broken. */
+export function reportSetup(
+  name: string,
+  problems: () => readonly Problem[],
+): Pick<RunningFeature, "problems" | "checks"> {
+  return {
+    problems,
+    checks: async () => checksOf(name, problems()).map((check) => ({ ...check, verdict: "fail" })),
+  };
+}
+
+/** For the port that a setting opens, while another program uses it. */
+export function reportPort(
   setting: "metrics.listen" | "web.listen",
-  { problem }: Pick<LocalPort, "problem">,
-): DoctorCheckResult[] {
-  if (problem === undefined) return [];
-  const remedy = `free the port, or change ${setting} and restart the daemon`;
-  return [{ name: setting, verdict: "fail", detail: problem, remedy }];
+  port: Pick<LocalPort, "problem">,
+): Pick<RunningFeature, "problems" | "checks"> {
+  const fix = `free the port, or change ${setting} and restart the daemon`;
+  return reportSetup(setting, () =>
+    port.problem === undefined ? [] : [warning("PORT_UNAVAILABLE", port.problem, fix)],
+  );
+}
+
+/** For a feature's file in the data directory. */
+export function fileProblems(code: string, message: string | undefined): Problem[] {
+  const fix = "repair or remove the file, then restart the daemon";
+  return message === undefined ? [] : [warning(code, message, fix)];
 }
 
 /** The result of `drain` for a number of things. */

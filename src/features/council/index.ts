@@ -6,6 +6,8 @@ import { plural } from "../../cli/format.ts";
 import { toHex } from "../../core/hex.ts";
 import { ranks } from "../../trust/statement.ts";
 import type { DoctorCheckResult, Feature } from "../feature.ts";
+import { type Problem, published, warning } from "../problem.ts";
+import { checksOf } from "../reporting.ts";
 import { startCollector } from "./collector.ts";
 import { Councils } from "./councils.ts";
 import { Leases } from "./leases.ts";
@@ -41,7 +43,17 @@ export const feature: Feature<CouncilApi> = {
       api: { councils, leases },
       routes: councilRoutes(context, councils, leases),
       status: () => ({ count: councils.all().length, problems: councils.problems() }),
-      checks: async () => [checkMajorities(councils)],
+      problems: () => problemsOf(councils),
+      checks: async () => checkMajorities(councils),
+      holdings: () =>
+        councils
+          .all()
+          .map(({ name, voters }) => ({
+            kind: "council",
+            name,
+            holders: voters.voters.map(({ peer }) => peer),
+            needsMajority: true,
+          })),
       stop() {
         stopCollecting();
         stopAnswering();
@@ -50,13 +62,15 @@ export const feature: Feature<CouncilApi> = {
   },
 };
 
-function checkMajorities(councils: Councils): DoctorCheckResult {
-  const problems = councils.problems();
+function problemsOf(councils: Councils): Problem[] {
+  const fix = "start the missing members; `coterie council --help` shows how to replace them";
+  return councils
+    .problems()
+    .map((message) => published(warning("COUNCIL_LACKS_VOTERS", message, fix)));
+}
+
+function checkMajorities(councils: Councils): DoctorCheckResult[] {
   const count = councils.all().length;
-  if (problems.length === 0) {
-    const detail = count === 0 ? "there is none" : `${plural(count, "council")} can decide`;
-    return { name: "councils", verdict: "ok", detail, remedy: null };
-  }
-  const remedy = "start the missing members; `coterie council --help` shows how to replace them";
-  return { name: "councils", verdict: "warn", detail: problems.join("; "), remedy };
+  const fine = count === 0 ? "there is none" : `${plural(count, "council")} can decide`;
+  return checksOf("councils", problemsOf(councils), fine);
 }

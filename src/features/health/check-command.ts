@@ -5,6 +5,7 @@
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { exitCodes, toCoterieError } from "../../core/errors.ts";
+import { copyLines } from "./copies-text.ts";
 import type { Health } from "./schema.ts";
 
 export async function checkHealth(call: CommandContext): Promise<number> {
@@ -16,6 +17,7 @@ export async function checkHealth(call: CommandContext): Promise<number> {
     for (const { message, hint } of health.problems) {
       await out.printLine(`- ${escapeText(`${message}; ${call.runnable(hint)}`)}`);
     }
+    for (const line of copyLines(health.copies)) await out.printLine(escapeText(line));
   }
   return health.healthy ? exitCodes.ok : exitCodes.error;
 }
@@ -24,11 +26,11 @@ async function requestHealth(call: CommandContext): Promise<Health> {
   try {
     return await call.client.request("GET /v1/health");
   } catch (thrown) {
-    const { message, hint = "more is shown by: coterie doctor" } = toCoterieError(thrown);
+    const { code, message, hint = "more is shown by: coterie doctor" } = toCoterieError(thrown);
     return {
       healthy: false,
       summary: "The daemon does not answer.",
-      problems: [{ message, hint }],
+      problems: [{ code, severity: "error", message, fix: hint, hint }],
     };
   }
 }

@@ -80,6 +80,17 @@ function fail(detail: string, remedy: string | null): CheckResult {
   return { verdict: "fail", detail, remedy };
 }
 
+/** The codes of the node's problems that have a check of their own. */
+export const checkedCodes: ReadonlySet<string> = new Set([
+  "NOT_ADMITTED",
+  "STORE_READ_ONLY",
+  "NODE_ALONE",
+  "CLOCK_WRONG",
+  "STATE_QUOTA",
+  "MEMBER_INCOMPATIBLE",
+  "TIMESTAMPS_AHEAD",
+]);
+
 /** Never rejects: a check that cannot be made has failed. */
 export function runDoctor(facts: DoctorInput): Promise<DoctorCheckResult[]> {
   const { dataDir, daemon } = facts;
@@ -329,7 +340,7 @@ function checkState({ writable, clockLeadMs, quotaProblems }: DaemonDiagnostics)
   return ok("takes writes");
 }
 
-async function freeBytesOf(path: string): Promise<number> {
+export async function freeBytesOf(path: string): Promise<number> {
   const { bavail, bsize } = await statfs(path).catch((error: unknown) => {
     throw fileError("examine the disk of", path, error);
   });

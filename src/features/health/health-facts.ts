@@ -1,11 +1,74 @@
 /** Collects what `judgeHealth` needs from the running node. */
 import { limits } from "../../core/limits.ts";
+import { sumOf } from "../../durability/amount.ts";
+import type { DataReport } from "../../durability/auditor.ts";
 import type { FeatureContext, Gauge } from "../feature.ts";
-import { type HealthFacts, judgeHealth } from "./health.ts";
+import { memberName } from "../namespace-errors.ts";
+import type { Problem } from "../problem.ts";
+import { type ComparedMember, summarizeCopies } from "./copies.ts";
+import { allProblems, type HealthFacts, isError, judgeHealth, type NodeFacts } from "./health.ts";
 import { quotaProblems } from "./quota.ts";
-import type { HealthProblem } from "./schema.ts";
+import type { CopiesSummary, Health, HealthProblem } from "./schema.ts";
+import { stateProblems } from "./status-problems.ts";
 
-export function healthFacts(context: FeatureContext): HealthFacts {
+/** First audits the neighbours whose receipts are outdated. */
+export async function currentHealth(context: FeatureContext): Promise<Health> {
+  return judgeHealth(healthFacts(context, await context.node.durability.refresh()));
+}
+
+/** For polling. It needs no audits, since who has what never makes a node unhealthy. */
+export function isHealthy(context: FeatureContext): boolean {
+  return !allProblems(nodeFacts(context, featureProblems(context))).some(isError);
+}
+
+/** Without those of features. */
+export function nodeProblems(context: FeatureContext): Problem[] {
+  return allProblems(nodeFacts(context, stateWarnings(context)));
+}
+
+export function healthFacts(context: FeatureContext, reports: readonly DataReport[]): HealthFacts {
+  return {
+    ...nodeFacts(context, [...featureProblems(context), ...stateWarnings(context)]),
+    copies: summarizeCopies(reports, comparedMembers(context)),
+  };
+}
+
+function featureProblems({ daemon }: FeatureContext): Problem[] {
+  return [...daemon.features().values()].flatMap((feature) => feature.problems?.() ?? []);
+}
+
+function stateWarnings({ clock, daemon, node, state }: FeatureContext): Problem[] {
+  const { forks, quarantined } = state;
+  return stateProblems({
+    state: { forks, quarantined, namespaces: state.namespaces(limits.namespacesMax) },
+    sync: node.syncStatus(),
+    clock: { neighbours: node.clocks.neighbours, leadMs: state.clock.leadMs(clock.wallMs()) },
+    faultsEnabled: daemon.faultsEnabled,
+  });
+}
+
+function comparedMembers(context: FeatureContext): ComparedMember[] {
+  const { clock, members, node } = context;
+  const differing = new Set(
+    node.scopes
+      .held()
+      .flatMap(({ current, sync }) =>
+        [...sync.neighbours].filter(
+          (peer) => !current.isReady || (sync.runner.outOfSyncForMs(peer) ?? 0) > 0,
+        ),
+      ),
+  );
+  const others = members.list(clock.wallMs()).filter(({ self }) => !self);
+  return others.map(({ peer, connected, status }) => ({
+    peer,
+    name: memberName(context, peer),
+    isNeighbour: connected && status === "alive",
+    isDown: status !== "alive",
+    mayDiffer: node.outOfSyncForMs(peer) !== 0 || differing.has(peer),
+  }));
+}
+
+function nodeFacts(context: FeatureContext, problems: readonly Problem[]): NodeFacts {
   const { node } = context;
   return {
     refusal: refusalOf(context),
@@ -15,6 +78,7 @@ export function healthFacts(context: FeatureContext): HealthFacts {
     ...memberFacts(context),
     unsyncedForMs: unsyncedForMs(context),
     stalledForMs: node.stalledForMs(),
+    problems,
   };
 }
 
@@ -86,16 +150,56 @@ function unsyncedForMs({ net, node }: FeatureContext): number {
 }
 
 export function healthGauges(context: FeatureContext): Gauge[] {
+  const facts = healthFacts(context, context.node.durability.report());
+  const problems = allProblems(facts);
+  const byCode = Map.groupBy(problems, ({ code }) => code);
   return [
     {
       name: "coterie_healthy",
       help: "1 if this node can do its work, by the verdict of coterie status --check.",
-      value: judgeHealth(healthFacts(context)).healthy ? 1 : 0,
+      value: problems.some(isError) ? 0 : 1,
     },
     {
       name: "coterie_not_converged_seconds",
       help: "Time since this node was last in sync with a neighbour; 0 without neighbours.",
       value: unsyncedForMs(context) / 1_000,
+    },
+    {
+      name: "coterie_problems",
+      help: "Problems that coterie status lists, by code.",
+      value: {
+        label: "code",
+        values: Object.fromEntries(Array.from(byCode, ([code, { length }]) => [code, length])),
+      },
+    },
+    ...copyGauges(facts.copies, context.clock.wallMs()),
+  ];
+}
+
+function copyGauges({ onlyHere, members }: CopiesSummary, wallMs: number): Gauge[] {
+  const { items, bytes, oldestAt = wallMs } = sumOf(onlyHere.map(({ amount }) => amount));
+  const states = { inSync: 0, complete: 0, behind: 0, unconfirmed: 0, tooOld: 0 };
+  for (const { state } of members) states[state]++;
+  return [
+    {
+      name: "coterie_only_here_items",
+      help: "Changes, files and shares that only this node has.",
+      value: items,
+    },
+    {
+      name: "coterie_only_here_bytes",
+      help: "Size of what only this node has.",
+      value: bytes,
+    },
+    {
+      name: "coterie_only_here_seconds",
+      help: "Age of the oldest item that only this node has; 0 if there is none.",
+      value: Math.max(0, wallMs - oldestAt) / 1_000,
+    },
+    {
+      name: "coterie_member_copies",
+      help: "Other members by the state of their copies of this node's data.",
+      value: { label: "state", values: states },
     },
   ];
 }

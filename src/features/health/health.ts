@@ -3,15 +3,18 @@
  * failed, are listed but leave this node healthy: otherwise one broken machine would make every container that checks its
  * health restart.
  *
- * Members agree if the last reconciliation session brought them in sync. A member that is alive but not a neighbour is not
- * claimed to agree.
+ * A member agrees if audits show that it has all of this node's data, of every kind, and this node lacks nothing. Other members
+ * get the sentence about that too, so it has no names or amounts of data.
  */
+import { problemView } from "./status-problems.ts";
 import { clockProblem } from "./clock-problem.ts";
 import { humanDuration, plural, shortPeerId } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { MemberStatus } from "../../membership/effects.ts";
-import type { Health, HealthProblem } from "./schema.ts";
+import { failure, type Problem, published, warning } from "../problem.ts";
+import { namesText } from "../sync/text.ts";
+import type { CopiesSummary, Health, HealthProblem, MemberStanding } from "./schema.ts";
 
 /** What is known about another member. */
 export type OtherMember = {
@@ -28,7 +31,7 @@ export type OtherMember = {
   readonly seesUsTwice?: boolean;
 };
 
-export type HealthFacts = {
+export type NodeFacts = {
   /** Why this node is not a member; undefined if it is one. */
   readonly refusal: HealthProblem | undefined;
   readonly writable: boolean;
@@ -42,87 +45,119 @@ export type HealthFacts = {
   readonly unsyncedForMs: number;
   /** See `Agreement.stalledForMs`. */
   readonly stalledForMs: number;
+  /** Found elsewhere, as by features. */
+  readonly problems: readonly Problem[];
 };
+
+export type HealthFacts = NodeFacts & { readonly copies: CopiesSummary };
 
 /** A session that failed is repeated after some seconds. */
 const outOfSyncMsMin = 10_000;
 /** Sessions with random neighbours take place every `limits.syncIntervalMs`. */
 const unsyncedMsMax = 120_000;
 const stalledMsMax = 30_000;
-const namesMax = 3;
-
-type Finding = HealthProblem & { readonly isOwn: boolean };
 
 export function judgeHealth(facts: HealthFacts): Health {
-  const findings = [...ownProblems(facts), ...otherProblems(facts)];
-  const [mostSevere] = findings.filter(({ isOwn }) => isOwn);
+  const problems = allProblems(facts);
   return {
-    healthy: mostSevere === undefined,
-    summary: mostSevere === undefined ? agreement(facts) : sentence(mostSevere.message),
-    problems: findings.map(({ message, hint }) => ({ message, hint })),
+    ...verdictOf(facts, problems),
+    problems: problems.map(problemView),
+    copies: facts.copies,
   };
 }
 
+export function verdictOf(
+  facts: HealthFacts,
+  problems: readonly Problem[],
+): Pick<Health, "healthy" | "summary"> {
+  const error = problems.find(isError);
+  return { healthy: error === undefined, summary: sentence(error?.message ?? agreement(facts)) };
+}
+
+/** The most severe first. */
+export function allProblems(facts: NodeFacts): Problem[] {
+  const ofNode = [...ownProblems(facts), ...clockProblems(facts), ...otherProblems(facts)];
+  return [...ofNode.map(published), ...facts.problems].toSorted(
+    (a, b) => Number(isError(b)) - Number(isError(a)),
+  );
+}
+
+export const isError = ({ severity }: Problem): boolean => severity === "error";
+
 /** What keeps this node from doing its work, the most severe problem first. */
-function ownProblems(facts: HealthFacts): Finding[] {
+function ownProblems(facts: NodeFacts): Problem[] {
   const { refusal, writable, others, stalledForMs, unsyncedForMs } = facts;
-  const found: HealthProblem[] = [];
-  if (refusal !== undefined) found.push(refusal);
+  const found: Problem[] = [];
+  if (refusal !== undefined) found.push(failure("NOT_ADMITTED", refusal.message, refusal.hint));
   if (!writable) {
-    found.push({
-      message: "writes are refused: the disk is full or read-only",
-      hint: "free space on the disk, or make it writable; writes resume automatically",
-    });
+    found.push(
+      failure(
+        "STORE_READ_ONLY",
+        "writes are refused: the disk is full or read-only",
+        "free space on the disk, or make it writable; writes resume automatically",
+      ),
+    );
   }
   const [incompatible] = incompatibleMembers(others);
   if (isAlone(others) && incompatible !== undefined) {
-    found.push(incompatible);
+    found.push({ ...incompatible, severity: "error" });
   } else if (isAlone(others)) {
     const nobody =
       others.length === 1 ? "the other member is not" : `none of ${others.length} others is`;
-    found.push({
-      message: `this node is alone: ${nobody} connected`,
-      hint: "check the network and firewalls; more is shown by: coterie doctor",
-    });
+    found.push(
+      failure(
+        "NODE_ALONE",
+        `this node is alone: ${nobody} connected`,
+        "check the network and firewalls; more is shown by: coterie doctor",
+      ),
+    );
   } else if (isDuplicate(others)) {
-    found.push({
-      message: "this node runs twice: another daemon has a copy of its data directory",
-      hint: duplicateHint,
-    });
+    found.push(
+      failure(
+        "NODE_RUNS_TWICE",
+        "this node runs twice: another daemon has a copy of its data directory",
+        duplicateHint,
+      ),
+    );
   } else if (others.length > 0 && stalledForMs > stalledMsMax) {
-    found.push({
-      message: `this node connects to members, but no state has got through for ${humanDuration(stalledForMs)}`,
-      hint: "the path may drop large packets, as some VPNs do: try a smaller MTU on the interface",
-    });
+    found.push(
+      failure(
+        "SYNC_STALLED",
+        `this node connects to members, but no state has got through for ${humanDuration(stalledForMs)}`,
+        "the path may drop large packets, as some VPNs do: try a smaller MTU on the interface",
+      ),
+    );
   } else if (unsyncedForMs > unsyncedMsMax) {
-    found.push({
-      message: `this node has been out of sync with all neighbours for ${humanDuration(unsyncedForMs)}`,
-      hint: "look for errors in: coterie logs --level warn",
-    });
+    found.push(
+      failure(
+        "NODE_OUT_OF_SYNC",
+        `this node has been out of sync with all neighbours for ${humanDuration(unsyncedForMs)}`,
+        "look for errors in: coterie logs --level warn",
+      ),
+    );
   }
-  return [...found.map((problem) => ({ ...problem, isOwn: true })), ...clockProblems(facts)];
+  return found;
 }
 
-function clockProblems({ clock: { offsetMs, neighbours } }: HealthFacts): Finding[] {
+function clockProblems({ clock: { offsetMs, neighbours } }: NodeFacts): Problem[] {
   const problem = clockProblem(offsetMs, neighbours);
   if (problem === undefined) return [];
-  const isOwn = Math.abs(offsetMs ?? 0) > limits.futureToleranceMs;
-  return [{ message: problem.difference, hint: problem.remedy, isOwn }];
+  const kind = Math.abs(offsetMs ?? 0) > limits.futureToleranceMs ? failure : warning;
+  return [kind("CLOCK_WRONG", problem.difference, problem.remedy)];
 }
 
-function otherProblems({ others, quotaProblems }: HealthFacts): Finding[] {
-  const quotas = quotaProblems.map((message) => ({
-    message,
-    hint: "delete what is not needed on the nodes that wrote it, or raise state.quota on all nodes",
-    isOwn: false,
-  }));
+function otherProblems({ others, quotaProblems }: NodeFacts): Problem[] {
+  const fix =
+    "delete what is not needed on the nodes that wrote it, or raise state.quota on all nodes";
+  const quotas = quotaProblems.map((message) => warning("STATE_QUOTA", message, fix));
   const missing = isAlone(others) || isDuplicate(others) ? [] : missingMembers(others);
-  return [...missing.map((problem) => ({ ...problem, isOwn: false })), ...quotas];
+  return [...missing, ...quotas];
 }
 
 /** Members whose versions cannot work with this node's. */
-export function incompatibleMembers(others: readonly OtherMember[]): HealthProblem[] {
+export function incompatibleMembers(others: readonly OtherMember[]): Problem[] {
   return problemOf(
+    "MEMBER_INCOMPATIBLE",
     others.filter(({ isIncompatible }) => isIncompatible),
     ["runs a version", "run versions"].map((run) => `${run} that cannot work with this node's`),
     "install the same version on all members; theirs are shown by: coterie members",
@@ -130,7 +165,7 @@ export function incompatibleMembers(others: readonly OtherMember[]): HealthProbl
 }
 
 /** One problem for each way in which members are missing. */
-function missingMembers(others: readonly OtherMember[]): HealthProblem[] {
+function missingMembers(others: readonly OtherMember[]): Problem[] {
   // those that see this node twice answer its duplicate, and only seem to be missing
   const compatible = others.filter((each) => !each.isIncompatible && !each.seesUsTwice);
   const [failed, suspect] = (["failed", "suspect"] as const).map((wanted) =>
@@ -140,18 +175,21 @@ function missingMembers(others: readonly OtherMember[]): HealthProblem[] {
   return [
     ...incompatibleMembers(others),
     ...problemOf(
+      "MEMBER_RUNS_TWICE",
       others.filter(({ runsTwice }) => runsTwice),
       ["runs", "run"].map((run) => `${run} twice, from a copied data directory`),
       duplicateHint,
     ),
     ...problemOf(
+      "MEMBER_SEES_DUPLICATE",
       others.filter(({ seesUsTwice }) => seesUsTwice),
       ["sees", "see"].map((see) => `${see} a duplicate of this node`),
       duplicateHint,
     ),
-    ...problemOf(failed!, ["has failed", "have failed"], failedHint),
-    ...problemOf(suspect!, ["does not answer", "do not answer"], suspectHint),
+    ...problemOf("MEMBER_FAILED", failed!, ["has failed", "have failed"], failedHint),
+    ...problemOf("MEMBER_SUSPECT", suspect!, ["does not answer", "do not answer"], suspectHint),
     ...problemOf(
+      "MEMBER_OUT_OF_SYNC",
       late,
       ["has", "have"].map((verb) => `${verb} been out of sync for ${longestDelay(late)}`),
       outOfSyncHint,
@@ -168,33 +206,55 @@ const outOfSyncHint =
   "it catches up by itself unless it cannot write; on that machine run: coterie doctor";
 
 function problemOf(
+  code: string,
   members: readonly OtherMember[],
-  [one, many]: readonly string[],
-  hint: string,
-): HealthProblem[] {
-  if (members.length === 0) return [];
-  return [{ message: `${nameMembers(members)} ${members.length === 1 ? one : many}`, hint }];
+  predicates: readonly string[],
+  fix: string,
+): Problem[] {
+  return clauseOf(members, predicates).map((message) => warning(code, message, fix));
+}
+
+function clauseOf(members: readonly OtherMember[], [one, many]: readonly string[]): string[] {
+  const names = members.map(({ name, peer }) => (name === "" ? shortPeerId(peer) : name));
+  return names.length === 0 ? [] : [`${namesText(names)} ${names.length === 1 ? one : many}`];
 }
 
 /** Says how many members agree, and who does not. */
-function agreement({ others, offline }: HealthFacts): string {
+function agreement(facts: HealthFacts): string {
+  const { others, offline, copies } = facts;
+  if (others.length + offline === 0) return "this node is the only member of its network";
+  const own = [
+    ...(copies.onlyHere.length > 0 ? ["some data is only on this machine"] : []),
+    ...(copies.incoming.length > 0 ? ["this node has data to fetch"] : []),
+  ];
   if (others.length === 0) {
-    return offline === 0
-      ? "This node is the only member of its network."
-      : `This node is the only one online; ${offline === 1 ? "the other member is" : `${offline} other members are`} offline.`;
+    const who = offline === 1 ? "the other member is" : `${offline} other members are`;
+    return ["this node is the only one online", `${who} offline`, ...own].join("; ");
   }
   const missing = missingMembers(others).map(({ message }) => message);
   if (offline > 0) missing.push(`${offline} ${offline === 1 ? "is" : "are"} offline`);
-  return sentence([knownAgreement(others, others.length + offline + 1), ...missing].join("; "));
+  return [...knownAgreement(facts, own), ...missing].join("; ");
 }
 
-function knownAgreement(others: readonly OtherMember[], total: number): string {
+/** `own` says why this node agrees with nobody. */
+function knownAgreement(
+  { others, offline, copies }: HealthFacts,
+  own: readonly string[],
+): string[] {
+  const total = others.length + offline + 1;
   const alive = others.filter(({ status }) => status === "alive");
-  const compared = alive.filter(({ outOfSyncForMs }) => outOfSyncForMs !== undefined);
-  const agreeing = 1 + compared.filter((member) => !isOutOfSync(member)).length;
-  if (compared.length === alive.length) return `${share(agreeing, total)} agree`;
-  const known = compared.length === 0 ? "not compared yet" : `${agreeing} are known to agree`;
-  return `${share(alive.length + 1, total)} are alive, ${known}`;
+  const states = new Map(copies.members.map(({ peerId, state }) => [peerId, state]));
+  const those = (state: MemberStanding["state"]): OtherMember[] =>
+    alive.filter((member) => !isOutOfSync(member) && states.get(member.peer) === state);
+  const [agreeing, behind] = [those("inSync").length, those("behind")];
+  const tooOld = clauseOf(those("tooOld"), ["is too old to confirm", "are too old to confirm"]);
+  const living = `${share(alive.length + 1, total)} ${alive.length === 0 ? "is" : "are"} alive`;
+  if (own.length > 0) return [living, ...own, ...tooOld];
+  const rest = [...clauseOf(behind, ["is behind", "are behind"]), ...tooOld];
+  const isKnown = agreeing + behind.length + alive.filter(isOutOfSync).length === alive.length;
+  if (isKnown) return [`${share(agreeing + 1, total)} agree`, ...rest];
+  if (agreeing > 0) return [`${living}, ${agreeing + 1} are known to agree`, ...rest];
+  return rest.length > 0 ? [living, ...rest] : [`${living}, not compared yet`];
 }
 
 function share(count: number, total: number): string {
@@ -218,15 +278,6 @@ function isOutOfSync({ status, outOfSyncForMs = 0 }: OtherMember): boolean {
 
 function longestDelay(members: readonly OtherMember[]): string {
   return humanDuration(Math.max(...members.map(({ outOfSyncForMs = 0 }) => outOfSyncForMs)));
-}
-
-/** Such as `lena, tom and 3 others`. */
-function nameMembers(members: readonly OtherMember[]): string {
-  const names = members.map(({ name, peer }) => (name === "" ? shortPeerId(peer) : name));
-  const shown = names.slice(0, names.length > namesMax ? namesMax - 1 : namesMax);
-  const rest = names.length - shown.length;
-  const parts = rest === 0 ? shown : [...shown, `${rest} others`];
-  return parts.length === 1 ? parts[0]! : `${parts.slice(0, -1).join(", ")} and ${parts.at(-1)}`;
 }
 
 function sentence(text: string): string {

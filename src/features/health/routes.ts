@@ -12,24 +12,41 @@ import { timestampMs } from "../../state/hybrid-clock.ts";
 import { rankName } from "../../trust/statement.ts";
 import { listRegisters, registerKeyRef } from "../../crdt/register.ts";
 import type { FeatureContext, DoctorCheckResult } from "../feature.ts";
-import { runDoctor } from "./doctor.ts";
-import { healthFacts, memberFacts, refusalOf } from "./health-facts.ts";
-import { incompatibleMembers, judgeHealth } from "./health.ts";
+import { memberCalls } from "../member-calls.ts";
+import { checksOf } from "../reporting.ts";
+import { checkedCodes, runDoctor } from "./doctor.ts";
+import { groupHealth } from "./group-health.ts";
+import { currentHealth, memberFacts, nodeProblems, refusalOf } from "./health-facts.ts";
+import { incompatibleMembers } from "./health.ts";
+import { reportProtocol } from "./member-report.ts";
 import { quotaProblems } from "./quota.ts";
-import { Doctor, Health, Status } from "./schema.ts";
+import { Doctor, GroupHealth, GroupQuery, Health, Status, StatusQuery } from "./schema.ts";
+import { problemView } from "./status-problems.ts";
 
 export function healthRoutes(context: FeatureContext) {
   const startedMs = context.clock.monotonicMs();
+  const calls = memberCalls(context, reportProtocol);
   return [
     defineRoute("GET /v1/status", {
       summary: "Get the state of the node: connections, members, state, synchronization, process",
+      query: StatusQuery,
       response: { as: "json", schema: Status },
-      handle: () => jsonReply(nodeStatus(context)),
+      handle: async ({ query }) => {
+        const verdict = query.verdict && { verdict: await currentHealth(context) };
+        return jsonReply({ ...verdict, ...nodeStatus(context) });
+      },
     }),
     defineRoute("GET /v1/health", {
       summary: "Tell in one sentence whether the node is healthy, and list its problems",
       response: { as: "json", schema: Health },
-      handle: () => jsonReply(judgeHealth(healthFacts(context))),
+      handle: async () => jsonReply(await currentHealth(context)),
+    }),
+    defineRoute("GET /v1/health/members", {
+      summary: "Ask the members for their verdicts, systems, free disk space and problems",
+      query: GroupQuery,
+      response: { as: "json", schema: GroupHealth },
+      handle: async ({ query, signal }) =>
+        jsonReply(await groupHealth(context, calls, query, signal)),
     }),
     defineRoute("GET /v1/doctor", {
       summary: "Check the installation and the network; each check has a verdict and a remedy",
@@ -148,13 +165,14 @@ async function runChecks(context: FeatureContext, startedMs: number): Promise<Do
       clockLeadMs: state.clock.leadMs(clock.wallMs()),
       writable: node.writable,
       quotaProblems: quotaProblems(context),
-      incompatible: incompatibleMembers(memberFacts(context).others),
+      incompatible: incompatibleMembers(memberFacts(context).others).map(problemView),
       hasCopy: hasCopy(context, startedMs),
       counters: metrics.read(),
     },
   });
-  const ofFeatures = [...daemon.features().values()].map(async (feature) => {
-    return (await feature.checks?.()) ?? [];
+  const unchecked = nodeProblems(context).filter(({ code }) => !checkedCodes.has(code));
+  const ofFeatures = [...daemon.features()].map(async ([name, feature]) => {
+    return (await feature.checks?.()) ?? checksOf(name, feature.problems?.() ?? []);
   });
-  return [...checks, ...(await Promise.all(ofFeatures)).flat()];
+  return [...checks, ...checksOf("health", unchecked), ...(await Promise.all(ofFeatures)).flat()];
 }

@@ -10,12 +10,78 @@ import {
   ServicesSummary,
 } from "../../api/schema.ts";
 import { limits } from "../../core/limits.ts";
+import { Lack } from "../sync/schema.ts";
+import { healthLimits } from "./limits.ts";
 
 const Ms = Type.Number({ minimum: 0 });
 const NullableMs = Type.Union([Type.Number(), Type.Null()]);
 
+const Severity = Type.Enum(["error", "warning"], {
+  description: "an error makes a node unhealthy",
+});
+
+/** Daemons before 0.3.0 send only `message` and `hint`. */
+export const HealthProblem = Type.Object(
+  {
+    code: Type.Optional(Type.String({ description: "stable, such as FOLDER_STOPPED" })),
+    severity: Type.Optional(Severity),
+    message: Type.String(),
+    fix: Type.Optional(Type.String({ description: "what to do about it" })),
+    hint: Type.String({ description: "the same as fix" }),
+  },
+  { title: "HealthProblem" },
+);
+export type HealthProblem = Static<typeof HealthProblem>;
+
+const DataPart = Type.Object(
+  { kind: Type.String(), name: Type.String(), amount: Lack },
+  { title: "DataPart" },
+);
+export type DataPart = Static<typeof DataPart>;
+
+const MemberStanding = Type.Object({
+  peerId: Type.String(),
+  name: Type.String(),
+  state: Type.Enum(["inSync", "complete", "behind", "unconfirmed", "tooOld"], {
+    description: "complete: it lacks nothing, but this node may",
+  }),
+  lacks: Type.Array(DataPart, { description: "what it has not confirmed" }),
+});
+export type MemberStanding = Static<typeof MemberStanding>;
+
+const CopiesSummary = Type.Object(
+  {
+    onlyHere: Type.Array(DataPart),
+    unconfirmed: Type.Array(DataPart, {
+      description: "only here, unless a member that is too old to confirm it has it",
+    }),
+    incoming: Type.Array(DataPart, { description: "what this node has yet to fetch" }),
+    members: Type.Array(MemberStanding, { description: "all others" }),
+  },
+  { title: "CopiesSummary" },
+);
+export type CopiesSummary = Static<typeof CopiesSummary>;
+
+export const Health = Type.Object(
+  {
+    healthy: Type.Boolean({
+      description: "false if this node cannot do its work; problems of other members do not count",
+    }),
+    summary: Type.String({ description: "one sentence" }),
+    problems: Type.Array(HealthProblem, { description: "the most severe first" }),
+    copies: Type.Optional(CopiesSummary),
+  },
+  { title: "Health" },
+);
+export type Health = Static<typeof Health>;
+
+export const StatusQuery = Type.Object({
+  verdict: Type.Optional(Type.Boolean({ description: "include the answer of GET /v1/health" })),
+});
+
 export const Status = Type.Object(
   {
+    verdict: Type.Optional(Health),
     version: Type.String(),
     peerId: Type.String(),
     name: Type.String(),
@@ -135,22 +201,66 @@ export const Status = Type.Object(
 );
 export type Status = Static<typeof Status>;
 
-export const HealthProblem = Type.Object(
-  { message: Type.String(), hint: Type.String({ description: "what to do about it" }) },
-  { title: "HealthProblem" },
+const ReportedText = Type.String({ maxLength: healthLimits.reportedCharsMax });
+
+export const MemberReport = Type.Object(
+  {
+    healthy: Type.Boolean(),
+    summary: ReportedText,
+    system: ReportedText,
+    freeBytes: Type.Union([Count, Type.Null()], { description: "for its data directory" }),
+    uptimeMs: Ms,
+    data: Type.Enum(["copied", "onlyThere", "unconfirmed"], {
+      description: "whether other members have all of its data",
+    }),
+    problems: Type.Array(
+      Type.Object({
+        code: ReportedText,
+        severity: Severity,
+        message: ReportedText,
+        fix: ReportedText,
+      }),
+      { maxItems: healthLimits.reportedProblemsMax, description: "the most severe first" },
+    ),
+  },
+  { title: "MemberReport" },
 );
-export type HealthProblem = Static<typeof HealthProblem>;
-export const Health = Type.Object(
+export type MemberReport = Static<typeof MemberReport>;
+
+const MemberHealth = Type.Object({
+  peerId: Type.String(),
+  name: Type.String(),
+  self: Type.Boolean(),
+  status: Type.Enum(["alive", "suspect", "failed", "offline"]),
+  contact: Type.Enum(["online", "offline", "silent", "tooOld"], {
+    description: "silent: it gave no valid answer in time; tooOld: its version cannot",
+  }),
+  version: Type.Union([Type.String(), Type.Null()]),
+  lastHeardAt: NullableMs,
+  report: Type.Union([MemberReport, Type.Null()]),
+});
+export type MemberHealth = Static<typeof MemberHealth>;
+
+export const GroupHealth = Type.Object(
   {
     healthy: Type.Boolean({
-      description: "false if this node cannot do its work; problems of other members do not count",
+      description: "false if a member is unhealthy, silent or has failed, or if none answered",
     }),
     summary: Type.String({ description: "one sentence" }),
-    problems: Type.Array(HealthProblem, { description: "the most severe first" }),
+    members: Type.Array(MemberHealth),
   },
-  { title: "Health" },
+  { title: "GroupHealth" },
 );
-export type Health = Static<typeof Health>;
+export type GroupHealth = Static<typeof GroupHealth>;
+
+export const GroupQuery = Type.Object(
+  {
+    member: Type.Optional(Type.String({ maxLength: 400, description: "only this name or id" })),
+    timeoutMs: Type.Optional(Type.Integer({ minimum: 0, maximum: healthLimits.askMsMax })),
+  },
+  { additionalProperties: false },
+);
+export type GroupQuery = Static<typeof GroupQuery>;
 
 export const DoctorCheck = Type.Object(
   {

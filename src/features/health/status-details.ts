@@ -1,4 +1,4 @@
-/** The details of `coterie status`: all of its piped output, on 80 columns and 23 lines, and what `--verbose` adds on a terminal. */
+/** The details of `coterie status`: all of its piped output, and what `--verbose` adds on a terminal. */
 import type { Health, Status } from "./schema.ts";
 import {
   escapeText,
@@ -11,7 +11,9 @@ import {
 import { padEnd, type Paint, truncate } from "../../cli/table.ts";
 import { wrap } from "../../cli/wrap.ts";
 import { summaryText } from "../folders/summary-text.ts";
-import { isInVerdict, problemsOf } from "./status-problems.ts";
+import { namesText } from "../sync/text.ts";
+import { copyLines } from "./copies-text.ts";
+import { problemsOf } from "./status-problems.ts";
 
 const titleColumns = 10;
 const itemsMax = 2;
@@ -23,7 +25,7 @@ export type PageLayout = {
   readonly paint: Paint;
 };
 
-type StatusRow = { readonly title: string; readonly text: string; readonly warning?: true };
+type StatusRow = { readonly title: string; readonly text: string };
 
 function listRow(title: string, items: readonly string[], none: string): StatusRow[] {
   if (items.length === 0) return [{ title, text: none }];
@@ -66,15 +68,23 @@ function folderRows({ folders }: Status): StatusRow[] {
   return lines.length === 0 ? [] : listRow("folders", lines, "");
 }
 
-function privateRows({ namespaces, folders }: Status): StatusRow[] {
+function privateRows({ namespaces, folders, verdict }: Status): StatusRow[] {
   const ofFolders = new Set(folders?.list.map(({ name }) => `@${name}`));
   const lines = (namespaces?.held ?? [])
     .filter(({ name }) => !ofFolders.has(name))
     .map(({ name, access, copy, readyCopies, connected, inSync }) => {
       if (access === "none") return `${name}: no access`;
       const copies = plural(readyCopies, "ready copy", "ready copies");
-      const agreement =
-        connected === 0 ? "no other connected" : `in sync with ${inSync} of ${connected}`;
+      const lacking = (verdict?.copies?.members ?? [])
+        .filter(({ lacks }) =>
+          lacks.some((part) => part.kind === "namespace" && part.name === name),
+        )
+        .map((member) => member.name);
+      const compared =
+        lacking.length > 0
+          ? `not confirmed by ${namesText(lacking)}`
+          : `in sync with ${inSync} of ${connected}`;
+      const agreement = connected === 0 ? "no other connected" : compared;
       return `${name}: ${access}${copy === "ready" ? "" : ", filling"}; ${copies}; ${agreement}`;
     });
   return lines.length === 0 ? [] : listRow("private", lines, "");
@@ -105,16 +115,6 @@ function jobsRows({ jobs: { lent, unfinished } }: Status): StatusRow[] {
   if (lent + unfinished === 0) return [];
   const text = `${plural(lent, "job")} on this machine; ${unfinished} of this node unfinished`;
   return [{ title: "jobs", text }];
-}
-
-/** Warnings that the summary does not already contain, the most severe first. */
-function warningRows(health: Health, status: Status): StatusRow[] {
-  const messages = problemsOf(health, status)
-    .map(({ message }) => message)
-    .filter((message) => !isInVerdict(health, message));
-  return messages.length === 0
-    ? []
-    : [{ title: "warning", text: messages.join("; "), warning: true }];
 }
 
 function statusRows(status: Status, lastEqual: string): StatusRow[] {
@@ -163,7 +163,7 @@ function statusRows(status: Status, lastEqual: string): StatusRow[] {
 export function detailLines(status: Status, { columns, now, paint }: PageLayout): string[] {
   const { lastEqualAt } = status.sync;
   const lastEqual =
-    lastEqualAt === null ? "no peers yet" : `last in sync ${humanAgo(lastEqualAt, now)}`;
+    lastEqualAt === null ? "no peers yet" : `public state last equal ${humanAgo(lastEqualAt, now)}`;
   return statusRows(status, lastEqual).flatMap(({ title, text }) =>
     wrap(escapeText(text), columns - titleColumns).map(
       (line, index) => paint("dim", padEnd(index === 0 ? title : "", titleColumns)) + line,
@@ -171,18 +171,23 @@ export function detailLines(status: Status, { columns, now, paint }: PageLayout)
   );
 }
 
+/** Details are cut to the width. The verdict, problems and missing copies are whole, each on a line. */
 export function statusPage(health: Health, status: Status, look: PageLayout): string[] {
-  const verdict = truncate(escapeText(health.summary), look.columns);
+  const verdict = escapeText(health.summary);
   const head = `${escapeText(status.name)}, up ${humanDuration(status.uptimeMs)}, coterie ${escapeText(status.version)}`;
   const lastEqual = `equal to a peer ${humanAgo(status.sync.lastEqualAt, look.now)}`;
-  const rows = [...warningRows(health, status), ...statusRows(status, lastEqual)];
-  const lines = rows.map(({ title, text, warning }) => {
-    const cut = truncate(escapeText(text), look.columns - titleColumns);
-    return `${look.paint("dim", padEnd(title, titleColumns))}${warning ? look.paint("yellow", cut) : cut}`;
-  });
+  const line = (title: string, text: string): string =>
+    padEnd(title, titleColumns) + escapeText(text);
+  const lines = [
+    ...problemsOf(health, status).map(({ message }) => line("warning", message)),
+    ...copyLines(health.copies).map((text) => line("copies", text)),
+    ...statusRows(status, lastEqual).map(({ title, text }) =>
+      truncate(line(title, text), look.columns),
+    ),
+  ];
   return [
     look.paint(health.healthy ? "green" : "red", verdict),
     look.paint("bold", truncate(head, look.columns)),
     ...lines,
-  ].slice(0, look.rows - 1);
+  ];
 }

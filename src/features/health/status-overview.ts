@@ -1,12 +1,13 @@
 /** `coterie status` on a terminal: the verdict, the members, the folders, and the problems. Members get the lines that are left. */
 import { escapeText, humanCount, humanDuration } from "../../cli/format.ts";
 import { memberNames } from "../../cli/member-names.ts";
-import { type Column, type Style, tableLines } from "../../cli/table.ts";
+import { type Column, displayWidth, type Style, tableLines } from "../../cli/table.ts";
 import { wrap } from "../../cli/wrap.ts";
 import type { Member, Peer } from "../../client/client.ts";
 import { statusText } from "../../core/status-text.ts";
 import { summaryText } from "../folders/summary-text.ts";
-import type { DoctorCheck, Health, Status } from "./schema.ts";
+import { ownCopyLines, standingText } from "./copies-text.ts";
+import type { Health, MemberStanding, Status } from "./schema.ts";
 import type { PageLayout } from "./status-details.ts";
 import { problemsOf } from "./status-problems.ts";
 
@@ -15,7 +16,6 @@ export type Overview = {
   readonly status: Status;
   readonly members: readonly Member[];
   readonly peers: readonly Peer[];
-  readonly checks?: readonly DoctorCheck[];
 };
 
 /** `runnable` is that of `CommandContext`. */
@@ -23,6 +23,7 @@ type Layout = PageLayout & { readonly runnable: (text: string) => string };
 
 const membersMin = 5;
 const membersMax = 20;
+const stateColumnsMin = 24;
 const foldersMax = 5;
 const problemsMax = 5;
 
@@ -37,7 +38,10 @@ export function overviewLines(overview: Overview, look: Layout): string[] {
     ),
     ...wrap(escapeText(about), columns).map((line) => paint("dim", line)),
   ];
-  const tail = [folderLines(status, look), problemLines(overview, look)].flatMap((lines) =>
+  const copies = ownCopyLines(health.copies)
+    .flatMap((text) => wrap(escapeText(text), columns))
+    .map((line) => paint("yellow", line));
+  const tail = [folderLines(status, look), copies, problemLines(overview, look)].flatMap((lines) =>
     lines.length === 0 ? [] : ["", ...lines],
   );
   // an empty line, the heading and the prompt
@@ -52,7 +56,8 @@ const conditions = [
   "failed",
   "suspect",
   "behind",
-  "connected",
+  "unconfirmed",
+  "inSync",
   "alive",
   "offline",
 ] as const;
@@ -62,7 +67,7 @@ const conditionStyles: Partial<Record<Condition, Style>> = {
   failed: "red",
   suspect: "yellow",
   behind: "yellow",
-  connected: "green",
+  inSync: "green",
   offline: "dim",
 };
 
@@ -70,24 +75,31 @@ type MemberRow = {
   readonly member: Member;
   readonly name: string;
   readonly peer: Peer | undefined;
+  /** Undefined for this node, and with an older daemon. */
+  readonly standing: MemberStanding | undefined;
   readonly condition: Condition;
 };
 
-function conditionOf({ self, status }: Member, peer: Peer | undefined): Condition {
-  if (self) return "self";
-  if (status !== "alive" || peer === undefined) return status;
-  return (peer.outOfSyncForMs ?? 0) > 0 ? "behind" : "connected";
+function conditionOf({ member, peer, standing }: Omit<MemberRow, "condition">): Condition {
+  if (member.self) return "self";
+  if (member.status !== "alive" || peer === undefined) return member.status;
+  if (standing?.state === "behind" || (peer.outOfSyncForMs ?? 0) > 0) return "behind";
+  return standing?.state === "inSync" ? "inSync" : "unconfirmed";
 }
 
-function stateText({ member, peer, condition }: MemberRow, now: number): string {
+function stateText({ member, peer, standing, condition }: MemberRow, now: number): string {
   if (condition === "self") return "this node";
   if (member.rank === null) return "waiting for an admin";
-  if (condition === "behind") return `behind for ${humanDuration(peer?.outOfSyncForMs ?? 0)}`;
-  if (condition === "connected") return peer?.outOfSyncForMs === 0 ? "in sync" : "alive";
-  if (condition === "failed" && member.lastHeardAt !== null) {
-    return `failed, seen ${humanDuration(now - member.lastHeardAt)} ago`;
-  }
-  return statusText(member, now);
+  const lacks = standing?.state === "behind" ? standingText(standing) : undefined;
+  if (condition === "behind")
+    return lacks ?? `behind for ${humanDuration(peer?.outOfSyncForMs ?? 0)}`;
+  if (condition === "inSync" || condition === "unconfirmed")
+    return standing === undefined ? "alive" : standingText(standing);
+  const presence =
+    condition === "failed" && member.lastHeardAt !== null
+      ? `failed, seen ${humanDuration(now - member.lastHeardAt)} ago`
+      : statusText(member, now);
+  return lacks === undefined ? presence : `${presence}; ${lacks}`;
 }
 
 /** Members without a connection exchange state through others. */
@@ -101,27 +113,35 @@ function latencyText({ peer }: MemberRow): string {
   return rttMs === null ? "-" : `${rttMs.toFixed(rttMs < 10 ? 1 : 0)} ms`;
 }
 
-function memberLines({ members, peers }: Overview, room: number, look: Layout): string[] {
+function memberLines({ health, members, peers }: Overview, room: number, look: Layout): string[] {
   const { columns, now, paint } = look;
   const nameOf = memberNames(members);
   const peerOf = new Map(peers.map((peer) => [peer.peerId, peer]));
+  const standings = new Map(health.copies?.members.map((each) => [each.peerId, each]));
   const order = ({ condition }: MemberRow): number => conditions.indexOf(condition);
   const rows = members
     .map((member): MemberRow => {
-      const peer = peerOf.get(member.peerId);
-      return { member, name: nameOf(member.peerId), peer, condition: conditionOf(member, peer) };
+      const { peerId: id } = member;
+      const row = { member, name: nameOf(id), peer: peerOf.get(id), standing: standings.get(id) };
+      return { ...row, condition: conditionOf(row) };
     })
     // not localeCompare, whose first call is slow
     .toSorted(
       (a, b) => order(a) - order(b) || (a.name.toLowerCase() < b.name.toLowerCase() ? -1 : 1),
     );
   const shown = rows.length > room ? rows.slice(0, room - 1) : rows;
+  const nameColumns = shown.reduce(
+    (max, { name }) => Math.max(max, displayWidth(name)),
+    "MEMBER".length,
+  );
+  const linkColumns = peers.length > 0 ? "  CONNECTION  LATENCY".length : 0;
   const table: Column<MemberRow>[] = [
     { title: "MEMBER", plain: ({ name }) => name },
     {
       title: "STATE",
       plain: (row) => stateText(row, now),
       style: ({ condition }) => conditionStyles[condition],
+      widthMax: Math.max(stateColumnsMin, columns - nameColumns - linkColumns - 2),
     },
   ];
   if (peers.length > 0) {
@@ -138,7 +158,9 @@ function memberLines({ members, peers }: Overview, room: number, look: Layout): 
 function noteBelow(hidden: readonly MemberRow[], all: readonly Member[]): string | undefined {
   if (all.length === 1 && all[0]?.rank !== null) return "To add a machine, run: coterie invite";
   if (hidden.length === 0) return undefined;
-  const counts = [...Map.groupBy(hidden, ({ member }) => member.status)].map(
+  const wordOf = ({ condition }: MemberRow): string =>
+    condition === "inSync" ? "in sync" : condition;
+  const counts = [...Map.groupBy(hidden, wordOf)].map(
     ([status, rows]) => `${humanCount(rows.length)} ${status}`,
   );
   return `and ${humanCount(hidden.length)} more (${counts.join(", ")}): coterie members`;
@@ -160,9 +182,9 @@ function folderLines({ folders }: Status, { columns, paint, runnable }: Layout):
   return rest > 0 ? [...lines, runnable(`and ${rest} more: coterie folder ls`)] : lines;
 }
 
-function problemLines({ health, status, checks }: Overview, look: Layout): string[] {
+function problemLines({ health, status }: Overview, look: Layout): string[] {
   const { columns, paint, runnable } = look;
-  const all = problemsOf(health, status, checks);
+  const all = problemsOf(health, status);
   if (all.length === 0) return [];
   const lines = all
     .slice(0, problemsMax)

@@ -1,69 +1,72 @@
-/** Everything that `coterie status` warns of, each with its fix. */
+/** Problems that follow from the figures of the status. The daemon lists them; for an older one, the command line does. */
 import { humanDuration, plural } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
-import type { DoctorCheck, Health, HealthProblem, Status } from "./schema.ts";
+import { type Problem, published, warning } from "../problem.ts";
+import type { Health, HealthProblem, Status } from "./schema.ts";
 
 /** A warning is shown when no more namespaces than this can be created. */
 const namespacesLeftMin = limits.namespacesMax / 8;
 
-export const askDoctor = "for the fix, run: coterie doctor";
+type Figures = {
+  readonly state: Pick<Status["state"], "forks" | "quarantined"> & {
+    readonly namespaces: readonly unknown[];
+  };
+  readonly sync: Pick<Status["sync"], "missingTwice">;
+  readonly clock: Pick<Status["clock"], "neighbours" | "leadMs">;
+  readonly faultsEnabled: boolean;
+};
 
-export function isInVerdict({ summary }: Health, message: string): boolean {
-  return summary.toLowerCase().includes(message.toLowerCase());
+export function problemView({ code, severity, message, fix }: Problem): HealthProblem {
+  return { code, severity, message, fix, hint: fix };
 }
 
-/** The most severe first. */
-export function problemsOf(
-  { problems }: Health,
-  status: Status,
-  checks: readonly DoctorCheck[] = [],
-): HealthProblem[] {
-  const list = [...problems, ...stateProblems(status), ...featureProblems(status, checks)];
-  if (status.faultsEnabled) {
-    const hint = "unless this is a test, start the daemon without --enable-faults";
-    list.push({ message: "fault injection is enabled", hint });
-  }
-  return list;
+/** The most severe first. A verdict without `copies` is that of a daemon before 0.3.0, and lacks most problems. */
+export function problemsOf({ problems, copies }: Health, status: Status): HealthProblem[] {
+  if (copies !== undefined) return problems;
+  const { files, services, hooks, schedules, council, namespaces, folders } = status;
+  const ofFeatures = [files, services, hooks, schedules, council, namespaces, folders]
+    .flatMap((part) => part?.problems ?? [])
+    .map((message) => ({ message, hint: "for the fix, run: coterie doctor" }));
+  return [...problems, ...stateProblems(status).map(problemView), ...ofFeatures];
 }
 
-function stateProblems({ state, sync, clock }: Status): HealthProblem[] {
-  const list: HealthProblem[] = [];
-  const add = (message: string, hint: string): void => void list.push({ message, hint });
+export function stateProblems({ state, sync, clock, faultsEnabled }: Figures): Problem[] {
+  const list: Problem[] = [];
+  const add = (code: string, message: string, fix: string): void =>
+    void list.push(published(warning(code, message, fix)));
   const room = limits.namespacesMax - state.namespaces.length;
   const makeRoom = "delete all keys of a namespace that is not needed";
-  if (room <= 0) add("there are too many namespaces to create another", makeRoom);
+  if (room <= 0)
+    add("NAMESPACE_LIMIT", "there are too many namespaces to create another", makeRoom);
   else if (room <= namespacesLeftMin) {
-    add(`only ${plural(room, "more namespace")} can be created`, makeRoom);
+    add("NAMESPACE_LIMIT", `only ${plural(room, "more namespace")} can be created`, makeRoom);
   }
   if (state.forks > 0) {
     const hint = "a data directory was copied or restored; to see whose, run: coterie members";
-    add(`${plural(state.forks, "writer")} forked`, hint);
+    add("WRITER_FORKED", `${plural(state.forks, "writer")} forked`, hint);
   }
   const setClocks = "check the clocks of all members";
   if (clock.neighbours > 0 && clock.leadMs > limits.futureToleranceMs) {
-    add(`timestamps are ${humanDuration(clock.leadMs)} ahead of the clock`, setClocks);
+    add(
+      "TIMESTAMPS_AHEAD",
+      `timestamps are ${humanDuration(clock.leadMs)} ahead of the clock`,
+      setClocks,
+    );
   }
   if (state.quarantined > 0) {
-    add(`${plural(state.quarantined, "entry", "entries")} from the future held back`, setClocks);
+    add(
+      "ENTRIES_HELD_BACK",
+      `${plural(state.quarantined, "entry", "entries")} from the future held back`,
+      setClocks,
+    );
   }
   if (sync.missingTwice > 0) {
     const hint = "look for errors in: coterie logs --level warn";
-    add(`${plural(sync.missingTwice, "entry", "entries")} missing twice`, hint);
+    add("ENTRIES_MISSING", `${plural(sync.missingTwice, "entry", "entries")} missing twice`, hint);
+  }
+  if (faultsEnabled) {
+    const hint = "unless this is a test, start the daemon without --enable-faults";
+    add("FAULTS_ENABLED", "fault injection is enabled", hint);
   }
   return list;
-}
-
-/** The status has the fixes of folders only. The others are in the checks of `doctor`. */
-function featureProblems(status: Status, checks: readonly DoctorCheck[]): HealthProblem[] {
-  const { files, services, hooks, schedules, council, namespaces, folders } = status;
-  const hints = new Map<string, string>(
-    folders?.list.flatMap(({ name, warnings }) =>
-      warnings.map(({ message, hint }) => [`folder ${name}: ${message}`, hint] as const),
-    ),
-  );
-  const remedyOf = (message: string): string | null | undefined =>
-    checks.find(({ detail }) => detail.includes(message))?.remedy;
-  return [files, services, hooks, schedules, council, namespaces, folders]
-    .flatMap((part) => part?.problems ?? [])
-    .map((message) => ({ message, hint: hints.get(message) ?? remedyOf(message) ?? askDoctor }));
 }

@@ -2,62 +2,98 @@
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { parseDurationOption } from "../../cli/options.ts";
+import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { checkHealth } from "./check-command.ts";
+import type { Status } from "./schema.ts";
 import { detailLines, statusPage } from "./status-details.ts";
 import { overviewLines } from "./status-overview.ts";
-import { askDoctor, problemsOf } from "./status-problems.ts";
 
 export function statusCommand(command: Command): void {
   command
     .description(
-      "On a terminal, shows the verdict, the members, the folders, and problems with their fixes. Piped output has the verdict and the details of --verbose.",
+      "On a terminal, shows the verdict, the members, the folders, and problems with their fixes. Piped output has the verdict and the details of --verbose. With --all, --check fails if a member is unhealthy, silent or has failed; one that is offline or too old to answer fails it only if you name it.",
     )
+    .argument("[member]", "ask this member instead: its name or peer id")
+    .option("-a, --all", "ask every member for its verdict and problems")
     .option("-v, --verbose", "also show ids, addresses, paths and counters")
     .option("--check", "run a health check; the exit code is 1 if unhealthy")
     .option("-w, --watch", "refresh until Ctrl-C")
     .option("--interval <time>", "time between refreshes (2s)", parseDurationOption)
-    .examples("coterie status", "coterie status --check", "coterie status --watch --interval 1s")
+    .examples(
+      "coterie status",
+      "coterie status --check",
+      "coterie status --all",
+      "coterie status nas",
+      "coterie status --watch --interval 1s",
+    )
     .run(showStatus);
 }
 
 type StatusOptions = {
+  readonly all?: boolean;
   readonly verbose?: boolean;
   readonly check?: boolean;
   readonly watch?: boolean;
   readonly interval?: number;
 };
 
+/** The forms of output, about this node or about members. */
+export type StatusView = {
+  json(): Promise<object>;
+  lines(): Promise<string[]>;
+  /** Prints the verdict, and resolves with the exit code. */
+  check(): Promise<number>;
+};
+
 async function showStatus(
   call: CommandContext,
-  { verbose = false, check, watch, interval = 2_000 }: StatusOptions,
+  member: string | undefined,
+  { all, verbose = false, check, watch, interval = 2_000 }: StatusOptions,
 ): Promise<number | void> {
-  if (check) return checkHealth(call);
-  if (watch) return watchStatus(call, interval, verbose);
-  const { client, out } = call;
-  if (out.json) return out.printJson(await client.request("GET /v1/status"));
-  return out.write(textOf(await pageLines(call, verbose)));
+  if (all && member !== undefined) throw new CoterieError("USAGE", "give either a member or --all");
+  const view =
+    all || member !== undefined
+      ? (await import("./group-command.ts")).groupView(call, member, verbose)
+      : ownView(call, verbose);
+  if (check) return view.check();
+  if (watch) return watchStatus(call, interval, view);
+  const { out } = call;
+  return out.json ? out.printJson(await view.json()) : out.write(textOf(await view.lines()));
+}
+
+/** With the verdict, unless the daemon is older than 0.3.0 and refuses the parameter. */
+async function requestStatus({ client }: CommandContext): Promise<Status> {
+  try {
+    return await client.request("GET /v1/status", { query: { verdict: true } });
+  } catch (error) {
+    if (toCoterieError(error).code !== "BAD_REQUEST") throw error;
+    return client.request("GET /v1/status");
+  }
+}
+
+function ownView(call: CommandContext, verbose: boolean): StatusView {
+  return {
+    json: () => requestStatus(call),
+    lines: () => pageLines(call, verbose),
+    check: () => checkHealth(call),
+  };
 }
 
 const pageColumnsMax = 100;
 
 async function pageLines(call: CommandContext, verbose: boolean): Promise<string[]> {
   const { client, out } = call;
-  const [health, status, lists] = await Promise.all([
-    client.request("GET /v1/health"),
-    client.request("GET /v1/status"),
+  const [status, lists] = await Promise.all([
+    requestStatus(call),
     out.tty && Promise.all([client.request("GET /v1/members"), client.request("GET /v1/peers")]),
   ]);
+  const health = status.verdict ?? (await client.request("GET /v1/health"));
   const look = { columns: 80, rows: 24, now: Date.now(), paint: out.paint };
   if (lists === false) return statusPage(health, status, look);
   const [{ members }, { peers }] = lists;
   const screen = { ...look, columns: Math.min(out.columns, pageColumnsMax), rows: out.rows };
   const runnable = (text: string): string => call.runnable(text);
-  const lacksFix = problemsOf(health, status).some(({ hint }) => hint === askDoctor);
-  const { checks } = lacksFix ? await client.request("GET /v1/doctor") : { checks: [] };
-  const overview = overviewLines(
-    { health, status, members, peers, checks },
-    { ...screen, runnable },
-  );
+  const overview = overviewLines({ health, status, members, peers }, { ...screen, runnable });
   return verbose ? [...overview, "", ...detailLines(status, screen)] : overview;
 }
 
@@ -83,19 +119,19 @@ function restoreCursorOnExit(call: CommandContext): void {
 async function watchStatus(
   call: CommandContext,
   intervalMs: number,
-  verbose: boolean,
+  view: StatusView,
 ): Promise<never> {
-  const { client, out } = call;
+  const { out } = call;
   const redraw = out.tty && !out.json;
   if (redraw) {
     restoreCursorOnExit(call);
     await out.write(`${hideCursor}${cursorHome}${clearToEnd}`);
   }
   for (;;) {
-    if (out.json) await out.printJsonLine(await client.request("GET /v1/status"));
-    else if (!redraw) await out.write(`${textOf(await pageLines(call, verbose))}\n`);
+    if (out.json) await out.printJsonLine(await view.json());
+    else if (!redraw) await out.write(`${textOf(await view.lines())}\n`);
     else {
-      const lines = (await pageLines(call, verbose)).slice(0, out.rows - 1);
+      const lines = (await view.lines()).slice(0, out.rows - 1);
       await out.write(`${cursorHome}${textOf(lines, clearLineEnd)}${clearToEnd}`);
     }
     await new Promise((resolve) => setTimeout(resolve, intervalMs));

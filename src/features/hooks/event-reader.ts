@@ -8,8 +8,7 @@ import { currentCursor, watchKeys } from "../../crdt/watch.ts";
 import { feature as eventsFeature } from "../events/index.ts";
 import { eventMessage, topicParam } from "../events/routes.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
-import { healthFacts } from "../health/health-facts.ts";
-import { judgeHealth } from "../health/health.ts";
+import { currentHealth, isHealthy } from "../health/health-facts.ts";
 import { FolderReader } from "./folder-reader.ts";
 import { hookLimits } from "./limits.ts";
 import { MemberReader } from "./member-reader.ts";
@@ -111,11 +110,12 @@ class HealthReader implements EventReader {
     const { clock } = this.#context;
     let sinceMs = clock.monotonicMs();
     for (;;) {
-      const health = judgeHealth(healthFacts(this.#context));
       const nowMs = clock.monotonicMs();
-      if (String(health.healthy) === this.position) sinceMs = nowMs;
+      if (String(isHealthy(this.#context)) === this.position) sinceMs = nowMs;
       else if (nowMs - sinceMs >= hookLimits.healthLastsMs) {
-        return [JSON.stringify({ event: "health-changed", ...health })];
+        const { copies: _copies, ...health } = await currentHealth(this.#context);
+        if (String(health.healthy) !== this.position)
+          return [JSON.stringify({ event: "health-changed", ...health })];
       }
       await clock.sleep(hookLimits.healthCheckMs, signal);
     }

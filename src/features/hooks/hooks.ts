@@ -1,4 +1,3 @@
-import { plural } from "../../cli/format.ts";
 import { isDeepStrictEqual } from "node:util";
 import { type Static, Type } from "typebox";
 import { CommandName } from "../../api/command-settings.ts";
@@ -7,8 +6,10 @@ import { CoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import { CommandFile } from "../../host/data-dir/command-file.ts";
 import { checkProgram } from "../../host/process/run-command.ts";
-import { apiOf, type DoctorCheckResult, type FeatureContext } from "../feature.ts";
+import { apiOf, type FeatureContext } from "../feature.ts";
 import { feature as folders } from "../folders/index.ts";
+import { type Problem, warning } from "../problem.ts";
+import { fileProblems } from "../reporting.ts";
 import { HookRunner, readPosition, removePosition } from "./hook-runner.ts";
 import { hookLimits } from "./limits.ts";
 import { type Hook, type HookRequest, HookSettings } from "./routes.ts";
@@ -59,20 +60,12 @@ export class Hooks {
     return [...this.#runners.values()].map((runner) => runner.view());
   }
 
-  get problems(): string[] {
+  get problems(): Problem[] {
+    const fix = "run its command by hand; what it wrote is shown by: coterie logs";
     const failing = this.list().flatMap(({ name, problem }) =>
-      problem === null ? [] : [`hook ${name} fails: ${problem}`],
+      problem === null ? [] : [warning("HOOK_FAILING", `hook ${name} fails: ${problem}`, fix)],
     );
-    return [this.#file.problem, ...failing].filter((problem) => problem !== undefined);
-  }
-
-  check(): DoctorCheckResult {
-    const [name, { problems }] = ["hooks", this];
-    if (problems.length === 0) {
-      return { name, verdict: "ok", detail: plural(this.#runners.size, "hook"), remedy: null };
-    }
-    const remedy = "run their commands by hand; what they wrote is shown by: coterie logs";
-    return { name, verdict: "warn", detail: problems.join("; "), remedy };
+    return [...fileProblems("HOOKS_UNREADABLE", this.#file.problem), ...failing];
   }
 
   /**

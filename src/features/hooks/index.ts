@@ -1,7 +1,10 @@
 /** Hooks: commands that this node runs when a key, a member, a folder, its health or a topic has an event. */
+import { plural } from "../../cli/format.ts";
 import { feature as events } from "../events/index.ts";
 import type { Feature, Gauge } from "../feature.ts";
 import { feature as folders } from "../folders/index.ts";
+import { messagesOf } from "../problem.ts";
+import { checksOf } from "../reporting.ts";
 import { Hooks } from "./hooks.ts";
 import { hookRoutes } from "./routes.ts";
 
@@ -13,9 +16,10 @@ export const feature: Feature = {
     await hooks.start();
     return {
       routes: hookRoutes(hooks),
-      status: () => ({ count: hooks.list().length, problems: hooks.problems }),
+      status: () => ({ count: hooks.list().length, problems: messagesOf(hooks.problems) }),
+      problems: () => hooks.problems,
       gauges: () => [failingGauge(hooks)],
-      checks: async () => [hooks.check()],
+      checks: async () => checksOf("hooks", hooks.problems, plural(hooks.list().length, "hook")),
       backupFiles: ["hooks.json"],
       stop: () => hooks.stop(),
     };

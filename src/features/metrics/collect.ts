@@ -16,7 +16,8 @@ const durationHelp: Readonly<Record<DurationName, string>> = {
 };
 
 export async function collectMetrics(context: FeatureContext): Promise<string> {
-  const { daemon, metrics } = context;
+  const { daemon, metrics, node } = context;
+  await node.durability.refresh(); // gauges read the receipts
   const features = [...daemon.features().values()].flatMap((feature) => feature.gauges?.() ?? []);
   const gauges = [
     ...nodeGauges(context),

@@ -5,7 +5,7 @@
 import { LocalPort } from "../../api/local-port.ts";
 import { parseIpEndpoint } from "../../config/ip-endpoint.ts";
 import type { Feature } from "../feature.ts";
-import { checkPort } from "../reporting.ts";
+import { reportPort } from "../reporting.ts";
 import { collectMetrics } from "./collect.ts";
 import { createMetricsServer } from "./listener.ts";
 import { metricsRoutes } from "./routes.ts";
@@ -21,7 +21,7 @@ export const feature: Feature = {
     await port.listenWhenFree();
     return {
       routes,
-      checks: async () => checkPort("metrics.listen", port),
+      ...reportPort("metrics.listen", port),
       stop: () => {
         const closed = port.close();
         server.closeAllConnections();

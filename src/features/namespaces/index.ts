@@ -8,7 +8,9 @@ import type { DoctorCheckResult, Feature, Gauge } from "../feature.ts";
 import { feature as kv } from "../kv/index.ts";
 import { feature as logs } from "../logs/index.ts";
 import type { ResolverContext } from "../namespace-resolver.ts";
+import { messagesOf } from "../problem.ts";
 import { feature as records } from "../records/index.ts";
+import { checksOf } from "../reporting.ts";
 import { feature as sets } from "../sets/index.ts";
 import { Forwarder } from "./forwarding/forwarder.ts";
 import { HolderServer } from "./forwarding/holder-server.ts";
@@ -37,8 +39,9 @@ export const feature: Feature = {
       dataSets: () => scopeDataSets(context.node.scopes, context.clock),
       status: () => ({
         held: heldSummaries(context),
-        problems: problemsOf(context).map(({ message }) => message),
+        problems: messagesOf(problemsOf(context)),
       }),
+      problems: () => problemsOf(context),
       gauges: () => [problemsGauge(context)],
       checks: async () => checks(context),
     };
@@ -54,16 +57,7 @@ function problemsGauge(context: ResolverContext): Gauge {
 }
 
 function checks(context: ResolverContext): DoctorCheckResult[] {
-  const name = "private namespaces";
   const { length } = context.node.scopes.held();
-  const problems = problemsOf(context);
-  if (length > 0 && problems.length === 0) {
-    return [{ name, verdict: "ok", detail: plural(length, "copy", "copies"), remedy: null }];
-  }
-  return problems.map(({ message, hint }) => ({
-    name,
-    verdict: "warn",
-    detail: message,
-    remedy: hint,
-  }));
+  const fine = length === 0 ? undefined : plural(length, "copy", "copies");
+  return checksOf("private namespaces", problemsOf(context), fine);
 }

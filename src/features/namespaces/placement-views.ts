@@ -51,7 +51,7 @@ export function* placementProblems(context: ResolverContext) {
       available < copies
         ? `${name} has ${available} of ${plural(copies, "copy", "copies")} online`
         : `${name} has too few members to move its ${plural(copies, "copy", "copies")} to`;
-    yield { message, hint: remedyFor(name, placement) };
+    yield { policy, available, message, hint: remedyFor(name, placement) };
   }
 }
 

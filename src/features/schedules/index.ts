@@ -1,6 +1,9 @@
 /** Schedules: commands that this node runs at certain times. With a council, each time on one machine only. */
+import { plural } from "../../cli/format.ts";
 import { feature as council } from "../council/index.ts";
 import type { Feature, Gauge } from "../feature.ts";
+import { messagesOf } from "../problem.ts";
+import { checksOf } from "../reporting.ts";
 import { scheduleRoutes } from "./routes.ts";
 import { Schedules } from "./schedules.ts";
 
@@ -12,9 +15,11 @@ export const feature: Feature = {
     await schedules.start();
     return {
       routes: scheduleRoutes(schedules),
-      status: () => ({ count: schedules.count, problems: schedules.problems }),
+      status: () => ({ count: schedules.count, problems: messagesOf(schedules.problems) }),
+      problems: () => schedules.problems,
       gauges: () => [failingGauge(schedules)],
-      checks: async () => [schedules.check()],
+      checks: async () =>
+        checksOf("schedules", schedules.problems, plural(schedules.count, "schedule")),
       backupFiles: ["schedules.json"],
       drain: () => schedules.drain(),
       stop: () => schedules.stop(),

@@ -2,13 +2,14 @@ import { isDeepStrictEqual } from "node:util";
 import { type Static, Type } from "typebox";
 import { CommandName } from "../../api/command-settings.ts";
 import { validate } from "../../api/validate.ts";
-import { plural } from "../../cli/format.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import { CommandFile } from "../../host/data-dir/command-file.ts";
 import { checkProgram } from "../../host/process/run-command.ts";
-import type { DoctorCheckResult, FeatureContext } from "../feature.ts";
+import type { FeatureContext } from "../feature.ts";
 import { underWay } from "../reporting.ts";
+import { type Problem, warning } from "../problem.ts";
+import { fileProblems } from "../reporting.ts";
 import { scheduleLimits } from "./limits.ts";
 import { type Schedule, ScheduleSettings } from "./routes.ts";
 import { claimPast, removeClaims, ScheduleRunner } from "./schedule-runner.ts";
@@ -67,20 +68,12 @@ export class Schedules {
     return this.#runners.size;
   }
 
-  get problems(): string[] {
-    const found = [...this.#runners.values()].flatMap(({ name, problems }) =>
-      problems.map((problem) => `schedule ${name}: ${problem}`),
+  get problems(): Problem[] {
+    const fix = "on the machine that ran it, read the output of the command with: coterie logs";
+    const failing = [...this.#runners.values()].flatMap(({ name, problems }) =>
+      problems.map((problem) => warning("SCHEDULE_FAILING", `schedule ${name}: ${problem}`, fix)),
     );
-    return [this.#file.problem, ...found].filter((problem) => problem !== undefined);
-  }
-
-  check(): DoctorCheckResult {
-    const [name, { problems }] = ["schedules", this];
-    if (problems.length === 0) {
-      return { name, verdict: "ok", detail: plural(this.#runners.size, "schedule"), remedy: null };
-    }
-    const remedy = "on the machine that ran it, read the output of the command with: coterie logs";
-    return { name, verdict: "warn", detail: problems.join("; "), remedy };
+    return [...fileProblems("SCHEDULES_UNREADABLE", this.#file.problem), ...failing];
   }
 
   /**

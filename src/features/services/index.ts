@@ -3,10 +3,13 @@
  * local port to it, or open it in a browser through the gateway. Connections travel through tunnels between the two members.
  */
 import type { Feature } from "../feature.ts";
+import { warning } from "../problem.ts";
 import { underWay } from "../reporting.ts";
 import { serviceRoutes } from "./routes.ts";
 import { Services } from "./services.ts";
 import { servicesSummary } from "./status.ts";
+
+const fix = "free the port that it names, or repair the file and restart the daemon";
 
 export const feature: Feature = {
   name: "services",
@@ -16,6 +19,8 @@ export const feature: Feature = {
     return {
       routes: serviceRoutes(services),
       status: () => servicesSummary(services),
+      problems: () =>
+        services.problems.map((message) => warning("SERVICE_UNAVAILABLE", message, fix)),
       backupFiles: ["services.json"],
       drain: () => underWay(services.drain(), "service connection"),
       stop: () => services.stop(),

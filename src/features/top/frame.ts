@@ -1,11 +1,13 @@
 /** One frame of `coterie top`: the verdict, the node's own figures, and its members. */
 import { escapeText, humanBytes, humanDuration } from "../../cli/format.ts";
-import { type Column, type Paint, tableLines, truncate } from "../../cli/table.ts";
+import { type Column, type Paint, type Style, tableLines, truncate } from "../../cli/table.ts";
 import type { Member, Peer, Status } from "../../client/client.ts";
+import { ownCopyLines, standingText } from "../health/copies-text.ts";
+import type { Health } from "../health/schema.ts";
 
 /** What the daemon says at one moment. */
 export type Sample = {
-  readonly health: { readonly healthy: boolean; readonly summary: string };
+  readonly health: Omit<Health, "problems">;
   readonly status: Status;
   readonly members: readonly Member[];
   readonly peers: readonly Peer[];
@@ -26,7 +28,7 @@ const styles = { failed: "red", suspect: "yellow", alive: "green", offline: "dim
 /** Verdict, figures (two lines), heading, and the last line. */
 const otherRows = 5;
 const nameWidthMin = 8;
-const statusWidth = "suspect".length;
+const statusWidths = { min: "suspect".length, max: "lacks 10 files (40.0 MiB)".length };
 const numberWidth = "1023.9 KiB/s".length;
 
 export const roomForMembers = (rows: number): number => Math.max(1, rows - otherRows);
@@ -63,19 +65,22 @@ function rateBetween(now: Sample, before: Sample | undefined): Rate {
   };
 }
 
-function figures({ status }: Sample, rate: Rate): string[] {
+function figures({ health, status }: Sample, rate: Rate): string[] {
   const { name, version, uptimeMs, process } = status;
+  const [copies] = ownCopyLines(health.copies);
   const cpu = rate((sample) => sample.status.process.cpuMs / 10)?.toFixed(1) ?? "-";
   const writes = rate((sample) => sample.status.state.writes)?.toFixed(0) ?? "-";
   const [memory, delay] = [humanBytes(process.rssBytes), humanDuration(process.loopDelayMaxMs)];
   return [
-    `${name}, coterie ${version}, up ${humanDuration(uptimeMs)}`,
+    copies === undefined
+      ? `${name}, coterie ${version}, up ${humanDuration(uptimeMs)}`
+      : `${name}. ${copies}`,
     `CPU ${cpu} %  memory ${memory}  delay ${delay}  ${writes} writes/s`,
   ];
 }
 
 /** As many columns as fit; the name gets what is left. Widths are fixed, so that nothing moves when numbers change. */
-function memberColumns({ peers }: Sample, rate: Rate, columns: number): Column<Member>[] {
+function memberColumns({ health, peers }: Sample, rate: Rate, columns: number): Column<Member>[] {
   const latency = ({ self, rttMs }: Member): string =>
     self ? "this node" : rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`;
   const traffic = (way: "bytesIn" | "bytesOut") => (member: Member) => {
@@ -84,12 +89,23 @@ function memberColumns({ peers }: Sample, rate: Rate, columns: number): Column<M
     return bytes === undefined ? "-" : `${humanBytes(Math.round(bytes))}/s`;
   };
   const numbers = { LATENCY: latency, IN: traffic("bytesIn"), OUT: traffic("bytesOut") };
+  const standings = new Map(health.copies?.members.map((each) => [each.peerId, each]));
+  const statusWidth = Math.max(
+    statusWidths.min,
+    Math.min(statusWidths.max, Math.floor(columns * 0.3)),
+  );
+  const state = ({ peerId, status, connected }: Member): string => {
+    const standing = status === "alive" && connected ? standings.get(peerId) : undefined;
+    return (standing === undefined ? status : standingText(standing)).padEnd(statusWidth);
+  };
+  const style = ({ peerId, status }: Member): Style =>
+    status === "alive" && standings.get(peerId)?.state === "behind" ? "yellow" : styles[status];
   const room = columns - nameWidthMin - statusWidth - 2;
   const shown = Object.entries(numbers).slice(0, Math.max(0, Math.floor(room / (numberWidth + 2))));
   const widthMax = room + nameWidthMin - shown.length * (numberWidth + 2);
   return [
     { title: "MEMBER", plain: ({ name, peerId }) => name || peerId, widthMax },
-    { title: "STATUS", plain: ({ status }) => status, style: ({ status }) => styles[status] },
+    { title: "STATUS", plain: state, style, widthMax: statusWidth },
     ...shown.map(([title, text]): Column<Member> => {
       return { title, plain: (member) => text(member).padStart(numberWidth), right: true };
     }),

@@ -4,8 +4,9 @@
  */
 import { parseIpEndpoint } from "../../config/ip-endpoint.ts";
 import { toCoterieError } from "../../core/errors.ts";
-import type { DoctorCheckResult, Feature } from "../feature.ts";
-import { checkPort } from "../reporting.ts";
+import type { Feature } from "../feature.ts";
+import { type Problem, warning } from "../problem.ts";
+import { reportPort, reportSetup } from "../reporting.ts";
 import { tokenRoutes } from "./routes.ts";
 import { WebServer } from "./server.ts";
 import { Tokens } from "./tokens.ts";
@@ -21,8 +22,8 @@ export const feature: Feature = {
     } catch (error) {
       const { message: reason } = toCoterieError(error);
       context.log.error("cannot serve web applications", { reason });
-      const checks = async () => [damaged(reason)];
-      return { routes: tokenRoutes(tokens, undefined), checks, backupFiles };
+      const report = reportSetup("web applications", () => [damaged(reason)]);
+      return { routes: tokenRoutes(tokens, undefined), ...report, backupFiles };
     }
     const endpoint = parseIpEndpoint(context.config().web.listen);
     if (endpoint === undefined) return { routes: tokenRoutes(tokens, undefined), backupFiles };
@@ -30,18 +31,17 @@ export const feature: Feature = {
     await server.port.listenWhenFree();
     return {
       routes: tokenRoutes(tokens, server),
-      checks: async () => checkPort("web.listen", server.port),
+      ...reportPort("web.listen", server.port),
       backupFiles,
       stop: () => server.stop(),
     };
   },
 };
 
-function damaged(reason: string): DoctorCheckResult {
-  return {
-    name: "web applications",
-    verdict: "fail",
-    detail: `cannot read the tokens of web applications: ${reason}`,
-    remedy: "repair or remove tokens.json, then restart the daemon",
-  };
+function damaged(reason: string): Problem {
+  return warning(
+    "TOKENS_UNREADABLE",
+    `cannot read the tokens of web applications: ${reason}`,
+    "repair or remove tokens.json, then restart the daemon",
+  );
 }

@@ -8,7 +8,7 @@ test("the first node of a network is healthy", async () => {
   onTestFinished(() => fixture.close());
   const health = await fixture.client.request("GET /v1/health");
   expectSchema(Health, health);
-  expect(health).toEqual({
+  expect(health).toMatchObject({
     healthy: true,
     summary: "This node is the only member of its network.",
     problems: [],

@@ -5,9 +5,13 @@ import {
   type OtherMember,
 } from "../../../src/features/health/health.ts";
 import { peerA } from "../../support/canned-answers.ts";
+import { nothing } from "../../../src/durability/amount.ts";
+import type { DataReport, HolderReport } from "../../../src/durability/auditor.ts";
+import { standingText } from "../../../src/features/health/copies-text.ts";
+import { summarizeCopies } from "../../../src/features/health/copies.ts";
 
 const agreeing = (name: string): OtherMember => {
-  return { peer: peerA, name, status: "alive", connected: true, outOfSyncForMs: 0 };
+  return { peer: name + peerA, name, status: "alive", connected: true, outOfSyncForMs: 0 };
 };
 const names = ["ada", "ben", "cem", "dora", "emil", "finn"];
 const six = names.map(agreeing);
@@ -15,7 +19,13 @@ const lena = agreeing("lena");
 const failed = { status: "failed", connected: false, outOfSyncForMs: undefined } as const;
 
 function judge(others: readonly OtherMember[], facts: Partial<HealthFacts> = {}) {
+  const members = others.map(({ peer, name, outOfSyncForMs }) => {
+    const state = outOfSyncForMs === undefined ? ("unconfirmed" as const) : ("inSync" as const);
+    return { peerId: peer, name, state, lacks: [] };
+  });
   return judgeHealth({
+    copies: { onlyHere: [], unconfirmed: [], incoming: [], members },
+    problems: [],
     refusal: undefined,
     writable: true,
     clock: { offsetMs: 0, neighbours: others.length },
@@ -139,4 +149,56 @@ test("one neighbour's word about a duplicate is listed, but leaves the node heal
       problems: [{ message: "lena sees a duplicate of this node" }],
     },
   );
+});
+
+const file = { items: 1, bytes: 1024 };
+const onlyHere = "Both members are alive; some data is only on this machine.";
+
+test.each<[string, Partial<DataReport>, Partial<HolderReport>, string, string]>([
+  ["is confirmed", {}, {}, "Both members agree.", "in sync"],
+  [
+    "has a path that lena ignores",
+    {},
+    { lacks: { ...file, declined: 1 } },
+    "Both members agree.",
+    "in sync",
+  ],
+  [
+    "is in flight",
+    {},
+    { lacks: file },
+    "1 of 2 members agree; lena is behind.",
+    "lacks 1 file (1.0 KiB)",
+  ],
+  ["has a withheld edit", { onlyHere: file }, {}, onlyHere, "lacks 1 file (1.0 KiB)"],
+  [
+    "is being fetched",
+    { incoming: file },
+    {},
+    "Both members are alive; this node has data to fetch.",
+    "lacks nothing",
+  ],
+  [
+    "got no answer",
+    {},
+    { contact: "silent" },
+    "Both members are alive, not compared yet.",
+    "unconfirmed",
+  ],
+  [
+    "is on an old member",
+    { onlyHere: file },
+    { lacks: file, contact: "tooOld" },
+    "Both members are alive; lena is too old to confirm.",
+    "unconfirmed (too old)",
+  ],
+])("equal public states, and a folder that %s", (_name, data, holder, summary, standing) => {
+  const holders = [
+    { peer: lena.peer, contact: "online", lacks: nothing, checkedAt: 1, ...holder } as const,
+  ];
+  const folder = { id: "f", kind: "folder", name: "notes", onlyHere: nothing, incoming: nothing };
+  const member = { ...lena, isNeighbour: true, isDown: false, mayDiffer: false };
+  const copies = summarizeCopies([{ ...folder, holders, ...data }], [member]);
+  expect(judge([lena], { copies })).toMatchObject({ healthy: true, summary, problems: [] });
+  expect(copies.members.map(standingText)).toEqual([standing]);
 });

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { displayWidth, noPaint } from "../../../src/cli/table.ts";
 import type { Member, Peer } from "../../../src/client/client.ts";
 import { type Overview, overviewLines } from "../../../src/features/health/status-overview.ts";
+import type { DataPart, Health } from "../../../src/features/health/schema.ts";
 import { fakeHealth, fakeStatus } from "../../support/canned-answers.ts";
 
 const now = 1_700_000_000_000;
@@ -28,17 +29,51 @@ function page(members: Member[], peers: Peer[], rest: Partial<Overview> = {}): s
   return overviewLines({ health, status, members, peers, ...rest }, look);
 }
 
-test("a feature's problem has the fix that doctor gives", () => {
+/** Member n + 1 lacks `lacking[n]`. */
+function audited(lacking: DataPart[][], onlyHere: DataPart[] = []): Health {
+  const members = lacking.map((lacks, n) => {
+    return {
+      peerId: idOf(n + 1),
+      name: "",
+      state: lacks.length > 0 ? "behind" : "inSync",
+      lacks,
+    } as const;
+  });
+  return {
+    ...fakeHealth,
+    problems: [],
+    copies: { onlyHere, unconfirmed: [], incoming: [], members },
+  };
+}
+
+test("30 members fit 80x24 with what they lack, and what is only here", () => {
+  const parts = ["folder", "share", "namespace"].map((kind) => ({
+    kind,
+    name: "notes",
+    amount: { items: 1, bytes: 40 * 2 ** 20 },
+  }));
+  const members = Array.from({ length: 30 }, (_, n) => member(n, `a-rather-long-name-${n}`));
+  const peers = members.slice(1).map((_, n) => peer(n + 1, { outOfSyncForMs: 0 }));
+  const health = audited(
+    peers.map((_, n) => (n === 28 ? parts : [])),
+    parts.slice(0, 1),
+  );
+  const lines = page(members, peers, { health });
+  expect(lines).toHaveLength(23);
+  expect(Math.max(...lines.map(displayWidth))).toBeLessThanOrEqual(80);
+  expect(lines[5]).toMatch(/-29 +lacks 1 file \(40.0 MiB\), 1 share/);
+  expect(lines.slice(-3)).toEqual([
+    "and 14 more (14 in sync): coterie members",
+    "",
+    "Only on this machine: 1 file (40.0 MiB) of folder notes",
+  ]);
+});
+
+test("the problems of an older daemon's features are listed", () => {
   const { state, ...rest } = fakeStatus("/data");
   const namespaces = { held: [], problems: ["@m has 1 of 2 copies online"] };
   const status = { ...rest, namespaces, state: { ...state, quarantined: 0, forks: 0 } };
-  const check = {
-    name: "",
-    verdict: "warn",
-    detail: namespaces.problems[0]!,
-    remedy: "start bob",
-  } as const;
-  expect(page([member(0, "ann")], [], { status, checks: [check] })).toContain("  start bob");
+  expect(page([member(0, "ann")], [], { status })).toContain(namespaces.problems[0]);
 });
 
 test("a node that is alone says how to add a machine, and shows no internals", () => {
@@ -65,7 +100,7 @@ test("members show their sync, path and latency, and those with one name their i
     peer(1, { outOfSyncForMs: 0 }),
     peer(2, { outOfSyncForMs: 42_000, path: "relayed", rttMs: 88.4 }),
   ];
-  expect(page(members, peers).slice(3)).toEqual([
+  expect(page(members, peers, { health: audited([[]]) }).slice(3)).toEqual([
     "MEMBER            STATE                   CONNECTION  LATENCY",
     "falcon            this node               -                 -",
     "pi                failed, seen 2 min ago  -                 -",
@@ -77,7 +112,9 @@ test("members show their sync, path and latency, and those with one name their i
 });
 
 test("a member is not called in sync if an older daemon does not say so", () => {
-  expect(page([member(0, "a"), member(1, "b")], [peer(1)]).at(-1)).toMatch(/^b +alive +direct/);
+  expect(page([member(0, "a"), member(1, "b")], [peer(1, { outOfSyncForMs: 0 })]).at(-1)).toMatch(
+    /^b +alive +direct/,
+  );
 });
 
 test("50 members with long and hostile names fit 80x24, with the failed one and its fix", () => {

@@ -6,9 +6,8 @@ import { fakeHealth, fakeStatus, peerA } from "../../support/canned-answers.ts";
 
 const look = { columns: 80, rows: 24, now: 1_700_000_003_000, paint: noPaint };
 
-test("the page fits 80x24 however much there is to say", () => {
+test("the page cuts details to 80 columns", () => {
   const lines = statusPage(fakeHealth, fakeStatus(`/home/${"long/".repeat(40)}`), look);
-  expect(lines.length).toBeLessThanOrEqual(23);
   for (const line of lines) expect(displayWidth(line)).toBeLessThanOrEqual(80);
   const text = lines.join("\n");
   for (const word of [
@@ -26,22 +25,16 @@ test("the page fits 80x24 however much there is to say", () => {
   }
 });
 
-test("on a smaller terminal the page is cut, not scrolled", () => {
-  expect(statusPage(fakeHealth, fakeStatus("/data"), { ...look, rows: 12 })).toHaveLength(11);
-});
-
-test("the page starts with the verdict, and then names what that does not say", () => {
-  const health = {
-    healthy: false,
-    summary: "Writes are refused: the disk is full.",
-    problems: ["writes are refused: the disk is full", "lena has failed"].map((message) => ({
-      message,
-      hint: "",
-    })),
-  };
-  const [verdict, , warning] = statusPage(health, fakeStatus("/data"), look);
-  expect(verdict).toBe("Writes are refused: the disk is full.");
-  expect(warning).toMatch(/^warning {3}lena has failed; 1 writer forked/);
+test("the verdict and each warning are whole, on a line of their own", () => {
+  const problems = Array.from({ length: 30 }, (_, n) => ({
+    message: `${"long ".repeat(30)}${n}`,
+    hint: "",
+  }));
+  const health = { healthy: false, summary: "Long. ".repeat(30), problems };
+  const [verdict, , ...rest] = statusPage(health, fakeStatus("/data"), look);
+  expect(verdict).toBe(health.summary);
+  expect(rest.slice(0, 30)).toEqual(problems.map(({ message }) => `warning   ${message}`));
+  expect(rest.at(-1)).toMatch(/^process/);
 });
 
 test("ids that say nothing to people are left to --json", () => {
@@ -58,7 +51,7 @@ test("a healthy quiet node has no warnings", () => {
     clock: { offsetMs: null, neighbours: 0, leadMs: 0 },
     addresses: [],
   };
-  const text = statusPage(fakeHealth, healthy, look).join("\n");
+  const text = statusPage({ ...fakeHealth, problems: [] }, healthy, look).join("\n");
   expect(text).not.toContain("warning");
   expect(text).toContain("equal to a peer never");
 });

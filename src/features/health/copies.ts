@@ -1,0 +1,65 @@
+/** Sums up the audits of all data sets: what is only here, and how far behind each member is. */
+import type { PeerId } from "../../core/ports.ts";
+import { isNothing, isSettled, type Lack } from "../../durability/amount.ts";
+import type { DataReport, HolderReport } from "../../durability/auditor.ts";
+import { lackView } from "../sync/views.ts";
+import type { CopiesSummary, DataPart, MemberStanding } from "./schema.ts";
+
+export type ComparedMember = {
+  readonly peer: PeerId;
+  readonly name: string;
+  /** Verdicts audit only those. */
+  readonly isNeighbour: boolean;
+  readonly isDown: boolean;
+  /** Audits look one way. This is true unless reconciliation has found that this node lacks nothing either. */
+  readonly mayDiffer: boolean;
+};
+
+type Holding = HolderReport & { readonly data: DataReport };
+
+export function summarizeCopies(
+  reports: readonly DataReport[],
+  members: readonly ComparedMember[],
+): CopiesSummary {
+  const holdings = Map.groupBy(
+    reports.flatMap((data) => data.holders.map((holder) => ({ ...holder, data }))),
+    ({ peer }) => peer,
+  );
+  const { onlyHere = [], unconfirmed = [] } = Object.groupBy(reports, ({ holders }) =>
+    holders.some(({ contact }) => contact === "tooOld") ? "unconfirmed" : "onlyHere",
+  );
+  return {
+    onlyHere: onlyHere.flatMap((data) => partOf(data, data.onlyHere)),
+    unconfirmed: unconfirmed.flatMap((data) => partOf(data, data.onlyHere)),
+    incoming: reports.flatMap((data) => partOf(data, data.incoming)),
+    members: members.map((member) => {
+      const held = holdings.get(member.peer) ?? [];
+      const lacks = held.flatMap((holding) => partOf(holding.data, lackOf(holding)));
+      return { peerId: member.peer, name: member.name, state: stateOf(member, held), lacks };
+    }),
+  };
+}
+
+function partOf({ kind, name }: DataReport, amount: Lack): DataPart[] {
+  return isNothing(amount) ? [] : [{ kind, name, amount: lackView(amount) }];
+}
+
+/** Audits leave out what is not on offer, such as edits in a paused folder. */
+function lackOf({ data, lacks }: Holding): Lack {
+  return isSettled(lacks) ? data.onlyHere : lacks;
+}
+
+function stateOf(member: ComparedMember, held: readonly Holding[]): MemberStanding["state"] {
+  if (held.some(({ contact }) => contact === "tooOld")) return "tooOld";
+  const lacking = held.filter((holding) => !isNothing(lackOf(holding)));
+  if (lacking.length > 0) {
+    // a member that is reached through others gets changes without confirming them
+    const isKnown = member.isNeighbour || member.isDown;
+    const hasAnswered = held.some(({ checkedAt }) => checkedAt !== undefined);
+    return isKnown && hasAnswered ? "behind" : "unconfirmed";
+  }
+  const answers = held.length > 0 && held.every(({ contact }) => contact === "online");
+  if (!member.isNeighbour || !answers) return "unconfirmed";
+  const isFetching = held.some(({ data }) => data.incoming.items > 0);
+  return member.mayDiffer || isFetching ? "complete" : "inSync";
+}

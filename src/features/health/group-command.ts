@@ -1,0 +1,57 @@
+/** `coterie status --all` and `coterie status MEMBER`. Plain `status` does not load this. */
+import type { CommandContext } from "../../cli/context.ts";
+import { escapeText } from "../../cli/format.ts";
+import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
+import { groupLines, groupProblemLines, plainGroupLines } from "./group-page.ts";
+import { healthLimits } from "./limits.ts";
+import type { GroupHealth } from "./schema.ts";
+import type { StatusView } from "./status.ts";
+
+/** The members get this share of `--timeout`, so that the answer arrives within it. */
+const timeoutShare = 0.8;
+
+export function groupView(
+  call: CommandContext,
+  member: string | undefined,
+  verbose: boolean,
+): StatusView {
+  const { out } = call;
+  return {
+    json: () => requestGroup(call, member),
+    async lines() {
+      const group = await requestGroup(call, member);
+      const rows = verbose ? Infinity : out.rows;
+      const look = { columns: out.columns, rows, now: Date.now(), paint: out.paint };
+      return out.tty ? groupLines(group, look) : plainGroupLines(group, look);
+    },
+    async check() {
+      const group = await requestGroup(call, member).catch((thrown: unknown): GroupHealth => {
+        const { message, hint } = toCoterieError(thrown);
+        const reason = hint === undefined ? message : `${message}; ${call.runnable(hint)}`;
+        return { healthy: false, summary: `No member was asked: ${reason}`, members: [] };
+      });
+      if (out.json) await out.printJson(group);
+      else
+        await out.printLine([escapeText(group.summary), ...groupProblemLines(group)].join("\n- "));
+      return group.healthy ? exitCodes.ok : exitCodes.error;
+    },
+  };
+}
+
+async function requestGroup(
+  { client, options: { timeout } }: CommandContext,
+  member: string | undefined,
+): Promise<GroupHealth> {
+  const { askMs, askMsMax } = healthLimits;
+  const timeoutMs =
+    timeout === undefined ? askMs : Math.min(askMsMax, Math.floor(timeout * timeoutShare));
+  const query = { timeoutMs, ...(member !== undefined && { member }) };
+  try {
+    return await client.request("GET /v1/health/members", { query });
+  } catch (error) {
+    if (toCoterieError(error).code !== "NO_ROUTE") throw error;
+    throw new CoterieError("NO_ROUTE", "the running daemon is too old to ask other members", {
+      hint: "start the installed version with: coterie restart",
+    });
+  }
+}

@@ -1,0 +1,133 @@
+/** The output of `coterie status --all` and `coterie status MEMBER`. All text in it comes from other members. */
+import { escapeText, humanBytes, humanDuration, plural } from "../../cli/format.ts";
+import { memberNames, type NameOf } from "../../cli/member-names.ts";
+import { type Column, type Style, tableLines } from "../../cli/table.ts";
+import { wrap } from "../../cli/wrap.ts";
+import { namesText } from "../sync/text.ts";
+import { conditionOf, conditions, needsAttention } from "./member-condition.ts";
+import type { GroupHealth, MemberHealth } from "./schema.ts";
+import type { PageLayout } from "./status-details.ts";
+
+const nameColumns = 14;
+const membersMin = 5;
+const dataTexts = { copied: "copied", onlyThere: "only there", unconfirmed: "unconfirmed" };
+
+/** One line for each problem, with all members that have it. Errors come first. */
+export function groupProblemLines({ members }: GroupHealth): string[] {
+  const nameOf = memberNames(members);
+  const all = members
+    .flatMap(({ peerId, report }) => (report?.problems ?? []).map((each) => ({ ...each, peerId })))
+    .toSorted((a, b) => Number(b.severity === "error") - Number(a.severity === "error"));
+  return Array.from(
+    Map.groupBy(all, ({ message }) => message),
+    ([message, same]) => {
+      const names = new Set(same.map(({ peerId }) => nameOf(peerId)));
+      return `${namesText([...names].toSorted())}: ${escapeText(message)}`;
+    },
+  );
+}
+
+/** Piped: the verdict, a line with tabs for each member, and the problems. */
+export function plainGroupLines(group: GroupHealth, { now, paint }: PageLayout): string[] {
+  const table = memberColumns(memberNames(group.members), now);
+  return [
+    escapeText(group.summary),
+    ...tableLines(table, inOrder(group.members), { tty: false, paint }),
+    ...groupProblemLines(group).map((line) => `- ${line}`),
+  ];
+}
+
+/** On a terminal. Members that need no attention get the lines that are left. */
+export function groupLines(group: GroupHealth, look: PageLayout): string[] {
+  const { columns, rows, now, paint } = look;
+  const members = inOrder(group.members);
+  const head = wrap(escapeText(group.summary), columns).map((line) =>
+    paint(group.healthy ? "green" : "red", line),
+  );
+  const report = members.length === 1 ? members[0]?.report : null;
+  if (report) {
+    const about = `Up ${humanDuration(report.uptimeMs)}. It says: ${escapeText(report.summary)}`;
+    head.push(...wrap(about, columns).map((line) => paint("dim", line)));
+  }
+  const tail = problemLines(group, look);
+  // an empty line, the heading and the prompt
+  const left = rows - head.length - tail.length - 3;
+  const room = Math.max(left, membersMin, members.filter(needsAttention).length + 1);
+  const shown = members.length > room ? members.slice(0, room - 1) : members;
+  const table = memberColumns(memberNames(members, nameColumns), now);
+  const lines = tableLines(table, shown, { tty: true, paint });
+  const hidden = Map.groupBy(members.slice(shown.length), conditionText);
+  if (hidden.size > 0) {
+    const counts = Array.from(hidden, ([text, some]) => `${some.length} ${text}`).join(", ");
+    lines.push(`and ${members.length - shown.length} more (${counts}); --verbose lists all`);
+  }
+  return [...head, "", ...lines, ...tail];
+}
+
+function problemLines(group: GroupHealth, { columns, paint }: PageLayout): string[] {
+  const lines = groupProblemLines(group).flatMap((text) =>
+    wrap(text, columns - 2).map((line, at) => paint("yellow", at === 0 ? line : `  ${line}`)),
+  );
+  if (lines.length === 0) return [];
+  const fix = "For details and fixes, run on that machine: coterie status";
+  return ["", paint("bold", "PROBLEMS"), ...lines, ...wrap(fix, columns)];
+}
+
+function inOrder(members: readonly MemberHealth[]): MemberHealth[] {
+  const order = (member: MemberHealth): number => conditions.indexOf(conditionOf(member));
+  const concerns = ({ report }: MemberHealth): number =>
+    (report?.problems.length ?? 0) + Number(report?.data === "onlyThere");
+  return members.toSorted(
+    (a, b) => order(a) - order(b) || concerns(b) - concerns(a) || a.name.localeCompare(b.name),
+  );
+}
+
+function conditionText(member: MemberHealth): string {
+  const condition = conditionOf(member);
+  return condition === "tooOld" ? "too old" : condition;
+}
+
+function verdictText(member: MemberHealth, now: number): string {
+  const { contact, lastHeardAt, report } = member;
+  if (report?.healthy && report.problems.length > 0)
+    return plural(report.problems.length, "warning");
+  if (contact !== "offline" || lastHeardAt === null) return conditionText(member);
+  const largestUnit = humanDuration(Math.max(0, now - lastHeardAt)).split(" ", 2);
+  return [conditionText(member), ...largestUnit].join(" ");
+}
+
+function verdictStyle(member: MemberHealth): Style {
+  if (needsAttention(member)) return "red";
+  if (member.report === null) return "dim";
+  return member.report.problems.length > 0 ? "yellow" : "green";
+}
+
+function memberColumns(nameOf: NameOf, now: number): Column<MemberHealth>[] {
+  return [
+    {
+      title: "MEMBER",
+      plain: ({ name, peerId }) => name || peerId,
+      human: ({ peerId }) => nameOf(peerId),
+    },
+    {
+      title: "VERDICT",
+      plain: conditionText,
+      human: (member) => verdictText(member, now),
+      style: verdictStyle,
+    },
+    {
+      title: "DATA",
+      plain: ({ report }) => (report === null ? "-" : dataTexts[report.data]),
+      style: ({ report }) => (report?.data === "onlyThere" ? "yellow" : undefined),
+    },
+    { title: "VERSION", plain: ({ version }) => version ?? "-", widthMax: 7 },
+    { title: "SYSTEM", plain: ({ report }) => report?.system ?? "-", widthMax: 12 },
+    {
+      title: "FREE DISK",
+      plain: ({ report }) => String(report?.freeBytes ?? "-"),
+      human: ({ report }) =>
+        typeof report?.freeBytes === "number" ? humanBytes(report.freeBytes) : "-",
+      right: true,
+    },
+  ];
+}

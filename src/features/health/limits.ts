@@ -1,0 +1,10 @@
+export const healthLimits = {
+  /** How long `status --all` waits for all answers, and how many members it asks at once. */
+  askMs: 5_000,
+  askMsMax: 20_000,
+  askedAtOnceMax: 32,
+  /** Of the reports for one member; further ones are delayed. */
+  reportRate: { burst: 20, perSecond: 4 },
+  reportedProblemsMax: 16,
+  reportedCharsMax: 500,
+} as const;
