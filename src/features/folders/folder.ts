@@ -2,12 +2,15 @@
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import { parseByteSize } from "../../core/units.ts";
+import type { DataSet } from "../../durability/data-set.ts";
+import { scopeData } from "../../durability/scope-data.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import type { ScopeCopy } from "../../scopes/scope-copy.ts";
 import type { State } from "../../state/state.ts";
 import { notReady, refusal } from "../namespace-errors.ts";
+import { FolderData, folderDataId, orphanedData } from "./audit/folder-data.ts";
 import type { DiskThread } from "./disk/disk-thread.ts";
 import { nodeWatcher } from "./disk/watcher.ts";
 import { Engine } from "./engine/engine.ts";
@@ -28,11 +31,19 @@ const sampleFiles = 8;
 
 type Running = {
   readonly engine: Engine;
+  readonly index: FolderIndex;
   readonly copy: ScopeCopy;
   readonly mayWrite: boolean;
   readonly path: string;
   readonly ended: AbortSignal;
   readonly stopServing: () => void;
+};
+
+type Opened = {
+  readonly index: FolderIndex;
+  readonly state: State;
+  readonly path: string;
+  readonly data: FolderData;
 };
 
 export class Folder {
@@ -42,6 +53,7 @@ export class Folder {
   readonly #onJoined: () => void;
   readonly #updates = new Semaphore(1);
   #running: Running | undefined;
+  #opened: Opened | undefined;
   #startFailure: CoterieError | undefined;
   #sources = "";
   #isStopped = false;
@@ -85,9 +97,37 @@ export class Folder {
   }
 
   /** Also works while it is paused. Throws its `obstacle` if there is no copy. */
-  open(): { readonly index: FolderIndex; readonly state: State } {
+  open(): Opened {
+    const { clock, disks, identity, node } = this.#context;
     const { store, state } = this.held?.current ?? raise(this.obstacle);
-    return { index: new FolderIndex(store, this.#context.clock, folderLimits.chunkBytes), state };
+    const { path, only = [] } = this.settings;
+    if (this.#opened?.state === state && this.#opened.path === path) return this.#opened;
+    const { chunkBytes } = folderLimits;
+    const index = new FolderIndex(store, clock, chunkBytes);
+    index.onBase(() => node.durability.onChange());
+    const data = new FolderData({
+      clock,
+      state,
+      index,
+      only,
+      chunkBytes,
+      self: identity.peer,
+      disk: disks.diskOf(path),
+      engine: () => (this.#running?.index === index ? this.engine : undefined),
+      isPaused: () => this.settings.paused === true,
+    });
+    return (this.#opened = { index, state, path, data });
+  }
+
+  get dataId(): string {
+    return folderDataId(this.settings.id);
+  }
+
+  dataSet(): DataSet {
+    const { clock, node } = this.#context;
+    const { dataId, held, name } = this;
+    if (held === undefined) return orphanedData(dataId, name);
+    return this.open().data.dataSet(dataId, name, scopeData(node.scopes, held, clock));
   }
 
   /** Without those in paths that this node ignores. */
@@ -149,6 +189,7 @@ export class Folder {
       } catch (error) {
         this.#startFailure = toCoterieError(error);
       }
+      if (this.#running !== running) this.#opened?.data.forgetScan();
       const sources = this.held === undefined ? "" : sourcesOf(this.#context, this.held).join();
       if (sources !== this.#sources) this.engine?.onNewSources();
       this.#sources = sources;
@@ -165,7 +206,8 @@ export class Folder {
     const { path, only = [], isNew = false } = this.settings;
     const { node, ended } = held.serve();
     const { mayWrite } = this;
-    const parts = { ...this.open(), disk: context.disks.diskOf(path) };
+    const { index, state } = this.open();
+    const parts = { index, state, disk: context.disks.diskOf(path) };
     const merge = this.policy?.inForce.get(folderSetting)?.fields["merge"];
     const deps = {
       ...parts,
@@ -186,6 +228,7 @@ export class Folder {
     const engine = new Engine(deps, isNew);
     return {
       engine,
+      index,
       path,
       copy: held.current,
       mayWrite,

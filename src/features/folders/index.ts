@@ -28,6 +28,7 @@ export const feature: Feature<FoldersApi> = {
         return { list: all, problems: warningsOf(all, folders).map(({ message }) => message) };
       },
       checks: async () => checks(list(), folders),
+      dataSets: () => folders.list().map((folder) => folder.dataSet()),
       gauges: () => gauges(list()),
       backupFiles: ["folders.json"],
       stop: async () => {

@@ -41,6 +41,20 @@ export const folderLimits = {
   /** Systems drop notifications without saying so (Linux at 16,384), so a full scan follows a burst of this many. */
   burstEvents: 8_000,
 
+  /** While an audit waits for them, files and deletions get only this long to rest. */
+  awaitedRestMsMax: 500,
+  awaitedDeletionRestMsMax: 5_000,
+  /** A scan for an audit gives up on a path after this long without progress, or once it has changed while being read, or moved, so often. */
+  awaitedMsMax: 15_000,
+  tornReadsMax: 8,
+  followedMovesMax: 8,
+  /** Paths that are counted one by one; totals stand for the rest. */
+  countedPathsMax: 128,
+  answerMsMax: 2_000,
+  /** The system has written a file back by this age; Linux and macOS take about 30 s. Younger ones are flushed, so many at a time. */
+  writeBackMs: 300_000,
+  flushedPaths: 128,
+
   /** Free space that downloads leave, since the store may be on the same disk. */
   headroomBytes: 16 * MiB,
   historyMs: 30 * dayMs,

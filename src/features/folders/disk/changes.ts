@@ -38,6 +38,9 @@ export type Outcome =
   | { kind: "stale" | "not-empty" | "no-download" }
   | { kind: "failed"; reason: string };
 
+export const caseReason =
+  "this file system takes its name for that of another file, which differs in case";
+
 const stale: Outcome = { kind: "stale" };
 
 export class Changes {
@@ -180,9 +183,7 @@ export class Changes {
   /** `stat` has found something that the planner did not know of. */
   #occupied(path: string): Outcome {
     if (new Listings(this.#fs).find(path).kind !== "absent") return stale;
-    const reason =
-      "this file system takes its name for that of another file, which differs in case";
-    return { kind: "failed", reason };
+    return { kind: "failed", reason: caseReason };
   }
 
   /** False on file systems without hard links, among other causes. */

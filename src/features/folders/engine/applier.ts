@@ -127,7 +127,7 @@ export class Applier {
     if (outcome.kind !== "failed") return backlog.add(path, folderLimits.restMs);
     // its directory may be missing; only once, since examining that can bring the path back at once
     if (!backlog.problems.has(path)) backlog.addParentOf(path);
-    backlog.report(path, "error", outcome.reason);
+    backlog.reportIncoming(path, "error", outcome.reason);
   }
 
   #finish(
@@ -142,7 +142,7 @@ export class Applier {
     const isRacy = intent.result.kind === "file" && (outcome.isRacy === true || isCoarse);
     const held = bytes === undefined ? blocks : blocks?.map((block) => ({ ...block, bytes }));
     const placed = stat && { content: intent.result, stat, isRacy, blocks: held ?? [] };
-    this.#commit(path, intent, placed);
+    this.#commit(path, intent, placed, change.kind === "put" || change.kind === "mkdir");
     const isSettled = !isRacy && !task.isRestore && isSameContent(intent.result, task.winner);
     if (!isSettled || intent.base?.isMerge) backlog.add(path);
     if (change.kind === "put") downloads.keepOnly(path);
@@ -159,18 +159,31 @@ export class Applier {
       index.setBase(path, { ...baseFor(this.#deps, seen.content, live), stat: seen.stat });
     }
     if (winner.kind === "deleted") return;
-    backlog.report(path, "error", "a directory with files that are not synchronized is in its way");
+    backlog.reportIncoming(
+      path,
+      "error",
+      "a directory with files that are not synchronized is in its way",
+    );
   }
 
   /** The base gets the stat data only if the disk has its very content. */
-  #commit(path: string, { base, history }: Intent, seen: Seen | undefined): void {
+  #commit(
+    path: string,
+    { base, history }: Intent,
+    seen: Seen | undefined,
+    isFlushed = false,
+  ): void {
     const { index } = this.#deps;
     const isOnDisk =
       base !== undefined && seen !== undefined && isSameContent(base.content, seen.content);
     const { stat, isRacy, blocks } = isOnDisk ? seen : ({} as Partial<Seen>);
     const displaced = index.base(path);
     index.store.transaction(() => {
-      index.setBase(path, base && { ...base, stat, isRacy }, { blocks, displacedTo: history });
+      index.setBase(path, base && { ...base, stat, isRacy }, {
+        blocks,
+        displacedTo: history,
+        isFlushed,
+      });
       index.intents.set(path, undefined);
     });
     if (history !== undefined && displaced !== undefined) this.#deps.history.added(path, displaced);

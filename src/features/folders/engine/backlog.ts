@@ -5,7 +5,7 @@ import { Timetable } from "./timetable.ts";
 
 /** The paths to examine, now or later, and those that had a problem when they last were. */
 export class Backlog {
-  readonly problems = new Map<string, Problem & { readonly failures: number }>();
+  readonly problems = new Map<string, Problem & { readonly failures: number; isIncoming?: true }>();
   readonly #wake: () => void;
   readonly #ready = new Set<string>();
   readonly #later: Timetable<string>;
@@ -56,6 +56,12 @@ export class Backlog {
     this.problems.set(path, { kind, reason, failures });
     this.#doubtful.delete(path);
     if (kind === "error") this.#retries.add(path, retryDelayMs(failures));
+  }
+
+  /** For a problem with another member's version, and not with what is on this disk. */
+  reportIncoming(path: string, kind: Problem["kind"], reason: string): undefined {
+    this.report(path, kind, reason);
+    this.problems.get(path)!.isIncoming = true;
   }
 
   /** Forgets the problems that the examination did not find again. */

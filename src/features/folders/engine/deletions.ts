@@ -14,6 +14,7 @@ export class Deletions {
   #recent: { readonly atMs: number; readonly files: number }[] = [];
   #wait: { readonly sinceMs: number; readonly cancel: () => void } | undefined;
   #isDue = false;
+  #restMsMax: number = folderLimits.deletionRestMsMax;
   #heldFiles = 0;
 
   constructor(deps: EngineDeps, backlog: Backlog, wake: () => void) {
@@ -53,6 +54,11 @@ export class Deletions {
   release(path: string): void {
     this.forget(path);
     this.#released.add(path);
+  }
+
+  /** Further deletions postpone the next review only briefly. */
+  hurry(): void {
+    if (this.#wait !== undefined) this.#restMsMax = folderLimits.awaitedDeletionRestMsMax;
   }
 
   confirm(): void {
@@ -114,11 +120,12 @@ export class Deletions {
   #reviewSoon(): void {
     const { clock } = this.#deps;
     const sinceMs = this.#wait?.sinceMs ?? clock.monotonicMs();
-    if (clock.monotonicMs() - sinceMs > folderLimits.deletionRestMsMax) return;
+    if (clock.monotonicMs() - sinceMs > this.#restMsMax) return;
     this.#wait?.cancel();
     this.#isDue = false;
     const cancel = clock.after(folderLimits.deletionRestMs, () => {
       this.#wait = undefined;
+      this.#restMsMax = folderLimits.deletionRestMsMax;
       this.#isDue = true;
       this.#wake();
     });

@@ -55,6 +55,11 @@ export class Downloads {
     return this.#all.values().reduce((sum, each) => sum + each.content.size - each.doneBytes, 0);
   }
 
+  /** Undefined unless the path is being downloaded. */
+  doneBytesOf(path: string): number | undefined {
+    return this.#all.get(path)?.doneBytes;
+  }
+
   problemOf(path: string): Problem | undefined {
     return this.#all.get(path)?.problem;
   }

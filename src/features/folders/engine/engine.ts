@@ -5,10 +5,12 @@
 import { type CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, hasSameBytes } from "../model/content.ts";
+import type { IgnoreRules } from "../model/ignore-rules.ts";
 import { ignoreFile } from "../model/paths.ts";
 import { joinVectors } from "../model/vector.ts";
 import { liveVersions } from "../store/versions.ts";
 import { Applier } from "./applier.ts";
+import { Awaited, type Wait } from "./awaited.ts";
 import { Backlog } from "./backlog.ts";
 import { Deletions } from "./deletions.ts";
 import { Downloads } from "./downloads.ts";
@@ -44,6 +46,7 @@ export class Engine {
   readonly restores: Restores;
   readonly #deps: EngineDeps;
   readonly #stopped = new AbortController();
+  readonly #opened = Promise.withResolvers<void>();
   readonly #parts;
   #feed: Feed;
   /** Requests of the user, which run between two passes. */
@@ -62,12 +65,14 @@ export class Engine {
     const wake = (): void => this.#wake();
     const backlog = new Backlog(deps.clock, wake);
     const rules = new Rules(deps);
-    const observer = new Observer(deps, backlog, this.#stopped.signal);
+    const awaited = new Awaited(deps.index);
+    const observer = new Observer({ ...deps, awaited }, backlog, this.#stopped.signal);
     const deletions = new Deletions(deps, backlog, wake);
     const isInDoubt = (path: string): boolean =>
       deletions.paths.has(path) || backlog.problems.has(path);
     const shared = {
       ...deps,
+      awaited,
       backlog,
       observer,
       marker: new Marker(deps),
@@ -88,7 +93,7 @@ export class Engine {
   get progress(): Progress {
     const { backlog, deletions, downloads, observer, scanner } = this.#parts;
     const isScanning = scanner.isScanning || observer.bytesLeft > 0;
-    const isSyncing = this.#isWorking || this.#isWoken || !this.#isQuiet;
+    const isSyncing = this.isBusy || !this.#isQuiet;
     const isStuck = this.#awaitsRules && this.problemOf(ignoreFile) !== undefined;
     return {
       phase: isStuck ? "idle" : isScanning ? "scanning" : isSyncing ? "syncing" : "idle",
@@ -109,6 +114,68 @@ export class Engine {
     const { backlog, deletions } = this.#parts;
     const local = backlog.problems.entries().filter(([, { kind }]) => kind === "local");
     return new Set([...deletions.paths, ...local.map(([path]) => path)]);
+  }
+
+  /** Resolves after the first pass, even one that fails. */
+  get opened(): Promise<void> {
+    return this.#opened.promise;
+  }
+
+  get isBusy(): boolean {
+    return this.#isWorking || this.#isWoken;
+  }
+
+  get rules(): IgnoreRules {
+    return this.#parts.rules.current;
+  }
+
+  get renames(): number {
+    return this.#parts.scanner.renames;
+  }
+
+  /** Those whose deletion waits for `confirm`. */
+  get heldPaths(): ReadonlySet<string> {
+    const { deletions } = this.#parts;
+    return deletions.heldFiles > 0 ? deletions.paths : new Set();
+  }
+
+  /** The paths where the disk may not have the base, or cannot get the winner. */
+  get doubts(): Set<string> {
+    const { backlog, deletions, scanner } = this.#parts;
+    return new Set([
+      ...deletions.paths,
+      ...backlog.problems.keys(),
+      ...scanner.problems.map(([path]) => path),
+    ]);
+  }
+
+  /** The problems that keep something on this disk from being published. */
+  *unsent(): Generator<[string, Problem]> {
+    const { backlog, scanner } = this.#parts;
+    yield* scanner.problems;
+    yield* backlog.problems.entries().filter(([, { isIncoming }]) => !isIncoming);
+  }
+
+  /** Examines a path that has changed, without waiting long for it to rest. */
+  expedite(path: string): Wait {
+    this.#parts.backlog.add(path);
+    return this.#parts.awaited.add(path);
+  }
+
+  isAwaited(path: string): boolean {
+    return this.#parts.awaited.paths.has(path);
+  }
+
+  /** True while the path is being hashed or downloaded. */
+  isWorkingOn(path: string): boolean {
+    const { downloads, observer } = this.#parts;
+    return (
+      observer.isReading(path) || (downloads.isBusy && downloads.doneBytesOf(path) !== undefined)
+    );
+  }
+
+  downloadedBytes(path: string): number {
+    return this.#parts.downloads.doneBytesOf(path) ?? 0;
   }
 
   *problems(): Generator<[string, Problem]> {
@@ -228,6 +295,7 @@ export class Engine {
         this.#fail(toCoterieError(error));
         failures++;
       }
+      this.#opened.resolve();
       await clock.sleep(0);
       const hasWork = this.#requests.length > 0 || (this.#isWoken && failures === 0);
       if (hasWork || this.#stopped.signal.aborted) continue;

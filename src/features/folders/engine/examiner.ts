@@ -9,6 +9,7 @@ import { covers, joinVectors } from "../model/vector.ts";
 import type { Base } from "../store/folder-index.ts";
 import { liveOf, liveVersions } from "../store/versions.ts";
 import type { Applier } from "./applier.ts";
+import type { Awaited } from "./awaited.ts";
 import type { Marker } from "./marker.ts";
 import type { Sighting } from "./observer.ts";
 import { baseFor, type OperationDeps } from "./operations.ts";
@@ -20,6 +21,7 @@ import type { Scanner } from "./scanner.ts";
 
 type ExaminerDeps = OperationDeps & {
   readonly applier: Applier;
+  readonly awaited: Awaited;
   readonly marker: Marker;
   readonly publisher: Publisher;
   readonly restores: Restores;
@@ -39,7 +41,8 @@ export class Examiner {
 
   /** Returns the tasks of the paths whose content is known. */
   async examine(paths: readonly string[]): Promise<Task[]> {
-    const { applier, backlog, downloads, publisher } = this.#deps;
+    const { applier, awaited, backlog, deletions, downloads, publisher } = this.#deps;
+    const onExamined = awaited.begin(paths);
     const tasks = await this.#decide(paths.toSorted());
     const withStep = (...steps: Task["step"][]): Task[] =>
       tasks.filter(({ step }) => steps.includes(step));
@@ -49,6 +52,14 @@ export class Examiner {
     await publisher.publish(edits);
     await applier.apply(withStep("apply", "resolve"));
     backlog.finish();
+    onExamined(tasks);
+    for (const { path } of edits.filter(
+      (task) => isDeletion(task) && awaited.paths.has(task.path),
+    )) {
+      // the old path of a rename was published without being in this batch
+      if (!paths.includes(path)) backlog.add(path);
+      else deletions.hurry();
+    }
     downloads.start();
     return tasks;
   }
@@ -105,7 +116,8 @@ export class Examiner {
     const problem = pathProblem(path, disk.isWindows);
     if (problem === undefined) return true;
     const isLive = contendersOf(liveVersions(state, path)).length > 0;
-    if (isLive && !rules.current.ignores(path, false)) backlog.report(path, "impossible", problem);
+    if (isLive && !rules.current.ignores(path, false))
+      backlog.reportIncoming(path, "impossible", problem);
     return false;
   }
 
@@ -114,6 +126,7 @@ export class Examiner {
     const isIgnored = this.#isIgnored(path, found, base);
     scanner.onExamined(path, found, base, isIgnored);
     if (isIgnored) {
+      this.#deps.awaited.dismiss(path);
       deletions.forget(path);
       downloads.keepOnly(path);
       if (base !== undefined) index.setBase(path, undefined);

@@ -14,6 +14,34 @@ export class UnknownDirectory extends CoterieError {
   }
 }
 
+function counterOf(
+  markers: readonly string[],
+  meta: EngineDeps["index"]["meta"],
+  ownId: string,
+): number {
+  if (meta?.storeId !== ownId) {
+    throw new UnknownDirectory("this node's record of its files was repaired or restored");
+  }
+  const [storeId, counter] = markers[0]?.split("-") ?? [];
+  if (storeId === undefined) {
+    throw new UnknownDirectory(`its ${ownDirectory} marker is missing; is the disk mounted?`);
+  }
+  if (markers.length > 1 || storeId !== ownId || !(Number(counter) >= meta.counter)) {
+    throw new UnknownDirectory("its directory was replaced, or restored from a backup");
+  }
+  return Number(counter);
+}
+
+/** Rejects with `UnknownDirectory`. It can run beside the engine. */
+export async function checkMarker({
+  disk,
+  index,
+  state,
+}: Pick<EngineDeps, "disk" | "index" | "state">): Promise<void> {
+  const { meta } = index;
+  counterOf(await disk.markers(), meta, toHex(state.storeId));
+}
+
 export class Marker {
   readonly #deps: EngineDeps;
   readonly #storeId: string;
@@ -30,18 +58,7 @@ export class Marker {
 
   /** Throws `UnknownDirectory`. */
   verify(markers: readonly string[]): void {
-    const { meta } = this.#deps.index;
-    if (meta?.storeId !== this.#storeId) {
-      throw new UnknownDirectory("this node's record of its files was repaired or restored");
-    }
-    const [storeId, counter] = markers[0]?.split("-") ?? [];
-    if (storeId === undefined) {
-      throw new UnknownDirectory(`its ${ownDirectory} marker is missing; is the disk mounted?`);
-    }
-    if (markers.length > 1 || storeId !== this.#storeId || !(Number(counter) >= meta.counter)) {
-      throw new UnknownDirectory("its directory was replaced, or restored from a backup");
-    }
-    this.#counter = Number(counter);
+    this.#counter = counterOf(markers, this.#deps.index.meta, this.#storeId);
   }
 
   /** Call it after changing these directories, and before changing bases. */

@@ -8,9 +8,11 @@ import { folderLimits } from "../limits.ts";
 import { absent, blocksOf, buildHashLists, directory, isExecutable } from "../model/content.ts";
 import { ignoreFile } from "../model/paths.ts";
 import type { NewBase } from "../store/folder-index.ts";
+import type { Awaited } from "./awaited.ts";
 import type { Backlog } from "./backlog.ts";
 import type { EngineDeps, Seen } from "./parts.ts";
 
+type ObserverDeps = EngineDeps & { readonly awaited: Awaited };
 type FoundFile = Extract<Found, { kind: "file" }>;
 export type Sighting = {
   readonly path: string;
@@ -26,7 +28,7 @@ const tickMs = ({ mtimeMs }: FileStat): number => (mtimeMs % 1_000 === 0 ? 2_000
 export class Observer {
   /** Without them, the executable bit is carried over from the base. */
   hasModes = true;
-  readonly #deps: EngineDeps;
+  readonly #deps: ObserverDeps;
   readonly #backlog: Backlog;
   readonly #signal: AbortSignal;
   readonly #restlessSinceMs = new Map<string, number>();
@@ -35,7 +37,7 @@ export class Observer {
   readonly #turns = new Semaphore(1);
   #bytesLeft = 0;
 
-  constructor(deps: EngineDeps, backlog: Backlog, signal: AbortSignal) {
+  constructor(deps: ObserverDeps, backlog: Backlog, signal: AbortSignal) {
     this.#deps = deps;
     this.#backlog = backlog;
     this.#signal = signal;
@@ -44,6 +46,10 @@ export class Observer {
   /** Of large files that wait to be hashed. */
   get bytesLeft(): number {
     return this.#bytesLeft;
+  }
+
+  isReading(path: string): boolean {
+    return this.#large.has(path) && this.#large.get(path)!.reading === undefined;
   }
 
   /** True if the file is mergeable text, or the ignore file, whose bytes the index keeps. */
@@ -113,11 +119,12 @@ export class Observer {
 
   /** A file that never rests, such as a log, is read from time to time anyway. */
   #hasRested(path: string, { mtimeMs }: FileStat): boolean {
-    const { clock } = this.#deps;
+    const { awaited, clock } = this.#deps;
     const sinceMs = this.#restlessSinceMs.get(path) ?? clock.monotonicMs();
     const ageMs = clock.wallMs() - mtimeMs;
     const isFresh = ageMs > -folderLimits.restMs && ageMs < folderLimits.restMs * 0.9;
-    const waits = isFresh && clock.monotonicMs() - sinceMs < folderLimits.restMsMax;
+    const msMax = awaited.paths.has(path) ? folderLimits.awaitedRestMsMax : folderLimits.restMsMax;
+    const waits = isFresh && clock.monotonicMs() - sinceMs < msMax;
     if (waits) this.#restlessSinceMs.set(path, sinceMs);
     else this.#restlessSinceMs.delete(path);
     return !waits;
@@ -131,6 +138,7 @@ export class Observer {
     const { path, found } = sighting;
     if (hashed.kind !== "hashed" || isRacy) this.#large.delete(path);
     if (hashed.kind === "unknown") return this.#backlog.report(path, "error", hashed.reason);
+    if (hashed.kind === "changed") this.#deps.awaited.onTornRead(path);
     if (hashed.kind === "changed") return this.#backlog.add(path, folderLimits.restMs);
     if (isRacy) this.#backlog.add(path, tickMs(found.stat));
     seen.set(path, this.#seen(sighting, hashed, isRacy));
@@ -153,6 +161,7 @@ export class Observer {
   #readLarge(path: string, found: FoundFile): Reading | undefined {
     const known = this.#large.get(path);
     if (isSameStat(known?.stat, found.stat)) return known?.reading;
+    if (known !== undefined) this.#deps.awaited.onTornRead(path);
     const entry: { readonly stat: FileStat; reading?: Reading } = { stat: found.stat };
     this.#large.set(path, entry);
     let left = found.stat.size;

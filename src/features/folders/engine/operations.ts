@@ -9,6 +9,7 @@ import {
   type HeldBlock,
   isExecutable,
   isSameContent,
+  stateId,
 } from "../model/content.ts";
 import { mergeIdOf } from "../model/merge-id.ts";
 import { conflictCopyOf, linkProblem } from "../model/paths.ts";
@@ -102,9 +103,9 @@ export class Operations {
     const { path, seen, step, winner } = task;
     const problem =
       winner.kind === "link" ? linkProblem(path, winner.target, disk.isWindows) : undefined;
-    if (problem !== undefined) return backlog.report(path, "impossible", problem);
+    if (problem !== undefined) return backlog.reportIncoming(path, "impossible", problem);
     if (winner.kind === "unsupported") {
-      return backlog.report(path, "impossible", "it needs a later version of Coterie");
+      return backlog.reportIncoming(path, "impossible", "it needs a later version of Coterie");
     }
     if (winner.kind === "file" && hasSameBytes(seen.content, winner)) {
       const change = { path, stat: seen.stat!, isExecutable: winner.isExecutable };
@@ -208,5 +209,3 @@ export class Operations {
     return backlog.report(path, "error", "it has a conflict, and no copy can be made");
   }
 }
-
-const stateId = (content: Content): string => `${bytesId(content)} ${isExecutable(content)}`;

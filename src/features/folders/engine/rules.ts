@@ -8,13 +8,15 @@ import type { EngineDeps, Seen, Task } from "./parts.ts";
 /** Stands for an ignore file whose bytes are not kept. It is refused, whereas an empty text would let everything be sent. */
 const unreadable = "\0";
 
+type RulesDeps = Pick<EngineDeps, "index" | "only" | "chunkBytes">;
+
 export class Rules {
   current = new IgnoreRules("");
-  readonly #deps: EngineDeps;
+  readonly #deps: RulesDeps;
   #former: readonly IgnoreRules[];
   #loaded: string | undefined;
 
-  constructor(deps: EngineDeps) {
+  constructor(deps: RulesDeps) {
     this.#deps = deps;
     this.#former = deps.index.formerRules.map((text) => new IgnoreRules(text));
     this.reload();

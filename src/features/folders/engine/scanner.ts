@@ -1,4 +1,5 @@
 /** Finds the paths that may have changed on the disk, by notifications and by comparing directories with the index. */
+import { createYielder } from "../../../core/concurrency.ts";
 import { isSameStat } from "../disk/file-system.ts";
 import type { Scanned } from "../disk/folder-disk.ts";
 import type { Found } from "../disk/listings.ts";
@@ -22,11 +23,13 @@ type ScannerDeps = EngineDeps & {
 /** A burst of notifications is over after this much quiet. */
 const calmMs = 1_000;
 /** Waking the disk thread costs as much as listing a small directory. */
-const directoriesPerRequest = 8;
+export const directoriesPerRequest = 8;
 
 export class Scanner {
   /** Why the folder is scanned each minute instead of being watched, if it is. */
   watchProblem: string | undefined;
+  /** Counts the notifications of paths that were created, renamed or removed. */
+  renames = 0;
   readonly #deps: ScannerDeps;
   readonly #watcher: Watcher;
   /** Directories to scan with all that is below them, and their spelling on the disk if it is known. */
@@ -116,8 +119,10 @@ export class Scanner {
           present.push(directory);
         }
       }
-      for (const [at, found] of (await disk.scan(present)).entries()) {
-        this.#compare(present[at]!, found);
+      const scanned = await disk.scan(present);
+      const breathe = createYielder(this.#deps.clock);
+      for (const [at, found] of scanned.entries()) {
+        await this.#compare(present[at]!, found, breathe);
       }
     }
   }
@@ -158,22 +163,23 @@ export class Scanner {
   }
 
   #isSettled(path: string, found: Found, base: Base | undefined): boolean {
-    if (this.#deps.isInDoubt(path)) return false;
-    const isUnseen = found.kind === "absent" || (found.kind === "unknown" && found.isInherited);
-    if (isUnseen) return base === undefined;
-    if (base?.stat === undefined || base.isRacy || base.content.kind !== found.kind) return false;
-    return found.kind === "directory" || isSameStat(base.stat, found.stat);
+    return !this.#deps.isInDoubt(path) && equalsBase(found, base);
   }
 
-  #compare(directory: string, { children, twins, problem }: Scanned): void {
+  async #compare(
+    directory: string,
+    { children, twins, problem }: Scanned,
+    breathe: () => Promise<void>,
+  ): Promise<void> {
     const { backlog, disk, index, rules } = this.#deps;
     if (problem !== undefined) {
       this.#problems.set(directory, [[directory, { kind: "error", reason: problem }]]);
       return this.#deps.wake(); // the next pass notices if the whole disk is gone
     }
     const impossible = twins.map((name) => [childOf(directory, name), twinReason] as const);
-    const bases = new Map(index.children(directory));
+    const bases = await index.readChildren(directory, breathe);
     for (const [path, found] of children) {
+      await breathe();
       const base = bases.get(path);
       const isDirectory = found.kind === "directory";
       const isIgnored = rules().ignores(path, isDirectory);
@@ -205,6 +211,7 @@ export class Scanner {
     const isImpossible = pathProblem(path, disk.isWindows) !== undefined;
     if (isImpossible || this.#problems.has(parent)) this.add(parent, parent);
     if (isImpossible) return;
+    if (isNew) this.renames++;
     if (isNew) this.#appeared.add(path);
     this.#resting.add(path, folderLimits.restMs);
   }
@@ -227,4 +234,12 @@ export class Scanner {
   }
 }
 
-const twinReason: string = "another name in its directory differs only in its Unicode form";
+/** By its stat data alone. */
+export function equalsBase(found: Found, base: Base | undefined): boolean {
+  const isUnseen = found.kind === "absent" || (found.kind === "unknown" && found.isInherited);
+  if (isUnseen) return base === undefined;
+  if (base?.stat === undefined || base.isRacy || base.content.kind !== found.kind) return false;
+  return found.kind === "directory" || isSameStat(base.stat, found.stat);
+}
+
+export const twinReason: string = "another name in its directory differs only in its Unicode form";

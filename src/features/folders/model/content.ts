@@ -41,6 +41,9 @@ export const isExecutable = (content: Content): boolean =>
 export const isSameContent = (a: Content, b: Content): boolean =>
   hasSameBytes(a, b) && isExecutable(a) === isExecutable(b);
 
+/** Equal for the same content. */
+export const stateId = (content: Content): string => `${bytesId(content)} ${isExecutable(content)}`;
+
 /** A chunk of a file or of a hash list. */
 export type Block = { readonly hash: string; readonly offset: number; readonly length: number };
 

@@ -57,6 +57,14 @@ type Placement = {
   readonly blocks?: readonly HeldBlock[] | undefined;
   /** The history file that now has the previous base. */
   readonly displacedTo?: string | undefined;
+  /** True if the engine has written and flushed the new content. */
+  readonly isFlushed?: boolean;
+};
+
+export type BaseChange = Placement & {
+  readonly path: string;
+  readonly before: Base | undefined;
+  readonly next: NewBase | undefined;
 };
 
 const baseKey = (path: string): string => `${parentOf(path)}\0${nameOf(path)}`;
@@ -73,6 +81,7 @@ export class FolderIndex {
   readonly #bases: JsonTable<Base>;
   readonly #history: JsonTable<PastVersion>;
   readonly #meta: JsonTable<unknown>;
+  readonly #listeners = new Set<(change: BaseChange) => void>();
 
   constructor(store: Store, clock: Clock, chunkBytes: number) {
     this.store = store;
@@ -121,6 +130,17 @@ export class FolderIndex {
     }
   }
 
+  /** As `children`, in slices. */
+  async readChildren(parent: string, breathe: () => Promise<void>): Promise<Map<string, Base>> {
+    const [prefix, bases] = [`${parent}\0`, new Map<string, Base>()];
+    for (let first = prefix; ; await breathe()) {
+      const rows = [...this.#bases.entries(prefix, first).take(folderLimits.batchPaths)];
+      for (const [key, base] of rows) bases.set(childOf(parent, key.slice(prefix.length)), base);
+      if (rows.length < folderLimits.batchPaths) return bases;
+      first = rows.at(-1)![0];
+    }
+  }
+
   /** The directories that have a child with a base. */
   *parents(): Generator<string> {
     for (let key = this.#bases.seek(""); key !== undefined;) {
@@ -152,10 +172,18 @@ export class FolderIndex {
     return this.#history.get(historyKey(path, id));
   }
 
+  /** Calls `listener` inside the transaction that changes a base. The returned function unsubscribes. */
+  onBase(listener: (change: BaseChange) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
   /** Replaces or removes a base. One with other bytes goes to history. */
-  setBase(path: string, next: NewBase | undefined, { blocks, displacedTo }: Placement = {}): void {
+  setBase(path: string, next: NewBase | undefined, placement: Placement = {}): void {
+    const { blocks, displacedTo } = placement;
     this.store.transaction(() => {
       const before = this.base(path);
+      for (const listener of this.#listeners) listener({ ...placement, path, before, next });
       const staysOnDisk =
         before?.stat !== undefined &&
         next?.stat !== undefined &&

@@ -43,9 +43,9 @@ export class JsonTable<Value> {
   }
 
   /** In the order of their keys. */
-  *entries(prefix = ""): Generator<[key: string, value: Value]> {
-    const from = this.#keyOf(prefix);
-    for (const { key, value } of this.#store.range({ from, to: prefixEnd(from) })) {
+  *entries(prefix = "", first = prefix): Generator<[key: string, value: Value]> {
+    const [from, to] = [this.#keyOf(first), prefixEnd(this.#keyOf(prefix))];
+    for (const { key, value } of this.#store.range({ from, to })) {
       yield [decodeUtf8(key.subarray(1)), JSON.parse(decodeUtf8(value)) as Value];
     }
   }

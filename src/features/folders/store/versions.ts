@@ -49,6 +49,10 @@ export function liveVersions(state: State, path: string): Version[] {
   return versionsOf(state.live({ ...space, key: path }));
 }
 
+export function revisionsOf(state: State, path: string): bigint[] {
+  return Array.from(state.live({ ...space, key: path }), ({ revision }) => revision);
+}
+
 export function liveOf(state: State, path: string): Pick<Situation, "live" | "hasLiveChild"> {
   const live = liveVersions(state, path);
   if (live.some(({ content }) => content.kind === "directory"))
@@ -65,7 +69,11 @@ function versionsOf(rows: Iterable<LiveEntry>): Version[] {
   return versions.toSorted((a, b) => editedMs(b) - editedMs(a));
 }
 
-function versionOf({ encoded, writer, stamp }: LiveEntry): Version {
+export function versionOf({
+  encoded,
+  writer,
+  stamp,
+}: Pick<LiveEntry, "encoded" | "writer" | "stamp">): Version {
   const { body, context = [] } = decodeEntry(encoded);
   const fields = body === undefined ? { kind: "deleted" } : (parseFields(body, bodyBytesMax) ?? {});
   const { mtimeMs, isMerge, mergeId, branch } = fields;

@@ -1,0 +1,150 @@
+/** Waits until the index has what the directory had at the call, or something later, and names the paths for which it does not. */
+import { createYielder, raceSignal } from "../../../core/concurrency.ts";
+import { Semaphore } from "../../../core/semaphore.ts";
+import { Obstacle } from "../../../durability/data-set.ts";
+import type { Wait } from "../engine/awaited.ts";
+import type { Engine } from "../engine/engine.ts";
+import { checkMarker, UnknownDirectory } from "../engine/marker.ts";
+import { folderLimits } from "../limits.ts";
+import type { AuditDeps } from "./parts.ts";
+import { type Difference, survey } from "./survey.ts";
+
+export type Differences = Map<string, Difference>;
+type Run = {
+  readonly callers: AbortSignal[];
+  readonly ended: AbortController;
+  readonly result: Promise<Differences>;
+};
+
+const pollMs = 20;
+const restless = "it keeps changing";
+export const pausedReason = "the folder is paused";
+export const heldReason = "the deletion waits for confirmation";
+
+/** Other failures can name local paths. */
+export const stoppedReason = (failure: unknown): string =>
+  `the folder has stopped${failure instanceof UnknownDirectory ? `: ${failure.message}` : ""}`;
+
+/** Rejects with an `Obstacle`. An idle engine does not notice by itself that its disk is gone. */
+export async function checkDirectory(deps: AuditDeps): Promise<void> {
+  await checkMarker(deps).catch((error: unknown) => {
+    if (deps.engine()?.failure === undefined) deps.engine()?.rescan();
+    throw new Obstacle(stoppedReason(error));
+  });
+}
+
+export class Barrier {
+  readonly #deps: AuditDeps;
+  readonly #turns = new Semaphore(1);
+  /** The run that has not begun, which all callers share. */
+  #next: Run | undefined;
+
+  constructor(deps: AuditDeps) {
+    this.#deps = deps;
+  }
+
+  /** Resolves with what stays unpublished. Rejects with an `Obstacle`. */
+  async pass(signal: AbortSignal): Promise<Differences> {
+    if (this.#next === undefined || this.#next.ended.signal.aborted) {
+      const ended = new AbortController();
+      const begin = async (): Promise<Differences> => {
+        await this.#deps.clock.sleep(0, ended.signal);
+        this.#next = undefined;
+        return this.#run(undefined, ended.signal);
+      };
+      this.#next = { callers: [], ended, result: this.#turns.run(begin, ended.signal) };
+    }
+    const { callers, ended, result } = this.#next;
+    callers.push(signal);
+    return raceSignal(result, signal).finally(() => {
+      if (callers.every(({ aborted }) => aborted)) ended.abort(signal.reason);
+    });
+  }
+
+  /** As `pass`, for the files with these inodes, wherever they are now. */
+  follow(inodes: ReadonlySet<number>, signal: AbortSignal): Promise<Differences> {
+    return this.#turns.run(() => this.#run(inodes, signal), signal);
+  }
+
+  async #run(first: ReadonlySet<number> | undefined, signal: AbortSignal): Promise<Differences> {
+    const deps = this.#deps;
+    const stuck: Differences = new Map();
+    await deps.engine()?.opened;
+    for (let [inodes, round] = [first, 1]; inodes?.size !== 0; round++) {
+      const engine = deps.engine();
+      const rules = engine?.rules;
+      const found = await this.#survey(signal);
+      for (const [path, { ino = -1 }] of found) if (inodes?.has(ino) === false) found.delete(path);
+      if (
+        engine === undefined ||
+        engine.failure !== undefined ||
+        round > folderLimits.followedMovesMax
+      ) {
+        const idle = deps.isPaused() ? pausedReason : stoppedReason(engine?.failure);
+        const reason = engine === undefined || engine.failure !== undefined ? idle : restless;
+        for (const [path, each] of found) stuck.set(path, { ...each, reason });
+        break;
+      }
+      const moved = await this.#publish(engine, found, stuck, signal);
+      inodes = engine.rules === rules ? moved : first;
+    }
+    return stuck;
+  }
+
+  async #survey(signal: AbortSignal): Promise<Differences> {
+    const deps = this.#deps;
+    await checkDirectory(deps);
+    const renames = deps.engine()?.renames;
+    const found = await survey(deps, signal);
+    await checkDirectory(deps);
+    // a file may have moved to a directory that was listed already
+    if (deps.engine()?.renames === renames) return found;
+    for (const [path, each] of await survey(deps, signal))
+      if (found.get(path)?.ino === undefined) found.set(path, each);
+    return found;
+  }
+
+  /** Returns the inodes of the files that had left their paths when the engine came to them. */
+  async #publish(
+    engine: Engine,
+    found: Differences,
+    stuck: Differences,
+    signal: AbortSignal,
+  ): Promise<Set<number>> {
+    const { clock } = this.#deps;
+    const breathe = createYielder(clock);
+    const [waits, moved] = [new Map<string, Wait>(), new Set<number>()];
+    for (const [path, each] of found) {
+      if (each.reason === undefined) waits.set(path, engine.expedite(path));
+      else stuck.set(path, each);
+      await breathe();
+    }
+    // so that the engine watches new directories and reports impossible names, even if notifications were lost
+    if (found.values().some(({ ino, reason }) => ino === undefined || reason !== undefined))
+      engine.rescan();
+    for (let advancedMs = clock.monotonicMs(); waits.size > 0;) {
+      await clock.sleep(pollMs + waits.size / 50, signal);
+      if (this.#deps.engine() !== engine || engine.failure !== undefined)
+        throw new Obstacle(stoppedReason(engine.failure));
+      const isLate = clock.monotonicMs() - advancedMs > folderLimits.awaitedMsMax;
+      for (const [path, wait] of waits) {
+        const each = found.get(path)!;
+        const reason =
+          whyStuck(engine, path, wait) ?? (isLate ? "it is not published yet" : undefined);
+        if (wait.isRecorded) {
+          if (each.ino !== undefined && each.ino !== wait.ino) moved.add(each.ino);
+        } else if (reason !== undefined) stuck.set(path, { ...each, reason });
+        const isOver = wait.isRecorded || reason !== undefined;
+        if (isOver) waits.delete(path);
+        if (isOver || engine.isWorkingOn(path)) advancedMs = clock.monotonicMs();
+      }
+    }
+    return moved;
+  }
+}
+
+function whyStuck(engine: Engine, path: string, wait: Wait): string | undefined {
+  if (!wait.isExamined) return undefined;
+  if (wait.tornReads >= folderLimits.tornReadsMax) return restless;
+  return engine.heldPaths.has(path) ? heldReason : engine.problemOf(path)?.reason;
+}

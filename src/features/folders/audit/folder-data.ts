@@ -1,0 +1,190 @@
+/** A folder as a data set. Design: docs/internals/folders.md, "Audits". */
+import { createYielder, settledWithin } from "../../../core/concurrency.ts";
+import { CoterieError } from "../../../core/errors.ts";
+import { isSettled, type Lack, nothing, sumOf } from "../../../durability/amount.ts";
+import { type DataSet, Obstacle, type Snapshot } from "../../../durability/data-set.ts";
+import { durabilityLimits } from "../../../durability/limits.ts";
+import { folderLimits } from "../limits.ts";
+import {
+  Barrier,
+  checkDirectory,
+  type Differences,
+  heldReason,
+  pausedReason,
+  stoppedReason,
+} from "./barrier.ts";
+import { Changes } from "./changes.ts";
+import { FolderAudit } from "./folder-audit.ts";
+import { Gaps } from "./gaps.ts";
+import { type AuditDeps, lackOf } from "./parts.ts";
+import { PastBases } from "./past-bases.ts";
+import { answerQuestion } from "./questions.ts";
+
+export const folderDataId = (scope: string): string => `folder/${scope}`;
+
+/** It lasts as long as the index, through pauses. */
+export class FolderData {
+  readonly #deps: AuditDeps;
+  readonly #barrier: Barrier;
+  readonly #changes: Changes;
+  readonly #gaps: Gaps;
+  /** What the last scan left unpublished. */
+  #scanned: { readonly stuck: Differences; readonly atMs: number } | undefined;
+  /** Work for an answer that did not end in time. */
+  #overdue: Promise<unknown> | undefined;
+
+  constructor(deps: AuditDeps) {
+    this.#deps = deps;
+    this.#barrier = new Barrier(deps);
+    this.#changes = new Changes(deps);
+    this.#gaps = new Gaps(deps);
+  }
+
+  /** `entries` is the data set of its namespace. */
+  dataSet(id: string, name: string, entries: DataSet): DataSet {
+    return {
+      ...entries,
+      id,
+      name,
+      kind: "folder",
+      includes: entries.id,
+      changesSince: (version) => this.#changes.since(version),
+      withheld: () => sumOf([entries.withheld?.() ?? nothing, this.#withheld()]),
+      incoming: () => {
+        const { downloads = 0, downloadBytes = 0 } = this.#deps.engine()?.progress ?? {};
+        return { items: downloads, bytes: downloadBytes };
+      },
+      snapshot: async (options) => {
+        const bases = new PastBases(this.#deps.index);
+        return this.#snapshot(id, entries, bases, options).catch((error: unknown) => {
+          bases.release();
+          throw error;
+        });
+      },
+      answer: (_peer, question) => this.#answer(question),
+    };
+  }
+
+  /** Call it when an engine starts or stops. */
+  forgetScan(): void {
+    this.#scanned = undefined;
+  }
+
+  async #snapshot(
+    id: string,
+    entries: DataSet,
+    bases: PastBases,
+    { scan, signal }: Parameters<DataSet["snapshot"]>[0],
+  ): Promise<Snapshot> {
+    const { clock, state } = this.#deps;
+    if (scan) this.#deps.engine()?.onNewSources();
+    const stuck: Differences = scan ? await this.#barrier.pass(signal) : new Map();
+    if (scan) this.#scanned = { stuck, atMs: clock.monotonicMs() };
+    await this.#gaps.update();
+    bases.fix();
+    const [moment, version] = [
+      { bases, revision: state.revision() },
+      this.#changes.version(this.#gaps.span),
+    ];
+    const ofEntries = await entries.snapshot({ scan, signal });
+    const withheld = sumOf([ofEntries.withheld?.() ?? nothing, withheldOf(stuck)]);
+    let followed = 0;
+    return {
+      version,
+      isEmpty: ofEntries.isEmpty && stuck.size === 0,
+      withheld: () => withheld,
+      audit: async (ask) => {
+        const audit = new FolderAudit(this.#deps, moment, (question) => ask(id, question));
+        const unheard = await ofEntries.audit(ask);
+        await audit.compareGaps();
+        await audit.addEntries(unheard);
+        // without a scan the result is only a receipt, to which heirs are later changes
+        while (scan && isSettled(audit.lack)) {
+          const { length } = bases.departures;
+          const inodes = new Set(bases.departures.slice(followed));
+          const lost =
+            inodes.size === 0 ? nothing : lackOf(await this.#barrier.follow(inodes, signal));
+          if (lost.items > 0) return sumOf([lost, audit.lack]);
+          followed = length;
+          const { movedHeirs } = bases;
+          await audit.compareHeirs();
+          if (bases.movedHeirs === movedHeirs) break;
+        }
+        return audit.lack;
+      },
+      release: () => {
+        bases.release();
+        ofEntries.release();
+      },
+    };
+  }
+
+  async #answer(question: Uint8Array): Promise<Uint8Array> {
+    const { clock, index } = this.#deps;
+    this.#checkRuns();
+    const work = this.#overdue ? undefined : this.#prepare();
+    if (work === undefined || !(await settledWithin(clock, folderLimits.answerMsMax, work))) {
+      this.#overdue ??= Promise.allSettled([work]).then(() => (this.#overdue = undefined));
+      throw new CoterieError("OVERLOADED", "the folder is still being flushed");
+    }
+    await work;
+    const answer = await answerQuestion(this.#gaps, question, createYielder(clock));
+    await index.store.flushed();
+    this.#checkRuns();
+    return answer;
+  }
+
+  async #prepare(): Promise<void> {
+    await this.#deps.engine()?.opened;
+    await checkDirectory(this.#deps);
+    await this.#gaps.flush();
+  }
+
+  #checkRuns(): void {
+    const engine = this.#deps.engine();
+    if (this.#deps.isPaused()) throw new Obstacle(pausedReason);
+    if (engine === undefined || engine.failure !== undefined)
+      throw new Obstacle(stoppedReason(engine?.failure));
+  }
+
+  #withheld(): Lack {
+    const engine = this.#deps.engine();
+    const { stuck = new Map() as Differences, atMs = -Infinity } = this.#scanned ?? {};
+    if (engine === undefined || engine.failure !== undefined) {
+      // a farewell reads this after its scan and its audits
+      const isFresh = this.#deps.clock.monotonicMs() - atMs < 1.5 * durabilityLimits.checkMs;
+      if (engine === undefined && (isFresh || stuck.size > 0)) return withheldOf(stuck);
+      const reason = this.#deps.isPaused()
+        ? `${pausedReason}, so edits go unnoticed`
+        : stoppedReason(engine?.failure);
+      return { ...lackOf(stuck), reason };
+    }
+    const paths: Differences = new Map(stuck.entries().filter(([path]) => engine.isAwaited(path)));
+    for (const [path, { reason }] of engine.unsent())
+      paths.set(path, { bytes: stuck.get(path)?.bytes ?? 0, reason });
+    for (const path of engine.heldPaths) paths.set(path, { bytes: 0, reason: heldReason });
+    return withheldOf(paths);
+  }
+}
+
+/** A folder whose namespace was purged, and the index with it. */
+export function orphanedData(id: string, name: string): DataSet {
+  const reason = "the folder has stopped: its namespace is gone from this node";
+  const refuse = (): Promise<never> => Promise.reject(new Obstacle(reason));
+  return {
+    id,
+    name,
+    kind: "folder",
+    holders: () => new Map(),
+    mayAsk: () => false,
+    changesSince: () => new Map(),
+    withheld: () => ({ ...nothing, reason }),
+    snapshot: refuse,
+    answer: refuse,
+  };
+}
+
+function withheldOf(paths: Differences): Lack {
+  const [first] = paths.values();
+  return { ...lackOf(paths), reason: first?.reason };
+}

@@ -1,0 +1,56 @@
+/** Compares the directory with the index, and changes neither. Unlike the engine's scans it has an end, and works in a paused folder. */
+import { createYielder } from "../../../core/concurrency.ts";
+import { Rules } from "../engine/rules.ts";
+import { directoriesPerRequest, equalsBase, twinReason } from "../engine/scanner.ts";
+import { childOf, pathProblem } from "../model/paths.ts";
+import type { AuditDeps } from "./parts.ts";
+
+export type Difference = {
+  readonly bytes: number;
+  /** Of the file or link that is there. */
+  readonly ino?: number | undefined;
+  /** Why it cannot be published, if that is known. */
+  readonly reason?: string | undefined;
+};
+
+export async function survey(
+  deps: AuditDeps,
+  signal: AbortSignal,
+): Promise<Map<string, Difference>> {
+  const { clock, disk, index } = deps;
+  const rules = deps.engine()?.rules ?? new Rules(deps).current;
+  const breathe = createYielder(clock);
+  const differences = new Map<string, Difference>();
+  for (const queue = [""]; queue.length > 0;) {
+    const directories = queue.splice(-directoriesPerRequest);
+    for (const [at, { children, twins, problem }] of (await disk.scan(directories)).entries()) {
+      signal.throwIfAborted();
+      const directory = directories[at]!;
+      if (problem !== undefined) {
+        differences.set(directory || ".", { bytes: 0, reason: problem });
+        continue;
+      }
+      for (const path of twins.map((name) => childOf(directory, name)))
+        if (!rules.ignores(path.normalize(), false))
+          differences.set(path, { bytes: 0, reason: twinReason });
+      const bases = await index.readChildren(directory, breathe);
+      for (const [path, found] of children) {
+        await breathe();
+        const [base, isDirectory] = [bases.get(path), found.kind === "directory"];
+        bases.delete(path);
+        const isEqual = equalsBase(found, base);
+        if ((isEqual && !isDirectory) || rules.ignores(path, isDirectory)) continue;
+        if (isDirectory || base?.content.kind === "directory") queue.push(path);
+        if (isEqual) continue;
+        const stat = found.kind === "file" || found.kind === "link" ? found.stat : undefined;
+        const reason = pathProblem(path, disk.isWindows);
+        differences.set(path, { bytes: stat?.size ?? 0, ino: stat?.ino, reason });
+      }
+      for (const [path, { content }] of bases) {
+        differences.set(path, { bytes: 0 });
+        if (content.kind === "directory") queue.push(path);
+      }
+    }
+  }
+  return differences;
+}
