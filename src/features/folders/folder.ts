@@ -2,7 +2,7 @@
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import { parseByteSize } from "../../core/units.ts";
-import type { DataSet } from "../../durability/data-set.ts";
+import { type DataSet, Obstacle } from "../../durability/data-set.ts";
 import { scopeData } from "../../durability/scope-data.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
@@ -12,9 +12,9 @@ import type { State } from "../../state/state.ts";
 import { notReady, refusal } from "../namespace-errors.ts";
 import { FolderData, folderDataId, orphanedData } from "./audit/folder-data.ts";
 import type { DiskThread } from "./disk/disk-thread.ts";
+import type { Disk } from "./disk/folder-disk.ts";
 import { nodeWatcher } from "./disk/watcher.ts";
 import { Engine } from "./engine/engine.ts";
-import type { FetchedBlock } from "./engine/parts.ts";
 import { folderLimits } from "./limits.ts";
 import { Patterns } from "./model/ignore-rules.ts";
 import type { FolderSettings } from "./schema.ts";
@@ -26,8 +26,6 @@ export type FolderContext = TransferContext & { readonly disks: DiskThread };
 /** The setting of a namespace's policy that makes it a folder. */
 export const folderSetting = "folder";
 export const mergedByDefault = ["*.md", "*.txt"];
-
-const sampleFiles = 8;
 
 type Running = {
   readonly engine: Engine;
@@ -43,6 +41,7 @@ type Opened = {
   readonly index: FolderIndex;
   readonly state: State;
   readonly path: string;
+  readonly disk: Disk;
   readonly data: FolderData;
 };
 
@@ -105,6 +104,7 @@ export class Folder {
     const { chunkBytes } = folderLimits;
     const index = new FolderIndex(store, clock, chunkBytes);
     index.onBase(() => node.durability.onChange());
+    const disk = disks.diskOf(path);
     const data = new FolderData({
       clock,
       state,
@@ -112,11 +112,11 @@ export class Folder {
       only,
       chunkBytes,
       self: identity.peer,
-      disk: disks.diskOf(path),
+      disk,
       engine: () => (this.#running?.index === index ? this.engine : undefined),
       isPaused: () => this.settings.paused === true,
     });
-    return (this.#opened = { index, state, path, data });
+    return (this.#opened = { index, state, path, disk, data });
   }
 
   get dataId(): string {
@@ -130,36 +130,19 @@ export class Folder {
     return this.open().data.dataSet(dataId, name, scopeData(node.scopes, held, clock));
   }
 
+  /** Finds what is only here while no engine does. Without its directory, the report keeps saying that edits go unnoticed. */
+  async findEdits(signal: AbortSignal): Promise<void> {
+    try {
+      (await this.dataSet().snapshot({ scan: true, signal })).release();
+    } catch (error) {
+      if (!(error instanceof Obstacle)) throw error;
+    }
+  }
+
   /** Without those in paths that this node ignores. */
   conflicts(): IteratorObject<[path: string, kind: ConflictKind]> {
     const all = this.held === undefined ? [].values() : this.open().index.conflicts.entries();
     return all.filter(([path]) => this.engine?.isIgnored(path) !== true);
-  }
-
-  /**
-   * True if other members supply the latest and the largest files that were changed here, which are the last to be
-   * downloaded. Rejects if a transfer fails.
-   */
-  async isBackedUp(signal: AbortSignal): Promise<boolean> {
-    const self = this.#context.identity.peer;
-    const own = this.open()
-      .index.allBases()
-      .flatMap(({ author, atMs, content }) =>
-        author === self && content.kind === "file" && content.size > 0
-          ? [{ ...content, atMs }]
-          : [],
-      )
-      .toArray();
-    const top = (by: "atMs" | "size") =>
-      own.toSorted((a, b) => b[by] - a[by]).slice(0, sampleFiles);
-    const missing = new Set([...top("atMs"), ...top("size")].map(({ hash }) => hash));
-    const wanted = Array.from(missing, (hash) => ({ hash, length: 0 }));
-    const take = async (blocks: readonly FetchedBlock[]) =>
-      blocks.forEach(({ hash }) => missing.delete(hash));
-    const source = blockSource(this.#context, this.held!);
-    if (wanted.length > 0 && source.problem() === undefined)
-      await source.fetch(wanted, take, signal);
-    return missing.size === 0;
   }
 
   /** Throws why there is none. */
@@ -206,8 +189,8 @@ export class Folder {
     const { path, only = [], isNew = false } = this.settings;
     const { node, ended } = held.serve();
     const { mayWrite } = this;
-    const { index, state } = this.open();
-    const parts = { index, state, disk: context.disks.diskOf(path) };
+    const { index, state, disk } = this.open();
+    const parts = { index, state, disk };
     const merge = this.policy?.inForce.get(folderSetting)?.fields["merge"];
     const deps = {
       ...parts,

@@ -16,8 +16,10 @@ import {
   joinNamespace,
   purgeNamespace,
 } from "../namespaces/manage.ts";
+import type { Loss } from "../sync/loss-schema.ts";
 import { checkDirectory, hasFiles, isMoved, type Occupied } from "./directories.ts";
 import { Folder, type FolderContext, folderSetting, mergedByDefault } from "./folder.ts";
+import { checkLeave, unsent } from "./leave.ts";
 import { pathProblem } from "./model/paths.ts";
 import { type AddRequest, FolderSettings, type JoinRequest } from "./schema.ts";
 import { hasOnlyPaths } from "./store/versions.ts";
@@ -143,31 +145,32 @@ export class Folders {
    * The files stay. The copy of the namespace goes, unless it has other data, or no other writer has one: the deletions in it must
    * outlast the last member, or a later join would bring files back.
    */
-  leave(name: string, options: { readonly force: boolean; readonly signal: AbortSignal }) {
+  leave(
+    name: string,
+    options: { readonly force: boolean; readonly dryRun: boolean; readonly signal: AbortSignal },
+  ): Promise<Loss[]> {
     return this.#file.change(async () => {
       const folder = this.get(name);
       const { held, policy } = folder;
       const self = this.#context.identity.peer;
       const others = policy?.holders().filter((peer) => peer !== self) ?? [];
       const force = options.force || held?.access !== "write" || !held.current.isReady;
-      const isBackedUp = (): Promise<boolean> =>
-        folder.isBackedUp(options.signal).catch((error: unknown) => {
-          throw unsent(folder, ` (${toCoterieError(error).message})`);
-        });
-      if (!force && others.length > 0 && !(await isBackedUp())) throw unsent(folder);
+      const losses = await checkLeave(this.#context, folder, { ...options, force });
+      if (options.dryRun) return losses;
       const isSpare =
         held?.access !== "write" || others.some((peer) => policy!.isReadyWriter(peer));
       if (held && policy && isSpare && hasOnlyPaths(held.current.state)) {
         const purged = { name: policy.genesis.name, idStart: held.id };
         await purgeNamespace(this.#context, purged, { ...options, force }).catch(
           (error: unknown) => {
-            throw toCoterieError(error).code === "CONFLICT" ? unsent(folder) : error;
+            throw toCoterieError(error).code === "CONFLICT" ? unsent(folder, losses) : error;
           },
         );
       }
       await folder.stop();
       this.#folders.delete(folder.name);
       await this.#file.write(this.#folders.values());
+      return losses;
     });
   }
 
@@ -242,12 +245,6 @@ export class Folders {
       for (const folder of this.#folders.values()) void folder.update();
     });
   }
-}
-
-function unsent({ name }: Folder, cause = ""): CoterieError {
-  return new CoterieError("CONFLICT", `other members may lack changes to ${name}${cause}`, {
-    hint: "try again when another member is online and up to date, or add --force",
-  });
 }
 
 function folderName(text: string): PrivateName {

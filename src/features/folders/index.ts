@@ -1,15 +1,17 @@
 /** Synchronized folders: directories that stay the same on several members. Design: docs/internals/folders.md. */
 import type { FolderSummary } from "../../api/schema.ts";
 import { plural } from "../../cli/format.ts";
-import { apiOf, type DoctorCheckResult, type Feature, type Gauge } from "../feature.ts";
+import { apiOf, type Feature, type Gauge } from "../feature.ts";
 import { feature as files } from "../files/index.ts";
+import { failure, messagesOf, type Problem } from "../problem.ts";
+import { checksOf } from "../reporting.ts";
 import { DiskThread } from "./disk/disk-thread.ts";
 import { Folders } from "./folders.ts";
+import { namedProblemsOf } from "./problems.ts";
 import { folderRoutes } from "./routes.ts";
 import { summaryOf } from "./views.ts";
 
 export type FoldersApi = { list(): FolderSummary[] };
-type Warning = FolderSummary["warnings"][number];
 
 export const feature: Feature<FoldersApi> = {
   name: "folders",
@@ -23,11 +25,14 @@ export const feature: Feature<FoldersApi> = {
     return {
       api: { list },
       routes: folderRoutes(context, folders),
-      status: () => {
-        const all = list();
-        return { list: all, problems: warningsOf(all, folders).map(({ message }) => message) };
+      problems: () => problemsOf(folders),
+      status: () => ({ list: list(), problems: messagesOf(problemsOf(folders)) }),
+      checks: async () => {
+        const [problems, { length }] = [problemsOf(folders), folders.list()];
+        return length + problems.length === 0
+          ? []
+          : checksOf("folders", problems, plural(length, "folder"));
       },
-      checks: async () => checks(list(), folders),
       dataSets: () => folders.list().map((folder) => folder.dataSet()),
       gauges: () => gauges(list()),
       backupFiles: ["folders.json"],
@@ -39,25 +44,12 @@ export const feature: Feature<FoldersApi> = {
   },
 };
 
-function warningsOf(all: readonly FolderSummary[], { problem }: Folders): Warning[] {
-  const ofFolders = all.flatMap(({ name, warnings }) =>
-    warnings.map(({ message, hint }) => ({ message: `folder ${name}: ${message}`, hint })),
-  );
-  const hint = "repair or remove the file, and restart the daemon";
-  return problem === undefined ? ofFolders : [{ message: problem, hint }, ...ofFolders];
-}
-
-function checks(all: readonly FolderSummary[], folders: Folders): DoctorCheckResult[] {
-  const [name, warnings] = ["folders", warningsOf(all, folders)];
-  if (warnings.length === 0 && all.length > 0) {
-    return [{ name, verdict: "ok", detail: plural(all.length, "folder"), remedy: null }];
-  }
-  return warnings.map(({ message, hint }) => ({
-    name,
-    verdict: "warn",
-    detail: message,
-    remedy: hint,
-  }));
+function problemsOf(folders: Folders): Problem[] {
+  const all = folders.list().flatMap(namedProblemsOf);
+  const fix = "repair or remove the file, and restart the daemon";
+  return folders.problem === undefined
+    ? all
+    : [failure("FOLDERS_UNREADABLE", folders.problem, fix), ...all];
 }
 
 /** Totals over all folders: the metrics endpoint is unauthenticated, so it must not expose folder names. */

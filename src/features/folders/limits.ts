@@ -64,4 +64,7 @@ export const folderLimits = {
   textBytesMax: 256 * MiB,
   /** Problems, conflicts or versions in one answer. */
   listedMax: 1_000,
+  /** Versions of one path in a comparison, and the text of each. */
+  comparedVersionsMax: 8,
+  comparedBytesMax: 64 * KiB,
 } as const;

@@ -3,16 +3,11 @@ import { CoterieError, quotePath } from "../../core/errors.ts";
 import { waitUntil } from "../../host/wait.ts";
 import type { Folder } from "./folder.ts";
 import { absent, type Content } from "./model/content.ts";
-import { isConflictCopy } from "./model/paths.ts";
+import { isConflictCopy, originalOf } from "./model/paths.ts";
 import type { ResolveRequest } from "./schema.ts";
 
 /** A large copy takes time to write. */
 const waitLimits = { timeoutMs: 600_000, everyMs: 50 };
-
-/** The path without the last tag of a conflict copy. */
-export function originalOf(copy: string): string {
-  return copy.replace(/^(.*)\.conflict-[0-9a-f]{8}(?:-\d+)?/s, "$1");
-}
 
 /** Throws `REFUSED`, `NOT_FOUND`, or `CONFLICT` if a file cannot be changed. The copy is removed last, so a failure loses nothing. */
 export async function resolveConflict(

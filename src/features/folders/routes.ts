@@ -4,10 +4,13 @@ import { defineRoute, type Reply } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
+import { withLosses } from "../sync/losses.ts";
+import { compare } from "./compare.ts";
 import { checkPath, conflictsOf, explain } from "./explain.ts";
 import type { Folder } from "./folder.ts";
 import type { Folders } from "./folders.ts";
-import { originalOf, resolveConflict } from "./resolve.ts";
+import { originalOf } from "./model/paths.ts";
+import { resolveConflict } from "./resolve.ts";
 import { historyOf, restore } from "./restore.ts";
 import * as schema from "./schema.ts";
 import { detailsOf, listOf } from "./views.ts";
@@ -18,18 +21,20 @@ const Pause = Type.Object({ paused: Type.Boolean() }, { title: "FolderPause", ..
 const LeaveQuery = Type.Object(
   {
     force: Type.Optional(Type.Boolean({ description: "even if no writer has its latest changes" })),
+    dryRun: Type.Optional(Type.Boolean({ description: "only tell what it would lose" })),
   },
   exactly,
 );
 
 export function folderRoutes(context: FeatureContext, folders: Folders) {
   const response = { as: "json", schema: schema.FolderDetails } as const;
-  const details = (folder: Folder): Reply => jsonReply(detailsOf(context, folder));
+  const details = async (folder: Folder): Promise<Reply> =>
+    jsonReply(await detailsOf(context, folder));
   return [
     defineRoute("GET /v1/folders", {
       summary: "List the synchronized folders of this node and of the network",
       response: { as: "json", schema: schema.FolderList },
-      handle: () => jsonReply(listOf(context, folders)),
+      handle: async () => jsonReply(await listOf(context, folders)),
     }),
     defineRoute("POST /v1/folders/{name}", {
       summary: "Synchronize a directory of this host as a new folder",
@@ -59,18 +64,19 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
     defineRoute("DELETE /v1/folders/{name}", {
       summary: "Stop synchronizing a folder; its files stay",
       query: LeaveQuery,
-      response: { as: "json", schema: Ok },
-      handle: async ({ params, query: { force = false }, signal }) => {
-        await folders.leave(params.name, { force, signal });
-        return jsonReply({ ok: true });
+      response: { as: "json", schema: schema.Left },
+      handle: async ({ params, query: { force = false, dryRun = false }, signal }) => {
+        const losses = await folders.leave(params.name, { force, dryRun, signal });
+        return jsonReply(withLosses({ ok: true }, losses));
       },
     }),
     defineRoute("POST /v1/folders/{name}/scan", {
       summary: "Start a scan of the whole directory, and retry what has failed",
       response,
-      handle: ({ params }) => {
+      handle: async ({ params, signal }) => {
         const folder = folders.get(params.name);
         folder.engine?.rescan();
+        if (folder.settings.paused) await folder.findEdits(signal);
         return details(folder);
       },
     }),
@@ -93,6 +99,13 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
         );
         return jsonReply({ conflicts });
       },
+    }),
+    defineRoute("GET /v1/folders/{name}/compare", {
+      summary: "Get the authors, times and texts of the versions in a conflict",
+      query: PathQuery,
+      response: { as: "json", schema: schema.Comparison },
+      handle: async ({ params, query }) =>
+        jsonReply(await compare(context, folders.get(params.name), checkPath(query.path))),
     }),
     defineRoute("POST /v1/folders/{name}/resolve", {
       summary:

@@ -1,6 +1,8 @@
 import { type Static, Type } from "typebox";
-import { Count, FolderSummary } from "../../api/schema.ts";
+import { Count, FolderSummary, Ok } from "../../api/schema.ts";
 import { PolicyChange } from "../namespaces/schema.ts";
+import { lossesField } from "../sync/loss-schema.ts";
+import { DataCopies } from "../sync/schema.ts";
 
 const Text = Type.String({ minLength: 1, maxLength: 4_096 });
 const Time = Type.Number({ description: "Unix ms" });
@@ -50,9 +52,17 @@ export const FolderSettings = Type.Object({
 });
 export type FolderSettings = Static<typeof FolderSettings>;
 
+const JoinedFolder = Type.Object({
+  ...FolderSummary.properties,
+  copies: Type.Optional(DataCopies),
+});
+export type JoinedFolder = Static<typeof JoinedFolder>;
+
+export const Left = Type.Object({ ...Ok.properties, ...lossesField }, { title: "FolderLeft" });
+
 export const FolderList = Type.Object(
   {
-    folders: Type.Array(FolderSummary, { description: "those of this node" }),
+    folders: Type.Array(JoinedFolder, { description: "those of this node" }),
     others: Type.Array(
       Type.Object({
         name: Type.String(),
@@ -69,7 +79,12 @@ export type FolderList = Static<typeof FolderList>;
 
 export const FolderDetails = Type.Object(
   {
-    ...FolderSummary.properties,
+    ...JoinedFolder.properties,
+    members: Type.Optional(
+      Type.Array(Type.Object({ name: Type.String(), percent: Type.Union([Count, Type.Null()]) }), {
+        description: "how much of this node's files each of the others has; null if it cannot say",
+      }),
+    ),
     creator: Type.String(),
     writers: Type.Array(Type.String()),
     readers: Type.Array(Type.String()),
@@ -135,6 +150,26 @@ export const Conflicts = Type.Object(
   { title: "FolderConflicts" },
 );
 export type Conflicts = Static<typeof Conflicts>;
+
+export const Comparison = Type.Object(
+  {
+    versions: Type.Array(
+      Type.Object({
+        ...version,
+        path: Type.String(),
+        wins: Type.Boolean(),
+        modifiedAt: Type.Number({ description: "when its author saved it, Unix ms" }),
+        text: Type.Union([Type.String(), Type.Null()], {
+          description: "its first 64 KiB; null if it is not text, or not on this node",
+        }),
+        isCut: Type.Boolean(),
+      }),
+      { description: "the winner first" },
+    ),
+  },
+  { title: "FolderComparison" },
+);
+export type Comparison = Static<typeof Comparison>;
 
 export const ResolveRequest = Type.Object(
   {

@@ -1,18 +1,61 @@
-import type { FolderSummary } from "../../api/schema.ts";
 import { humanBytes, plural } from "../../cli/format.ts";
+import { isNothing, isSettled } from "../../durability/amount.ts";
+import type { DataCopies } from "../sync/schema.ts";
+import { amountText, namesText } from "../sync/text.ts";
+import type { JoinedFolder } from "./schema.ts";
+
+type Member = DataCopies["members"][number];
 
 /** What a folder is doing, in a few words. */
-export function activityText(folder: FolderSummary): string {
-  const { state, downloads, downloadBytes, hashBytes, connected, warnings } = folder;
+export function activityText(folder: JoinedFolder): string {
+  const { state, downloads, downloadBytes, hashBytes, connected, warnings, copies } = folder;
   if (state === "scanning" && hashBytes > 0) return `scanning, ${humanBytes(hashBytes)} to read`;
   const left = `${plural(downloads, "file")} (${humanBytes(downloadBytes)}) to download`;
   if (state !== "idle") return downloads > 0 && state !== "stopped" ? `${state}, ${left}` : state;
   if (downloads > 0) return `waiting, ${left}`;
   if (warnings.length > 0) return "needs attention";
-  return connected === 0 ? "no other member connected" : "up to date";
+  if (connected === 0) return "no other member connected";
+  return copies === undefined ? "up to date here" : copiesText(copies);
 }
 
-export function summaryText(folder: FolderSummary): string {
+function copiesText(copies: DataCopies): string {
+  const { onlyHere, members } = copies;
+  const behind = members.filter(({ lacks, checkedAt }) => !isSettled(lacks) || checkedAt === null);
+  const names = namesText(behind.map(({ name }) => name));
+  if (behind.some(({ contact }) => contact === "tooOld")) return `not confirmed by ${names}`;
+  if (onlyHere.items > 0) return `${amountText(copies, onlyHere)} only here`;
+  return behind.length === 0 ? "up to date" : `waiting for ${names}`;
+}
+
+/** The percentage of this node's files that a member has, by size. It is 100 only if nothing is missing, and null if it cannot say. */
+export function completionOf(
+  { files, bytes }: JoinedFolder,
+  { lacks, checkedAt, contact }: Member,
+): number | null {
+  if (checkedAt === null || contact === "tooOld" || lacks.reason !== undefined) return null;
+  if (isNothing(lacks)) return 100;
+  const byCount = lacks.items / Math.max(1, files);
+  const share = Math.max(
+    lacks.bytes / Math.max(1, bytes),
+    lacks.isAtLeast || lacks.bytes === 0 ? byCount : 0,
+  );
+  return Math.max(0, Math.min(99, Math.floor(100 * (1 - share))));
+}
+
+/** Such as `75%, lacks 1 file (40 MiB); offline`. */
+export function memberText(folder: JoinedFolder, member: Member): string {
+  const { contact, lacks } = member;
+  if (contact === "tooOld") return "unconfirmed: its version is too old to answer";
+  const percent = completionOf(folder, member);
+  const verb = isSettled(lacks) ? "does not take" : "lacks";
+  const missing = lacks.items === 0 ? "" : `, ${verb} ${amountText({ kind: "folder" }, lacks)}`;
+  const standing = percent === null ? (lacks.reason ?? "unconfirmed") : `${percent}%${missing}`;
+  return contact === "online"
+    ? standing
+    : `${standing}; ${contact === "silent" ? "no answer" : contact}`;
+}
+
+export function summaryText(folder: JoinedFolder): string {
   const size = `${plural(folder.files, "file")}, ${humanBytes(folder.bytes)}`;
   return `${activityText(folder)}; ${size}${folder.sends ? "" : "; receives only"}`;
 }

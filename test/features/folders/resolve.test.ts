@@ -2,7 +2,7 @@ import { mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { originalOf } from "../../../src/features/folders/resolve.ts";
+import { originalOf } from "../../../src/features/folders/model/paths.ts";
 import { collect } from "../../support/api-server.ts";
 import { type DaemonProcess, launchDaemon } from "../../support/daemon-process.ts";
 import { settled, treeOf, write } from "./folder-of-test.ts";

@@ -143,7 +143,7 @@ export class FolderData {
   #checkRuns(): void {
     const engine = this.#deps.engine();
     if (this.#deps.isPaused()) throw new Obstacle(pausedReason);
-    if (engine === undefined || engine.failure !== undefined)
+    if (engine === undefined || engine.failure !== undefined || engine.isStuck)
       throw new Obstacle(stoppedReason(engine?.failure));
   }
 

@@ -2,6 +2,7 @@ import { Option } from "commander";
 import type { Command } from "../../../cli/command.ts";
 import { collectList, collectOption, parsePastTime } from "../../../cli/options.ts";
 import { conflicts, explain, history, keep, restore } from "./file-commands.ts";
+import { yesHelp } from "../../sync/farewell.ts";
 import { add, confirm, join, leave, setPaused } from "./membership-commands.ts";
 import { ls, status } from "./status-commands.ts";
 
@@ -107,6 +108,7 @@ export function folderCommands(folder: Command): void {
     .run((call, name: string | undefined) => setPaused(call, name, false));
   ofFolder("leave", "stop synchronizing a folder; its files stay")
     .option("--force", "leave even if the others may lack its latest changes")
+    .option("-y, --yes", yesHelp)
     .examples("coterie folder leave notes")
     .run(leave);
 }

@@ -5,6 +5,9 @@ import { confirm as askToConfirm } from "../../../cli/input.ts";
 import { quote } from "../../../cli/next-steps.ts";
 import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
 import { expandHome } from "../../../host/data-dir/data-dir.ts";
+import { warnOrAsk, wouldAsk } from "../../sync/farewell.ts";
+import type { Loss } from "../../sync/loss-schema.ts";
+import { unchecked } from "../../sync/losses.ts";
 import type { FolderDetails } from "../schema.ts";
 import { findFolder } from "./find-folder.ts";
 import { printFolder, untilSettled } from "./status-commands.ts";
@@ -110,14 +113,31 @@ export async function setPaused(
   );
 }
 
+async function previewLeave({ client }: CommandContext, name: string): Promise<Loss[]> {
+  try {
+    const query = { dryRun: true };
+    return (await client.request("DELETE /v1/folders/{name}", { name, query })).losses ?? [];
+  } catch (error) {
+    if (toCoterieError(error).code !== "BAD_REQUEST") throw error;
+    return [unchecked("the running daemon is too old")];
+  }
+}
+
 export async function leave(
   call: CommandContext,
   given: string | undefined,
-  { force = false }: { readonly force?: boolean },
+  { force = false, yes = force }: { readonly force?: boolean; readonly yes?: boolean },
 ): Promise<void> {
-  const { name, path } = await findFolder(call, given);
+  const { name, path, state } = await findFolder(call, given);
+  const farewell = { doing: `leaving ${name}`, question: "Leave anyway?", yes };
+  const resume = state === "paused" ? "resume the folder and " : "";
+  const advice = `The files stay on this disk. To copy them first, ${resume}run: coterie sync --folder ${quote(name)}`;
+  const named = wouldAsk(call, yes) ? await previewLeave(call, name) : [];
+  await warnOrAsk(call, { ...farewell, advice, losses: named });
   const answer = await call.client.request("DELETE /v1/folders/{name}", { name, query: { force } });
   if (call.out.json) return call.out.printJson(answer);
+  if (named.length === 0)
+    await warnOrAsk(call, { ...farewell, yes: true, losses: answer.losses ?? [] });
   call.out.note(
     `Left ${name}. The files stay in ${quotePath(path)}, and their history in its .coterie directory.`,
   );

@@ -3,12 +3,14 @@ import { escapeText, humanBytes, humanCount } from "../../../cli/format.ts";
 import { ProgressLine } from "../../../cli/output.ts";
 import { type Column, truncate } from "../../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../../core/errors.ts";
+import { lackText } from "../../sync/text.ts";
 import type { FolderDetails } from "../schema.ts";
-import { activityText, summaryText } from "../summary-text.ts";
+import { activityText, memberText, summaryText } from "../summary-text.ts";
 import { findFolders } from "./find-folder.ts";
 
 const pollMs = 100;
 const problemsShownMax = 20;
+const membersShownMax = 10;
 
 type Row = Readonly<Record<"name" | "state" | "files" | "size" | "path", string>>;
 const columns: readonly Column<Row>[] = [
@@ -41,8 +43,9 @@ export async function status(
 ): Promise<number> {
   const { client, out } = call;
   const folders: FolderDetails[] = [];
-  for (const { name } of await findFolders(call, given)) {
-    const route = wait ? "POST /v1/folders/{name}/scan" : "GET /v1/folders/{name}";
+  for (const { name, state } of await findFolders(call, given)) {
+    const route =
+      wait || state === "paused" ? "POST /v1/folders/{name}/scan" : "GET /v1/folders/{name}";
     const folder = await client.request(route, { name });
     folders.push(wait ? await untilSettled(call, folder) : folder);
   }
@@ -80,6 +83,20 @@ export async function untilSettled(
   }
 }
 
+/** The members that lack the most come first. */
+function* copiesRows(folder: FolderDetails, membersMax: number): Generator<[string, string]> {
+  const { copies } = folder;
+  if (copies === undefined) return;
+  const { onlyHere, members } = copies;
+  const isUnsure =
+    members.some(({ contact }) => contact === "tooOld") && onlyHere.reason === undefined;
+  if (onlyHere.items > 0 && !isUnsure) yield ["only here", lackText(copies, onlyHere)];
+  const shown = members.toSorted((a, b) => b.lacks.items - a.lacks.items).slice(0, membersMax);
+  for (const [at, member] of shown.entries())
+    yield [at === 0 ? "members" : "", `${member.name}: ${memberText(folder, member)}`];
+  if (shown.length < members.length) yield ["", `and ${members.length - shown.length} more`];
+}
+
 export async function printFolder(call: CommandContext, folder: FolderDetails): Promise<void> {
   const { out } = call;
   if (out.json) return out.printJson(folder);
@@ -90,6 +107,8 @@ export async function printFolder(call: CommandContext, folder: FolderDetails): 
   await row("directory", path);
   await row("writers", writers.join(", ") || "nobody");
   if (readers.length > 0) await row("readers", readers.join(", "));
+  for (const [title, text] of copiesRows(folder, out.tty ? membersShownMax : Infinity))
+    await row(title, text);
   for (const { message, hint } of warnings) {
     await row("warning", message);
     if (!hint.startsWith("see why")) await row("", call.runnable(hint));

@@ -105,6 +105,11 @@ export class Engine {
     };
   }
 
+  /** True while the ignore file is refused or cannot be read. */
+  get isStuck(): boolean {
+    return this.#awaitsRules && this.problemOf(ignoreFile)?.kind === "error";
+  }
+
   get watchProblem(): string | undefined {
     return this.#parts.scanner.watchProblem;
   }

@@ -3,9 +3,9 @@ import { toCoterieError } from "../../../core/errors.ts";
 import { scopeNamespace } from "../../../scopes/genesis.ts";
 import type { DeferredWrite } from "../../../state/write.ts";
 import { folderLimits } from "../limits.ts";
-import { absent, bytesId, type Content } from "../model/content.ts";
-import { isConflictCopy } from "../model/paths.ts";
-import { fitsContext, pathWrite } from "../store/versions.ts";
+import { absent, bytesId, type Content, hasSameBytes } from "../model/content.ts";
+import { isConflictCopy, originalOf } from "../model/paths.ts";
+import { type Edit, fitsContext, pathWrite } from "../store/versions.ts";
 import type { Backlog } from "./backlog.ts";
 import type { Deletions } from "./deletions.ts";
 import type { Downloads } from "./downloads.ts";
@@ -75,6 +75,18 @@ export class Publisher {
     return false;
   }
 
+  /** A received file has the time of its arrival, and its conflict copy would seem to be this node's work. */
+  #originOf(copy: string, content: Content): Partial<Edit> {
+    const { index, self } = this.#deps;
+    const path = originalOf(copy);
+    const loser = [...index.history(path), index.base(path)].findLast(
+      (each) => each && hasSameBytes(each.content, content),
+    );
+    return loser === undefined || loser.author === self
+      ? {}
+      : { mtimeMs: loser.mtimeMs, editor: loser.author };
+  }
+
   #writeOf({ path, seen, base, winner }: Task, onWritten: () => void): DeferredWrite {
     const { backlog, clock, downloads, index } = this.#deps;
     const { stat, isRacy, blocks } = seen;
@@ -83,6 +95,7 @@ export class Publisher {
       content: isDeleted ? deletionOf(path, base?.content ?? absent) : seen.content,
       mtimeMs: Math.floor(stat?.mtimeMs ?? clock.wallMs()),
       isMerge: base?.stat === undefined && base?.isMerge === true,
+      ...(base === undefined && isConflictCopy(path) && this.#originOf(path, seen.content)),
     };
     return pathWrite(path, edit, base, (version, concurrent) => {
       index.setBase(path, isDeleted ? undefined : { ...version, stat, isRacy }, { blocks });

@@ -66,5 +66,10 @@ export function conflictCopyOf(path: string, loserId: string, attempt: number): 
   return childOf(parentOf(path), taggedName(nameOf(path), tag, Math.min(255, room)));
 }
 
+/** The path without the last tag of a conflict copy. */
+export function originalOf(copy: string): string {
+  return copy.replace(/^(.*)\.conflict-[0-9a-f]{8}(?:-\d+)?/s, "$1");
+}
+
 export const isConflictCopy = (path: string): boolean =>
   /\.conflict-[0-9a-f]{8}(?:-\d+)?(?:\.[^./]+)?$/.test(path);

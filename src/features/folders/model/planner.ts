@@ -22,6 +22,8 @@ export type Version = {
   /** Includes the version itself. */
   readonly vector: Vector;
   readonly author: string;
+  /** Of a conflict copy that another member made: who wrote the version that lost, according to that member. */
+  readonly editor?: string | undefined;
   /** When it was published, and the file's modification time. Unix ms. */
   readonly atMs: number;
   readonly mtimeMs: number;

@@ -150,10 +150,6 @@ export class FolderIndex {
     }
   }
 
-  *allBases(): Generator<Base> {
-    for (const [, base] of this.#bases.entries()) yield base;
-  }
-
   hasChildren(parent: string): boolean {
     return this.children(parent).some(() => true);
   }

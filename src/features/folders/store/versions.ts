@@ -36,7 +36,7 @@ const space = { namespace: scopeNamespace, class: mergeClasses.multiValue, type:
 export const isPathKey = (key: KeyRef): boolean =>
   key.class === space.class && key.type === pathType;
 
-export type Edit = Pick<Version, "content" | "mtimeMs" | "isMerge">;
+export type Edit = Pick<Version, "content" | "mtimeMs" | "isMerge" | "editor">;
 
 export function hasOnlyPaths({ store }: State): boolean {
   return Object.values(mergeClasses).every((each) =>
@@ -76,7 +76,7 @@ export function versionOf({
 }: Pick<LiveEntry, "encoded" | "writer" | "stamp">): Version {
   const { body, context = [] } = decodeEntry(encoded);
   const fields = body === undefined ? { kind: "deleted" } : (parseFields(body, bodyBytesMax) ?? {});
-  const { mtimeMs, isMerge, mergeId, branch } = fields;
+  const { mtimeMs, isMerge, mergeId, branch, editor } = fields;
   const atMs = timestampMs(stamp);
   return {
     content: contentOf(fields),
@@ -85,6 +85,7 @@ export function versionOf({
     atMs,
     mtimeMs: typeof mtimeMs === "number" && Math.abs(mtimeMs) < 2 ** 43 ? mtimeMs : atMs,
     isMerge: isMerge === true,
+    ...(typeof editor === "string" && /^\w{52}$/.test(editor) && { editor }),
     ...(typeof mergeId === "string" && mergeId.length === mergeIdChars && { mergeId }),
     ...(typeof branch === "string" && branch.length === branchChars && { branch }),
   };
@@ -128,14 +129,14 @@ export function fitsContext(base: Ancestor | undefined, live: readonly Version[]
 /** Writes an edit of the base. `onWritten` runs in the transaction of the write. */
 export function pathWrite(
   path: string,
-  { content, mtimeMs, isMerge }: Edit,
+  { content, mtimeMs, isMerge, editor }: Edit,
   base: Ancestor | undefined,
   onWritten: (version: Version, concurrent: readonly Version[]) => void,
 ): DeferredWrite {
   const mergeId = base?.mergeId;
   const bodyOf = (branch: string | undefined): Uint8Array =>
     encodeUtf8(
-      JSON.stringify({ ...content, mtimeMs, ...(isMerge && { isMerge }), mergeId, branch }),
+      JSON.stringify({ ...content, mtimeMs, ...(isMerge && { isMerge }), mergeId, branch, editor }),
     );
   const key = { class: space.class, type: pathType, key: path };
   const writers = Object.keys(base?.vector ?? {}).length + 4;

@@ -1,0 +1,95 @@
+/** What is wrong with a folder. */
+import { plural } from "../../cli/format.ts";
+import { quote } from "../../host/platform/shell.ts";
+import { failure, type Problem, warning } from "../problem.ts";
+import { stoppedReason } from "./audit/barrier.ts";
+import { UnknownDirectory } from "./engine/marker.ts";
+import type { Folder } from "./folder.ts";
+
+export const count = (items: Iterable<unknown>): number =>
+  Iterator.from(items).reduce((sum: number) => sum + 1, 0);
+
+export const countConflicts = (folder: Folder): number =>
+  count(folder.conflicts().filter(([, kind]) => kind !== "merge"));
+
+/** With the folder's name, which only members with access get to see. */
+export function namedProblemsOf(folder: Folder): Problem[] {
+  const named = (text: string): string => `folder ${folder.name}: ${text}`;
+  return Array.from(problemsOf(folder), (problem) => ({
+    ...problem,
+    message: named(problem.message),
+    messageFor: (peer) =>
+      (folder.policy?.accessOf(peer) ?? "none") === "none"
+        ? undefined
+        : named(problem.messageFor?.(peer) ?? problem.message),
+  }));
+}
+
+export function* problemsOf(folder: Folder): Generator<Problem, void> {
+  const { engine, held, name, settings } = folder;
+  const command = (verb: string): string => `coterie folder ${verb} ${quote(name)}`;
+  if (settings.paused)
+    return yield warning("FOLDER_PAUSED", "it is paused", `run: ${command("resume")}`);
+  const cause = engine === undefined ? folder.obstacle : engine.failure;
+  if (cause !== undefined) {
+    const rejoin = `to merge what is in ${quote(settings.path)} now with the other members' files, run: ${command("confirm")}`;
+    const fix =
+      (cause instanceof UnknownDirectory ? rejoin : cause.hint) ?? "it is tried again every minute";
+    const isFilling = held !== undefined && held.access !== "none" && !held.current.isReady;
+    return yield isFilling
+      ? {
+          ...warning("FOLDER_FILLING", cause.message, fix),
+          messageFor: () => "its copy is still filling",
+        }
+      : {
+          ...failure("FOLDER_STOPPED", cause.message, fix),
+          messageFor: () => stoppedReason(cause),
+        };
+  }
+  if (engine === undefined) return;
+  if (engine.isStuck) {
+    yield failure(
+      "FOLDER_STOPPED",
+      "nothing is synchronized until its ignore file can be used",
+      `see why with: ${command("status")}`,
+    );
+  }
+  const { heldDeletions } = engine.progress;
+  if (heldDeletions > 0) {
+    yield warning(
+      "FOLDER_DELETIONS_HELD",
+      `the deletion of ${plural(heldDeletions, "file")} waits for confirmation`,
+      `delete them everywhere with: ${command("confirm")}; or get them back with: coterie folder restore ${quote(settings.path)}`,
+    );
+  }
+  const unconfirmed = count(engine.problems().filter(([, { kind }]) => kind === "unconfirmed"));
+  if (unconfirmed > 0) {
+    yield warning(
+      "FOLDER_PATHS_UNCONFIRMED",
+      `another member has stopped ignoring ${plural(unconfirmed, "path")} of this machine`,
+      `list them with: ${command("status")}; send them with: ${command("confirm")}`,
+    );
+  }
+  const conflicts = countConflicts(folder);
+  if (conflicts > 0)
+    yield warning(
+      "FOLDER_CONFLICTS",
+      plural(conflicts, "conflict"),
+      `list them with: ${command("conflicts")}`,
+    );
+  if (engine.watchProblem !== undefined) {
+    const slow = "changes take up to a minute to be noticed";
+    const fix = "raise the system's limit on watches, or ignore large directories";
+    yield {
+      ...warning("FOLDER_UNWATCHED", `${slow} (${engine.watchProblem})`, fix),
+      messageFor: () => slow,
+    };
+  }
+  const others = count(engine.problems()) - unconfirmed;
+  if (others > 0)
+    yield warning(
+      "FOLDER_PATHS_FAILING",
+      `${plural(others, "path")} not in sync`,
+      `see why with: ${command("status")}`,
+    );
+}
