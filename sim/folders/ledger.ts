@@ -10,7 +10,7 @@ import { entriesOf, treeOf } from "./user.ts";
 
 export const textLines = 7;
 
-const tokensOf = (data: string): string[] => data.match(/t\d{4}/g) ?? [];
+export const tokensOf = (data: string): string[] => data.match(/t\d{4}/g) ?? [];
 const keyOf = (path: string, data: string): string => `${path.normalize()} ${data}`;
 
 export class Ledger {
@@ -67,6 +67,10 @@ export class Ledger {
   placed(path: string, data: string): void {
     this.#contents.add(data);
     this.#placements.set(keyOf(path, data), (this.#placements.get(keyOf(path, data)) ?? 0) + 1);
+  }
+
+  isWanted(token: string): boolean {
+    return this.#wanted.has(token);
   }
 
   giveUp(data: string): void {

@@ -1,5 +1,9 @@
 /** One member's computer: its disks, and while it is up, the real engine over a real replicated state. */
 import { type Identity, identityFromSeed } from "../../src/core/identity.ts";
+import { Durability } from "../../src/durability/durability.ts";
+import { stateData } from "../../src/durability/state-data.ts";
+import type { SyncProgress, SyncRequest } from "../../src/durability/sync-run.ts";
+import { FolderData } from "../../src/features/folders/audit/folder-data.ts";
 import type { FileSystem } from "../../src/features/folders/disk/file-system.ts";
 import { callDisk, type Disk, remoteDisk } from "../../src/features/folders/disk/folder-disk.ts";
 import type { Watcher, WatchListener } from "../../src/features/folders/disk/watcher.ts";
@@ -14,6 +18,7 @@ import { State } from "../../src/state/state.ts";
 import type { KeyRef } from "../../src/state/tables.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
 import type { Prng } from "../prng.ts";
+import type { SimCalls } from "../sim-calls.ts";
 import { SimDisk } from "../sim-disk.ts";
 import { ProcessClock, type VirtualTime } from "../virtual-clock.ts";
 import { type Platform, SimFiles } from "./sim-files.ts";
@@ -26,11 +31,15 @@ export type MachineOptions = {
   readonly platform?: Platform;
   readonly mayWrite?: boolean;
   readonly only?: readonly string[];
+  /** Whether it takes part in audits. */
+  readonly audits?: boolean;
 };
 
 export type Surroundings = {
   readonly time: VirtualTime;
   readonly prng: Prng;
+  readonly machines: readonly Machine[];
+  readonly calls: SimCalls;
   sourceOf(machine: Machine): BlockSource;
   /** Called for each batch that is on the machine's disk. */
   share(machine: Machine, bundle: Uint8Array): void;
@@ -51,20 +60,27 @@ export class Machine {
   /** False while its writes cannot have reached anyone, see unshared-writes.ts. */
   isShared = true;
   running: Running | undefined;
+  durability: Durability | undefined;
   /** Called before each call of the file system by the engine. */
   beforeCall: (name: string, words: readonly unknown[]) => void = () => undefined;
   readonly #world: Surroundings;
   readonly #identity: Identity;
   readonly #only: readonly string[];
+  readonly #audits: boolean;
 
   constructor(name: string, world: Surroundings, options: MachineOptions) {
     this.name = name;
     this.#world = world;
     this.#only = options.only ?? [];
+    this.#audits = options.audits ?? false;
     this.mayWrite = options.mayWrite ?? true;
     this.#identity = identityFromSeed(world.prng.bytes(32));
     this.files = new SimFiles(options.platform ?? "linux", () => this.wallMs());
     this.store = new SimDisk(name, world.prng, { flushesEarly: false });
+  }
+
+  get peer(): string {
+    return this.#identity.peer;
   }
 
   wallMs(): number {
@@ -123,6 +139,40 @@ export class Machine {
     };
     before(state);
     this.running = { ...deps, engine: new Engine(deps, deps.index.meta === undefined) };
+    if (this.#audits) this.durability = this.#startAudits(this.running);
+  }
+
+  /** Resolves with the last event. */
+  async sync(request: Partial<SyncRequest> = {}): Promise<SyncProgress> {
+    const { signal } = new AbortController();
+    return (
+      await Array.fromAsync(this.durability!.sync({ copies: 1, members: [], signal, ...request }))
+    ).at(-1)!;
+  }
+
+  #startAudits(running: Running): Durability {
+    const { clock, engine, index, node, state } = running;
+    const { calls, machines } = this.#world;
+    const entries = {
+      ...stateData("namespace", { clock, state, store: index.store, isReady: () => this.isShared }),
+      kind: "namespace",
+      name: "@notes",
+      holders: () =>
+        new Map(machines.filter((each) => each !== this).map(({ peer }) => [peer, ""])),
+      mayAsk: () => true,
+    };
+    const data = new FolderData({ ...running, engine: () => engine, isPaused: () => false });
+    const dataSets = [entries, data.dataSet("folder", "notes", entries)];
+    const isConnected = (peer: string): boolean =>
+      machines.some(
+        (each) => each.peer === peer && each.side === this.side && each.running !== undefined,
+      );
+    const members = { isConnected, isDown: (peer: string) => !isConnected(peer) };
+    const durability = new Durability({ ...running, members, metrics: createMetrics() });
+    durability.start({ ...calls.of(this.peer, clock), dataSets: () => dataSets });
+    node.onChange(() => durability.onChange());
+    index.onBase(() => durability.onChange());
+    return durability;
   }
 
   crash(how: "kill" | "power"): void {

@@ -181,6 +181,24 @@ export class SimFiles implements FileSystem {
     this.#unflushed = [];
   }
 
+  /** The files that the worst power cut would leave. It changes nothing. */
+  survivors(root = this.root): [path: string, data: string][] {
+    const touched = new Set(this.#unflushed.flatMap(({ directories }) => directories));
+    const listings = Array.from(touched, ({ children }) => [children, [...children]] as const);
+    for (const { undo } of this.#unflushed.toReversed()) undo();
+    const files = Array.from(this.walk("", root), ([path, { flushed }]): [string, string] => [
+      path,
+      flushed,
+    ]);
+    for (const [children, entries] of listings) {
+      for (const inode of children.values()) inode.nlink--;
+      children.clear();
+      for (const [name, inode] of entries)
+        children.set(name, Object.assign(inode, { nlink: inode.nlink + 1 }));
+    }
+    return files;
+  }
+
   powerCut(prng: Prng): void {
     const lost = this.#unflushed.slice(prng.below(this.#unflushed.length + 1));
     for (const { undo } of lost.toReversed()) undo();

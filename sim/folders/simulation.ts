@@ -10,6 +10,7 @@ import { Trace } from "../trace.ts";
 import { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import { fail, type Platform, type SimInode } from "./sim-files.ts";
+import { SyncCheck } from "./sync-check.ts";
 import { treeOf } from "./user.ts";
 import { Workload } from "./workload.ts";
 import { World } from "./world.ts";
@@ -38,17 +39,23 @@ class FolderSimulation {
   readonly #unmounted = new Map<Machine, SimInode>();
   readonly #backups = new Map<Machine, SimInode>();
   readonly #rollsBack: boolean;
+  readonly #syncs: SyncCheck | undefined;
   #isHealed = false;
   #actions = 0;
   #calls = 0;
 
-  constructor(seed: number, { print }: SimulationOptions) {
+  constructor(seed: number, { print, sync = false }: SimulationOptions) {
     this.#world = new World(seed);
     const prng = (this.#prng = this.#world.prng.fork("faults"));
     this.#trace = new Trace(print);
     this.#workload = new Workload(prng, this.#ledger);
     this.#workload.ignores = prng.chance(0.15);
-    this.#rollsBack = prng.chance(0.1);
+    this.#rollsBack = prng.chance(0.1) && !sync; // a rollback undoes what a disk has flushed
+    const survivorsOf = (lost: Machine): [string, string][] =>
+      this.#world.machines.flatMap((each) =>
+        each === lost ? [] : each.files.survivors(this.#unmounted.get(each)),
+      );
+    this.#syncs = sync ? new SyncCheck(this.#ledger, survivorsOf) : undefined;
     const chance = (max: number): number => (prng.chance(0.5) ? prng.between(0, max) : 0);
     this.#chances = {
       crash: chance(0.03),
@@ -58,7 +65,7 @@ class FolderSimulation {
     };
     for (const name of ["ann", "bob", "carl"].slice(0, 2 + prng.below(2))) {
       const options = { platform: prng.pick(kinds), mayWrite: name !== "carl" || prng.chance(0.7) };
-      const machine = this.#world.add(name, options);
+      const machine = this.#world.add(name, { ...options, audits: sync });
       machine.eventLoss = prng.chance(0.2) ? 0.3 : 0;
       machine.beforeCall = (call, words) => this.#beforeCall(machine, call, words as string[]);
       this.#note(machine, JSON.stringify(options));
@@ -78,7 +85,12 @@ class FolderSimulation {
     for (let left = prng.below(8); left > 0; left--) {
       time.after(prng.between(0, activeMs), () => this.#fault(prng.pick(machines)));
     }
+    for (let left = this.#syncs === undefined ? 0 : 12; left > 0; left--) {
+      time.after(prng.between(0, activeMs), () => void this.#sync(prng.pick(machines)));
+    }
     await world.run(activeMs + 5_000);
+    if (this.#syncs !== undefined && (await this.#destroyAfterSync(prng.pick(machines))))
+      return this.#outcome();
     await this.#heal();
     const changes = machines.map(({ files }) => files.changes);
     const revisions = machines.map(({ running }) => running!.state.revision());
@@ -94,8 +106,51 @@ class FolderSimulation {
       );
     }
     this.#check();
+    return this.#outcome();
+  }
+
+  /** Users act just before and during it, and contents may lag behind entries. */
+  async #sync(machine: Machine): Promise<Set<string> | undefined> {
+    const [prng, world] = [this.#prng, this.#world];
+    if (machine.running === undefined || this.#unmounted.has(machine)) return undefined;
+    if (prng.chance(0.7)) this.#act(machine);
+    if (!this.#isHealed) world.time.after(prng.between(0, 1_000), () => this.#act(machine));
+    if (prng.chance(0.3)) {
+      world.silent.add(machine);
+      world.time.after(prng.between(0, 5_000), () => {
+        world.silent.delete(machine);
+        world.connectionsChanged();
+      });
+    }
+    this.#note(machine, "SYNC");
+    const had = await this.#syncs!.run(machine, this.#workload.ignores);
+    this.#note(machine, had === undefined ? "SYNC failed" : `SYNCED ${[...had].join()}`);
+    return had;
+  }
+
+  /** At the moment of a success, the machine goes for good and the others lose power. They must keep its files after starting again. */
+  async #destroyAfterSync(machine: Machine): Promise<boolean> {
+    const world = this.#world;
+    this.#isHealed = true;
+    await world.run(20_000);
+    let had: Set<string> | undefined;
+    void this.#sync(machine).then((tokens) => {
+      had = tokens;
+      if (had === undefined) return;
+      for (const each of world.machines) each.crash("power");
+      machine.files.root = machine.files.create("directory");
+      for (const each of world.machines) if (each !== machine) world.start(each);
+    });
+    await world.run(180_000);
+    if (had !== undefined) this.#syncs!.check(machine, had);
+    return had !== undefined;
+  }
+
+  #outcome(): Outcome {
+    const { time } = this.#world;
     return {
-      violations: [...ledger.violations],
+      ...(this.#syncs && { syncs: this.#syncs.successes }),
+      violations: [...this.#ledger.violations],
       hash: this.#trace.finish(),
       events: time.events,
       virtualMs: time.nowMs,

@@ -4,6 +4,7 @@ import { readLocalBlocks } from "../../src/features/folders/engine/local-blocks.
 import type { BlockSource } from "../../src/features/folders/engine/parts.ts";
 import type { State } from "../../src/state/state.ts";
 import { Prng } from "../prng.ts";
+import { SimCalls } from "../sim-calls.ts";
 import { VirtualTime } from "../virtual-clock.ts";
 import { Machine, type MachineOptions, type Surroundings } from "./machine.ts";
 import { hashOf } from "../../src/features/folders/model/content.ts";
@@ -15,6 +16,10 @@ export class World implements Surroundings {
   readonly time: VirtualTime;
   readonly prng: Prng;
   readonly machines: Machine[] = [];
+  readonly calls = new SimCalls((...ends) => {
+    const [from, to] = ends.map((peer) => this.machines.find((each) => each.peer === peer)!);
+    return from!.side === to!.side ? this.prng.between(1, 40) : undefined;
+  });
   /** Machines that do not serve blocks, as on a metered network. */
   readonly silent = new Set<Machine>();
   /** The batches that each machine has, by their hash. */

@@ -1,0 +1,175 @@
+/** Named schedules of `sync`, in virtual time. */
+import { expect, test } from "vitest";
+import type { Machine, MachineOptions } from "../../../sim/folders/machine.ts";
+import { fail } from "../../../sim/folders/sim-files.ts";
+import { move, remove, save, type Tree, treeOf } from "../../../sim/folders/user.ts";
+import { liveVersions } from "../../../src/features/folders/store/versions.ts";
+import { group } from "./sim-of-test.ts";
+
+async function auditing(files: Tree, second: MachineOptions = {}, ...more: MachineOptions[]) {
+  const all = await group(
+    files,
+    ...[{}, second, ...more].map((each) => ({ ...each, audits: true })),
+  );
+  const { time } = all.world;
+  const sync = async (machine: Machine, request: Parameters<Machine["sync"]>[0] = {}) => {
+    let isOver = false;
+    const work = machine.sync(request).finally(() => (isOver = true));
+    await time.runUntil(time.nowMs + 100_000, () => isOver);
+    expect(isOver).toBe(true);
+    const { outcome, dataSets } = await work;
+    return { outcome, withheld: dataSets[0]!.withheld, lacks: dataSets[0]!.members[0]!.lacks };
+  };
+  return { ...all, time, sync };
+}
+
+const reportOf = ({ durability }: Machine) => durability!.report()[0]!;
+const many = (length: number, prefix = "f"): Tree =>
+  Object.fromEntries(Array.from({ length }, (_, at) => [`${prefix}${at}`, `${1_000 + at}`]));
+const synced = { outcome: "synced" };
+const lacking = (lacks: object) => ({ outcome: "timeout", lacks });
+
+test("changes without notifications arrive in both directions", async () => {
+  const { ann, bob, sync, trees } = await auditing({ "d/gone": "1" });
+  ann.eventLoss = bob.eventLoss = 1;
+  remove(ann, "d");
+  save(ann, "e/a", "a");
+  save(bob, "b", "b");
+  expect(await sync(ann)).toMatchObject(synced);
+  for (const tree of trees()) expect(tree).toEqual({ b: "b", e: "/", "e/a": "a" });
+});
+
+test.each<[string, (ann: Machine) => void]>([
+  ["left alone", () => undefined],
+  ["overwritten", (ann) => save(ann, "x", "later")],
+  ["renamed", (ann) => move(ann, "x", "y")],
+])("an entry without its content does not count, if the file is %s", async (_, act) => {
+  const { ann, sync, time, world } = await auditing({});
+  world.silent.add(ann);
+  save(ann, "x", "first");
+  time.after(2_000, () => act(ann));
+  expect(await sync(ann)).toMatchObject(lacking({ items: 1, bytes: 5 }));
+});
+
+test("a winner does not stand in for the version that it beat", async () => {
+  const { ann, bob, sync, time, world } = await auditing({ x: "0" });
+  world.silent.add(ann);
+  save(ann, "x", "loser");
+  time.after(1_000, () => save(bob, "x", "winner"));
+  expect(await sync(ann)).toMatchObject(
+    lacking({ examples: [expect.stringContaining("conflict")] }),
+  );
+});
+
+test("a path whose entry is missing too counts once, with its size", async () => {
+  const { ann, bob, sync } = await auditing({});
+  bob.running!.state.ingest = (() => undefined) as never;
+  save(ann, "x", "first");
+  expect(await sync(ann)).toMatchObject(lacking({ items: 1, bytes: 5, examples: ["x"] }));
+});
+
+test("a member flushes an equal file of its own before it confirms it", async () => {
+  const { ann, bob, sync } = await auditing({});
+  bob.files.write("x", 0, Buffer.from("same"));
+  save(ann, "x", "same");
+  expect(await sync(ann)).toMatchObject(synced);
+  expect(bob.files.survivors()).toContainEqual(["x", "same"]);
+});
+
+test.each<[MachineOptions, Tree, number]>([
+  [{ only: ["kept"] }, { kept: "1", ...many(600) }, 600],
+  [{ platform: "windows" }, { "a:b": "1" }, 1],
+  [{ platform: "macos" }, { x: "1", X: "2" }, 1],
+])("a member with %o is up to date, but no full copy", async (options, files, declined) => {
+  const { ann, sync } = await auditing(files, options);
+  expect(await sync(ann, { timeoutMs: 3_000 })).toMatchObject(
+    lacking({ items: declined, declined }),
+  );
+  expect(await sync(ann, { copies: 0, members: "all" })).toMatchObject(synced);
+});
+
+test("a reader's edit is only there, and has displaced the writer's version", async () => {
+  const { ann, bob, sync } = await auditing({ x: "1" }, { mayWrite: false });
+  save(bob, "x", "mine");
+  expect(await sync(bob)).toMatchObject({ outcome: "timeout", withheld: { items: 1, bytes: 4 } });
+  expect(await sync(ann)).toMatchObject(lacking({ declined: 1 }));
+});
+
+test("files whose deletion is held are not on that member", async () => {
+  const { ann, bob, sync } = await auditing(many(25));
+  for (const path of Object.keys(many(25))) remove(bob, path);
+  expect(await sync(ann)).toMatchObject(lacking({ items: 25 }));
+  expect(reportOf(bob).onlyHere).toMatchObject({
+    items: 25,
+    reason: expect.stringContaining("confirm"),
+  });
+});
+
+test.each<[string, (ann: Machine) => void]>([
+  ["cannot read", () => fail("EACCES")],
+  ["keeps changing", (ann) => save(ann, "x", `${treeOf(ann)["x"]}.`)],
+])("a file is named with the reason: %s", async (reason, onRead) => {
+  const { ann, sync } = await auditing({});
+  ann.beforeCall = (call, [path]) => void (call === "read" && path === "x" && onRead(ann));
+  save(ann, "x", "1");
+  const withheld = { examples: ["x"], reason: expect.stringContaining(reason) };
+  expect(await sync(ann)).toMatchObject({ outcome: "timeout", withheld });
+});
+
+test("sync ends while files are rewritten, created and deleted without rest", async () => {
+  const { ann, bob, sync, time } = await auditing({ gone: "1" });
+  const step = (count: number) => {
+    save(ann, "busy.md", `${count}`, "by rename");
+    save(ann, `t${count}`, `t${count}`);
+    if (count >= 6) remove(ann, `t${count - 6}`);
+    time.after(100, () => step(count + 1));
+  };
+  remove(ann, "gone");
+  step(0);
+  expect(await sync(ann)).toMatchObject(synced);
+  expect(Object.keys(treeOf(bob))).toContain("busy.md");
+  expect(Object.keys(treeOf(bob))).not.toContain("gone");
+});
+
+test("a file counts as this node's only once it is downloaded", async () => {
+  const { ann, bob, carl, settle, sync, world } = await auditing({}, {}, {});
+  world.silent.add(carl);
+  save(carl, "x", "late");
+  await settle();
+  expect(await sync(ann, { members: [bob.peer] })).toMatchObject(synced);
+  expect(reportOf(ann).incoming).toEqual({ items: 1, bytes: 4 });
+  bob.side = 1;
+  world.silent.clear();
+  world.connectionsChanged();
+  await settle();
+  expect(reportOf(ann).holders[0]!.lacks).toMatchObject({ items: 1, bytes: 4 });
+});
+
+test("concurrent scans are one, and a settled folder is not looked at", async () => {
+  const { ann, settle } = await auditing({ "d/x": "1" });
+  await settle();
+  const listed: unknown[] = [];
+  ann.beforeCall = (call, [path]) => void (call === "list" && listed.push(path));
+  await settle();
+  expect(listed).toEqual([]);
+  const options = { scan: true, signal: new AbortController().signal };
+  for (let left = 5; left > 0; left--) void ann.durability!.dataSets()[0]!.snapshot(options);
+  await settle();
+  expect(listed.filter((path) => path === "d")).toHaveLength(1);
+});
+
+test("a conflict copy that a third member makes names the author and the time of the loser", async () => {
+  const { ann, bob, carl, settle, meet } = await group({ x: "0" }, {}, {}, {});
+  bob.side = 1;
+  save(ann, "x", "loser");
+  const mtimeMs = Math.floor(ann.files.stat("x")!.mtimeMs);
+  await settle();
+  ann.crash("kill");
+  save(bob, "x", "winner");
+  await settle();
+  await meet();
+  const copy = Object.keys(treeOf(bob))[1]!;
+  expect(liveVersions(bob.running!.state, copy)).toMatchObject([
+    { author: carl.peer, editor: ann.peer, mtimeMs },
+  ]);
+});
