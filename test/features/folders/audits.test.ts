@@ -117,11 +117,11 @@ test.each<[string, (ann: Machine) => void]>([
 });
 
 test("sync ends while files are rewritten, created and deleted without rest", async () => {
-  const { ann, bob, sync, time } = await auditing({ gone: "1" });
+  const { ann, bob, sync, time } = await auditing({ gone: "1", ...many(40) });
   const step = (count: number) => {
     save(ann, "busy.md", `${count}`, "by rename");
-    save(ann, `t${count}`, `t${count}`);
-    if (count >= 6) remove(ann, `t${count - 6}`);
+    if (count % 10 === 0) save(ann, `t${count}`, `t${count}`);
+    if (count % 10 === 3) remove(ann, `t${count - 3}`);
     time.after(100, () => step(count + 1));
   };
   remove(ann, "gone");

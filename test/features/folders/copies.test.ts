@@ -25,9 +25,9 @@ test("a 40 MiB file that no other member has is named, and keeps its node from l
   write(a, { video: randomBytes(40 * 2 ** 20) });
   await settled(one, name);
   expect(await run(one, "folder", "status", name)).toEqual(
-    said(0, /: 1 file \(40 MiB\) only here[^]*video/),
+    said(0, /: 1 file \(40.0 MiB\) only here[^]*video/),
   );
-  expect(await run(one, "folder", "leave", name)).toEqual(said(1, /may lack[^]*40 MiB\): video/));
+  expect(await run(one, "folder", "leave", name)).toEqual(said(1, /may lack[^]*40.0 MiB\): video/));
   await pause(other, false);
   expect(await sync(name)).toMatchObject({ code: 0 });
   expect(await run(one, "folder", "status", name)).toEqual(said(0, /up to date;[^]*other: 100%/));
@@ -118,8 +118,8 @@ test("sync ends while files are being created and a log grows", async () => {
   expect(treeOf(b)).toMatchObject({ "new-1": "1" });
 });
 
-test("sync times out while the member is cut off", async (context) => {
-  needsUnix(context);
+test("sync times out while the member is cut off", async () => {
+  needsUnix("signals");
   const { name, a } = await sharedFolder(pair, {});
   await sync(name);
   process.kill(pair.other.info.pid, "SIGSTOP");

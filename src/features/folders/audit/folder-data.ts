@@ -110,6 +110,8 @@ export class FolderData {
           await audit.compareHeirs();
           if (bases.movedHeirs === movedHeirs) break;
         }
+        // a member cannot fetch a file that has been deleted since
+        if (scan && !isSettled(audit.lack)) this.#deps.engine()?.hurryDeletions();
         return audit.lack;
       },
       release: () => {

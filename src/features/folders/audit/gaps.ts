@@ -38,10 +38,11 @@ export class Gaps implements Answerer {
   #doubts = new Set<string>();
   #numbers = 0;
   #isStarted = false;
+  #isFirst = true;
 
   constructor(deps: AuditDeps) {
     this.#deps = deps;
-    this.#unflushed = new Unflushed(deps);
+    this.#unflushed = new Unflushed(deps, (path) => this.#outdated.add(path));
     deps.index.onBase((change) => {
       if (!this.#isStarted) return;
       this.#outdated.add(change.path);
@@ -52,6 +53,9 @@ export class Gaps implements Answerer {
   /** The first and the last revision that this node has yet to apply. */
   get span(): readonly [bigint, bigint] | undefined {
     const all = [...this.#gaps.values()].flatMap((gap) => (gap.isDeclined ? [] : gap.revisions));
+    const { state } = this.#deps;
+    if (state.changesAfter(this.#revision, 1).length > 0)
+      all.push(this.#revision + 1n, state.revision());
     if (all.length === 0) return undefined;
     return [all.reduce((a, b) => (a < b ? a : b)), all.reduce((a, b) => (a > b ? a : b))];
   }
@@ -63,7 +67,7 @@ export class Gaps implements Answerer {
 
   /** As `update`, but first flushes the files that users have written. */
   async flush(): Promise<void> {
-    if (!this.#isStarted) await this.update();
+    if (this.#isFirst) await this.update();
     await this.#unflushed.flush();
     await this.update();
   }
@@ -113,7 +117,6 @@ export class Gaps implements Answerer {
     const { clock, state } = this.#deps;
     const engine = this.#deps.engine();
     const breathe = createYielder(clock);
-    const isFirst = this.#revision === 0n;
     this.#isStarted = true;
     const paths = this.#outdated;
     let revision = this.#revision;
@@ -126,20 +129,21 @@ export class Gaps implements Answerer {
     }
     this.#doubts = engine?.doubts ?? new Set();
     for (const path of this.#doubts) paths.add(path);
-    if (engine?.rules !== this.#rules) for (const path of this.#gaps.keys()) paths.add(path);
+    const rules = engine?.rules;
+    if (rules !== this.#rules) for (const path of this.#gaps.keys()) paths.add(path);
     // a path leaves the set only when it is judged, so a failure forgets nothing
     for (const path of Array.from(paths)) {
-      if (this.#judge(path, isFirst)) paths.delete(path);
+      if (this.#judge(path)) paths.delete(path);
       await breathe();
     }
-    [this.#revision, this.#rules] = [revision, engine?.rules];
+    [this.#revision, this.#rules, this.#isFirst] = [revision, rules, false];
   }
 
   /** Returns false if the result can change without a new entry or base. */
-  #judge(path: string, isFirst: boolean): boolean {
+  #judge(path: string): boolean {
     const { index, state } = this.#deps;
     const [base, live] = [index.base(path), liveVersions(state, path)];
-    if (isFirst) this.#unflushed.add(path, base);
+    if (this.#isFirst) this.#unflushed.add(path, base);
     if (this.#isReflected(path, base, live)) {
       this.#gaps.delete(path);
       return true;
@@ -149,9 +153,7 @@ export class Gaps implements Answerer {
     const number = this.#gaps.get(path)?.number ?? ++this.#numbers;
     const bytes = sizeOf(contendersOf(live)[0]?.content);
     this.#gaps.set(path, { number, isDeclined, bytes, revisions: revisionsOf(state, path) });
-    return (
-      !this.#doubts.has(path) && !this.#unflushed.has(path) && base?.content.kind !== "directory"
-    );
+    return !this.#doubts.has(path) && base?.content.kind !== "directory";
   }
 
   #isOnDisk(path: string, base: Base | undefined): base is Base {

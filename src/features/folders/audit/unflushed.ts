@@ -10,8 +10,10 @@ export class Unflushed {
   /** With the time by which the system has written them back. */
   readonly #paths = new Map<string, { readonly safeMs: number }>();
   readonly #turns = new Semaphore(1);
+  readonly #onSafe: (path: string) => void;
 
-  constructor(deps: AuditDeps) {
+  constructor(deps: AuditDeps, onSafe: (path: string) => void) {
+    this.#onSafe = onSafe;
     this.#deps = deps;
   }
 
@@ -34,10 +36,15 @@ export class Unflushed {
   /** Those that fail, such as a locked file on Windows, stay. */
   flush(): Promise<void> {
     return this.#turns.run(async () => {
-      for (const path of this.#paths.keys()) if (!this.has(path)) this.#paths.delete(path);
+      for (const path of this.#paths.keys()) if (!this.has(path)) this.#remove(path);
       for (const left = [...this.#paths.keys()]; left.length > 0;)
         await this.#flush(left.splice(0, folderLimits.flushedPaths));
     });
+  }
+
+  #remove(path: string): void {
+    this.#paths.delete(path);
+    this.#onSafe(path);
   }
 
   async #flush(paths: readonly string[]): Promise<void> {
@@ -51,7 +58,7 @@ export class Unflushed {
     await disk.flush([...new Set(parents)], "directory");
     for (const [at, path] of paths.entries()) {
       const isFlushed = "at" in found[at]! && results[at]!.status === "fulfilled";
-      if (isFlushed && this.#paths.get(path) === before[at]) this.#paths.delete(path);
+      if (isFlushed && this.#paths.get(path) === before[at]) this.#remove(path);
     }
   }
 }

@@ -167,6 +167,10 @@ export class Engine {
     return this.#parts.awaited.add(path);
   }
 
+  hurryDeletions(): void {
+    this.#parts.deletions.hurry();
+  }
+
   isAwaited(path: string): boolean {
     return this.#parts.awaited.paths.has(path);
   }
