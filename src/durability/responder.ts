@@ -3,7 +3,7 @@ import { bytesKey } from "../core/codec.ts";
 import { settledWithin } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { MemberCalls, PeerId } from "../core/ports.ts";
-import { isSettled, type Lack } from "./amount.ts";
+import { isSettled, type Lack, nothing, sumOf } from "./amount.ts";
 import type { Auditor, DurabilityDeps } from "./auditor.ts";
 import { type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
@@ -73,9 +73,12 @@ export class Responder {
     const audit = this.#audits.get(key) ?? this.#begin(key, data, peer);
     audit.cancelExpiry?.();
     audit.cancelExpiry = clock.after(durabilityLimits.snapshotIdleMs, () => this.#end(key));
-    const result = (audit.result ??= audit.snapshot.then((snapshot) =>
-      this.#auditor.audit(data, snapshot, peer, audit.ended.signal),
-    ));
+    const result = (audit.result ??= audit.snapshot.then(async (snapshot) => {
+      const lack = await this.#auditor.audit(data, snapshot, peer, audit.ended.signal);
+      // the member need not wait for these, but should hear of them before it removes this node
+      const { items, bytes } = snapshot.withheld?.() ?? nothing;
+      return lack && sumOf([lack, { items, bytes, declined: items }]);
+    }));
     if (!(await settledWithin(clock, respondWithinMs, result))) return undefined;
     audit.result = undefined;
     return result;

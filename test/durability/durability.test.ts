@@ -29,6 +29,18 @@ describe("sync", () => {
     expect(await ann.sync({ members: [bob.peer] })).toMatchObject({ outcome: "timeout", members });
   });
 
+  test("fails for what this node withholds, and only reports what the other does", async () => {
+    const { ann, bob } = trio();
+    const { snapshot } = bob.data;
+    bob.data.snapshot = async (options) => ({
+      ...(await snapshot(options)),
+      withheld: () => ({ items: 1, bytes: 5 }),
+    });
+    expect(await bob.sync()).toMatchObject({ outcome: "timeout", withheld: { items: 1 } });
+    const members = [{ offers: { declined: 1 } }, {}];
+    expect(await ann.sync({ members: [bob.peer] })).toMatchObject({ outcome: "synced", members });
+  });
+
   test("succeeds only when a power cut takes nothing", async () => {
     const { ann, bob } = trio();
     for (let count = 0; count < 20; count++) {
