@@ -286,6 +286,42 @@ test("no cycle of imports crosses a folder", () => {
   expect(cyclesAcrossFolders(Object.fromEntries(texts))).toEqual([]);
 });
 
+/** Features that talk to other members, and why `coterie sync` has nothing to wait for. */
+const replicatesNothing: Readonly<Record<string, string>> = {
+  council: "a change is on a majority's disks before it is acknowledged",
+  events: "messages are not stored",
+  health: "it only asks for verdicts",
+  jobs: "inputs and results are the submitter's files",
+  services: "tunnels store nothing",
+  trace: "it only asks about batches",
+};
+
+/** Features with a protocol of their own and no `dataSets`. The others write through a state, which answers for them. */
+function featuresWithoutAnswer(texts: Readonly<Record<string, string>>): string[] {
+  const byFeature = Map.groupBy(Object.keys(texts), (path) => path.split("/")[2]!);
+  return [...byFeature].flatMap(([name, paths]) => {
+    const code = paths.map((path) => withoutComments(texts[path]!)).join("\n");
+    const hasProtocol =
+      /\bbulk\.(?:on|open)\(|\bnode\.(?:subscribe|publish)\(|\bmemberCalls\(/.test(code);
+    const answers = /\bdataSets\b/.test(
+      withoutComments(texts[`src/features/${name}/index.ts`] ?? ""),
+    );
+    return hasProtocol && !answers ? name : [];
+  });
+}
+
+test("each feature that replicates data says who has it", () => {
+  const planted = { "src/features/a/index.ts": "net.bulk.on(purpose, server); // dataSets" };
+  expect(featuresWithoutAnswer(planted)).toEqual(["a"]);
+  const texts = sourcePaths("src/features/*/**/*.ts").map((path) => [
+    path,
+    readFileSync(join(root, path), "utf8"),
+  ]);
+  expect(featuresWithoutAnswer(Object.fromEntries(texts)).toSorted()).toEqual(
+    Object.keys(replicatesNothing),
+  );
+});
+
 describe("a fault is found:", () => {
   test.each([
     ["src/core/a.ts", 'import { b } from "../host/b.ts";', "imports src/host/b.ts"],

@@ -27,8 +27,11 @@ export async function connected(one: DaemonProcess, other: DaemonProcess): Promi
 export type Pair = { readonly one: DaemonProcess; readonly other: DaemonProcess };
 
 /** Two connected daemons in folders of their own; the caller kills both. */
-export async function launchPair(folder: string): Promise<Pair> {
-  const one = await launchDaemon({ dataDir: join(folder, "one"), words: ["--name", "one"] });
+export async function launchPair(folder: string, wordsOfOne: string[] = []): Promise<Pair> {
+  const one = await launchDaemon({
+    dataDir: join(folder, "one"),
+    words: ["--name", "one", ...wordsOfOne],
+  });
   const words = ["--name", "other", ...(await joining(one))];
   const other = await launchDaemon({ dataDir: join(folder, "other"), words });
   await connected(one, other);
