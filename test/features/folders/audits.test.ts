@@ -1,6 +1,6 @@
 /** Named schedules of `sync`, in virtual time. */
 import { expect, test } from "vitest";
-import type { Machine, MachineOptions } from "../../../sim/folders/machine.ts";
+import { chunkBytes, type Machine, type MachineOptions } from "../../../sim/folders/machine.ts";
 import { fail } from "../../../sim/folders/sim-files.ts";
 import { move, remove, save, type Tree, treeOf } from "../../../sim/folders/user.ts";
 import { liveVersions } from "../../../src/features/folders/store/versions.ts";
@@ -66,6 +66,18 @@ test("a path whose entry is missing too counts once, with its size", async () =>
   bob.running!.state.ingest = (() => undefined) as never;
   save(ann, "x", "first");
   expect(await sync(ann)).toMatchObject(lacking({ items: 1, bytes: 5, examples: ["x"] }));
+});
+
+test("a download that takes over 30 s counts as progress", async () => {
+  const { ann, bob, sync } = await auditing({});
+  const { clock, source } = bob.running!;
+  const fetch = source.fetch.bind(source);
+  source.fetch = async (wanted, take, signal) => {
+    for (const block of wanted) await clock.sleep(1_500).then(() => fetch([block], take, signal));
+  };
+  const lines = Object.values(many(16)).map((line) => line.padEnd(chunkBytes));
+  save(ann, "large", lines.join(""));
+  expect(await sync(ann)).toMatchObject(synced);
 });
 
 test("a member flushes an equal file of its own before it confirms it", async () => {

@@ -50,7 +50,7 @@ export class Changes {
     const all = this.#count(after, state.revision(), 0, seen);
     if (after > 0n && mark !== undefined && mark !== this.#mark) {
       const late = this.#count(BigInt(first!) - 1n, BigInt(last!), Number(atMs), seen);
-      all.push(...late.filter(({ author, path }) => path !== undefined || author !== self));
+      for (const each of late) if (each.path !== undefined || each.author !== self) all.push(each);
     }
     const rest = after === 0n ? all.find(({ isAtLeast }) => isAtLeast) : undefined;
     if (rest)

@@ -77,13 +77,13 @@ export class FolderAudit {
 
   async #compare(paths: readonly string[]): Promise<void> {
     const breathe = createYielder(this.#deps.clock);
-    const items: Item[] = [];
+    const items: Item[][] = [];
     for (const path of paths) {
       const base = this.#moment.bases.at(path);
-      items.push(...(base === undefined ? this.#deletionAt(path) : [itemOf(path, base)]));
+      items.push(base === undefined ? this.#deletionAt(path) : [itemOf(path, base)]);
       await breathe();
     }
-    await this.#find(items);
+    await this.#find(items.flat());
   }
 
   /** A path without a base may also be one that this node had not downloaded, or had not heard of. */
