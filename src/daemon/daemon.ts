@@ -2,6 +2,7 @@
  * Runs a node in this process: starts its components in order and stops them in reverse. Everything that can fail at start
  * fails before the node is visible to anyone.
  */
+import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
 import { withOldMethods } from "../compat/client.ts";
 import { withOldLogFields } from "../compat/output.ts";
@@ -28,6 +29,8 @@ import { startFeatures } from "./start-features.ts";
 import { readFreeSpace } from "../features/files/free-space.ts";
 import { builtInFeatures } from "../features/index.ts";
 import { loadPlugins } from "../features/plugins.ts";
+import type { Loss } from "../features/sync/loss-schema.ts";
+import { lossesAtStop, saveLosses } from "../features/sync/saved-losses.ts";
 import {
   prepareControlSocket,
   prepareDataDir,
@@ -165,6 +168,8 @@ class RunningNode {
     const { identity, network, bootstrap, paths, grant, invitation } = this.#node;
     const roster = new Roster(network.id);
     if (grant !== undefined) roster.add([grant]);
+    let losses: Loss[] | undefined;
+    this.#started.push({ name: "saved losses", stop: () => losses && saveLosses(paths, losses) });
     const { store, state } = await this.#openState(roster);
     this.#started.push({
       name: "store",
@@ -173,6 +178,7 @@ class RunningNode {
         return store.close();
       },
     });
+    await rm(paths.losses, { force: true, recursive: true });
     const scrubber = new Scrubber({ store, clock: this.#clock, log: this.log });
     scrubber.start();
     this.#started.push({ name: "scrubber", stop: () => scrubber.stop() });
@@ -303,6 +309,14 @@ class RunningNode {
       },
     });
     this.#started.push({ name: "features", stop: () => features.stop() });
+    this.#started.push({
+      name: "check for losses",
+      stop: async () => {
+        const daemon = { features: () => features.running };
+        if (!this.#hasStoreFailed)
+          losses = await lossesAtStop({ admission, clock: this.#clock, daemon, node, state });
+      },
+    });
     this.#refuseWork.push(() => features.drain());
     const routes = withDeprecated(features.routes, {
       state,

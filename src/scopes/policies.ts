@@ -27,6 +27,15 @@ type PoliciesDeps = {
 
 export type PolicyWrite = Pick<PolicyRegister, "scope" | "name" | "fields">;
 
+/** Changes that are not made yet. `adoptedFrom`: see `Policies.adoptFrom`. */
+export type PolicyPreview = {
+  readonly roster: Roster;
+  readonly writes?: readonly PolicyWrite[];
+  readonly adoptedFrom?: PeerId | undefined;
+};
+
+const afterAllTimestamps = 1n << 64n;
+
 const prefixOf = (member: PeerId): string => `${memberKey(member)}/scopes/`;
 
 export class Policies {
@@ -112,7 +121,23 @@ export class Policies {
    * and so cannot undo a later `deny`.
    */
   adoptFrom(manager: PeerId): Promise<void> {
-    const copies = this.all()
+    return this.write(this.#copiesOf(manager));
+  }
+
+  /** The policies as they would be. */
+  preview({ roster, writes = [], adoptedFrom }: PolicyPreview): ReadonlyMap<ScopeId, Policy> {
+    const added = [
+      ...(adoptedFrom === undefined ? [] : this.#copiesOf(adoptedFrom)),
+      ...writes.map((write) => ({ ...write, position: afterAllTimestamps })),
+    ];
+    return this.#evaluate(
+      roster,
+      added.map((each) => ({ ...each, author: this.#deps.self })),
+    );
+  }
+
+  #copiesOf(manager: PeerId): PolicyRegister[] {
+    return this.all()
       .filter((policy) => policy.isManager(this.#deps.self))
       .flatMap((policy) => [...policy.inForce.values()])
       .filter(({ author, name }) => author === manager && name !== "genesis")
@@ -122,7 +147,6 @@ export class Policies {
         const added = { at: timestampText(each.position), ...(needsJoin && { needsJoin }) };
         return { ...each, fields: { ...each.fields, ...added } };
       });
-    return this.write(copies);
   }
 
   #changed(): void {
@@ -130,8 +154,10 @@ export class Policies {
     this.#deps.onChange();
   }
 
-  #evaluate(): Map<ScopeId, Policy> {
-    const { roster } = this.#deps;
+  #evaluate(
+    roster = this.#deps.roster,
+    added: readonly PolicyRegister[] = [],
+  ): Map<ScopeId, Policy> {
     const grants = [...roster.statements].filter((statement) => statement.kind === "grant");
     const subjects = (some: typeof grants) => new Set(some.map(({ subject }) => peerIdOf(subject)));
     const everAdmins = subjects(grants.filter(({ rank }) => rank >= ranks.admin));
@@ -141,7 +167,7 @@ export class Policies {
       const genesis = name === "genesis" ? genesisOf(roster.network, scope, fields) : undefined;
       if (genesis?.creator === author) geneses.set(scope, genesis);
     }
-    const byScope = Map.groupBy(registers, ({ scope }) => scope);
+    const byScope = Map.groupBy([...registers, ...added], ({ scope }) => scope);
     const policies = new Map<ScopeId, Policy>();
     for (const [id, genesis] of geneses) {
       policies.set(id, new Policy(id, genesis, byScope.get(id) ?? [], { roster, everAdmins }));

@@ -3,6 +3,8 @@ import type { CommandContext } from "../../cli/context.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { waitUntil } from "../../host/wait.ts";
+import type { Loss } from "../sync/loss-schema.ts";
+import { withLosses } from "../sync/losses.ts";
 import type { JoinAnswer, JoinProgress, JoinRequest } from "./join-schema.ts";
 import { reportAdmission, warnOfWrongClock } from "./lifecycle.ts";
 import { joinMessages, printNode, printPrevious } from "./node-text.ts";
@@ -14,7 +16,11 @@ const pollMs = 100;
 const seeLog = "see: coterie logs --level warn";
 
 /** Resolves with the exit code. */
-export async function joinRunning(call: CommandContext, request: JoinRequest): Promise<number> {
+export async function joinRunning(
+  call: CommandContext,
+  request: JoinRequest,
+  losses: readonly Loss[],
+): Promise<number> {
   const { client, io, out } = call;
   const timeoutMs = (request.timeoutMs ?? 0) + stepMs;
   const line = new ProgressLine(io.stderr);
@@ -28,7 +34,7 @@ export async function joinRunning(call: CommandContext, request: JoinRequest): P
   const { previous, problem } = isNew || request.keys === "bring" ? await untilBrought(call) : none;
   const { peerId, name } = await client.request("GET /v1/id");
   const info = { peerId, name, network, dataDir: call.dataDir, outcome };
-  if (out.json) await out.printJson({ ...info, ...previous });
+  if (out.json) await out.printJson(withLosses({ ...info, ...previous }, losses));
   else {
     await printNode(call, joinMessages[outcome], info);
     if (previous !== undefined) await printPrevious(call, previous);

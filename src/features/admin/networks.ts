@@ -8,10 +8,14 @@ import { runnableCommands } from "../../cli/next-steps.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import type { Joined } from "../../daemon/switch-network.ts";
 import { lockHolder } from "../../host/data-dir/lock.ts";
+import { warnOrAsk, yesHelp } from "../sync/farewell.ts";
+import type { Loss } from "../sync/loss-schema.ts";
+import { withLosses } from "../sync/losses.ts";
 import { joinRunning } from "./join-running.ts";
 import { joinMessages, printNode, printPrevious } from "./node-text.ts";
 import type { JoinRequest, KeysChoice } from "./join-schema.ts";
 import { adminLimits } from "./limits.ts";
+import { isOtherNetwork, leavingWords, networkLosses } from "./network-losses.ts";
 import { unlockNode } from "./passphrase.ts";
 
 export function initCommand(command: Command): void {
@@ -36,6 +40,7 @@ export function joinCommand(command: Command): void {
       ),
     )
     .option("--set-aside", "leave this node's keys in the folder of the old network")
+    .option("-y, --yes", yesHelp)
     .examples("coterie join", "coterie join < ticket.txt", "coterie join --bring-keys < ticket.txt")
     .run(join);
 }
@@ -43,8 +48,9 @@ export function joinCommand(command: Command): void {
 export function leaveCommand(command: Command): void {
   command
     .description(
-      "The daemon must be stopped. Everything that the node had in the network is kept in a folder, with which it can return. Afterwards the node can join another network; its settings stay.",
+      "The daemon must be stopped. Everything that the node had in the network is kept in a folder, with which it can return. Afterwards the node can join another network; its settings stay.\n\nIt names what only this node had when the daemon stopped, and on a terminal asks first.",
     )
+    .option("-y, --yes", yesHelp)
     .examples("coterie leave && coterie join")
     .run(leave);
 }
@@ -69,12 +75,13 @@ type JoinOptions = {
   readonly name?: string;
   readonly bringKeys?: boolean;
   readonly setAside?: boolean;
+  readonly yes?: boolean;
 };
 
 async function join(
   call: CommandContext,
   given: string | undefined,
-  { name, bringKeys, setAside }: JoinOptions,
+  { name, bringKeys, setAside, yes }: JoinOptions,
 ): Promise<number> {
   const isRunning = lockHolder(call.dataDir) !== undefined;
   if (!isRunning) await unlockNode(call);
@@ -84,16 +91,22 @@ async function join(
     ...(name === undefined ? {} : { name }),
   };
   const attempt = isRunning ? joinRunning : joinStopped;
+  const farewell = { ...leavingWords(isRunning), question: "Switch networks anyway?" };
   if (bringKeys || setAside) {
-    return attempt(call, { ...request, keys: bringKeys ? "bring" : "set-aside" });
+    const isLeaving = await isOtherNetwork(call, request.ticket, isRunning);
+    const losses = isLeaving ? await networkLosses(call, isRunning) : [];
+    await warnOrAsk(call, { ...farewell, losses, yes });
+    return attempt(call, { ...request, keys: bringKeys ? "bring" : "set-aside" }, losses);
   }
   try {
-    return await attempt(call, request);
+    return await attempt(call, request, []);
   } catch (thrown) {
     const { code, message } = toCoterieError(thrown);
     if (code !== "ALREADY_INITIALISED" || call.io.stdin.isTTY !== true) throw thrown;
     call.out.note(`${message}.`);
-    return attempt(call, { ...request, keys: await askAboutKeys(call) });
+    const losses = await networkLosses(call, isRunning);
+    await warnOrAsk(call, { ...farewell, losses, yes: true }); // the next question can cancel
+    return attempt(call, { ...request, keys: await askAboutKeys(call) }, losses);
   }
 }
 
@@ -118,9 +131,13 @@ async function joinDataDir(dataDir: string, request: JoinRequest): Promise<Joine
   return switchStoppedNode(dataDir, request, openNode);
 }
 
-async function joinStopped(call: CommandContext, request: JoinRequest): Promise<number> {
+async function joinStopped(
+  call: CommandContext,
+  request: JoinRequest,
+  losses: readonly Loss[],
+): Promise<number> {
   const { previous, ...info } = await joinDataDir(call.dataDir, request);
-  if (call.out.json) await call.out.printJson({ ...info, ...previous });
+  if (call.out.json) await call.out.printJson(withLosses({ ...info, ...previous }, losses));
   else {
     await printNode(call, joinMessages[info.outcome], info);
     if (previous !== undefined) await printPrevious(call, previous);
@@ -134,11 +151,14 @@ async function joinStopped(call: CommandContext, request: JoinRequest): Promise<
   return exitCodes.ok;
 }
 
-async function leave(call: CommandContext): Promise<void> {
+async function leave(call: CommandContext, { yes }: { readonly yes?: boolean }): Promise<void> {
   const { io, out } = call;
   const { leaveNetwork } = await import("../../daemon/setup.ts");
+  const isStopped = lockHolder(call.dataDir) === undefined; // otherwise leaving is refused
+  const losses = isStopped ? await networkLosses(call, false) : [];
+  await warnOrAsk(call, { ...leavingWords(false), question: "Leave anyway?", losses, yes });
   const left = await leaveNetwork(call.dataDir);
-  if (out.json) return out.printJson(left);
+  if (out.json) return out.printJson(withLosses(left, losses));
   const { name, keptIn } = left;
   await out.printLine(
     `left network ${escapeText(name)}; everything is kept in ${escapeText(keptIn)}`,

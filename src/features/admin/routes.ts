@@ -4,8 +4,12 @@ import { defineRoute } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
+import { durabilityLimits } from "../../durability/limits.ts";
 import type { FeatureContext } from "../feature.ts";
 import { healthRoutes } from "../health/routes.ts";
+import { Losses } from "../sync/loss-schema.ts";
+import { worstFirst } from "../sync/losses.ts";
+import { leavingLosses } from "../sync/own-losses.ts";
 import { JoinAnswer, JoinProgress, JoinRequest, type Joins } from "./join-schema.ts";
 import { adminLimits } from "./limits.ts";
 import {
@@ -64,6 +68,17 @@ export function adminRoutes(context: FeatureContext) {
       summary: "Get the progress of a join, and of copying the previous network's keys",
       response: { as: "json", schema: JoinProgress },
       handle: async () => jsonReply(await joins().progress()),
+    }),
+    defineRoute("GET /v1/losses", {
+      summary:
+        "List what the network would lose with this node; scans folders, and asks the members",
+      response: { as: "json", schema: Losses },
+      handle: async ({ signal }) => {
+        const withinMs = durabilityLimits.checkMs;
+        const reports = await context.node.durability.check({ withinMs, signal });
+        const losses = await Array.fromAsync(leavingLosses(context, reports, signal));
+        return jsonReply({ losses: worstFirst(losses) });
+      },
     }),
     defineRoute("POST /v1/sleep", {
       summary:

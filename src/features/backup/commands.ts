@@ -18,6 +18,9 @@ import { limits } from "../../core/limits.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
 import type { StateHash } from "../../state/fingerprints.ts";
+import { findLosses, printLosses } from "../sync/farewell.ts";
+import type { Loss } from "../sync/loss-schema.ts";
+import { withLosses } from "../sync/losses.ts";
 import { addBackup } from "./backup-folder.ts";
 import { BackupReader, type BackupRecord, namespacesIn } from "./format.ts";
 import type { BackupReport, RestoreReport } from "./restore.ts";
@@ -27,7 +30,7 @@ const keepMax = 10_000;
 export function backupCommand(command: Command): void {
   command
     .description(
-      "The running daemon writes its state at the moment the backup ends; writes continue meanwhile. The file contains the node's keys and the network's secret: unless the node has a passphrase, anyone who has it can act as this node. Only you can read it, and it appears under its name only when it is complete.\n\nWith --verify, an existing file is checked instead, including signatures. This needs no daemon.\n\nWith --to, the backup gets a name of its own in a folder, and is verified there. --every repeats that as the schedule `backup`, which `coterie schedule ls` shows.",
+      "The running daemon writes its state at the moment the backup ends; writes continue meanwhile. The file contains the node's keys and the network's secret: unless the node has a passphrase, anyone who has it can act as this node. Only you can read it, and it appears under its name only when it is complete. The command names what it lacks, such as the contents of folders and shares.\n\nWith --verify, an existing file is checked instead, including signatures. This needs no daemon.\n\nWith --to, the backup gets a name of its own in a folder, and is verified there. --every repeats that as the schedule `backup`, which `coterie schedule ls` shows.",
     )
     .argument("[file]", "where to write; - is stdout")
     .option("--verify", "check an existing backup and show what it contains")
@@ -166,8 +169,9 @@ async function writeFile(call: CommandContext, file: string): Promise<WrittenBac
 
 async function backupToFile(call: CommandContext, file: string): Promise<void> {
   const { bytes, sum, namespaces } = await writeFile(call, file);
+  const losses = await warnOfOmissions(call);
   if (call.out.json) {
-    await call.out.printJson({ file, bytes, ...sum, namespaces });
+    await call.out.printJson(withLosses({ file, bytes, ...sum, namespaces }, losses));
     return;
   }
   const counted = plural(sum.entries, "entry", "entries");
@@ -189,7 +193,8 @@ async function backupToFolder(
   };
   const { file, removed } = await addBackup({ folder, peer, keep, write });
   const nextRunAt = every === undefined ? null : await repeat(call, folder, { keep, every });
-  if (out.json) return out.printJson({ ...report, file, removed, nextRunAt });
+  const losses = await warnOfOmissions(call);
+  if (out.json) return out.printJson(withLosses({ ...report, file, removed, nextRunAt }, losses));
   await printBackupReport(call, `${file} is complete and valid`, report!);
   if (removed > 0) out.note(`removed ${plural(removed, "older backup")}`);
   if (nextRunAt !== null) out.note(`the next one is written at ${isoTime(nextRunAt)}`);
@@ -225,7 +230,14 @@ async function backupToStdout(call: CommandContext): Promise<void> {
     throw new CoterieError("USAGE", why, { hint: "name a file: coterie backup FILE" });
   }
   await receiveBackup(call, (chunk) => out.write(chunk));
+  await warnOfOmissions(call);
   warnOfSecrets(call, "the backup");
+}
+
+async function warnOfOmissions(call: CommandContext): Promise<Loss[]> {
+  const losses = await findLosses(call, call.client.request("GET /v1/backup/losses"));
+  printLosses(call, "warning: data that the backup lacks:", losses);
+  return losses;
 }
 
 function warnOfSecrets(call: CommandContext, what: string): void {

@@ -1,9 +1,13 @@
 import { pipe } from "it-pipe";
+import { jsonReply } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
+import type { LossContext } from "../sync/holder-losses.ts";
+import { Losses } from "../sync/loss-schema.ts";
 import { encodeBackup } from "./format.ts";
+import { omissionsOf } from "./omissions.ts";
 import { backupRecords, type BackupContext } from "./records.ts";
 
-export function backupRoutes(context: BackupContext) {
+export function backupRoutes(context: BackupContext & LossContext) {
   return [
     defineRoute("GET /v1/backup", {
       summary: "Back up the node, its keys included, as of the end of the response",
@@ -13,6 +17,11 @@ export function backupRoutes(context: BackupContext) {
         type: "application/octet-stream",
         chunks: pipe(backupRecords(context), encodeBackup),
       }),
+    }),
+    defineRoute("GET /v1/backup/losses", {
+      summary: "List what a backup would lack, and which of that is only on this machine",
+      response: { as: "json", schema: Losses },
+      handle: async ({ signal }) => jsonReply({ losses: await omissionsOf(context, signal) }),
     }),
   ];
 }

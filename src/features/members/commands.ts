@@ -16,7 +16,7 @@ import type { Column, Style } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { formatTags, parseTag, type Tags } from "../../core/tags.ts";
 import { statusText } from "../../core/status-text.ts";
-import type { Client } from "../../client/client.ts";
+import { revoke, yesHelp } from "../sync/farewell.ts";
 import type { Member, MembersQuery, Peer } from "./routes.ts";
 
 export function idCommand(command: Command): void {
@@ -50,6 +50,7 @@ export function membersCommand(command: Command): void {
     )
     .option("--void", "with remove: also void the grants of an admin whose key may be stolen")
     .option("--wait", "after a change: wait until all members have received it")
+    .option("-y, --yes", yesHelp)
     .examples(
       "coterie members",
       "coterie members --watch",
@@ -190,6 +191,7 @@ type MembersOptions = {
   readonly rootKey?: boolean;
   readonly void?: boolean;
   readonly wait?: boolean;
+  readonly yes?: boolean;
 };
 
 async function members(
@@ -197,7 +199,7 @@ async function members(
   action: keyof typeof actions | "ls" = "ls",
   member: string | undefined,
   given: readonly string[],
-  { watch, wait, status, tag = [], label = [], rootKey, void: isVoid = false }: MembersOptions,
+  { watch, wait, yes, status, tag = [], label = [], rootKey, void: isVoid = false }: MembersOptions,
 ): Promise<void> {
   const { client, out } = call;
   if (action !== "ls") {
@@ -205,7 +207,7 @@ async function members(
       throw new CoterieError("USAGE", `the root key is not for: members ${action}`);
     }
     const signer = rootKey ? { rootKey: await readSecret(call.io, "Root key: ") } : {};
-    await changeMember(call, action, { member, tags: given, isVoid, signer });
+    await changeMember(call, action, { member, tags: given, isVoid, signer, yes });
     if (wait) await membersOnline(call);
     return;
   }
@@ -243,6 +245,7 @@ type MemberChange = {
   readonly member: string;
   readonly tags: readonly string[];
   readonly isVoid: boolean;
+  readonly yes: boolean | undefined;
   /** Empty for this node. */
   readonly signer: { readonly rootKey?: string };
 };
@@ -256,13 +259,21 @@ function listText(words: readonly string[]): string {
 
 /** Each returns what to print as JSON and as text. */
 const actions = {
-  forget: async (client: Client, { member }: MemberChange) => {
+  forget: async ({ client }: CommandContext, { member }: MemberChange) => {
     const json = await client.request("POST /v1/members/forget", { json: { member } });
     return { json, text: `${nameOf(json)} is hidden on this node until it is alive again` };
   },
-  remove: async (client: Client, { member, isVoid, signer }: MemberChange) => {
-    const json = await client.request("POST /v1/members/remove", {
-      json: { member, void: isVoid, ...signer },
+  remove: async (call: CommandContext, { member, isVoid, signer, yes }: MemberChange) => {
+    const { client } = call;
+    const input = { json: { member, void: isVoid, ...signer } };
+    const json = await revoke(call, {
+      doing: `removing ${member}`,
+      advice:
+        "If it is lost or stolen, remove it now. Otherwise, first move its data to other members; on it, `coterie sync` confirms that.",
+      question: `Remove ${member}?`,
+      yes,
+      preview: (timeoutMs) => client.request("POST /v1/members/losses", { ...input, timeoutMs }),
+      apply: () => client.request("POST /v1/members/remove", input),
     });
     const { admitted, offline, removed, waiting, written } = json;
     const { council } = await client.request("GET /v1/status");
@@ -298,17 +309,23 @@ const actions = {
     ];
     return { json, text: lines.join("\n") };
   },
-  readmit: async (client: Client, { member, signer }: MemberChange) => {
+  readmit: async ({ client }: CommandContext, { member, signer }: MemberChange) => {
     const json = await client.request("POST /v1/members/readmit", { json: { member, ...signer } });
     return { json, text: `${nameOf(json)} is back, with rank ${json.rank}` };
   },
-  promote: async (client: Client, { member }: MemberChange) => {
+  promote: async ({ client }: CommandContext, { member }: MemberChange) => {
     const json = await client.request("POST /v1/members/promote", { json: { member } });
     return { json, text: `${nameOf(json)} is an admin now` };
   },
-  tag: async (client: Client, { member, tags }: MemberChange) => {
-    const json = await client.request("POST /v1/members/tag", {
-      json: { member, tags: [...tags] },
+  tag: async (call: CommandContext, { member, tags, yes }: MemberChange) => {
+    const { client } = call;
+    const input = { json: { member, tags: [...tags] } };
+    const json = await revoke(call, {
+      doing: `changing the tags of ${member}`,
+      question: "Change them anyway?",
+      yes,
+      preview: (timeoutMs) => client.request("POST /v1/members/losses", { ...input, timeoutMs }),
+      apply: () => client.request("POST /v1/members/tag", input),
     });
     return { json, text: `tags of ${nameOf(json)}: ${formatTags(json.tags).join(" ") || "none"}` };
   },
@@ -328,8 +345,8 @@ async function changeMember(
       hint: `usage: coterie members ${action} MEMBER`,
     });
   }
-  const { client, out } = call;
-  const { json, text } = await actions[action](client, { member, ...change });
+  const { out } = call;
+  const { json, text } = await actions[action](call, { member, ...change });
   if (out.json) return out.printJson(json);
   // the first line begins with the member's name, which may be "coterie"
   for (const [at, line] of text.split("\n").entries())

@@ -23,6 +23,9 @@ import {
   type Statement,
 } from "../../trust/statement.ts";
 import type { FeatureContext } from "../feature.ts";
+import { type AccessChange, accessLosses } from "../sync/access-losses.ts";
+import type { LossContext } from "../sync/holder-losses.ts";
+import { Losses, lossesField } from "../sync/loss-schema.ts";
 import { rootIssuer, RootKeyText } from "./recovery.ts";
 import { parseTags } from "./tags.ts";
 import { quote } from "../../host/platform/shell.ts";
@@ -69,6 +72,11 @@ const TagRequest = Type.Object(
   { title: "TagRequest", additionalProperties: false },
 );
 
+const LossesRequest = Type.Object(
+  { ...RemoveRequest.properties, tags: Type.Optional(TagRequest.properties.tags) },
+  { title: "MemberLossesRequest", additionalProperties: false },
+);
+
 export const RankChange = Type.Object(
   {
     peerId: Type.String(),
@@ -93,6 +101,7 @@ export const RankChange = Type.Object(
     written: Type.Array(Type.String(), {
       description: `what a removed member wrote since it was last heard from, or in the last day: NAMESPACE/KEY, ${writtenMax} at most`,
     }),
+    ...lossesField,
   },
   { title: "RankChange" },
 );
@@ -149,10 +158,11 @@ export function findPeer(
   return members.find(nameOrId, { isAmong: isKnown, isPreferred });
 }
 
-export async function removeMember(
+/** Signs a removal without publishing it. */
+function planRemoval(
   context: RanksContext,
   { member, rootKey, void: isVoid = false }: Static<typeof RemoveRequest>,
-): Promise<RankChange> {
+): AccessChange & { peer: PeerId; signed: Statement[]; statements: Removal[] } {
   const { admission, clock, identity } = context;
   const { roster } = admission;
   const peer = findPeer(context, member);
@@ -171,16 +181,26 @@ export async function removeMember(
   const signed = grantsThrough(context, peer);
   const kept = isVoid ? signed.filter(({ kind }) => kind === "removal") : signed;
   const keeps = kept.map(({ hash }) => hash);
-  const membersBefore = admittedBy(context, peer);
-  const written = writtenLately(context, peer);
   const removals: Removal[] = [];
   const signedAtMs = clock.wallMs();
   do {
     const part = keeps.splice(0, limits.removalKeepsMax);
     removals.push(signRemoval(issuer, { subject, signedAtMs, keeps: part }));
   } while (keeps.length > 0);
-  if (!isVoid) await context.node.scopes.adoptFrom(peer);
-  await admission.publish(removals);
+  return { peer, signed, statements: removals, adoptedFrom: isVoid ? undefined : peer };
+}
+
+export async function removeMember(
+  context: RanksContext,
+  request: Static<typeof RemoveRequest>,
+): Promise<RankChange> {
+  const { admission } = context;
+  const { roster } = admission;
+  const { peer, signed, statements, adoptedFrom } = planRemoval(context, request);
+  const membersBefore = admittedBy(context, peer);
+  const written = writtenLately(context, peer);
+  if (adoptedFrom !== undefined) await context.node.scopes.adoptFrom(adoptedFrom);
+  await admission.publish(statements);
   const stay = membersBefore.filter((other) => roster.isMember(other));
   return {
     ...describe(context, peer),
@@ -249,17 +269,19 @@ function removedAmong({ admission }: RanksContext, signed: readonly Statement[])
   return [...new Set(removed)];
 }
 
-/** Grants a rank or tags anew, and takes back removals where this node can. */
-async function grant(
+type GrantChange = {
+  readonly rank: Rank;
+  readonly tags: Tags;
+  readonly readmits?: boolean;
+  readonly rootKey?: string | undefined;
+};
+
+/** Signs a grant without publishing it. */
+function planGrant(
   context: RanksContext,
   peer: PeerId,
-  change: {
-    readonly rank: Rank;
-    readonly tags: Tags;
-    readonly readmits?: boolean;
-    readonly rootKey?: string | undefined;
-  },
-): Promise<RankChange> {
+  change: GrantChange,
+): { signed: Grant; removals: readonly Removal[] } {
   const { admission, clock } = context;
   const { roster } = admission;
   const issuer = issuerOf(context, change.rank, change.rootKey);
@@ -277,8 +299,20 @@ async function grant(
         ? removals.slice(-limits.grantOverridesMax).map(({ hash }) => hash)
         : [],
   });
+  return { signed, removals };
+}
+
+/** Grants a rank or tags anew, and takes back removals where this node can. */
+async function grant(
+  context: RanksContext,
+  peer: PeerId,
+  change: GrantChange,
+): Promise<RankChange> {
+  const { admission } = context;
+  const { roster } = admission;
+  const { signed, removals } = planGrant(context, peer, change);
   const { readmits = false } = change;
-  const isMember = roster.with([signed]).byKey.get(bytesKey(subject))?.kind === "member";
+  const isMember = roster.with([signed]).byKey.get(bytesKey(signed.subject))?.kind === "member";
   // Two owners may both have to readmit. A refused promotion is not published: it would count after the readmission.
   const isDemoted = roster.hasRank(peer, ranks.admin) && change.rank === ranks.member;
   if (isDemoted) await context.node.scopes.adoptFrom(peer);
@@ -325,9 +359,20 @@ export function tagMember(
   { member, tags }: Static<typeof TagRequest>,
 ): Promise<RankChange> {
   const peer = findPeer(context, member);
+  return grant(context, peer, retagged(context, peer, tags));
+}
+
+function retagged(context: RanksContext, peer: PeerId, tags: readonly string[]): GrantChange {
   const standing = context.admission.roster.standingOf(peer);
   const rank = standing?.kind === "member" ? standing.rank : ranks.member;
-  return grant(context, peer, { rank, tags: parseTags(tags) });
+  return { rank, tags: parseTags(tags) };
+}
+
+/** New tags if there are any, or else a removal. Throws as the change itself would. */
+function planChange(context: RanksContext, request: Static<typeof LossesRequest>): AccessChange {
+  if (request.tags === undefined) return planRemoval(context, request);
+  const peer = findPeer(context, request.member);
+  return { statements: [planGrant(context, peer, retagged(context, peer, request.tags)).signed] };
 }
 
 export async function readmitMember(
@@ -348,14 +393,24 @@ export async function readmitMember(
   return grant(context, peer, { rank: ranks.member, tags, readmits: true, rootKey });
 }
 
-export function rankRoutes(context: RanksContext) {
+export function rankRoutes(context: RanksContext & LossContext) {
   const response = { as: "json", schema: RankChange } as const;
   return [
     defineRoute("POST /v1/members/remove", {
       summary: "Remove a member from the network",
       body: { as: "json", schema: RemoveRequest },
       response,
-      handle: async ({ body }) => jsonReply(await removeMember(context, body.value)),
+      handle: async ({ body }) => {
+        const losses = await accessLosses(context, planChange(context, body.value));
+        return jsonReply({ ...(await removeMember(context, body.value)), losses });
+      },
+    }),
+    defineRoute("POST /v1/members/losses", {
+      summary: "List what would be lost by removing a member, or with `tags` by replacing its tags",
+      body: { as: "json", schema: LossesRequest },
+      response: { as: "json", schema: Losses },
+      handle: async ({ body }) =>
+        jsonReply({ losses: await accessLosses(context, planChange(context, body.value)) }),
     }),
     defineRoute("POST /v1/members/promote", {
       summary: "Make a member an admin",
@@ -367,7 +422,10 @@ export function rankRoutes(context: RanksContext) {
       summary: "Replace the tags of a member, on which access rules rely",
       body: { as: "json", schema: TagRequest },
       response,
-      handle: async ({ body }) => jsonReply(await tagMember(context, body.value)),
+      handle: async ({ body }) => {
+        const losses = await accessLosses(context, planChange(context, body.value));
+        return jsonReply({ ...(await tagMember(context, body.value)), losses });
+      },
     }),
     defineRoute("POST /v1/members/readmit", {
       summary: "Admit a member again that was removed, or whose grant became void",

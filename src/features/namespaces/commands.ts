@@ -15,6 +15,8 @@ import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { parseByteSize } from "../../core/units.ts";
 import { scopeLimits } from "../../scopes/limits.ts";
+import { findLosses, revoke, warnOrAsk, yesHelp } from "../sync/farewell.ts";
+import { withLosses } from "../sync/losses.ts";
 import { drain } from "./drain-command.ts";
 import type { Placement, PolicyChange, PrivateNamespace } from "./schema.ts";
 
@@ -65,11 +67,13 @@ export function namespaceCommands(namespace: Command): void {
     .argument("<who...>", whoHelp)
     .option("--read", "only reading")
     .option("--write", "reading and writing")
+    .option("-y, --yes", yesHelp)
     .examples("coterie namespace allow @pay carl --read")
     .run(allow);
   about("deny", "take access away")
     .description("For the creator and the admins. Members keep what they have already received.")
     .argument("<who...>", whoHelp)
+    .option("-y, --yes", yesHelp)
     .examples("coterie namespace deny @pay bob")
     .run(deny);
   about("quota", "set the most that its values may take")
@@ -85,7 +89,7 @@ export function namespaceCommands(namespace: Command): void {
     .command("drain")
     .summary("move this node's copies of sharded namespaces to other members")
     .description(
-      "Waits until each copy is on other members' disks and deleted here. The node takes no copies until --undo, even after a restart, and still forwards requests. Exits with 5 if some copies have nowhere to go.",
+      "Waits until each copy is on other members' disks and deleted here. The node takes no copies until --undo, even after a restart, and still forwards requests. Exits with 5 if some copies have nowhere to go. It then names all data that is still only on this machine.",
     )
     .option("--undo", "take copies again")
     .examples("coterie namespace drain")
@@ -100,6 +104,7 @@ export function namespaceCommands(namespace: Command): void {
   about("purge", "delete this node's copy")
     .description("Refuses unless a writer confirms that it has the same data. Other copies stay.")
     .option("--force", "delete it even if data would be lost")
+    .option("-y, --yes", yesHelp)
     .examples("coterie namespace purge @pay")
     .run(purge);
 }
@@ -166,19 +171,50 @@ async function show(call: CommandContext, name: string): Promise<void> {
   return print(call, await call.client.request("GET /v1/namespaces/{ns}", { ns: withAt(name) }));
 }
 
+type YesOption = { readonly yes?: boolean };
+
 async function allow(
   call: CommandContext,
   name: string,
   who: string[],
-  { read = false, write = false }: { readonly read?: boolean; readonly write?: boolean },
+  {
+    read = false,
+    write = false,
+    yes,
+  }: YesOption & { readonly read?: boolean; readonly write?: boolean },
 ): Promise<void> {
   if (!read && !write) throw new CoterieError("USAGE", "give --read or --write");
-  return change(call, name, { [write ? "write" : "read"]: who.flatMap(splitList) });
+  const rules = who.flatMap(splitList);
+  return write ? change(call, name, { write: rules }) : restrict(call, name, { read: rules }, yes);
 }
 
-async function deny(call: CommandContext, name: string, who: string[]): Promise<void> {
+async function restrict(
+  call: CommandContext,
+  name: string,
+  json: PolicyChange,
+  yes: boolean | undefined,
+): Promise<void> {
+  const { client } = call;
+  const input = { ns: withAt(name), json };
+  const changed = await revoke(call, {
+    doing: "this change of access",
+    question: "Change it anyway?",
+    yes,
+    preview: (timeoutMs) =>
+      client.request("POST /v1/namespaces/{ns}/losses", { ...input, timeoutMs }),
+    apply: () => client.request("PATCH /v1/namespaces/{ns}", input),
+  });
+  return print(call, changed);
+}
+
+async function deny(
+  call: CommandContext,
+  name: string,
+  who: string[],
+  { yes }: YesOption,
+): Promise<void> {
   const none = who.flatMap(splitList);
-  await change(call, name, { none });
+  await restrict(call, name, { none }, yes);
   if (!none.some((each) => each === "all" || each.startsWith("tag:"))) return;
   call.out.noteUnlessJson(
     "warning: members that another rule allows keep their access; deny them by name",
@@ -216,13 +252,22 @@ async function recover(call: CommandContext, name: string, member: string): Prom
 }
 
 async function purge(
-  { client, out }: CommandContext,
+  call: CommandContext,
   name: string,
-  { force = false }: { readonly force?: boolean },
+  { force = false, yes }: YesOption & { readonly force?: boolean },
 ): Promise<void> {
   const ns = withAt(name);
-  const answer = await client.request("DELETE /v1/namespaces/{ns}/copy", { ns, query: { force } });
-  if (out.json) return out.printJson(answer);
+  const { client, out } = call;
+  const input = { ns, query: { force } };
+  const losses = await findLosses(call, client.request("GET /v1/namespaces/{ns}/losses", input));
+  await warnOrAsk(call, {
+    losses,
+    yes,
+    doing: `purging ${ns}`,
+    question: "Delete this copy anyway?",
+  });
+  const answer = await client.request("DELETE /v1/namespaces/{ns}/copy", input);
+  if (out.json) return out.printJson(withLosses(answer, losses));
   out.noteOnTerminal(`deleted this node's copy of ${ns}`);
 }
 

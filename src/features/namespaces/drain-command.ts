@@ -2,6 +2,8 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, plural } from "../../cli/format.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
+import { findLosses, printLosses } from "../sync/farewell.ts";
+import { withLosses } from "../sync/losses.ts";
 
 const pollMs = 250;
 
@@ -26,12 +28,15 @@ export async function drain(
   } finally {
     line.clear();
   }
-  if (out.json) await out.printJson(state);
+  // draining loses nothing, but it moves only sharded namespaces
+  const losses = state.draining ? await findLosses(call, client.request("GET /v1/losses")) : [];
+  if (out.json) await out.printJson(withLosses(state, losses));
   const blocked = state.draining ? state.left : [];
   for (const { name, obstacle } of blocked) {
     out.noteUnlessJson(escapeText(`${name} stays here for now: ${call.runnable(obstacle ?? "")}`));
   }
-  if (blocked.length > 0) return exitCodes.partial;
-  out.noteUnlessJson(state.draining ? "This node is drained." : "This node takes copies again.");
-  return exitCodes.ok;
+  if (blocked.length === 0)
+    out.noteUnlessJson(state.draining ? "This node is drained." : "This node takes copies again.");
+  printLosses(call, "warning: retiring this machine would still put data at risk:", losses);
+  return blocked.length > 0 ? exitCodes.partial : exitCodes.ok;
 }

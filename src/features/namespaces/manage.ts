@@ -79,6 +79,15 @@ export function createNamespace(
 }
 
 export async function changePolicy(context: ManageContext, policy: Policy, change: PolicyChange) {
+  await context.node.scopes.policies.write(policyWrites(context, policy, change));
+}
+
+/** Throws if the change is refused. */
+export function policyWrites(
+  context: ManageContext,
+  policy: Policy,
+  change: PolicyChange,
+): PolicyWrite[] {
   checkManager(context, policy);
   if (policy.sharding === undefined && (change.copies ?? change.replaceAfterMs) !== undefined) {
     throw new CoterieError("CONFLICT", `@${policy.genesis.name} is not sharded`, {
@@ -87,7 +96,7 @@ export async function changePolicy(context: ManageContext, policy: Policy, chang
   }
   const settings = settingsOf(context, change, policy.sharding);
   if (settings.length === 0) throw new CoterieError("BAD_REQUEST", "there is nothing to change");
-  await context.node.scopes.policies.write(settings.map((each) => ({ ...each, scope: policy.id })));
+  return settings.map((each) => ({ ...each, scope: policy.id }));
 }
 
 /** Who is in several lists gets the most generous access. */

@@ -5,16 +5,20 @@ import { Ok } from "../../api/schema.ts";
 import { limits } from "../../core/limits.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import { privateName } from "../namespace-resolver.ts";
+import { accessLosses } from "../sync/access-losses.ts";
+import type { LossContext } from "../sync/holder-losses.ts";
+import { Losses } from "../sync/loss-schema.ts";
 import {
   changePolicy,
   createNamespace,
   findPolicy,
   joinNamespace,
-  type ManageContext,
+  policyWrites,
   purgeNamespace,
   recoverNamespace,
 } from "./manage.ts";
 import { drainingOf } from "./placement-views.ts";
+import { purgeLosses } from "./purge-losses.ts";
 import { Draining, PolicyChange, PrivateNamespace, PrivateNamespaceList } from "./schema.ts";
 import { byName, detailsOf, heldSummaries, summaryOf } from "./views.ts";
 
@@ -43,15 +47,21 @@ const PurgeQuery = Type.Object(
   { additionalProperties: false },
 );
 
-export function namespaceRoutes(context: ManageContext) {
+export function namespaceRoutes(context: LossContext) {
   const { scopes } = context.node;
   const response = { as: "json", schema: PrivateNamespace } as const;
   /** Does something with a namespace, and answers with what it is then. */
-  const after = async (ns: string, act?: (policy: Policy) => Promise<void>): Promise<Reply> => {
+  const after = async (
+    ns: string,
+    act?: (policy: Policy) => Promise<Losses | void>,
+  ): Promise<Reply> => {
     const policy = findPolicy(context, privateName(ns));
-    await act?.(policy);
-    return jsonReply(detailsOf(context, scopes.policies.get(policy.id) ?? policy));
+    const added = await act?.(policy);
+    return jsonReply({ ...detailsOf(context, scopes.policies.get(policy.id) ?? policy), ...added });
   };
+  const preview = async (policy: Policy, change: PolicyChange): Promise<Losses> => ({
+    losses: await accessLosses(context, { writes: policyWrites(context, policy, change) }),
+  });
   return [
     defineRoute("GET /v1/namespaces", {
       summary: "List the private namespaces of the network",
@@ -83,7 +93,28 @@ export function namespaceRoutes(context: ManageContext) {
       body: { as: "json", schema: PolicyChange },
       response,
       handle: ({ params, body }) =>
-        after(params.ns, (policy) => changePolicy(context, policy, body.value)),
+        after(params.ns, async (policy) => {
+          const { none, read } = body.value;
+          const losses = (none ?? read) && (await preview(policy, body.value));
+          await changePolicy(context, policy, body.value);
+          return losses;
+        }),
+    }),
+    defineRoute("POST /v1/namespaces/{ns}/losses", {
+      summary: "List what would be lost by changing who may read and write a private namespace",
+      body: { as: "json", schema: PolicyChange },
+      response: { as: "json", schema: Losses },
+      handle: async ({ params, body }) =>
+        jsonReply(await preview(findPolicy(context, privateName(params.ns)), body.value)),
+    }),
+    defineRoute("GET /v1/namespaces/{ns}/losses", {
+      summary: "List what would be lost by deleting this node's copy of a private namespace",
+      query: PurgeQuery,
+      response: { as: "json", schema: Losses },
+      handle: async ({ params, query: { force = false }, signal }) =>
+        jsonReply({
+          losses: await purgeLosses(context, privateName(params.ns), { force, signal }),
+        }),
     }),
     defineRoute("PUT /v1/namespaces/{ns}/copy", {
       summary: "Join a private namespace; waits up to 10 s for this node's copy to fill",

@@ -1,6 +1,7 @@
 import { type Static, Type } from "typebox";
 import { AccessLevel, Count, PrivateNamespaceSummary } from "../../api/schema.ts";
 import { scopeLimits } from "../../scopes/limits.ts";
+import { lossesField } from "../sync/loss-schema.ts";
 
 const Member = { peerId: Type.String(), name: Type.String() };
 const Names = Type.Array(Type.String(), { description: "names of members" });
@@ -54,6 +55,7 @@ export const PrivateNamespace = Type.Object(
     setAside: Type.Array(Type.String(), {
       description: "names of copies here that get no more updates, and can be read",
     }),
+    ...lossesField,
   },
   { title: "PrivateNamespace" },
 );

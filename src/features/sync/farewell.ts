@@ -5,8 +5,9 @@ import { confirm } from "../../cli/input.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { wrap } from "../../cli/wrap.ts";
 import { type ErrorCode, toCoterieError } from "../../core/errors.ts";
+import { farewellLimits } from "./limits.ts";
 import type { Loss, Losses } from "./loss-schema.ts";
-import { lossesOf, unchecked } from "./losses.ts";
+import { lossesOf, unchecked, withLosses } from "./losses.ts";
 import type { SyncRequest } from "./schema.ts";
 
 export type Farewell = {
@@ -22,8 +23,8 @@ export type Farewell = {
 
 export const yesHelp = "do not ask, even if data would lose its last copy";
 
-/** So that the question fits on a small terminal. */
-const shownMax = 8;
+const tooOld = unchecked("the running daemon is too old");
+const isKnown = ({ risk }: Loss): boolean => risk !== "unchecked";
 
 /** The farewell itself reports these better. */
 const refusals: readonly ErrorCode[] = [
@@ -44,7 +45,7 @@ export async function findLosses({ io }: CommandContext, check: Promise<Losses>)
   } catch (error) {
     const { code, message } = toCoterieError(error);
     if (refusals.includes(code)) return [];
-    return [unchecked(code === "NO_ROUTE" ? "the running daemon is too old" : message)];
+    return [code === "NO_ROUTE" ? tooOld : unchecked(message)];
   } finally {
     line.clear();
   }
@@ -70,17 +71,43 @@ export function wouldAsk({ io, out }: CommandContext, yes: boolean | undefined):
 export async function warnOrAsk(call: CommandContext, farewell: Farewell): Promise<void> {
   const { losses, doing, question, advice, yes } = farewell;
   if (losses.length === 0) return;
-  const isKnown = losses.some(({ risk }) => risk !== "unchecked");
-  printLosses(call, `warning: ${doing} ${isKnown ? "puts" : "may put"} data at risk:`, losses);
+  printLosses(
+    call,
+    `warning: ${doing} ${losses.some(isKnown) ? "puts" : "may put"} data at risk:`,
+    losses,
+  );
   if (!wouldAsk(call, yes)) return;
   if (advice !== undefined) printWrapped(call, call.runnable(advice));
   await confirm(call.io, escapeText(question));
 }
 
+type Revocation<T> = Omit<Farewell, "losses"> & {
+  preview(timeoutMs: number): Promise<Losses>;
+  apply(): Promise<T>;
+};
+
+/** Takes access away, which may be urgent: a script is warned afterwards, and a person is asked only about what a quick preview finds. */
+export async function revoke<T extends Partial<Losses>>(
+  call: CommandContext,
+  revocation: Revocation<T>,
+): Promise<Omit<T, "losses"> & Partial<Losses>> {
+  const found = wouldAsk(call, revocation.yes)
+    ? await findLosses(call, revocation.preview(farewellLimits.previewMs))
+    : [];
+  const shown = found.some(isKnown) ? found : [];
+  await warnOrAsk(call, { ...revocation, losses: shown });
+  const { losses = [tooOld], ...result } = await revocation.apply();
+  const seen = new Set(shown.map(({ message }) => message));
+  const added = losses.filter(({ message }) => !seen.has(message));
+  await warnOrAsk(call, { ...revocation, losses: added, yes: true });
+  return withLosses(result, losses);
+}
+
 /** On stderr. With `--json` that is reserved for the error, and the caller adds the losses to its result. */
 export function printLosses(call: CommandContext, title: string, losses: readonly Loss[]): void {
   if (losses.length === 0 || call.out.json) return;
-  const shown = call.io.stderr.isTTY === true ? losses.slice(0, shownMax) : losses;
+  const { shownMax, loggedMax } = farewellLimits;
+  const shown = losses.slice(0, call.io.stderr.isTTY === true ? shownMax : loggedMax);
   printWrapped(call, title);
   for (const { message } of shown) printWrapped(call, message, "  ");
   if (shown.length < losses.length)

@@ -22,7 +22,5 @@ export type Losses = Static<typeof Losses>;
 
 /** For the response of a route that takes copies away. */
 export const lossesField = {
-  losses: Type.Optional(
-    Type.Array(Loss, { description: "what this change put at risk; absent if nothing" }),
-  ),
+  losses: Type.Optional(Type.Array(Loss, { description: "what this change put at risk" })),
 };

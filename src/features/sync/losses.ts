@@ -8,12 +8,25 @@ export function lossOf(
   { kind, name }: Pick<Loss, "kind" | "name">,
   risk: Loss["risk"],
   detail: string,
+  amount?: Loss["amount"],
 ): Loss {
-  return { kind, name, risk, message: `${dataTitle({ kind, name })}: ${detail}` };
+  return {
+    kind,
+    name,
+    risk,
+    message: `${dataTitle({ kind, name })}: ${detail}`,
+    ...(amount && { amount }),
+  };
 }
 
 export function unchecked(reason: string): Loss {
   return { kind: "node", name: "", risk: "unchecked", message: `not checked: ${reason}` };
+}
+
+const risks = ["lastCopy", "majority", "lastWriter", "unconfirmed", "unchecked", "omitted"];
+
+export function worstFirst(losses: readonly Loss[]): Loss[] {
+  return losses.toSorted((a, b) => risks.indexOf(a.risk) - risks.indexOf(b.risk));
 }
 
 /** Adds the field only if there are any, so that other output stays as released. */
@@ -24,18 +37,22 @@ export function withLosses<T extends object>(
   return losses.length === 0 ? result : { ...result, losses: [...losses] };
 }
 
-/** What would be lost with this node's copies. */
-export function lossesOf(copies: readonly DataCopies[]): Loss[] {
+/** What would be lost with this node's copies. `lead` follows the name in each message. */
+export function lossesOf(copies: readonly DataCopies[], lead = ""): Loss[] {
   return copies.flatMap((data) => {
     const { onlyHere: amount, members } = data;
     if (isNothing(amount)) return [];
-    if (amount.items === 0) return lossOf(data, "unchecked", `not checked: ${amount.reason}`);
+    if (amount.items === 0)
+      return lossOf(data, "unchecked", `${lead}not checked: ${amount.reason}`);
     const what = [lackText(data, amount), amount.reason].filter(Boolean).join("; ");
     const old = members.filter(({ contact }) => contact === "tooOld").map(({ name }) => name);
-    const loss =
-      old.length === 0
-        ? lossOf(data, "lastCopy", `only this machine has ${what}`)
-        : lossOf(data, "unconfirmed", `${namesText(old)} must be upgraded to confirm ${what}`);
-    return { ...loss, amount };
+    return old.length === 0
+      ? lossOf(data, "lastCopy", `${lead}only this machine has ${what}`, amount)
+      : lossOf(
+          data,
+          "unconfirmed",
+          `${lead}${namesText(old)} must be upgraded to confirm ${what}`,
+          amount,
+        );
   });
 }

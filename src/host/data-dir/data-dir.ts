@@ -78,6 +78,8 @@ export type DataDirPaths = {
   readonly addresses: string;
   /** What other members have confirmed of this node's data. */
   readonly receipts: string;
+  /** What only this node had when its daemon stopped. */
+  readonly losses: string;
   readonly startFaults: string;
   readonly store: string;
   /** The stores of private namespaces. */
@@ -121,6 +123,7 @@ export function dataDirPaths(root: string): DataDirPaths {
     page: join(root, "page.json"),
     addresses: join(root, "addresses.json"),
     receipts: join(root, "receipts.json"),
+    losses: join(root, "losses.json"),
     startFaults: join(root, "start-faults.json"),
     store: join(root, "store"),
     scopes: join(root, "scopes"),

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { jsonReply } from "../../../src/api/reply.ts";
 import { defineRoute } from "../../../src/api/route.ts";
 import {
   type BackupInfo,
@@ -9,6 +10,7 @@ import {
   type BackupRecord,
   encodeBackup,
 } from "../../../src/features/backup/format.ts";
+import { Losses } from "../../../src/features/sync/loss-schema.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 import { serveRoutes } from "../../support/api-server.ts";
 import { run, start, temporaryFolder } from "../../support/cli-process.ts";
@@ -52,7 +54,12 @@ async function daemonWith(records: () => AsyncIterable<BackupRecord> = emptyBack
       chunks: encodeBackup(records()),
     }),
   });
-  return (await serveRoutes([route])).dataDir;
+  const losses = defineRoute("GET /v1/backup/losses", {
+    summary: "what it lacks",
+    response: { as: "json", schema: Losses },
+    handle: () => jsonReply({ losses: [] }),
+  });
+  return (await serveRoutes([route, losses])).dataDir;
 }
 
 function place(): string {

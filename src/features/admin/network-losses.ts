@@ -1,0 +1,35 @@
+/** What `leave` and `join` would take from the node's network. */
+import type { CommandContext } from "../../cli/context.ts";
+import { toHex } from "../../core/hex.ts";
+import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
+import { findLosses } from "../sync/farewell.ts";
+import type { Loss } from "../sync/loss-schema.ts";
+
+export function leavingWords(isRunning: boolean): { doing: string; advice: string } {
+  const start = isRunning ? "" : "coterie up; then: ";
+  return {
+    doing: "leaving the network",
+    advice: `Nothing is deleted from this disk. To give others a copy first, run: ${start}coterie sync`,
+  };
+}
+
+export async function networkLosses(call: CommandContext, isRunning: boolean): Promise<Loss[]> {
+  if (isRunning) return findLosses(call, call.client.request("GET /v1/losses"));
+  const { readSavedLosses } = await import("../sync/saved-losses.ts");
+  return readSavedLosses(dataDirPaths(call.dataDir));
+}
+
+/** Throws `BAD_TICKET`. */
+export async function isOtherNetwork(
+  call: CommandContext,
+  ticket: string,
+  isRunning: boolean,
+): Promise<boolean> {
+  const { decodeTicket } = await import("../../core/ticket.ts");
+  const wanted = toHex(decodeTicket(ticket).network.id);
+  if (isRunning) return (await call.client.request("GET /v1/id")).network.id !== wanted;
+  const { readNetwork } = await import("../../host/data-dir/node-files.ts");
+  // the join migrates a record that cannot be read yet, or reports it
+  const known = await readNetwork(dataDirPaths(call.dataDir)).catch(() => undefined);
+  return known === undefined || toHex(known.keys.id) !== wanted;
+}

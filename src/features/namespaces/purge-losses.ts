@@ -1,0 +1,31 @@
+import type { PrivateName } from "../../core/ids.ts";
+import type { DataSet } from "../../durability/data-set.ts";
+import { durabilityLimits } from "../../durability/limits.ts";
+import { scopeDataId } from "../../durability/scope-data.ts";
+import { findBound, findHeld } from "../namespace-resolver.ts";
+import type { LossContext } from "../sync/holder-losses.ts";
+import type { Loss } from "../sync/loss-schema.ts";
+import { reportLosses, writerLosses } from "../sync/own-losses.ts";
+
+/** What `purgeNamespace` would lose. Without `force` it refuses to lose entries, but knows nothing of a folder's contents. */
+export async function purgeLosses(
+  context: LossContext,
+  name: PrivateName,
+  { force, signal }: { readonly force: boolean; readonly signal: AbortSignal },
+): Promise<Loss[]> {
+  const { durability, scopes } = context.node;
+  const bound = findBound(context, name);
+  if (bound !== undefined && scopes.get(bound.id) === undefined) return [];
+  const { held, policy } = findHeld(context, name);
+  const whole = scopeDataId(held.id);
+  const isWhole = name.setAside === undefined;
+  const select = ({ id, includes }: DataSet): boolean => {
+    if (!isWhole) return force && id === `${whole}/${name.setAside}`;
+    return includes === whole || (force && id.startsWith(whole));
+  };
+  const reports = await durability.check({ select, withinMs: durabilityLimits.checkMs, signal });
+  return [
+    ...reportLosses(context, reports),
+    ...(force && isWhole ? writerLosses(context, policy) : []),
+  ];
+}

@@ -1,0 +1,15 @@
+export const farewellLimits = {
+  /** For a member that loses access to tell what only it has. It may be a stolen laptop, so this is short. */
+  unsentMs: 400,
+  unsentMembersMax: 8,
+  /** For all checks before a removal, a change of access, or the daemon's stop. */
+  quickCheckMs: 700,
+  /** The command line's deadline for such a check. */
+  previewMs: 1_500,
+  backupCheckMs: 3_000,
+  /** Losses on a terminal, so that the question fits on a small one, and elsewhere. */
+  shownMax: 6,
+  loggedMax: 100,
+  /** Losses that a stopping daemon saves. */
+  savedMax: 1_000,
+} as const;

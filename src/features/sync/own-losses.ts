@@ -1,0 +1,42 @@
+/** What would be lost if this node gave up its copies. */
+import { systemNamespaces } from "../../core/ids.ts";
+import type { DataReport } from "../../durability/auditor.ts";
+import type { Policy } from "../../scopes/policy.ts";
+import { holdingLosses, holdingsOf, type LossContext, scopeLosses } from "./holder-losses.ts";
+import type { Loss } from "./loss-schema.ts";
+import { lossesOf } from "./losses.ts";
+import { copiesView } from "./views.ts";
+
+export function reportLosses(context: LossContext, reports: readonly DataReport[]): Loss[] {
+  return lossesOf(reports.map((report) => copiesView(context, report)));
+}
+
+/** Readers confirm that they have a namespace, but no new copy can fill from them. */
+export function writerLosses(context: LossContext, policy: Policy): Loss[] {
+  const { self } = context.node.scopes;
+  const losses = scopeLosses(context, policy, (peer) =>
+    peer === self ? "none" : policy.accessOf(peer),
+  );
+  return losses.filter(({ risk }) => risk === "lastWriter");
+}
+
+/** For leaving the network. `reports` are those of all data sets. */
+export async function* leavingLosses(
+  context: LossContext,
+  reports: readonly DataReport[],
+  signal: AbortSignal,
+): AsyncGenerator<Loss> {
+  const { publicData, scopes } = context.node;
+  const isUnused =
+    publicData.holders().size === 0 &&
+    context.state.namespaces().every((name) => systemNamespaces.includes(name));
+  yield* reportLosses(
+    context,
+    reports.filter(({ id }) => !isUnused || id !== publicData.id),
+  );
+  for (const policy of scopes.policies.all()) yield* writerLosses(context, policy);
+  for await (const holding of holdingsOf(context, signal)) {
+    if (holding.needsMajority)
+      yield* holdingLosses(context, holding, (peer) => peer !== scopes.self);
+  }
+}
