@@ -269,7 +269,7 @@ const actions = {
     const json = await revoke(call, {
       doing: `removing ${member}`,
       advice:
-        "If it is lost or stolen, remove it now. Otherwise, first move its data to other members; on it, `coterie sync` confirms that.",
+        "If it is lost or stolen, remove it now. Otherwise, first move its data to other members, and run `sync` on it.",
       question: `Remove ${member}?`,
       yes,
       preview: (timeoutMs) => client.request("POST /v1/members/losses", { ...input, timeoutMs }),

@@ -37,6 +37,6 @@ export async function drain(
   }
   if (blocked.length === 0)
     out.noteUnlessJson(state.draining ? "This node is drained." : "This node takes copies again.");
-  printLosses(call, "warning: retiring this machine would still put data at risk:", losses);
+  printLosses(call, "warning: retiring this machine may still put data at risk:", losses);
   return blocked.length > 0 ? exitCodes.partial : exitCodes.ok;
 }

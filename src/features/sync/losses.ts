@@ -46,7 +46,7 @@ export function lossesOf(copies: readonly DataCopies[], lead = ""): Loss[] {
       return lossOf(data, "unchecked", `${lead}not checked: ${amount.reason}`);
     const what = [lackText(data, amount), amount.reason].filter(Boolean).join("; ");
     const old = members.filter(({ contact }) => contact === "tooOld").map(({ name }) => name);
-    return old.length === 0
+    return old.length === 0 || amount.reason !== undefined
       ? lossOf(data, "lastCopy", `${lead}only this machine has ${what}`, amount)
       : lossOf(
           data,
