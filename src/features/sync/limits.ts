@@ -8,7 +8,7 @@ export const farewellLimits = {
   previewMs: 1_500,
   backupCheckMs: 3_000,
   /** Losses on a terminal, so that the question fits on a small one, and elsewhere. */
-  shownMax: 6,
+  shownMax: 8,
   loggedMax: 100,
   /** Losses that a stopping daemon saves. */
   savedMax: 1_000,

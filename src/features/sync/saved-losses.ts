@@ -45,7 +45,7 @@ export async function readSavedLosses(paths: DataDirPaths): Promise<Loss[]> {
     validate(Content, content, paths.losses);
     const { losses } = content as Static<typeof Content>;
     return isOutdated(paths)
-      ? [...losses, unchecked("the store was opened after the last check")]
+      ? [unchecked("the store was opened after the last check"), ...losses]
       : losses;
   } catch (error) {
     return [unchecked(`the daemon's record is unreadable: ${toCoterieError(error).message}`)];

@@ -137,7 +137,7 @@ test("backup names what it lacks, and which of that is only here", async () => {
     "main omitted",
     "photos lastCopy",
   ]);
-  const { err } = await ok(ann, "backup --to", join(root, "backups"));
+  const { err } = await ok(ann, "backup --to", root);
   expect(err).toContain("@metrics: all of it, kept on nas");
   expect(err).toContain("share film: its contents, kept on nas");
 });
