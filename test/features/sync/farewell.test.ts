@@ -156,13 +156,11 @@ test("an edit in a paused folder is named on both sides", async () => {
 
 const onlyOnNas = ["@metrics lastCopy", "film lastCopy", "main majority", "photos lastCopy"];
 
-test("join asks a running node only if the ticket is for another network", async () => {
+test("join asks before a running node switches networks", async () => {
   const [, other] = await joining(stranger);
   expect(await declined(nas, `join ${other} --set-aside`)).toMatch(
     /folder photos: only this machine has/,
   );
-  const [, same] = await joining(ann);
-  expect(await risksOf(nas, `join ${same} --set-aside`)).toEqual([]);
 });
 
 test("a stopped node says what it last knew, and what it could not check", async () => {
@@ -174,6 +172,8 @@ test("a stopped node says what it last knew, and what it could not check", async
     expect(shown).toContain("folder photos: not checked for edits");
     expect(shown).not.toContain("the store was opened");
   }
+  const [, same] = await joining(ann);
+  expect(await risksOf(nas, `join ${same} --set-aside`)).toEqual([]);
   const { store } = dataDirPaths(nas.info.dataDir);
   utimesSync(join(store, readdirSync(store)[0]!), 0, new Date(Date.now() + 60_000));
   expect(await declined(nas, "leave")).toContain("the store was opened");
