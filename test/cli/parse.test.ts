@@ -121,7 +121,7 @@ test("an error stays one line of readable length, whatever was given", async () 
   for (const words of [
     [long],
     ["kv", long],
-    ["status", long],
+    ["top", long],
     ["status", `--${long}`],
     ["logs", "--tail", long],
   ]) {

@@ -10,7 +10,7 @@ const partsMax = 3;
 export function partsText(parts: readonly DataPart[]): string {
   const texts = parts.slice(0, partsMax).map((part) => {
     const { items, reason } = part.amount;
-    const amount = items === 0 ? "possibly changes" : amountText(part, part.amount);
+    const amount = items === 0 ? "any unnoticed changes" : amountText(part, part.amount);
     return `${amount} of ${dataTitle(part)}${reason === undefined ? "" : ` (${reason})`}`;
   });
   const rest = parts.length - partsMax;

@@ -56,7 +56,10 @@ function stateOf(member: ComparedMember, held: readonly Holding[]): MemberStandi
     // a member that is reached through others gets changes without confirming them
     const isKnown = member.isNeighbour || member.isDown;
     const hasAnswered = held.some(({ checkedAt }) => checkedAt !== undefined);
-    return isKnown && hasAnswered ? "behind" : "unconfirmed";
+    const isCertain = lacking.some(
+      ({ data, lacks }) => !isSettled(lacks) || data.onlyHere.items > 0,
+    );
+    return isKnown && hasAnswered && isCertain ? "behind" : "unconfirmed";
   }
   const answers = held.length > 0 && held.every(({ contact }) => contact === "online");
   if (!member.isNeighbour || !answers) return "unconfirmed";

@@ -1,7 +1,7 @@
 /** `coterie status --all` and `coterie status MEMBER`. Plain `status` does not load this. */
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
-import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
+import { exitCodes, toCoterieError } from "../../core/errors.ts";
 import { groupLines, groupProblemLines, plainGroupLines } from "./group-page.ts";
 import { healthLimits } from "./limits.ts";
 import type { GroupHealth } from "./schema.ts";
@@ -46,12 +46,5 @@ async function requestGroup(
   const timeoutMs =
     timeout === undefined ? askMs : Math.min(askMsMax, Math.floor(timeout * timeoutShare));
   const query = { timeoutMs, ...(member !== undefined && { member }) };
-  try {
-    return await client.request("GET /v1/health/members", { query });
-  } catch (error) {
-    if (toCoterieError(error).code !== "NO_ROUTE") throw error;
-    throw new CoterieError("NO_ROUTE", "the running daemon is too old to ask other members", {
-      hint: "start the installed version with: coterie restart",
-    });
-  }
+  return client.request("GET /v1/health/members", { query });
 }

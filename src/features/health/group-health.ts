@@ -38,11 +38,17 @@ export async function groupHealth(
     } catch (error) {
       const { code, message: reason } = toCoterieError(error);
       log.debug("a member did not report its health", { peer, code, reason });
+      if (members.isDown(peer)) return { contact: "offline", report: null }; // it was just leaving
       return { contact: code === "NO_ROUTE" ? "tooOld" : "silent", report: null };
     }
   };
   const all = await withDeadline(clock, timeoutMs, given, (signal) =>
-    Promise.all(asked.map(async (member) => viewOf(member, await ask(member, signal)))),
+    Promise.all(
+      asked.map(async (member) => {
+        const answer = await ask(member, signal);
+        return viewOf(members.get(member.peer, clock.wallMs()) ?? member, answer);
+      }),
+    ),
   );
   return { ...judgeGroup(all), members: all };
 }

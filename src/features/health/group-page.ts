@@ -1,16 +1,22 @@
 /** The output of `coterie status --all` and `coterie status MEMBER`. All text in it comes from other members. */
-import { escapeText, humanBytes, humanDuration, plural } from "../../cli/format.ts";
+import { escapeText, humanBytes, humanDuration } from "../../cli/format.ts";
 import { memberNames, type NameOf } from "../../cli/member-names.ts";
-import { type Column, type Style, tableLines } from "../../cli/table.ts";
+import { type Column, tableLines } from "../../cli/table.ts";
 import { wrap } from "../../cli/wrap.ts";
 import { namesText } from "../sync/text.ts";
-import { conditionOf, conditions, needsAttention } from "./member-condition.ts";
+import {
+  conditionText,
+  dataTexts,
+  inOrder,
+  needsAttention,
+  verdictStyle,
+  verdictText,
+} from "./member-condition.ts";
 import type { GroupHealth, MemberHealth } from "./schema.ts";
 import type { PageLayout } from "./status-details.ts";
 
-const nameColumns = 14;
+const nameColumns = 16;
 const membersMin = 5;
-const dataTexts = { copied: "copied", onlyThere: "only there", unconfirmed: "unconfirmed" };
 
 /** One line for each problem, with all members that have it. Errors come first. */
 export function groupProblemLines({ members }: GroupHealth): string[] {
@@ -47,7 +53,7 @@ export function groupLines(group: GroupHealth, look: PageLayout): string[] {
   const report = members.length === 1 ? members[0]?.report : null;
   if (report) {
     const about = `Up ${humanDuration(report.uptimeMs)}. It says: ${escapeText(report.summary)}`;
-    head.push(...wrap(about, columns).map((line) => paint("dim", line)));
+    for (const line of wrap(about, columns)) head.push(paint("dim", line));
   }
   const tail = problemLines(group, look);
   // an empty line, the heading and the prompt
@@ -71,35 +77,6 @@ function problemLines(group: GroupHealth, { columns, paint }: PageLayout): strin
   if (lines.length === 0) return [];
   const fix = "For details and fixes, run on that machine: coterie status";
   return ["", paint("bold", "PROBLEMS"), ...lines, ...wrap(fix, columns)];
-}
-
-function inOrder(members: readonly MemberHealth[]): MemberHealth[] {
-  const order = (member: MemberHealth): number => conditions.indexOf(conditionOf(member));
-  const concerns = ({ report }: MemberHealth): number =>
-    (report?.problems.length ?? 0) + Number(report?.data === "onlyThere");
-  return members.toSorted(
-    (a, b) => order(a) - order(b) || concerns(b) - concerns(a) || a.name.localeCompare(b.name),
-  );
-}
-
-function conditionText(member: MemberHealth): string {
-  const condition = conditionOf(member);
-  return condition === "tooOld" ? "too old" : condition;
-}
-
-function verdictText(member: MemberHealth, now: number): string {
-  const { contact, lastHeardAt, report } = member;
-  if (report?.healthy && report.problems.length > 0)
-    return plural(report.problems.length, "warning");
-  if (contact !== "offline" || lastHeardAt === null) return conditionText(member);
-  const largestUnit = humanDuration(Math.max(0, now - lastHeardAt)).split(" ", 2);
-  return [conditionText(member), ...largestUnit].join(" ");
-}
-
-function verdictStyle(member: MemberHealth): Style {
-  if (needsAttention(member)) return "red";
-  if (member.report === null) return "dim";
-  return member.report.problems.length > 0 ? "yellow" : "green";
 }
 
 function memberColumns(nameOf: NameOf, now: number): Column<MemberHealth>[] {

@@ -223,8 +223,9 @@ function clauseOf(members: readonly OtherMember[], [one, many]: readonly string[
 function agreement(facts: HealthFacts): string {
   const { others, offline, copies } = facts;
   if (others.length + offline === 0) return "this node is the only member of its network";
+  const verb = copies.onlyHere.some(({ amount }) => amount.items > 0) ? "is" : "may be";
   const own = [
-    ...(copies.onlyHere.length > 0 ? ["some data is only on this machine"] : []),
+    ...(copies.onlyHere.length > 0 ? [`some data ${verb} only on this machine`] : []),
     ...(copies.incoming.length > 0 ? ["this node has data to fetch"] : []),
   ];
   if (others.length === 0) {
@@ -281,5 +282,5 @@ function longestDelay(members: readonly OtherMember[]): string {
 }
 
 function sentence(text: string): string {
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;
+  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}${/[.?]$/.test(text) ? "" : "."}`;
 }

@@ -1,14 +1,10 @@
+/** Words for the answer of a member, in `status --all` and on the page. */
+import { humanDuration, plural } from "../../cli/format.ts";
+import type { Style } from "../../cli/table.ts";
 import type { MemberHealth } from "./schema.ts";
 
 /** How a member that was asked is, in the order in which `status --all` lists them. */
-export const conditions = [
-  "unhealthy",
-  "failed",
-  "silent",
-  "tooOld",
-  "healthy",
-  "offline",
-] as const;
+const conditions = ["unhealthy", "failed", "silent", "tooOld", "healthy", "offline"] as const;
 export type MemberCondition = (typeof conditions)[number];
 
 export function conditionOf({ contact, report, status }: MemberHealth): MemberCondition {
@@ -18,4 +14,35 @@ export function conditionOf({ contact, report, status }: MemberHealth): MemberCo
 
 export function needsAttention(member: MemberHealth): boolean {
   return ["unhealthy", "failed", "silent"].includes(conditionOf(member));
+}
+
+export const dataTexts = { copied: "copied", onlyThere: "only there", unconfirmed: "unconfirmed" };
+
+export function inOrder(members: readonly MemberHealth[]): MemberHealth[] {
+  const order = (member: MemberHealth): number => conditions.indexOf(conditionOf(member));
+  const concerns = ({ report }: MemberHealth): number =>
+    (report?.problems.length ?? 0) + Number(report?.data === "onlyThere");
+  return members.toSorted(
+    (a, b) => order(a) - order(b) || concerns(b) - concerns(a) || a.name.localeCompare(b.name),
+  );
+}
+
+export function conditionText(member: MemberHealth): string {
+  const condition = conditionOf(member);
+  return condition === "tooOld" ? "too old" : condition;
+}
+
+export function verdictText(member: MemberHealth, now: number): string {
+  const { contact, lastHeardAt, report } = member;
+  if (report?.healthy && report.problems.length > 0)
+    return plural(report.problems.length, "warning");
+  if (contact !== "offline" || lastHeardAt === null) return conditionText(member);
+  const largestUnit = humanDuration(Math.max(0, now - lastHeardAt)).split(" ", 2);
+  return [conditionText(member), ...largestUnit].join(" ");
+}
+
+export function verdictStyle(member: MemberHealth): Style {
+  if (needsAttention(member)) return "red";
+  if (member.report === null) return "dim";
+  return member.report.problems.length > 0 ? "yellow" : "green";
 }

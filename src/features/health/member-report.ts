@@ -34,13 +34,14 @@ export async function reportFor(context: FeatureContext, peer: PeerId): Promise<
   const all = allProblems(facts).map((each) => (peer === net.self ? each : redact(each, peer)));
   const { healthy, summary } = verdictOf(facts, all);
   const { onlyHere, unconfirmed } = facts.copies;
+  const otherwise = onlyHere.length + unconfirmed.length > 0 ? "unconfirmed" : "copied";
   return {
     healthy,
     summary: cut(summary),
     system: platformName,
     freeBytes: await freeBytesOf(paths.root).catch(() => null),
     uptimeMs: Math.round(clock.monotonicMs()),
-    data: onlyHere.length > 0 ? "onlyThere" : unconfirmed.length > 0 ? "unconfirmed" : "copied",
+    data: onlyHere.some(({ amount }) => amount.items > 0) ? "onlyThere" : otherwise,
     problems: all.slice(0, healthLimits.reportedProblemsMax).map((each) => ({
       code: cut(each.code),
       severity: each.severity,

@@ -23,7 +23,13 @@ const report: MemberReport = {
 const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
 
 function member(name: string, rest: Partial<MemberHealth> = {}): MemberHealth {
-  const about = { peerId: peerA + name, name, self: false, version: "0.3.0", lastHeardAt: 0 };
+  const about = {
+    peerId: testWriter(name).identity.peer,
+    name,
+    self: false,
+    version: "0.3.0",
+    lastHeardAt: 0,
+  };
   return { ...about, status: "alive", contact: "online", report, ...rest };
 }
 
@@ -103,7 +109,7 @@ test("30 members fit 80x24, the troubled ones first, and their texts are escaped
   const look = { columns: 80, rows: 24, now: 3_500_000, paint: noPaint };
   const [lines, piped] = [groupLines(group, look), plainGroupLines(group, look)];
   expect(lines).toHaveLength(23);
-  expect(Math.max(...lines.map(displayWidth))).toBeLessThanOrEqual(80);
+  expect(lines.filter((line) => displayWidth(line) > 80)).toEqual([]);
   expect(lines.slice(3, 5).join("\n")).toMatch(/^nas +unhealthy .*\npi +failed 58 min /);
   expect(piped).toHaveLength(32);
   expect([...lines, ...piped].join("")).not.toContain("\u001b");

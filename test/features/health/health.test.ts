@@ -170,6 +170,13 @@ test.each<[string, Partial<DataReport>, Partial<HolderReport>, string, string]>(
     "1 of 2 members agree; lena is behind.",
     "lacks 1 file (1.0 KiB)",
   ],
+  [
+    "is paused",
+    { onlyHere: { ...nothing, reason: "paused" } },
+    {},
+    "Both members are alive; some data may be only on this machine.",
+    "unconfirmed",
+  ],
   ["has a withheld edit", { onlyHere: file }, {}, onlyHere, "lacks 1 file (1.0 KiB)"],
   [
     "is being fetched",

@@ -9,6 +9,7 @@ import type { HookEvent, HookRequest } from "../../../src/features/hooks/routes.
 import { systemClock } from "../../../src/host/system.ts";
 import { registerEntry } from "../../../src/crdt/register.ts";
 import { testWriter } from "../../state/fixture.ts";
+import { messagesOf } from "../../../src/features/problem.ts";
 import { hurriedClock, until } from "../../support/api-server.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../../support/feature-context.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
@@ -75,8 +76,8 @@ test("a hook that fails is reported, and gets the latest state when it is tried 
   await put("other", "1");
   await put("web/port", "80");
   await until(() => lines("seen").length >= 2 && hooks.problems.length > 0);
-  expect(hooks.problems).toEqual(["hook change fails: exit code 1"]);
-  expect(hooks.check()).toMatchObject({ verdict: "warn" });
+  expect(messagesOf(hooks.problems)).toEqual(["hook change fails: exit code 1"]);
+  expect(hooks.problems).toMatchObject([{ code: "HOOK_FAILING", severity: "warning" }]);
   await put("web/port", "8080");
   writeFileSync(join(scene.folder, "repaired"), "");
   await until(() => lines("seen").at(-1)?.["value"] === "8080" && hooks.problems.length === 0);
@@ -206,7 +207,9 @@ test("what cannot work is refused, and an invalid file runs nothing", async () =
   await expect(oneMore).rejects.toMatchObject({ code: "OVERLOADED" });
   await restartWith([{}]);
   expect(scene.hooks.list()).toEqual([]);
-  expect(scene.hooks.problems).toEqual([expect.stringContaining("hooks.json is invalid")]);
+  expect(messagesOf(scene.hooks.problems)).toEqual([
+    expect.stringContaining("hooks.json is invalid"),
+  ]);
   await expect(scene.hooks.add(hook)).rejects.toMatchObject({ code: "BAD_DATA_DIR" });
 });
 

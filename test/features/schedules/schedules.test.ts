@@ -13,6 +13,7 @@ import { systemClock } from "../../../src/host/system.ts";
 import { encodeValue } from "../../../src/core/value.ts";
 import { encodeFields, getRecord, recordKeyRef } from "../../../src/crdt/record.ts";
 import { stampOf } from "../../state/fixture.ts";
+import { messagesOf } from "../../../src/features/problem.ts";
 import { hurriedClock, until } from "../../support/api-server.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../../support/feature-context.ts";
 import { otherMember, receiveFromOther } from "../../support/other-member.ts";
@@ -108,7 +109,7 @@ test("a council decides about each tick, and without one nothing runs", async ()
   await scene.startFeature(council);
   await scene.schedules.put("often", scene.settings(writeTick, { council: "main" }));
   await until(() => scene.schedules.problems.length > 0);
-  expect(scene.schedules.problems).toEqual([
+  expect(messagesOf(scene.schedules.problems)).toEqual([
     expect.stringMatching(/^schedule often: .* did not run: there is no council named "main"$/),
   ]);
   expect(ticks()).toEqual([]);
@@ -123,8 +124,8 @@ test("what fails is reported, and the next run clears it", async () => {
   const { schedules } = scene;
   await schedules.put("fragile", scene.settings("test -e repaired || exit 3"));
   await until(() => schedules.problems.length > 0);
-  expect(schedules.problems).toEqual([expect.stringMatching(/ failed: exit code 3$/)]);
-  expect(schedules.check()).toMatchObject({ verdict: "warn" });
+  expect(messagesOf(schedules.problems)).toEqual([expect.stringMatching(/ failed: exit code 3$/)]);
+  expect(schedules.problems).toMatchObject([{ code: "SCHEDULE_FAILING" }]);
   writeFileSync(join(scene.settings("").folder, "repaired"), "");
   await until(
     () => schedules.problems.length === 0 && schedules.list()[0]?.lastRuns[0]?.ms !== null,
@@ -142,12 +143,16 @@ test("an interrupted run is a problem until the next good one, wherever that is"
   await scene.stop();
   await scene.start();
   await until(() => scene.schedules.problems.length > 0);
-  expect(scene.schedules.problems).toEqual([expect.stringContaining("falcon: interrupted")]);
+  expect(messagesOf(scene.schedules.problems)).toEqual([
+    expect.stringContaining("falcon: interrupted"),
+  ]);
   const later = { startedAt: context.clock.wallMs(), ms: null, problem: null };
   receiveField(context, `rare/2026-01-01T00:00Z`, later);
   expect(scene.schedules.list()[0]?.lastRuns).toMatchObject([{ peerId: otherMember, ...later }]);
   context.members.setStatus(otherMember, "failed");
-  expect(scene.schedules.problems).toEqual([expect.stringContaining("cannot be reached")]);
+  expect(messagesOf(scene.schedules.problems)).toEqual([
+    expect.stringContaining("cannot be reached"),
+  ]);
   scene.schedules.run("rare");
   await until(() => scene.schedules.problems.length === 0);
 });
@@ -165,7 +170,7 @@ test("machines of a council with different times for a schedule are named", asyn
   });
   const warning = expect.stringContaining(`other times on ${otherMember}`);
   expect(await put({ everyMs: rarely.everyMs - everyMs }, "main")).toMatchObject({ warning });
-  expect(schedules.check()).toMatchObject({ verdict: "warn", detail: warning });
+  expect(schedules.problems).toMatchObject([{ severity: "warning", message: warning }]);
   const own = () => getRecord(context.state, "schedules", "rare")?.fields.map(({ name }) => name);
   expect(own()).toContain(context.identity.peer);
   await schedules.remove("rare");
@@ -249,6 +254,6 @@ test("what cannot work is refused, and an invalid file runs nothing", async () =
   await expect(put("more", {})).rejects.toMatchObject({ code: "OVERLOADED" });
   await restartWith([{}]);
   expect(scene.schedules.list()).toEqual([]);
-  expect(scene.schedules.problems).toEqual([expect.stringContaining("schedules.json")]);
+  expect(messagesOf(scene.schedules.problems)).toEqual([expect.stringContaining("schedules.json")]);
   await expect(put("a", {})).rejects.toMatchObject({ code: "BAD_DATA_DIR" });
 });
