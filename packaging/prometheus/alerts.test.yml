@@ -126,3 +126,30 @@ tests:
             exp_annotations:
               summary: "a is overloaded: timers are up to 495ms late."
               description: "The machine is busy or swaps, or the node has too much to do."
+
+  - name: errors and only copies count once they last, and a single node needs no copies
+    interval: 30s
+    input_series:
+      - { series: 'coterie_healthy{instance="a"}', values: "0x40" }
+      - { series: 'coterie_healthy{instance="busy"}', values: "1x27 0x4 1x7" }
+      - { series: 'coterie_only_here_seconds{instance="a"}', values: "3600+30x40" }
+      - { series: 'coterie_only_here_seconds{instance="busy"}', values: "1x40" }
+      - { series: 'coterie_only_here_seconds{instance="single"}', values: "3600+30x40" }
+      - { series: 'coterie_members{instance="a", status="alive"}', values: "2x40" }
+      - { series: 'coterie_members{instance="busy", status="alive"}', values: "2x40" }
+      - { series: 'coterie_members{instance="single", status="alive"}', values: "1x40" }
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: CoterieUnhealthy
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: "a has an error, such as a stopped folder."
+              description: "To see which, run there: coterie status"
+      - eval_time: 15m
+        alertname: CoterieOnlyCopy
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: "a has the only copy of data that is over an hour old."
+              description: "To see who lacks what, run there: coterie sync"

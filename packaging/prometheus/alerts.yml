@@ -14,6 +14,20 @@ groups:
         annotations:
           summary: "Coterie on {{ $labels.instance }} does not answer."
           description: "Start it with: coterie up"
+      - alert: CoterieUnhealthy
+        expr: coterie_healthy == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has an error, such as a stopped folder."
+          description: "To see which, run there: coterie status"
+      - alert: CoterieOnlyCopy
+        expr: coterie_only_here_seconds > 3600 and sum without (status) (coterie_members) > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has the only copy of data that is over an hour old."
+          description: "To see who lacks what, run there: coterie sync"
       - alert: CoterieNotConverged
         expr: coterie_not_converged_seconds > 120
         labels: { severity: warning }
