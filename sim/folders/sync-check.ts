@@ -42,9 +42,9 @@ export class SyncCheck {
     const files = [...this.#survivorsOf(machine)].filter(
       ([path]) => !path.startsWith(`${ownDirectory}/`),
     );
-    const lost = had.difference(new Set(files.flatMap(([, data]) => tokensOf(data))));
-    for (const token of lost)
-      if (this.#ledger.isWanted(token))
+    const kept = new Set(files.flatMap(([, data]) => tokensOf(data)));
+    for (const token of had)
+      if (!kept.has(token) && this.#ledger.isWanted(token))
         this.#ledger.violations.add(`sync: only ${machine.name} has ${token} after a success`);
   }
 }

@@ -50,7 +50,7 @@ async function textOf(
   const none = { text: null, isCut: false };
   if (content.kind !== "file") return none;
   let first: Uint8Array | undefined;
-  for (const _level of levelSizes(content.size, chunkBytes)) {
+  for (let levels = levelSizes(content.size, chunkBytes).length; levels > 0; levels--) {
     const hash = first === undefined ? content.hash : (parseHashList(first)[0] ?? "");
     [first] = await readLocalBlocks(folder.open(), [hash]);
     if (first === undefined) return none;

@@ -3,6 +3,7 @@ import { plural } from "../../cli/format.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { failure, type Problem, warning } from "../problem.ts";
 import { stoppedReason } from "./audit/barrier.ts";
+import type { Engine } from "./engine/engine.ts";
 import { UnknownDirectory } from "./engine/marker.ts";
 import type { Folder } from "./folder.ts";
 
@@ -46,7 +47,15 @@ export function* problemsOf(folder: Folder): Generator<Problem, void> {
           messageFor: () => stoppedReason(cause),
         };
   }
-  if (engine === undefined) return;
+  return yield* engine === undefined ? [] : problemsWhileRunning(folder, engine, command);
+}
+
+function* problemsWhileRunning(
+  folder: Folder,
+  engine: Engine,
+  command: (verb: string) => string,
+): Generator<Problem, void> {
+  const { settings } = folder;
   if (engine.isStuck) {
     yield failure(
       "FOLDER_STOPPED",

@@ -99,7 +99,8 @@ export class FolderData {
         await audit.compareGaps();
         await audit.addEntries(unheard);
         // without a scan the result is only a receipt, to which heirs are later changes
-        while (scan && isSettled(audit.lack)) {
+        if (!scan) return audit.lack;
+        while (isSettled(audit.lack)) {
           const { length } = bases.departures;
           const inodes = new Set(bases.departures.slice(followed));
           const lost =
@@ -111,7 +112,7 @@ export class FolderData {
           if (bases.movedHeirs === movedHeirs) break;
         }
         // a member cannot fetch a file that has been deleted since
-        if (scan && !isSettled(audit.lack)) this.#deps.engine()?.hurryDeletions();
+        if (!isSettled(audit.lack)) this.#deps.engine()?.hurryDeletions();
         return audit.lack;
       },
       release: () => {
