@@ -143,6 +143,8 @@ export interface Net {
   roundTripMs(peer: PeerId): number;
   /** A counter that grows while anything arrives from the peer. Absent where messages cannot queue behind bulk data. */
   bytesArrived?(peer: PeerId): number;
+  /** When anything last arrived from the peer, in Unix ms; still known when it goes down. */
+  lastArrivalAt?(peer: PeerId): number | undefined;
   /** Opens a stream for reconciliation. Rejects with `UNREACHABLE` or `TIMEOUT`. */
   openSync(peer: PeerId, signal: AbortSignal): Promise<FrameChannel>;
   onSync(handler: (channel: FrameChannel) => void): void;

@@ -7,6 +7,8 @@ export const membershipLimits = {
 
   // membership
   heardWithinMs: 60_000,
+  /** A report must be this much newer than what is known. It looks newer by its time in transit, which would add up as it circulates. */
+  heardAdvanceMsMin: 1_000,
   probersPerMember: 3,
   /** Timeout of a direct ping. It and the next two timeouts add round trips. */
   probeAnswerMs: 1_000,

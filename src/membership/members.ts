@@ -1,13 +1,13 @@
 /**
  * The list of members, as shown to users and other parts of the daemon: each member's metadata, its status from the failure
- * detector, whether it is connected, and when it was last heard from. A member counts as heard from while it is connected
- * here or to a neighbour; neighbours report that, unsigned, in reconciliation sessions.
+ * detector, whether it is connected, and when it was last heard from. That is when its last bytes arrived here or at a
+ * neighbour, since a dead connection stays open for a while. Neighbours report it, unsigned, in reconciliation sessions.
  */
 import { decodeUtf8, encodeUtf8 } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { isSameText } from "../core/names.ts";
-import type { PeerId, Store } from "../core/ports.ts";
+import type { Net, PeerId, Store } from "../core/ports.ts";
 import type { ForkStatus } from "../state/fork-proof.ts";
 import { metaKey } from "../state/tables.ts";
 import type { Roster } from "../trust/roster.ts";
@@ -48,6 +48,7 @@ const emptyMetadata: MemberMetadata = { name: "", version: "", offline: false };
 export class MemberList {
   readonly #self: PeerId;
   readonly #roster: Roster | undefined;
+  readonly #net: Pick<Net, "lastArrivalAt">;
   readonly #metadata = new Map<PeerId, MemberMetadata>();
   readonly #offlineSince = new Map<PeerId, number>();
   readonly #heardAt = new Map<PeerId, number>();
@@ -58,7 +59,8 @@ export class MemberList {
   #hidden: ReadonlySet<PeerId> = new Set();
 
   /** Without a roster, all peers with metadata are members. */
-  constructor(self: PeerId, roster?: Roster) {
+  constructor(self: PeerId, roster?: Roster, net: Pick<Net, "lastArrivalAt"> = {}) {
+    this.#net = net;
     this.#self = self;
     this.#roster = roster;
   }
@@ -78,12 +80,20 @@ export class MemberList {
     if (!isListed || this.isHidden(peer) || this.#isStranger(peer)) return undefined;
     const self = peer === this.#self;
     const connected = this.#connected.has(peer);
-    const lastHeardAt = self || connected ? wallMs : this.#heardAt.get(peer);
+    const lastHeardAt = self ? wallMs : this.#lastHeardAt(peer, wallMs);
     const status = this.status(peer);
     const rank = this.#rankOf(peer);
     const offlineSince = status === "offline" ? this.#offlineSince.get(peer) : undefined;
     const view = { peer, status, offlineSince, lastHeardAt, connected, self, fork, rank };
     return { ...(metadata ?? emptyMetadata), ...view };
+  }
+
+  #lastHeardAt(peer: PeerId, wallMs: number): number | undefined {
+    const known = this.#heardAt.get(peer);
+    if (!this.#connected.has(peer)) return known;
+    const times = [known ?? Infinity, this.#net.lastArrivalAt?.(peer) ?? wallMs];
+    const past = times.filter((at) => at <= wallMs); // the clock may have been set back
+    return past.length === 0 ? wallMs : Math.max(...past);
   }
 
   #rankOf(peer: PeerId): RankName | undefined {
@@ -207,9 +217,9 @@ export class MemberList {
   }
 
   setConnected(peer: PeerId, up: boolean, wallMs: number): void {
+    this.#heardAt.set(peer, up ? wallMs : (this.#lastHeardAt(peer, wallMs) ?? wallMs));
     if (up) this.#connected.add(peer);
     else this.#connected.delete(peer);
-    this.#heardAt.set(peer, wallMs);
     this.#forgetStranger(peer);
     this.notifyChanged([peer]);
   }
@@ -218,16 +228,17 @@ export class MemberList {
   recordHeard(peer: PeerId, ageMs: number, wallMs: number): void {
     if (!this.#metadata.has(peer) || ageMs < 0 || ageMs > membershipLimits.heardWithinMs) return;
     const heardAt = wallMs - ageMs;
-    const known = this.#heardAt.get(peer) ?? 0;
+    const known = this.#lastHeardAt(peer, wallMs) ?? 0;
     const isFromBeforeClockChange = known > wallMs;
-    if (heardAt > known || isFromBeforeClockChange) this.#heardAt.set(peer, heardAt);
+    if (heardAt >= known + membershipLimits.heardAdvanceMsMin || isFromBeforeClockChange)
+      this.#heardAt.set(peer, heardAt);
   }
 
   /** Members heard from within `membershipLimits.heardWithinMs`, the latest first; sent to neighbours. */
   recentlyHeard(wallMs: number): { peer: PeerId; ageMs: number }[] {
     const heard: { peer: PeerId; ageMs: number }[] = [];
-    for (const [peer, heardAt] of this.#heardAt) {
-      const ageMs = this.#connected.has(peer) ? 0 : wallMs - heardAt;
+    for (const peer of this.#heardAt.keys()) {
+      const ageMs = wallMs - this.#lastHeardAt(peer, wallMs)!;
       if (ageMs >= 0 && ageMs <= membershipLimits.heardWithinMs) heard.push({ peer, ageMs });
     }
     return heard.toSorted((a, b) => a.ageMs - b.ageMs).slice(0, limits.heardMembersMax);

@@ -41,7 +41,7 @@ export class Membership {
 
   constructor(deps: MembershipDeps) {
     this.#deps = deps;
-    this.members = new MemberList(deps.identity.peer, deps.roster);
+    this.members = new MemberList(deps.identity.peer, deps.roster, deps.net);
     this.#hidden = new HiddenMembers(deps.store, this.members);
     this.#detector = new DetectorRunner({
       ...deps,

@@ -252,6 +252,25 @@ describe("members to report to neighbours", () => {
     expect([a, b].map((members) => members.recentlyHeard(now + 70_000))).toEqual([[], []]);
   });
 
+  test("have the age of the last bytes, while a dead connection is open and after it closes", () => {
+    const members = new MemberList("self", undefined, { lastArrivalAt: () => now });
+    members.setMetadata("a", metadata);
+    members.setConnected("a", true, now - minute);
+    expect(members.recentlyHeard(now + 9_000)).toEqual([{ peer: "a", ageMs: 9_000 }]);
+    members.setConnected("a", false, now + 17_000);
+    expect(members.get("a", now + 33_000)?.lastHeardAt).toBe(now);
+  });
+
+  test("do not get younger by their time in transit", () => {
+    const [a, b] = [memberListOf("x"), memberListOf("x")];
+    a.recordHeard("x", 0, now);
+    for (let at = now; at < now + minute; at += 1_000) {
+      for (const { ageMs } of a.recentlyHeard(at)) b.recordHeard("x", ageMs, at + 300);
+      for (const { ageMs } of b.recentlyHeard(at + 300)) a.recordHeard("x", ageMs, at + 600);
+    }
+    expect(a.get("x", now + minute)?.lastHeardAt).toBe(now);
+  });
+
   test("are limited in number", () => {
     const peers = Array.from(
       { length: limits.heardMembersMax + 50 },

@@ -86,6 +86,8 @@ export const netLimits = {
   /** Silence before a ping, and the longest time between two, which also measure the latency. */
   pingIntervalMs: 12_000,
   pingIntervalMsMax: 60_000,
+  /** Pauses before the pings that correct the first latency of a connection. */
+  remeasurePausesMs: [500, 1_500, 4_000],
   pingTimeoutMs: 5_000,
   /** After this machine or the peer may have changed networks. Two round trips come on top. */
   checkTimeoutMs: 1_000,

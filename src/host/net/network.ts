@@ -132,6 +132,10 @@ class Libp2pNet implements RunningNet {
     return peers.connections(peer).reduce((sum, each) => sum + bytesArrived(each), bytesIn);
   }
 
+  lastArrivalAt(peer: PeerId): number | undefined {
+    return this.#deps.pulse.lastArrivalAt(peer);
+  }
+
   roundTripMs(peer: PeerId): number {
     return this.#deps.peers.roundTripMs(peer);
   }

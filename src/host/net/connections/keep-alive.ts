@@ -8,7 +8,9 @@
  * monitor opens a stream for each ping, which was most of the CPU time of an idle node; it is off.
  */
 import type { Connection } from "@libp2p/interface";
-import type { Clock, Log, Metrics, Random } from "../../../core/ports.ts";
+import QuickLRU from "quick-lru";
+import { limits } from "../../../core/limits.ts";
+import type { Clock, Log, Metrics, PeerId, Random } from "../../../core/ports.ts";
 import { bareAddress, ipOf } from "../addresses.ts";
 import type { PingableConnection, Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
@@ -50,6 +52,8 @@ async function pingUntilSilent(
 
 export class ConnectionMonitor {
   readonly #deps: ConnectionMonitorDeps;
+  /** In Unix ms, since monotonic time can stand still while the machine sleeps. */
+  readonly #arrivedAt = new QuickLRU<PeerId, number>({ maxSize: limits.peersKnownMax });
   #stopped = false;
 
   constructor(deps: ConnectionMonitorDeps) {
@@ -57,6 +61,7 @@ export class ConnectionMonitor {
     deps.node.addEventListener("connection:open", (event) => {
       const opened = event.detail;
       void this.#watch(opened);
+      this.#remeasure(opened).catch(() => undefined); // a connection that fails is left to `#watch`
       this.#check(deps.node.getConnections(opened.remotePeer).filter(isFromElsewhere(opened)));
     });
   }
@@ -65,6 +70,11 @@ export class ConnectionMonitor {
   checkAll(): void {
     // let the event loop read first: bytes that arrived before a sleep are no sign of life
     setImmediate(() => this.#check(this.#deps.node.getConnections()));
+  }
+
+  /** As in `Net`. */
+  lastArrivalAt(peer: PeerId): number | undefined {
+    return this.#arrivedAt.get(peer);
   }
 
   stop(): void {
@@ -76,7 +86,12 @@ export class ConnectionMonitor {
     const { clock, random } = this.#deps;
     let arrivedMs = 0;
     let pingedMs = Number.NEGATIVE_INFINITY;
-    onArrival(connection, () => (arrivedMs = clock.monotonicMs()));
+    const peer = connection.remotePeer.toString();
+    this.#arrivedAt.set(peer, clock.wallMs());
+    onArrival(connection, () => {
+      arrivedMs = clock.monotonicMs();
+      this.#arrivedAt.set(peer, clock.wallMs());
+    });
     try {
       while (!this.#stopped && connection.status === "open") {
         const silenceMs = netLimits.pingIntervalMs * (0.9 + random.float() * 0.2);
@@ -90,6 +105,16 @@ export class ConnectionMonitor {
       }
     } catch (error) {
       this.#giveUp(connection, error);
+    }
+  }
+
+  /** The first ping waits behind the work that a new connection causes at both ends. So may the next ones, and the lowest counts. */
+  async #remeasure(connection: Connection): Promise<void> {
+    for (const pauseMs of netLimits.remeasurePausesMs) {
+      await this.#deps.clock.sleep(pauseMs);
+      if (this.#stopped || connection.status !== "open") return;
+      const rtt = await (connection as PingableConnection).muxer.ping({});
+      connection.rtt = Math.min(rtt, connection.rtt ?? rtt);
     }
   }
 

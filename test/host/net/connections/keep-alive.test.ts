@@ -46,12 +46,16 @@ test("after waking, silent connections are reset within a second, even if they h
   expect(aborted).toEqual(["silent", "stale"]);
 });
 
-test("a connection is pinged after twelve seconds of silence, or once a minute", async () => {
+/** Bytes arrive for the first 70 seconds. */
+async function monitored(seconds: number, latenciesMs: number[] = []) {
   const clock = virtualClock();
   const node = Object.assign(new EventTarget(), { getConnections: () => [] });
   const pings: number[] = [];
   const maConn = new EventTarget();
-  const ping = async () => pings.push(clock.monotonicMs() / 1_000);
+  const ping = async () => {
+    pings.push(clock.monotonicMs() / 1_000);
+    return latenciesMs.shift() ?? 1;
+  };
   const monitor = new ConnectionMonitor({
     node: node as never,
     clock,
@@ -59,13 +63,26 @@ test("a connection is pinged after twelve seconds of silence, or once a minute",
     log: silentLog,
     metrics: createMetrics(),
   });
-  const detail = { status: "open", maConn, muxer: { ping } };
+  const detail = { remotePeer: "a", status: "open", maConn, muxer: { ping } };
   node.dispatchEvent(new CustomEvent("connection:open", { detail }));
-  for (let second = 1; second <= 100; second++) {
+  for (let second = 0.5; second <= seconds; second += 0.5) {
     await new Promise(setImmediate);
-    await clock.pass(1_000);
+    await clock.pass(500);
     if (second <= 70) receive(maConn);
   }
   monitor.stop();
-  expect(pings).toEqual([0, 60, 82, 94]);
+  return { pings, connection: detail, monitor, clock };
+}
+
+test("a settled connection is pinged after twelve seconds of silence, or once a minute", async () => {
+  expect((await monitored(100)).pings).toEqual([0, 0.5, 2, 6, 60, 82, 94]);
+});
+
+test("the latency of the handshake is soon replaced", async () => {
+  expect((await monitored(8, [46, 30, 2, 9])).connection).toMatchObject({ rtt: 2 });
+});
+
+test("the last arrival does not advance on a silent connection", async () => {
+  const { monitor, clock } = await monitored(80);
+  expect(monitor.lastArrivalAt("a")).toBe(clock.wallMs() - 10_000);
 });
