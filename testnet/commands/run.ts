@@ -3,6 +3,7 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { escapeText } from "../../src/cli/format.ts";
 import { readInput } from "../../src/cli/input.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
+import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
 import { decodeTextFile } from "../../src/core/text-file.ts";
 import { testnetLimits } from "../limits.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
@@ -21,6 +22,8 @@ export async function run(
   file: string,
   { dir, report: folder, keep = false }: RunOptions,
 ): Promise<number> {
+  refuseDataDir("read", file);
+  refuseDataDir("write", folder);
   const scenario = await readScenario(file);
   return runInterruptibly(async (signal) => {
     const { title, nodes } = scenario;
@@ -65,6 +68,7 @@ async function reportResult(
   folder: string,
   report: ScenarioReport,
 ): Promise<number> {
+  refuseDataDir("write", folder); // it may be inside a node that this run has made and kept
   const kept = keepFailure(folder, report.file);
   if (kept !== undefined) call.out.noteUnlessJson(`the previous failure is kept as ${kept}.html`);
   const paths = writeReport(folder, report);

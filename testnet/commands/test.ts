@@ -11,6 +11,7 @@ import {
   parseDurationOption,
 } from "../../src/cli/options.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
+import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
 import { type ModelName, modelNames } from "../checkers/check.ts";
 import { findInBatches } from "../faults/batches.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
@@ -106,6 +107,7 @@ type TestOptions = {
 };
 
 async function test(call: CommandContext, options: TestOptions): Promise<number> {
+  refuseDataDir("write", options.report);
   const program = programTest(options);
   const { runs = 1, jobs = jobsUsual, report } = options;
   const { seed: first = randomSeed(seedMax - runs + 1) } = options;

@@ -18,6 +18,7 @@ import { join, resolve } from "node:path";
 import { Check } from "typebox/schema";
 import { quote } from "../../src/cli/next-steps.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
+import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
 import { historyFileName, keptHistory } from "./history-file.ts";
 import { NodeRecord, TestnetRecord } from "./schema.ts";
 import { openDatabase } from "../../src/host/sqlite.ts";
@@ -61,6 +62,7 @@ export function createRecord(
   listen: readonly string[],
   parts: Pick<TestnetRecord, "netns" | "forwarder" | "program"> = {},
 ): string {
+  refuseDataDir("write", folder);
   const dir = freshFolder(folder);
   const nodes = listen.map((address, index) => ({
     index,

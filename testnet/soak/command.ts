@@ -9,6 +9,7 @@ import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
+import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
 import { soakRefusal, usageRefusal } from "../../src/host/platform/refusals.ts";
 import { isRunning } from "../../src/host/process/process-tree.ts";
 import type { ProcessIdentity } from "../record/schema.ts";
@@ -81,6 +82,7 @@ async function soak(call: CommandContext, options: SoakOptions): Promise<number>
   const { out } = call;
   const { nodes = 8, seed = randomSeed() } = options;
   if (nodes < 2) throw new CoterieError("USAGE", "--nodes must be at least 2");
+  refuseDataDir("write", options.report);
   if (soakRefusal !== undefined) throw new CoterieError("REFUSED", soakRefusal);
   if (usageRefusal !== undefined) out.noteUnlessJson(usageRefusal);
   return runInterruptibly(async (signal) => {
