@@ -5,7 +5,9 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { CommandContext } from "../src/cli/context.ts";
+import { daemonClient } from "../src/cli/daemon-client.ts";
 import { processIo } from "../src/cli/output.ts";
+import { NodeClient } from "../src/client/node-client.ts";
 import { CoterieError } from "../src/core/errors.ts";
 import { parseDuration } from "../src/core/units.ts";
 import { checkHistory, type ModelName } from "./checkers/check.ts";
@@ -13,7 +15,7 @@ import { formatNodeSet } from "./record/node-set.ts";
 import { readHistory } from "./record/history-file.ts";
 import { logPath } from "./processes/launch.ts";
 import { addressOf, type NetKind } from "./netns/namespaces.ts";
-import { peersOf } from "./processes/program.ts";
+import { checkHasDaemons, peersOf } from "./processes/program.ts";
 import {
   parseFaultKinds,
   type RandomFaultKind,
@@ -29,6 +31,7 @@ import { runInTestnet } from "./scenario/run-scenario.ts";
 import { TemporaryTestnet } from "./commands/temporary-testnet.ts";
 import type { NodeRecord } from "./record/schema.ts";
 
+export type { NodeClient } from "../src/client/node-client.ts";
 export type { CommandResult } from "./processes/run-command.ts";
 export type { HistoryVerdict, ModelName } from "./checkers/check.ts";
 export type { RandomFaultKind } from "./faults/random-faults.ts";
@@ -97,6 +100,8 @@ export async function testnet(options: TestnetOptions = {}): Promise<Testnet> {
 export class Testnet {
   readonly #call: CommandContext;
   readonly #testnet: TemporaryTestnet;
+  readonly #clients = new Map<number, NodeClient>();
+  readonly #stopped = new AbortController();
 
   /** Use `testnet()`. */
   constructor(call: CommandContext, running: TemporaryTestnet) {
@@ -117,6 +122,25 @@ export class Testnet {
   /** The data directory of a node, for `connect({ dataDir })` in the test itself. */
   dataDir(node: number): string {
     return this.#node(node).dataDir;
+  }
+
+  /** A client of a node's daemon. It keeps working after the node restarts, and its `follow` loops end with the testnet. */
+  client(node: number): NodeClient {
+    checkHasDaemons(this.#testnet.record(), "client", "start it with the option daemon: true");
+    const client =
+      this.#clients.get(node) ??
+      new NodeClient(daemonClient(this.dataDir(node)), this.#stopped.signal);
+    this.#clients.set(node, client);
+    return client;
+  }
+
+  /** Waits until the running nodes, or those given, agree on all kinds of data. Throws `TIMEOUT` with what differs, by default after `"30s"`. */
+  converge({
+    nodes,
+    timeout,
+  }: { readonly nodes?: Nodes; readonly timeout?: string } = {}): Promise<void> {
+    const set = nodes === undefined ? [] : [setText(nodes)];
+    return this.#testnet.run("converge", ...set, ...flagsOf({ timeout }));
   }
 
   /** Cuts groups of nodes from each other, or one way: `"0-1>2"`. Nodes in two groups are a bridge. */
@@ -225,6 +249,7 @@ export class Testnet {
   }
 
   async stop(): Promise<void> {
+    this.#stopped.abort();
     await this.#testnet.down();
   }
 

@@ -1,8 +1,12 @@
-/** Limits on the files that a testnet reads. */
+/** Limits on the files that a testnet reads, and on its verdicts. */
 export const testnetLimits = {
   historyBytesMax: 256 * 1024 * 1024,
   /** One event may hold a whole set or log. */
   historyEventCharsMax: 8 * 1024 * 1024,
   historyEventCollectionsMax: 1_000_000,
   scenarioBytesMax: 16 * 1024 * 1024,
+  /** A daemon that takes longer cannot agree. */
+  answerMsMax: 5_000,
+  /** Differences in a text; JSON has all. */
+  remarksShownMax: 8,
 } as const;

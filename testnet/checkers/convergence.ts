@@ -53,7 +53,7 @@ export function digestPollMs(nodes: readonly LiveNode[]): number {
   return Math.max(digestPollMsMin, digestPollMsPerNode * nodes.length);
 }
 
-/** Resolves when all nodes agree or the time is up. */
+/** Resolves when all nodes have the same public state, or the time is up. */
 export async function waitForConvergence(
   nodes: readonly LiveNode[],
   options: WaitOptions,

@@ -5,11 +5,12 @@ import { constants } from "node:os";
 import { StringDecoder } from "node:string_decoder";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { CommandContext } from "../../src/cli/context.ts";
+import { escapeText } from "../../src/cli/format.ts";
 import { logText } from "../../src/cli/log-line.ts";
 import { quote } from "../../src/cli/next-steps.ts";
-import { CoterieError, exitCodes } from "../../src/core/errors.ts";
+import { CoterieError } from "../../src/core/errors.ts";
 import { wrongClocks } from "../faults/clock.ts";
-import { type Convergence, digestGroupText, waitForConvergence } from "../checkers/convergence.ts";
+import { verdictLines, waitForVerdict } from "../verdict/verdict.ts";
 import {
   changeFaults,
   formatLink,
@@ -21,7 +22,6 @@ import {
 } from "../faults/faults.ts";
 import { formatPartition, parsePartition } from "../faults/partition.ts";
 import { logPath, nodeEnvironment } from "../processes/launch.ts";
-import { runInterruptibly } from "../processes/interruptible.ts";
 import { applyLinks } from "../netns/shaping.ts";
 import { checkHasDaemons, programCommand } from "../processes/program.ts";
 import { printNodes, reportNodes } from "./status-report.ts";
@@ -31,48 +31,6 @@ import type { NodeRecord } from "../record/schema.ts";
 import { scriptOf } from "../../src/host/platform/shell.ts";
 
 type DirOption = { readonly dir: string };
-
-export async function converge(
-  call: CommandContext,
-  { dir, timeout: timeoutMs = 30_000 }: DirOption & { readonly timeout?: number },
-): Promise<number> {
-  const { record } = openTestnet(dir);
-  checkHasDaemons(
-    record,
-    "converge",
-    "to run a check of your own, see: coterie testnet exec --help",
-  );
-  const nodes = liveNodes(record.nodes);
-  if (nodes.length === 0) {
-    throw new CoterieError("NOT_RUNNING", "no node of this testnet is running", {
-      hint: `start them with: ${commandFor(dir, `start 0-${record.nodes.length - 1}`)}`,
-    });
-  }
-  return runInterruptibly(async (signal) => {
-    const agreement = await waitForConvergence(nodes, { timeoutMs, signal });
-    if (!agreement.equal) throw notConverged(agreement, timeoutMs);
-    await printConvergence(call, agreement);
-    return exitCodes.ok;
-  });
-}
-
-async function printConvergence(
-  { out }: CommandContext,
-  { groups, tookMs }: Convergence,
-): Promise<void> {
-  const [party] = groups;
-  if (party === undefined) return;
-  const { nodes, entries, digest } = party;
-  const ms = Math.round(tookMs);
-  if (out.json) return out.printJson({ tookMs: ms, nodes, entries, digest });
-  const who = `${nodes.length} nodes agree after ${ms} ms`;
-  return out.printLine(`${who}: ${entries} entries, digest ${digest?.slice(0, 16)}`);
-}
-
-function notConverged({ groups }: Convergence, timeoutMs: number): CoterieError {
-  const message = `no agreement within ${timeoutMs / 1_000} s: ${groups.map(digestGroupText).join("; ")}`;
-  return new CoterieError("TIMEOUT", message, { hint: "is the network cut? see: testnet status" });
-}
 
 /**
  * Runs a `coterie` command with the daemon of a node, or with `--program` any command in its network. It inherits the terminal, and its
@@ -202,11 +160,27 @@ export async function status({ out }: CommandContext, options: DirOption): Promi
   const { dir, record } = readRecord(options.dir);
   const { phase, oneWay, links, netns } = record;
   const net = netns === undefined ? "loopback" : "netns";
-  const nodes = await reportNodes(record);
+  const live = liveNodes(record.nodes);
+  const [nodes, verdict] = await Promise.all([
+    reportNodes(record),
+    waitForVerdict(live, { timeoutMs: 0 }),
+  ]);
   if (out.json) {
-    return out.printJson({ dir, phase, net, partition: record.partition, oneWay, links, nodes });
+    const { agree, compared, differences, unchecked } = verdict;
+    const data = live.length === 0 ? null : { agree, compared, differences, unchecked };
+    return out.printJson({
+      dir,
+      phase,
+      net,
+      partition: record.partition,
+      oneWay,
+      links,
+      nodes,
+      data,
+    });
   }
   await printNodes(out, nodes);
+  if (live.length > 0) for (const line of verdictLines(verdict)) out.note(escapeText(line));
   out.note(netns === undefined ? "net: loopback" : `net: netns, cut by ${netns.cutBy}`);
   if (phase === "starting") out.note("it is still starting, or its start was interrupted");
   if (phase === "failed") out.note("its start failed");

@@ -7,7 +7,8 @@ import { currentWords } from "../../src/compat/words.ts";
 import { exitCodes } from "../../src/core/errors.ts";
 import { clock } from "./clock.ts";
 import { heal } from "./heal.ts";
-import { converge, link, partition, status } from "./inspect.ts";
+import { converge } from "./converge.ts";
+import { link, partition, status } from "./inspect.ts";
 import { roam, sleep } from "./mobility.ts";
 import { kill, pause, resume, start } from "./start-stop.ts";
 import { parseClockOffset } from "../faults/clock.ts";
@@ -108,7 +109,11 @@ export function stepCommands(testnet: Command): void {
     .run(roam);
   testnet
     .command("converge")
-    .summary("wait until the daemons of all running nodes have the same state")
+    .summary("wait until the daemons of all running nodes have the same data")
+    .description(
+      "Compares the public state, private and sharded namespaces, folders and shares among the nodes that should keep them. On timeout, it names what differs and exits with 4.",
+    )
+    .argument("[set]", "only these nodes, such as one side of a partition")
     .run(converge);
 }
 

@@ -13,6 +13,7 @@ import {
   tally,
   type View,
 } from "../model/load.ts";
+import { verdictLines, waitForVerdict } from "../verdict/verdict.ts";
 import { requireAgreement, waitForAgreement } from "../model/spaces.ts";
 import type { TemporaryTestnet } from "../commands/temporary-testnet.ts";
 import type { LiveNode } from "../processes/nodes.ts";
@@ -167,14 +168,21 @@ async function healAndWait(options: RoundOptions, loads: readonly Load[]): Promi
   for (const [at, space] of options.spaces.entries()) {
     results.push(await waitForEqualViews(space, loads[at]!, nodes, sinceMs));
   }
-  const { difference } = results.find((each) => each.difference !== undefined) ?? {};
+  const allEqualMs = sinceMs();
+  const difference =
+    results.find((each) => each.difference !== undefined)?.difference ??
+    (await reportedDifference(nodes));
   const { equalMs, digestsMs } = results[0]!;
   const findings = results.flatMap(({ views }) => views.flatMap((view) => view.findings));
   const times =
-    difference === undefined
-      ? { equalMs, allEqualMs: sinceMs() }
-      : { equalMs: null, allEqualMs: null };
+    difference === undefined ? { equalMs, allEqualMs } : { equalMs: null, allEqualMs: null };
   return { ...times, difference, healMs, digestsMs, findings };
+}
+
+/** The checkers have found the data equal, so the daemons must say so too. */
+async function reportedDifference(nodes: readonly LiveNode[]): Promise<string | undefined> {
+  const verdict = await waitForVerdict(nodes, { timeoutMs: convergeTimeoutMs });
+  return verdict.agree ? undefined : verdictLines(verdict).join("; ");
 }
 
 type EqualViews = {

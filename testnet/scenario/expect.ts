@@ -1,18 +1,14 @@
 /** Waits until an expectation holds, or its time is up. */
 import type { Client } from "../../src/client/client.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
-import {
-  digestGroupText,
-  disagreementsText,
-  waitForConvergence,
-  waitForMemberStatus,
-} from "../checkers/convergence.ts";
+import { disagreementsText, waitForMemberStatus } from "../checkers/convergence.ts";
 import { type WaitOptions, waitUntil } from "../../src/host/wait.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { findingText } from "../model/check-history.ts";
 import type { Workload } from "../model/workload.ts";
 import type { LiveNode } from "../processes/nodes.ts";
 import type { NodeRecord } from "../record/schema.ts";
+import { verdictLines, waitForVerdict } from "../verdict/verdict.ts";
 import type { Expectation, ValueType } from "./parse.ts";
 
 const namespace = "default";
@@ -44,8 +40,9 @@ export function checkExpectation(
 }
 
 async function checkConvergence({ on }: CheckTarget, wait: WaitOptions): Promise<CheckResult> {
-  const { equal, tookMs, groups } = await waitForConvergence(on, wait);
-  return { ok: equal, seen: `${groups.map(digestGroupText).join("; ")}${afterText(tookMs)}` };
+  const verdict = await waitForVerdict(on, wait);
+  const [first, ...rest] = verdictLines(verdict);
+  return { ok: verdict.agree, seen: [`${first}${afterText(verdict.tookMs)}`, ...rest].join("; ") };
 }
 
 async function checkMembers(

@@ -21,7 +21,7 @@ export type ValueType = (typeof valueTypes)[number];
 
 /** The condition that an `expect` step waits for. */
 export type Expectation =
-  /** The nodes have equal digests. */
+  /** The nodes agree on all kinds of data. */
   | { readonly that: "converged" }
   /** They show this value of the key, or of a set this element; when it is to be `missing`, they do not. */
   | {

@@ -1,5 +1,5 @@
 /**
- * Records what happens to a testnet while a scenario runs: the state digest of each node, and the faults. All times are
+ * Records what happens to a testnet while a scenario runs: the data of each node, and the faults. All times are
  * milliseconds since the first step began.
  */
 import { statSync } from "node:fs";
@@ -13,6 +13,8 @@ import type { NetKind } from "../netns/namespaces.ts";
 import { readRecord } from "../record/testnet.ts";
 import { connect, type LiveNode, type NodeState, nodeState } from "../processes/nodes.ts";
 import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
+import { versionOf } from "../verdict/compare.ts";
+import { type NodeData, readNodeData } from "../verdict/node-data.ts";
 import { groupByDigest } from "./agreement.ts";
 import type { HistorySize, OperationSpan } from "./operations.ts";
 
@@ -27,6 +29,8 @@ export type StateSpan = {
   /** Null unless it answers. */
   readonly digest: string | null;
   readonly entries: number | null;
+  /** Stands for all of its data, where `digest` covers only the public state. */
+  readonly version?: string;
   /** Nodes that agree with it, or that a program without a daemon can reach; null if it does not answer. */
   readonly group: string | null;
 };
@@ -94,7 +98,7 @@ const recordMsPerNode = 20;
 const recordTimeoutMs = 1_500;
 const historyMs = 50;
 
-type ShownState = Pick<StateSpan, "state" | "digest" | "entries" | "group">;
+type ShownState = Pick<StateSpan, "state" | "digest" | "entries" | "version" | "group">;
 type OngoingFault = ActiveFault & { readonly fromMs: number };
 
 export class Recorder {
@@ -103,6 +107,8 @@ export class Recorder {
   readonly #everyMs: number;
   readonly #stretches: StateSpan[][];
   readonly #clients = new Map<string, LiveNode>();
+  /** The last answer of each node, by index. */
+  readonly #answers: (NodeData | undefined)[] = [];
   readonly #loops: Promise<void>[];
   readonly #holding = new Map<string, OngoingFault>();
   readonly #ended: (OngoingFault & { readonly toMs: number })[] = [];
@@ -197,6 +203,7 @@ export class Recorder {
   async #ask(index: number): Promise<void> {
     const fromMs = this.#now();
     const shown = await this.#shownBy(index);
+    if (shown.state !== "answers") this.#answers[index] = undefined;
     const stretches = this.#stretches[index] ?? [];
     const last = stretches.at(-1);
     if (last !== undefined && hasSameState(last, shown)) {
@@ -220,11 +227,13 @@ export class Recorder {
     }
     if (node.socketPath === null) return { state: "silent", ...nothing };
     try {
-      const status = await this.#connect(node).client.request("GET /v1/status", {
-        timeoutMs: recordTimeoutMs,
-      });
-      const { digest, entries } = status.state;
-      return { state: "answers", digest, entries, group: null };
+      const data = await readNodeData(this.#connect(node), { timeoutMs: recordTimeoutMs });
+      this.#answers[index] = data;
+      const version = versionOf(
+        data,
+        this.#answers.filter((each) => each !== undefined),
+      );
+      return { state: "answers", digest: data.digest, entries: data.entries, version, group: null };
     } catch {
       return { state: "silent", ...nothing }; // which is what the lane shows
     }
@@ -240,7 +249,7 @@ export class Recorder {
 }
 
 function hasSameState(a: ShownState, b: ShownState): boolean {
-  return a.state === b.state && a.digest === b.digest && a.group === b.group;
+  return a.state === b.state && a.version === b.version && a.group === b.group;
 }
 
 /** Nodes that hear this one and that it hears, with itself. */

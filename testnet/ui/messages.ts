@@ -13,8 +13,10 @@ export type NodeReport = {
   /** Members that it believes to be alive, itself included. */
   readonly alive: number;
   readonly entries: number;
-  /** Nodes with equal digests have the same data. */
+  /** Of the public state. */
   readonly digest: string;
+  /** Nodes with equal versions agree on all kinds of data. */
+  readonly version: string;
 };
 
 export type TestnetView = {
@@ -24,6 +26,10 @@ export type TestnetView = {
   readonly hasDaemons: boolean;
   /** Indexes of nodes. Those in different groups cannot reach each other; null if all can. */
   readonly partition: readonly (readonly number[])[] | null;
+  /** What differs, or else what the nodes agree on, for people to read. */
+  readonly comparison: readonly string[];
+  /** True if some data could not be compared. */
+  readonly isPartial: boolean;
   /** Cuts in one direction and faults of links, for people to read. */
   readonly linkFaults: readonly string[];
 };

@@ -1,10 +1,12 @@
 /** Asks each node of a testnet for its own view, once a second while a page is open. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { CoterieError } from "../../src/core/errors.ts";
 import { formatShape } from "../faults/faults.ts";
 import { formatPartition } from "../faults/partition.ts";
-import { type LiveNode, LiveTestnet, nodeState } from "../processes/nodes.ts";
+import { LiveTestnet, nodeState } from "../processes/nodes.ts";
 import type { TestnetRecord } from "../record/schema.ts";
+import { versionOf } from "../verdict/compare.ts";
+import type { NodeData } from "../verdict/node-data.ts";
+import { readVerdict, verdictLines } from "../verdict/verdict.ts";
 import type { NodeReport, TestnetView } from "./messages.ts";
 
 const intervalMs = 1_000;
@@ -25,31 +27,27 @@ export async function* watchTestnet(dir: string, signal: AbortSignal): AsyncGene
 
 async function readTestnet(testnet: LiveTestnet): Promise<TestnetView> {
   const record = testnet.record();
-  const live = new Map(testnet.live().map((each) => [each.node.index, each]));
-  const nodes = record.nodes.map(async (node) => {
+  const verdict = await readVerdict(testnet.live(), { timeoutMs: answerMsMax });
+  const nodes = record.nodes.map((node) => {
     const { index, name } = node;
-    return { index, name, state: nodeState(node), report: await reportOf(live.get(index)) };
+    return { index, name, state: nodeState(node), report: reportOf(index, verdict.answers) };
   });
   return {
     dir: testnet.dir,
-    nodes: await Promise.all(nodes),
+    nodes,
+    comparison: verdictLines(verdict),
+    isPartial: verdict.unchecked.length > 0,
     hasDaemons: record.nodes.some(({ socketPath }) => socketPath !== null),
     partition: record.partition,
     linkFaults: linkFaults(record),
   };
 }
 
-async function reportOf(live: LiveNode | undefined): Promise<NodeReport | null> {
-  if (live === undefined) return null;
-  try {
-    const { members, state } = await live.client.request("GET /v1/status", {
-      timeoutMs: answerMsMax,
-    });
-    return { alive: members.alive, entries: state.entries, digest: state.digest };
-  } catch (error) {
-    if (error instanceof CoterieError) return null; // it is starting, stopping or busy
-    throw error;
-  }
+function reportOf(index: number, answers: readonly NodeData[]): NodeReport | null {
+  const data = answers.find((each) => each.index === index);
+  if (data === undefined) return null;
+  const { alive, entries, digest } = data;
+  return { alive, entries, digest, version: versionOf(data, answers) };
 }
 
 /** Links with the same faults are in one line. */

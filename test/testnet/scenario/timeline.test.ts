@@ -93,6 +93,18 @@ test("under writes, nodes agree that were seen in the same states shortly after 
   expect(groups).toEqual([["0-2"], ["0-2"], ["0-2"], ["3"]].map((group) => new Set(group)));
 });
 
+test("a node that stays as it is stops agreeing with one whose private data moves on", () => {
+  const [before, after] = lane(1, 4_000, "a", "a").stretches;
+  const lanes = groupByDigest([
+    lane(0, 8_000, "a"),
+    { node: 1, stretches: [before!, { ...after!, version: "b" }] },
+  ]);
+  expect(lanes.map(({ stretches }) => stretches.map(({ group }) => group))).toEqual([
+    ["0-1", "0"],
+    ["0-1", "1"],
+  ]);
+});
+
 test("operations are placed by the growth of the history, and contradictions are marked", () => {
   const [write, read] = report.operations;
   expect(write).toMatchObject({ label: 'write "<1>"', isWrong: false });

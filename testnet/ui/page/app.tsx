@@ -45,10 +45,24 @@ export function App(): JSX.Element {
             select={setSelected}
           />
           <Actions selected={selected} clear={() => setSelected(new Set())} />
+          {testnet.hasDaemons && <Comparison lines={testnet.comparison} />}
           <LinkFaults faults={testnet.linkFaults} />
         </>
       )}
     </main>
+  );
+}
+
+function Comparison({ lines }: { readonly lines: readonly string[] }): JSX.Element {
+  return (
+    <section aria-labelledby="data">
+      <h2 id="data">Data</h2>
+      <ul class="panel faults">
+        {lines.map((line) => (
+          <li key={line}>{line}</li>
+        ))}
+      </ul>
+    </section>
   );
 }
 

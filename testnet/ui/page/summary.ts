@@ -3,7 +3,7 @@ import { plural } from "../../../src/pages/shared/format.ts";
 import type { NodeView, TestnetView } from "../messages.ts";
 
 /** The testnet in one sentence. */
-export function summarize({ nodes, partition }: Pick<TestnetView, "nodes" | "partition">): {
+export function summarize({ nodes, partition, isPartial }: TestnetView): {
   readonly tone: "good" | "warn";
   readonly text: string;
 } {
@@ -14,16 +14,19 @@ export function summarize({ nodes, partition }: Pick<TestnetView, "nodes" | "par
       ? `All ${running} nodes run`
       : `${running} of ${nodes.length} nodes run`;
   const cut = partition === null ? "" : `, cut into ${plural(partition.length, "group")}`;
-  const data = versions > 1 ? `their data differs (${versions} versions)` : "their data is equal";
-  const isGood = running === nodes.length && partition === null && versions === 1;
+  const isKnown = versions > 0 && dataVersions(nodes).size === running;
+  const equal = isPartial ? "the data that was compared is equal" : "their data is equal";
+  const otherwise = isKnown ? equal : "their data could not be compared";
+  const data = versions > 1 ? `their data differs (${versions} versions)` : otherwise;
+  const isGood = running === nodes.length && partition === null && versions === 1 && isKnown;
   return { tone: isGood ? "good" : "warn", text: `${all}${cut}; ${data}.` };
 }
 
 /** A letter for each version of the data, by the index of the node. A is the version that most nodes have. */
 export function dataVersions(nodes: readonly NodeView[]): ReadonlyMap<number, string> {
   const answering = nodes.filter(({ report }) => report !== null);
-  const byDigest = Map.groupBy(answering, ({ report }) => report!.digest);
-  const versions = [...byDigest.values()].toSorted((a, b) => b.length - a.length);
+  const byVersion = Map.groupBy(answering, ({ report }) => report!.version);
+  const versions = [...byVersion.values()].toSorted((a, b) => b.length - a.length);
   return new Map(
     versions.flatMap((alike, at) => alike.map(({ index }) => [index, versionName(at)] as const)),
   );
