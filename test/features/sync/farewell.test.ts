@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Losses } from "../../../src/features/sync/loss-schema.ts";
 import { dataDirPaths } from "../../../src/host/data-dir/data-dir.ts";
 import { runOnTerminal, runPiped } from "../../support/cli-terminal.ts";
+import { coterieJson } from "../../support/coterie-command.ts";
 import { connected, joining } from "../../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon } from "../../support/daemon-process.ts";
 
@@ -173,7 +174,7 @@ test("a stopped node says what it last knew, and what it could not check", async
     expect(shown).not.toContain("the store was opened");
   }
   const [, same] = await joining(ann);
-  expect(await risksOf(nas, `join ${same} --set-aside`)).toEqual([]);
+  expect(await coterieJson(["join", same!, "--set-aside"], nas.info)).not.toHaveProperty("losses");
   const { store } = dataDirPaths(nas.info.dataDir);
   utimesSync(join(store, readdirSync(store)[0]!), 0, new Date(Date.now() + 60_000));
   expect(await declined(nas, "leave")).toContain("the store was opened");
