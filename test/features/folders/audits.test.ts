@@ -80,6 +80,17 @@ test("a download that takes over 30 s counts as progress", async () => {
   expect(await sync(ann)).toMatchObject(synced);
 });
 
+test("flushes that take over 30 s count as progress", async () => {
+  const { ann, bob, sync } = await auditing({});
+  const { clock, disk } = ann.running!;
+  const flush = disk.flush.bind(disk);
+  disk.flush = (paths, kind) =>
+    clock.sleep(kind === "file" ? 15_000 : 0).then(() => flush(paths, kind));
+  for (const [path, data] of Object.entries(many(300))) save(ann, path, data);
+  expect(await sync(ann)).toMatchObject(synced);
+  expect(treeOf(bob)).toEqual(many(300));
+});
+
 test("a member flushes an equal file of its own before it confirms it", async () => {
   const { ann, bob, sync } = await auditing({});
   bob.files.write("x", 0, Buffer.from("same"));

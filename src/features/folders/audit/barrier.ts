@@ -136,7 +136,8 @@ export class Barrier {
         } else if (reason !== undefined) stuck.set(path, { ...each, reason });
         const isOver = wait.isRecorded || reason !== undefined;
         if (isOver) waits.delete(path);
-        if (isOver || engine.isWorkingOn(path)) advancedMs = clock.monotonicMs();
+        const isQueued = !wait.isExamined && engine.isQueued(path);
+        if (isOver || isQueued || engine.isWorkingOn(path)) advancedMs = clock.monotonicMs();
       }
     }
     return moved;

@@ -128,7 +128,7 @@ export class FolderData {
     const work = this.#overdue ? undefined : this.#prepare();
     if (work === undefined || !(await settledWithin(clock, folderLimits.answerMsMax, work))) {
       this.#overdue ??= Promise.allSettled([work]).then(() => (this.#overdue = undefined));
-      throw new CoterieError("OVERLOADED", "the folder is still being flushed");
+      throw new CoterieError("OVERLOADED", "the folder is still being compared with its entries");
     }
     await work;
     const answer = await answerQuestion(this.#gaps, question, createYielder(clock));

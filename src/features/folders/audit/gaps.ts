@@ -2,7 +2,7 @@
  * The *gaps* of this node: paths whose live versions its directory does not durably reflect. They are worked out when an audit needs
  * them, from the entries and bases that have changed since the last one.
  */
-import { createYielder } from "../../../core/concurrency.ts";
+import { createYielder, settledWithin } from "../../../core/concurrency.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
 import { durabilityLimits } from "../../../durability/limits.ts";
 import { caseReason } from "../disk/changes.ts";
@@ -65,10 +65,10 @@ export class Gaps implements Answerer {
     return this.#turns.run(() => this.#update());
   }
 
-  /** As `update`, but first flushes the files that users have written. */
+  /** As `update`, but first flushes the files that users have written. Those that take longer stay gaps meanwhile. */
   async flush(): Promise<void> {
     if (this.#isFirst) await this.update();
-    await this.#unflushed.flush();
+    await settledWithin(this.#deps.clock, folderLimits.answerMsMax / 4, this.#unflushed.flush());
     await this.update();
   }
 

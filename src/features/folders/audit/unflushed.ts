@@ -1,5 +1,4 @@
 /** Files that a program has written here and may not have flushed. The engine flushes only what it downloads. */
-import { Semaphore } from "../../../core/semaphore.ts";
 import { folderLimits } from "../limits.ts";
 import { parentOf } from "../model/paths.ts";
 import type { BaseChange, NewBase } from "../store/folder-index.ts";
@@ -9,7 +8,7 @@ export class Unflushed {
   readonly #deps: AuditDeps;
   /** With the time by which the system has written them back. */
   readonly #paths = new Map<string, { readonly safeMs: number }>();
-  readonly #turns = new Semaphore(1);
+  #flushing: Promise<void> | undefined;
   readonly #onSafe: (path: string) => void;
 
   constructor(deps: AuditDeps, onSafe: (path: string) => void) {
@@ -35,11 +34,14 @@ export class Unflushed {
 
   /** Those that fail, such as a locked file on Windows, stay. */
   flush(): Promise<void> {
-    return this.#turns.run(async () => {
-      for (const path of this.#paths.keys()) if (!this.has(path)) this.#remove(path);
-      for (const left = [...this.#paths.keys()]; left.length > 0;)
-        await this.#flush(left.splice(0, folderLimits.flushedPaths));
-    });
+    return (this.#flushing ??= this.#flushAll().finally(() => (this.#flushing = undefined)));
+  }
+
+  async #flushAll(): Promise<void> {
+    for (const path of this.#paths.keys()) if (!this.has(path)) this.#remove(path);
+    const left = [...this.#paths.keys()];
+    while (left.length > 0 && this.#deps.engine() !== undefined)
+      await this.#flush(left.splice(0, folderLimits.flushedPaths));
   }
 
   #remove(path: string): void {

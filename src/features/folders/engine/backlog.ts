@@ -34,6 +34,10 @@ export class Backlog {
     this.#wake();
   }
 
+  isReady(path: string): boolean {
+    return this.#ready.has(path);
+  }
+
   addParentOf(path: string): void {
     const parent = parentOf(path);
     if (parent !== "") this.add(parent);

@@ -175,6 +175,11 @@ export class Engine {
     return this.#parts.awaited.paths.has(path);
   }
 
+  /** True if the path only waits for its turn. */
+  isQueued(path: string): boolean {
+    return !this.#awaitsRules && this.#parts.backlog.isReady(path);
+  }
+
   /** True while the path is being hashed or downloaded. */
   isWorkingOn(path: string): boolean {
     const { downloads, observer } = this.#parts;
