@@ -173,6 +173,12 @@ const plants: Readonly<Record<string, Plant | undefined>> = {
   },
   /** With `--sync`: it does not wait for the other member's data. */
   "one-way-sync": { file: "src/durability/data-sync.ts", from: " && isSettled(offers);", to: ";" },
+  /** With `--folders --sync`: a member that has a file's entry counts as having its content. */
+  "entries-as-contents": {
+    file: "src/features/folders/audit/folder-data.ts",
+    from: "await audit.compareGaps();",
+    to: "",
+  },
   /** Reconciliation takes the last range of a message for equal; not found yet, the states of a run are too small. */
   "range-short": {
     file: "src/sync/reconcile.ts",

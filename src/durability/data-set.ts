@@ -42,7 +42,7 @@ export interface Snapshot {
   /** For `DataSet.changesSince`; it stays valid across restarts. */
   readonly version: string;
   readonly isEmpty: boolean;
-  /** The part of it that is still not on offer. Audits leave that out. */
+  /** What was not on offer. Audits leave that out. */
   withheld?(): Lack;
   /** Finds what a member has not on disk, neither itself nor as something that replaces it. Several can run at once. */
   audit(ask: Ask): Promise<Lack>;

@@ -92,6 +92,7 @@ export class DataSync {
   #obstacle: string | undefined;
   /** When the snapshot was taken, or when to try next. */
   #snapshotMs = -Infinity;
+  #restarts = 0;
   #isReleased = false;
 
   constructor(deps: DataSyncDeps) {
@@ -102,6 +103,11 @@ export class DataSync {
   /** Starts what is due, and says how far it is. */
   step(data: DataSet): DataProgress {
     const nowMs = this.#deps.clock.monotonicMs();
+    if (
+      nowMs > this.#snapshotMs + snapshotRetryMs * 2 ** this.#restarts &&
+      this.#isOnOfferNow(data)
+    )
+      this.#startOver();
     if (this.#snapshot === undefined && this.#snapshotMs <= nowMs) void this.#takeSnapshot(data);
     const holders = data.holders();
     for (const [peer, { copy }] of this.#exchanges)
@@ -127,6 +133,20 @@ export class DataSync {
   release(): void {
     this.#isReleased = true;
     this.#snapshot?.release();
+  }
+
+  /** True once the user has released what the snapshot leaves out, as by resuming a folder. */
+  #isOnOfferNow(data: DataSet): boolean {
+    return (
+      !isNothing(this.#snapshot?.withheld?.() ?? nothing) && isNothing(data.withheld?.() ?? nothing)
+    );
+  }
+
+  #startOver(): void {
+    this.#snapshot?.release();
+    this.#snapshot = undefined;
+    this.#exchanges.clear();
+    this.#restarts++;
   }
 
   async #takeSnapshot(data: DataSet): Promise<void> {
@@ -207,11 +227,12 @@ export class DataSync {
   /** The member is audited last: by then it has scanned its own copy. */
   async #runRound(data: DataSet, peer: PeerId, exchange: Exchange): Promise<void> {
     const { auditor, clock, onProgress, signal } = this.#deps;
-    const beganMs = clock.monotonicMs();
+    if (this.#exchanges.get(peer) !== exchange) return;
+    const [snapshot, beganMs] = [this.#snapshot!, clock.monotonicMs()];
     let offers = data.isImmutable ? nothing : exchange.offers;
     if (offers === undefined || !isSettled(offers))
       offers = (await auditor.reverseAudit(data, this.#token, peer, signal)) ?? offers;
-    const lacks = await auditor.audit(data, this.#snapshot!, peer, signal);
+    const lacks = await auditor.audit(data, snapshot, peer, signal);
     if (lacks !== undefined) Object.assign(exchange, { lacks, offers });
     const nowMs = clock.monotonicMs();
     if (lacks !== undefined && offers !== undefined && remainderOf(exchange) < exchange.least)

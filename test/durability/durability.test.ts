@@ -41,6 +41,20 @@ describe("sync", () => {
     expect(await ann.sync({ members: [bob.peer] })).toMatchObject({ outcome: "synced", members });
   });
 
+  test("includes what was withheld as soon as it is on offer", async () => {
+    const { group, ann, bob } = trio();
+    const { snapshot } = ann.data;
+    ann.data.withheld = () => ({ items: Number(group.time.nowMs < 2_000), bytes: 0 });
+    ann.data.snapshot = async (options) => {
+      const withheld = ann.data.withheld!();
+      return { ...(await snapshot(options)), withheld: () => withheld };
+    };
+    group.time.at(1_999, () => ann.put("a"));
+    group.time.at(3_000, () => ann.sendTo(bob));
+    expect(await ann.sync()).toMatchObject({ outcome: "synced" });
+    expect(group.time.nowMs).toBeGreaterThan(3_000);
+  });
+
   test("succeeds only when a power cut takes nothing", async () => {
     const { ann, bob } = trio();
     for (let count = 0; count < 20; count++) {
