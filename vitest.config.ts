@@ -31,6 +31,7 @@ const slowTests = [
   "test/features/jobs/daemons.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",
   "test/features/namespaces/{daemons,sharded}.test.ts",
+  "test/features/sync/farewell.test.ts",
   "test/host/net/slow-link.test.ts",
   "test/recovery-guide.test.ts",
   "test/host/net/process.test.ts",

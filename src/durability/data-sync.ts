@@ -8,7 +8,7 @@ import { isNothing, isSettled, type Lack, nothing } from "./amount.ts";
 import type { Auditor, Contact, DurabilityDeps } from "./auditor.ts";
 import type { DataSet, Snapshot } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
-import { tokenBytes } from "./responder.ts";
+import { stillScanning, tokenBytes } from "./responder.ts";
 
 export type SyncGoal = {
   /** Other members that must have all of each data set. */
@@ -60,8 +60,6 @@ type Exchange = {
   /** Infinite while a round runs. */
   nextMs: number;
   rounds: number;
-  /** The smallest remainder so far. */
-  least: number;
 };
 
 /** Each time this passes, one more member is asked than the goal needs. */
@@ -74,12 +72,10 @@ const snapshotRetryMs = 1_000;
 const isDone = ({ lacks, offers }: Partial<Exchange> = {}): boolean =>
   lacks !== undefined && offers !== undefined && isSettled(lacks) && isSettled(offers);
 
-/** Only for telling progress. */
-function remainderOf({ lacks = nothing, offers = nothing }: Exchange): number {
-  return [lacks, offers].reduce(
-    (sum, each) => sum + each.items + (each.isAtLeast ? 0 : each.bytes),
-    0,
-  );
+/** Compares with the last round only: a folder's lack grows once, when the sizes of its files become known. */
+function hasShrunk(before: Lack | undefined, now: Lack | undefined): boolean {
+  if (now === undefined) return false;
+  return before === undefined || now.items < before.items || now.bytes < before.bytes;
 }
 
 export class DataSync {
@@ -120,7 +116,6 @@ export class DataSync {
         copy: holders.get(peer)!,
         nextMs: nowMs,
         rounds: 0,
-        least: Infinity,
       };
       this.#exchanges.set(peer, exchange);
       if (exchange.nextMs > nowMs) continue;
@@ -229,14 +224,18 @@ export class DataSync {
     const { auditor, clock, onProgress, signal } = this.#deps;
     if (this.#exchanges.get(peer) !== exchange) return;
     const [snapshot, beganMs] = [this.#snapshot!, clock.monotonicMs()];
-    let offers = data.isImmutable ? nothing : exchange.offers;
-    if (offers === undefined || !isSettled(offers))
-      offers = (await auditor.reverseAudit(data, this.#token, peer, signal)) ?? offers;
+    const known = data.isImmutable ? nothing : exchange.offers;
+    const answered =
+      known && isSettled(known)
+        ? known
+        : await auditor.reverseAudit(data, this.#token, peer, signal);
+    const offers = answered ?? known;
     const lacks = await auditor.audit(data, snapshot, peer, signal);
-    if (lacks !== undefined) Object.assign(exchange, { lacks, offers });
     const nowMs = clock.monotonicMs();
-    if (lacks !== undefined && offers !== undefined && remainderOf(exchange) < exchange.least)
-      [this.advancedMs, exchange.least] = [nowMs, remainderOf(exchange)];
+    const isCloser =
+      lacks && (hasShrunk(exchange.lacks, lacks) || hasShrunk(exchange.offers, offers));
+    if (lacks !== undefined) Object.assign(exchange, { lacks, offers });
+    if (isCloser || answered?.reason === stillScanning) this.advancedMs = nowMs;
     else if (!signal.aborted) data.hurry?.(peer);
     // on a slow link, most of the time is left to the transfer
     const transferMs = lacks === undefined ? 0 : Math.min(transferMsMax, 2 * (nowMs - beganMs));

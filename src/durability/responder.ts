@@ -10,6 +10,8 @@ import { durabilityLimits } from "./limits.ts";
 import { decodeRequest, encodeLack, encodeResponse } from "./messages.ts";
 
 export const tokenBytes = 8;
+/** The one reason that counts as progress. */
+export const stillScanning = "it is still scanning";
 
 /** A scan or an audit that takes longer continues, and the next request gets its result. */
 const respondWithinMs = 2_000;
@@ -79,7 +81,10 @@ export class Responder {
       const { items, bytes } = snapshot.withheld?.() ?? nothing;
       return lack && sumOf([lack, { items, bytes, declined: items }]);
     }));
-    if (!(await settledWithin(clock, respondWithinMs, result))) return undefined;
+    if (!(await settledWithin(clock, respondWithinMs, result))) {
+      const hasScanned = await settledWithin(clock, 0, audit.snapshot);
+      return hasScanned ? undefined : { ...nothing, reason: stillScanning };
+    }
     audit.result = undefined;
     return result;
   }

@@ -108,6 +108,15 @@ describe("sync", () => {
     expect(await ann.sync({ timeoutMs: undefined })).toMatchObject({ outcome: "synced" });
   });
 
+  test("without a timeout, outlasts the other member's long scan", async () => {
+    const { ann, bob } = trio();
+    const { snapshot } = bob.data;
+    bob.data.snapshot = (options) => bob.clock.sleep(100_000).then(() => snapshot(options));
+    expect(await ann.sync({ members: [bob.peer], timeoutMs: undefined })).toMatchObject({
+      outcome: "synced",
+    });
+  });
+
   test("passes on a member's obstacle, but not to one without access", async () => {
     const { ann, bob, cat } = trio();
     ann.put("a");

@@ -91,7 +91,8 @@ export const Member = Type.Object(
       description: "set by the member itself; values may contain any characters",
     }),
     lastHeardAt: Type.Union([Type.Number(), Type.Null()], {
-      description: "Unix ms when this node or a neighbour was last connected to it; null if never",
+      description:
+        "Unix ms when this node or a neighbour last received anything from it; null if never",
     }),
     connected: Type.Boolean(),
     rttMs: RttMs,

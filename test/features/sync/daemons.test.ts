@@ -3,11 +3,11 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { NodeClient } from "../../src/client/node-client.ts";
-import { temporaryFolder } from "../support/cli-process.ts";
-import { coterie, coterieJson } from "../support/coterie-command.ts";
-import { launchPair } from "../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon } from "../support/daemon-process.ts";
+import { NodeClient } from "../../../src/client/node-client.ts";
+import { temporaryFolder } from "../../support/cli-process.ts";
+import { coterie, coterieJson } from "../../support/coterie-command.ts";
+import { launchPair } from "../../support/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon } from "../../support/daemon-process.ts";
 
 const folder = temporaryFolder();
 const at = (...path: string[]) => join(folder.path, ...path);
