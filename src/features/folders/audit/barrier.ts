@@ -74,7 +74,10 @@ export class Barrier {
       const engine = deps.engine();
       const rules = engine?.rules;
       const found = await this.#survey(signal);
-      for (const [path, { ino = -1 }] of found) if (inodes?.has(ino) === false) found.delete(path);
+      for (const [path, { ino, reason }] of inodes === undefined ? [] : found) {
+        // a file may now be where it cannot be seen: behind a Unicode twin, or in an unreadable directory
+        if (ino === undefined ? reason === undefined : !inodes!.has(ino)) found.delete(path);
+      }
       if (
         engine === undefined ||
         engine.failure !== undefined ||

@@ -103,8 +103,8 @@ export class FolderData {
         while (isSettled(audit.lack)) {
           const { length } = bases.departures;
           const inodes = new Set(bases.departures.slice(followed));
-          const lost =
-            inodes.size === 0 ? nothing : lackOf(await this.#barrier.follow(inodes, signal));
+          const hidden = inodes.size === 0 ? [] : [...(await this.#barrier.follow(inodes, signal))];
+          const lost = lackOf(new Map(hidden.filter(([path]) => !stuck.has(path))));
           if (lost.items > 0) return sumOf([lost, audit.lack]);
           followed = length;
           const { movedHeirs } = bases;
