@@ -155,6 +155,9 @@ for (const [name, source] of [
     platform: "browser",
     tsconfig: join(folder, "tsconfig.json"),
     input: { page: join(folder, "main.tsx") },
+    // cli/format.ts imports it, for a function that no page uses
+    external: ["node:buffer"],
+    treeshake: { moduleSideEffects: "no-external" },
     output: { dir: `dist/${name}`, minify: true },
     plugins: [licences, pageFiles(folder)],
     logLevel: "warn",

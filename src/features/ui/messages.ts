@@ -1,5 +1,7 @@
 /** What the daemon sends to the page: one message per second at most, with what has changed. Used by both, so it imports only types. */
-import type { FolderSummary, PrivateNamespaceSummary } from "../../api/schema.ts";
+import type { PrivateNamespaceSummary } from "../../api/schema.ts";
+import type { JoinedFolder } from "../folders/schema.ts";
+import type { Health, MemberStanding } from "../health/schema.ts";
 
 export type NodeView = {
   readonly peerId: string;
@@ -13,10 +15,9 @@ export type NodeView = {
   readonly namespaces: readonly { readonly name: string; readonly values: number }[];
 };
 
-export type HealthView = {
-  readonly healthy: boolean;
-  readonly summary: string;
-  readonly problems: readonly { readonly message: string; readonly hint: string }[];
+export type HealthView = Pick<Health, "healthy" | "summary" | "problems"> & {
+  /** What is only on this machine, or still to fetch. */
+  readonly copyLines: readonly string[];
 };
 
 export type MemberView = {
@@ -77,9 +78,11 @@ export type Sections = {
   readonly node: NodeView;
   readonly health: HealthView;
   readonly members: MemberView;
+  /** What a member lacks of this node's data. */
+  readonly standings: MemberStanding;
   readonly shares: ShareView;
   readonly services: ServiceView;
-  readonly folders: FolderSummary;
+  readonly folders: JoinedFolder;
   readonly otherFolders: OtherFolderView;
   readonly namespaces: PrivateNamespaceSummary;
 };

@@ -8,6 +8,8 @@ import type { DaemonLog, LogRecord } from "../../host/log.ts";
 import { version } from "../../host/system.ts";
 import { stateHash } from "../../state/fingerprints.ts";
 import type { FeatureContext } from "../feature.ts";
+import { ownCopyLines } from "../health/copies-text.ts";
+import type { Health } from "../health/schema.ts";
 import type { LocalApi } from "./local-api.ts";
 import type { Change, MemberView, NodeView, Update } from "./messages.ts";
 
@@ -87,7 +89,7 @@ async function readNetwork(api: LocalApi, node: NodeView): Promise<Change[]> {
     ]);
   return [
     ["node", "", node],
-    ["health", "", health],
+    ...healthItems(health),
     ...members.map((member): Change => ["members", member.peerId, memberView(member)]),
     ...shares.map(({ owner: _owner, holders: _holders, ...share }): Change => {
       return ["shares", `${share.root} ${share.name}`, share];
@@ -98,6 +100,15 @@ async function readNetwork(api: LocalApi, node: NodeView): Promise<Change[]> {
     ...folders.map((folder): Change => ["folders", folder.name, folder]),
     ...others.map((folder): Change => ["otherFolders", folder.name, folder]),
     ...namespaces.map((namespace): Change => ["namespaces", namespace.id, namespace]),
+  ];
+}
+
+/** Each member is an item of its own, so that one member's progress does not resend all. */
+function healthItems({ healthy, summary, problems, copies }: Health): Change[] {
+  const members = copies?.members ?? [];
+  return [
+    ["health", "", { healthy, summary, problems, copyLines: ownCopyLines(copies) }],
+    ...members.map((member): Change => ["standings", member.peerId, member]),
   ];
 }
 

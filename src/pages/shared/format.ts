@@ -15,13 +15,6 @@ export function nameOf(peerId: string, members: ReadonlyMap<string, Named>): str
   return member === undefined ? shortId(peerId) : memberName(member);
 }
 
-export function byteCount(bytes: number): string {
-  const units = ["B", "KB", "MB", "GB", "TB"];
-  const step = bytes < 1 ? 0 : Math.min(Math.floor(Math.log10(bytes) / 3), units.length - 1);
-  const value = bytes / 1_000 ** step;
-  return `${step === 0 || value >= 10 ? Math.round(value) : value.toFixed(1)} ${units[step]}`;
-}
-
 const steps = [
   ["day", 86_400_000],
   ["hour", 3_600_000],

@@ -144,10 +144,11 @@ export function testFlows(setup: () => Setup): void {
     write(at("b"), { "plan.doc": "the later one" });
     await settled(other.daemon, "notes");
     await press(page, "Resume notes");
-    await page.getByRole("button", { name: "Resolve plan.doc" }).waitFor();
+    const conflict = page.getByRole("listitem").filter({ hasText: "A conflict copy" });
+    await conflict.waitFor();
     await settled(one.daemon, "notes");
     const { "plan.doc": winner = "", ...copies } = treeOf(at("a"));
-    await press(page, "Resolve plan.doc");
+    await press(conflict, "Compare plan.doc");
     await page.getByRole("radio", { name: "conflict" }).press("Space");
     await submit(page, "Keep");
     await bothHave({ "plan.doc": Object.values(copies)[0]! });

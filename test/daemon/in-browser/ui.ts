@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { until } from "../../support/daemon-process.ts";
 import { launchOne, type Setup } from "./setup.ts";
 import { testAccessToPage } from "./ui-access.ts";
+import { testCopies } from "./ui-copies.ts";
 import { testFlows } from "./ui-flows.ts";
 import { press, signIn } from "./ui-page.ts";
 
@@ -93,6 +94,15 @@ export function testPage(setup: () => Setup): void {
     await area.waitFor({ state: "detached" });
   });
 
+  test("ages advance while the daemon has nothing to send", async () => {
+    await write("aging", "1");
+    const { page } = await openPage("keys?ns=board");
+    for (const hours of [1, 2, 3, 4, 5]) {
+      await page.clock.setFixedTime(Date.now() + hours * 3_600_000);
+      await page.getByRole("row", { name: "aging" }).getByText(`${hours}h ago`).waitFor();
+    }
+  });
+
   test("a hidden page closes its stream", async () => {
     const { page } = await openPage();
     await page.getByRole("link", { name: "Keys" }).press("Enter");
@@ -115,5 +125,6 @@ export function testPage(setup: () => Setup): void {
   });
 
   testFlows(setup);
+  testCopies(setup);
   testAccessToPage(setup);
 }

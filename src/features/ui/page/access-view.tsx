@@ -5,7 +5,16 @@ import { plural } from "../../../pages/shared/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
 import { linkTo, type ViewProps } from "./address.ts";
 import { client } from "./client.ts";
-import { act, type Choice, ChoiceField, type Fields, openForm, TextField } from "./dialogs.tsx";
+import {
+  act,
+  type Choice,
+  ChoiceField,
+  type Fields,
+  type Form,
+  openForm,
+  TextField,
+} from "./dialogs.tsx";
+import { saveOrAsk } from "./losses.tsx";
 import { tagTexts } from "./member-forms.tsx";
 import { byName } from "./names.ts";
 import { Button, List, Loaded, Row, Section } from "./parts.tsx";
@@ -109,12 +118,14 @@ function setRule(ns: string, members: Members, rule?: Rule): void {
     sorted.flatMap((member) => tagTexts(member.tags)).map((tag) => `tag:${tag}`),
   );
   const subjects = rule ? [rule.who] : [...sorted.map(({ peerId }) => peerId), ...tags, "all"];
-  const run = async (fields: Fields): Promise<string> => {
-    await client.request("PATCH /v1/namespaces/{ns}", {
-      ns,
-      json: { [fields("access")]: [fields("who")] },
-    });
-    return `Changed the access to ${ns}.`;
+  const run = (fields: Fields, signal: AbortSignal): Promise<string | Form> => {
+    const json = { [fields("access")]: [fields("who")] };
+    const save = async (): Promise<string> => {
+      await client.request("PATCH /v1/namespaces/{ns}", { ns, json });
+      return `Changed the access to ${ns}.`;
+    };
+    const preview = client.request("POST /v1/namespaces/{ns}/losses", { ns, json, signal });
+    return saveOrAsk(preview, save);
   };
   const body = (
     <>

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { useEffect, useMemo } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { closeSession } from "../../../pages/shared/client.ts";
 import { useUpdates } from "../../../pages/shared/use-updates.ts";
 import type { Update } from "../messages.ts";
@@ -35,6 +35,7 @@ export function App(): JSX.Element {
   const { state: network, connection } = useUpdates(emptyNetwork, (before, update) =>
     applyUpdate(before, update as Update),
   );
+  useClock();
   const { view, query } = useAddress();
   const [current, title, Current] = views.find(([name]) => name === view) ?? views[0]!;
   const members = useMemo(() => withDistinctNames(network.members.values()), [network.members]);
@@ -54,6 +55,15 @@ export function App(): JSX.Element {
       )}
     </main>
   );
+}
+
+/** Renders every second, so that texts such as "seen 3s ago" stay true while the daemon sends nothing. */
+function useClock(): void {
+  const [, setNow] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => document.hidden || setNow(performance.now()), 1_000);
+    return () => clearInterval(timer);
+  }, []);
 }
 
 function Navigation({ current }: { readonly current: string }): JSX.Element {

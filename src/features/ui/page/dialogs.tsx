@@ -177,10 +177,18 @@ export function RadioField(props: {
   );
 }
 
-export function CheckField({ label, name }: FieldProps): JSX.Element {
+export function CheckField(
+  props: FieldProps & { readonly onChange?: (isChecked: boolean) => void },
+): JSX.Element {
+  const { label, name, onChange } = props;
   return (
     <label class="check">
-      <input type="checkbox" name={name} /> {label}
+      <input
+        type="checkbox"
+        name={name}
+        onChange={(event) => onChange?.(event.currentTarget.checked)}
+      />{" "}
+      {label}
     </label>
   );
 }

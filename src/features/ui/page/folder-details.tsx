@@ -1,14 +1,17 @@
-/** What needs attention in a folder, its conflicts, and earlier versions of its files. */
+/** What needs attention in a folder, its conflicts, how much of it each member has, and earlier versions of its files. */
 import type { JSX } from "preact";
-import type { FolderSummary } from "../../../api/schema.ts";
-import { timeAgo } from "../../../pages/shared/format.ts";
+import { nameOf, timeAgo } from "../../../pages/shared/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
-import { replaceAddress } from "./address.ts";
+import type { JoinedFolder } from "../../folders/schema.ts";
+import { completionOf, memberText } from "../../folders/summary-text.ts";
+import { replaceAddress, type ViewProps } from "./address.ts";
 import { client } from "./client.ts";
-import { resolveConflict, restoreVersion, versionText } from "./folder-forms.tsx";
-import { Button, List, Loaded, Row, Section } from "./parts.tsx";
+import { compareConflict } from "./conflict-form.tsx";
+import { restoreVersion, versionText } from "./folder-forms.tsx";
+import { byName } from "./names.ts";
+import { Button, List, Loaded, Row, Section, ShortList } from "./parts.tsx";
 
-type Props = { readonly folder: FolderSummary; readonly path: string };
+type Props = Pick<ViewProps, "members"> & { readonly folder: JoinedFolder; readonly path: string };
 
 const versionsShownMax = 100;
 const everyMs = 2_000;
@@ -19,6 +22,7 @@ export function FolderDetails(props: Props): JSX.Element {
     <>
       {folder.warnings.length > Math.sign(folder.conflicts) && <Problems {...props} />}
       <Conflicts {...props} />
+      <Completion {...props} />
       <Versions {...props} />
     </>
   );
@@ -69,11 +73,11 @@ function Conflicts({ folder: { name, conflicts: count } }: Props): JSX.Element {
                 title={path}
                 detail={`${conflictTexts[kind]} · ${authors.join(", ")}, ${timeAgo(at)}`}
               >
-                {original !== undefined && (
+                {kind !== "merge" && (
                   <Button
-                    text="Resolve"
-                    of={original}
-                    act={() => resolveConflict(name, path, original)}
+                    text="Compare"
+                    of={original ?? path}
+                    act={() => compareConflict(name, path, original)}
                   />
                 )}
               </Row>
@@ -81,6 +85,28 @@ function Conflicts({ folder: { name, conflicts: count } }: Props): JSX.Element {
           </List>
         )}
       </Loaded>
+    </Section>
+  );
+}
+
+/** Those that have least come first. */
+function Completion({ folder, members }: Props): JSX.Element {
+  const rows = (folder.copies?.members ?? [])
+    .map((member) => ({
+      member,
+      name: nameOf(member.peerId, members),
+      percent: completionOf(folder, member),
+    }))
+    .toSorted((a, b) => (a.percent ?? -1) - (b.percent ?? -1) || byName(a, b));
+  return (
+    <Section title="On other members">
+      <ShortList empty="No other member is known to have this folder.">
+        {rows.map(({ member, name, percent }) => (
+          <Row key={member.peerId} title={name} detail={memberText(folder, member)}>
+            {percent !== null && <progress aria-label={name} value={percent} max={100} />}
+          </Row>
+        ))}
+      </ShortList>
     </Section>
   );
 }

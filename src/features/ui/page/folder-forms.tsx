@@ -1,23 +1,24 @@
 /** The actions on synchronized folders. */
-import { CoterieError } from "../../../core/errors.ts";
-import { byteCount } from "../../../pages/shared/format.ts";
+import type { FolderSummary } from "../../../api/schema.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { humanBytes } from "../../../cli/format.ts";
 import type { NodeView } from "../messages.ts";
 import { client } from "./client.ts";
 import {
   act,
   CheckField,
-  type Choice,
   ChoiceField,
   type Fields,
   type Form,
   openForm,
-  RadioField,
   TextField,
 } from "./dialogs.tsx";
+import { LossList, type Risk } from "./losses.tsx";
 import { hostPath } from "./names.ts";
 
 type Version = {
   readonly path: string;
+  readonly kind: string;
   readonly id: string | null;
   readonly size: number | null;
   readonly author: string;
@@ -26,8 +27,8 @@ type Version = {
 
 const directoryLabel = "Directory on this machine";
 
-export function versionText({ size, author, at }: Version): string {
-  return `${size === null ? "a link" : byteCount(size)} by ${author}, ${new Date(at).toLocaleString()}`;
+export function versionText({ kind, size, author, at }: Version): string {
+  return `${size === null ? kind : humanBytes(size)} by ${author}, ${new Date(at).toLocaleString()}`;
 }
 
 export function addFolder({ home, peerId }: NodeView): void {
@@ -80,41 +81,54 @@ export function setPaused(name: string, paused: boolean): Promise<void> {
   });
 }
 
-export function resolveConflict(name: string, path: string, original: string): Promise<void> {
-  const describe = async (file: string): Promise<string> => {
-    const { versions } = await client.request("GET /v1/folders/{name}/history", {
-      name,
-      query: { path: file },
-    });
-    const current = versions.find(({ until }) => until === null);
-    return `${file}: ${current === undefined ? "no file on this node" : versionText(current)}`;
+export function leaveFolder(folder: FolderSummary): Promise<void> {
+  const { name } = folder;
+  return act(
+    async () => leaveForm(folder, await previewLeave(name)),
+    `Checking who has ${name}...`,
+  );
+}
+
+async function previewLeave(name: string): Promise<Risk[]> {
+  const query = { dryRun: true, force: true };
+  return (await client.request("DELETE /v1/folders/{name}", { name, query })).losses ?? [];
+}
+
+/** Forces only after naming a risk. One that arises while the dialog is open leads to a second question. */
+function leaveForm(folder: FolderSummary, named: readonly Risk[]): Form {
+  const { name, path, state } = folder;
+  const force = named.length > 0;
+  const run = async (_fields: Fields, signal: AbortSignal): Promise<string | Form> => {
+    const arisen = force ? [] : await previewLeave(name);
+    signal.throwIfAborted();
+    if (arisen.length > 0) return leaveForm(folder, arisen);
+    try {
+      const input = { name, query: { force } };
+      const { losses = [] } = await client.request("DELETE /v1/folders/{name}", input);
+      return losses.every((loss) => named.some(({ message }) => message === loss.message))
+        ? `Left ${name}. The files stay in ${path}.`
+        : { title: `Left ${name}`, body: <LossList losses={losses} /> };
+    } catch (thrown) {
+      const error = toCoterieError(thrown);
+      if (force || error.code !== "CONFLICT") throw error;
+      return leaveForm(folder, [error]);
+    }
   };
-  const run = async (fields: Fields, signal: AbortSignal): Promise<string> => {
-    const json = { path, keep: fields("keep") as "original" | "copy" };
-    await client.request("POST /v1/folders/{name}/resolve", {
-      name,
-      json,
-      signal,
-      timeoutMs: Infinity,
-    });
-    return `Resolved the conflict of ${original}.`;
-  };
-  return act(async (): Promise<Form> => {
-    const choices: Choice[] = [
-      ["original", await describe(original)],
-      ["copy", await describe(path)],
-    ];
-    const body = (
-      <>
-        <RadioField name="keep" choices={choices} />
+  const body = (
+    <>
+      <p>This node stops synchronizing it. The files stay in {path}.</p>
+      <LossList losses={named} />
+      {force && (
         <p>
-          All members get that version as {original}. You can restore the other from the earlier
-          versions.
+          To keep another copy, {state === "paused" && "resume the folder and "}wait until another
+          member has 100%.
         </p>
-      </>
-    );
-    return { title: "Which version do you want to keep?", body, action: { text: "Keep", run } };
-  });
+      )}
+    </>
+  );
+  const anyway = force ? " anyway" : "";
+  const action = { text: `Leave${anyway}`, isDestructive: true, run };
+  return { title: `Leave the folder ${name}${anyway}?`, body, action };
 }
 
 export function restoreVersion(name: string, version: Version): void {

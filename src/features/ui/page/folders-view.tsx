@@ -1,14 +1,16 @@
 import type { JSX } from "preact";
-import type { FolderSummary } from "../../../api/schema.ts";
-import { byteCount, plural } from "../../../pages/shared/format.ts";
+import { humanBytes, plural } from "../../../cli/format.ts";
+import { isNothing, isSettled } from "../../../durability/amount.ts";
+import type { JoinedFolder } from "../../folders/schema.ts";
+import { activityText } from "../../folders/summary-text.ts";
 import { linkTo, type ViewProps } from "./address.ts";
 import { FolderDetails } from "./folder-details.tsx";
-import { addFolder, joinFolder, setPaused } from "./folder-forms.tsx";
+import { addFolder, joinFolder, leaveFolder, setPaused } from "./folder-forms.tsx";
 import { byName } from "./names.ts";
 import type { Network } from "./network.ts";
 import { Button, List, Row, Section } from "./parts.tsx";
 
-export function FoldersView({ network, node, query }: ViewProps): JSX.Element {
+export function FoldersView({ network, node, members, query }: ViewProps): JSX.Element {
   const folder = network.folders.get(query["name"] ?? "");
   if (folder !== undefined) {
     return (
@@ -21,7 +23,12 @@ export function FoldersView({ network, node, query }: ViewProps): JSX.Element {
             <FolderRow folder={folder} />
           </ul>
         </Section>
-        <FolderDetails key={folder.name} folder={folder} path={query["path"] ?? ""} />
+        <FolderDetails
+          key={folder.name}
+          folder={folder}
+          members={members}
+          path={query["path"] ?? ""}
+        />
       </>
     );
   }
@@ -62,20 +69,20 @@ export function FolderList({ network }: { readonly network: Network }): JSX.Elem
   );
 }
 
-function FolderRow({ folder }: { readonly folder: FolderSummary }): JSX.Element {
+function FolderRow({ folder }: { readonly folder: JoinedFolder }): JSX.Element {
   const { name, path, state, files, bytes, downloads, downloadBytes, sends } = folder;
-  const [tone, text] = activityOf(folder);
   const isPaused = state === "paused";
   const detail = (
     <>
-      <span class={`status ${tone}`}>{text}</span> · {plural(files, "file")}, {byteCount(bytes)} ·{" "}
-      {path}
+      <span class={`status ${toneOf(folder)}`}>{activityText(folder)}</span> ·{" "}
+      {plural(files, "file")}, {humanBytes(bytes)} · {path}
       {!sends && " · receives only"}
       {downloads > 0 && (
-        <label>
-          <progress value={bytes} max={bytes + downloadBytes} /> {plural(downloads, "file")} (
-          {byteCount(downloadBytes)}) to download
-        </label>
+        <progress
+          aria-label={`${plural(downloads, "file")} to download`}
+          value={bytes}
+          max={bytes + downloadBytes}
+        />
       )}
     </>
   );
@@ -86,18 +93,15 @@ function FolderRow({ folder }: { readonly folder: FolderSummary }): JSX.Element 
         of={name}
         act={() => setPaused(name, !isPaused)}
       />
+      <Button text="Leave" of={name} act={() => leaveFolder(folder)} />
     </Row>
   );
 }
 
-function activityOf(folder: FolderSummary): [tone: string, text: string] {
-  const { state, hashBytes, conflicts } = folder;
-  if (state === "paused") return ["left", state];
-  if (state === "stopped") return ["failed", state];
-  if (hashBytes > 0) return ["alive", `${state}, ${byteCount(hashBytes)} to read`];
-  if (state !== "idle") return ["alive", state];
-  if (folder.downloads > 0) return ["suspect", "waiting"];
-  if (conflicts > 0) return ["suspect", plural(conflicts, "conflict")];
-  if (folder.warnings.length > 0) return ["suspect", "needs attention"];
-  return folder.connected > 0 ? ["alive", "up to date"] : ["left", "no other member connected"];
+function toneOf({ state, downloads, warnings, connected, copies }: JoinedFolder): string {
+  if (state === "paused") return "left";
+  if (state === "stopped") return "failed";
+  if (state !== "idle") return "alive";
+  if (downloads + warnings.length > 0 || (copies && !isNothing(copies.onlyHere))) return "suspect";
+  return connected > 0 && copies?.members.every(({ lacks }) => isSettled(lacks)) ? "alive" : "left";
 }

@@ -3,6 +3,7 @@ import { refresh, useRequest } from "../../../pages/shared/use-request.ts";
 import type { ViewProps } from "./address.ts";
 import { client } from "./client.ts";
 import { LogPanel } from "./log-panel.tsx";
+import { MemberVerdicts } from "./member-verdicts.tsx";
 import { Button, List, Loaded, Row, Section } from "./parts.tsx";
 
 type Check = {
@@ -19,7 +20,7 @@ const verdicts = {
   skip: ["left", "skipped"],
 } as const;
 
-/** The checks of `coterie doctor`, and the log. */
+/** The checks of `coterie doctor`, the members' own verdicts, and the log. */
 export function HealthView({ network, members }: ViewProps): JSX.Element {
   const result = useRequest((signal) => client.request("GET /v1/doctor", { signal }), []);
   return (
@@ -43,6 +44,7 @@ export function HealthView({ network, members }: ViewProps): JSX.Element {
           }}
         </Loaded>
       </Section>
+      <MemberVerdicts members={members} />
       <LogPanel lines={network.log} members={members} />
     </>
   );

@@ -2,6 +2,8 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { plural } from "../../../pages/shared/format.ts";
+import { useRequest } from "../../../pages/shared/use-request.ts";
+import { unchecked } from "../../sync/losses.ts";
 import type { MemberView } from "../messages.ts";
 import { client } from "./client.ts";
 import {
@@ -13,6 +15,7 @@ import {
   openForm,
   TextField,
 } from "./dialogs.tsx";
+import { LossList, saveOrAsk } from "./losses.tsx";
 import type { Network } from "./network.ts";
 import { Button } from "./parts.tsx";
 
@@ -108,11 +111,13 @@ export function revokeInvitation(id: string): void {
 }
 
 export function tagMember({ peerId, name, tags }: MemberView): void {
-  const run = async (fields: Fields): Promise<string> => {
-    await client.request("POST /v1/members/tag", {
-      json: { member: peerId, tags: tagsIn(fields) },
-    });
-    return `Saved the tags of ${name}.`;
+  const run = (fields: Fields, signal: AbortSignal): Promise<string | Form> => {
+    const json = { member: peerId, tags: tagsIn(fields) };
+    const save = async (): Promise<string> => {
+      await client.request("POST /v1/members/tag", { json });
+      return `Saved the tags of ${name}.`;
+    };
+    return saveOrAsk(client.request("POST /v1/members/losses", { json, signal }), save);
   };
   const body = (
     <>
@@ -137,10 +142,35 @@ export function removeMember({ peerId, name, rank }: MemberView): void {
         id.slice(0, 8),
       ),
     }).filter(([, items]) => items.length > 0);
-    const body = notes.map(([text, items]) => <p key={text}>{`${text}: ${items.join(", ")}`}</p>);
-    return notes.length === 0 ? `Removed ${name}.` : { title: `Removed ${name}`, body };
+    const { losses = [] } = change;
+    if (notes.length + losses.length === 0) return `Removed ${name}.`;
+    const body = (
+      <>
+        <LossList losses={losses} />
+        {notes.map(([text, items]) => (
+          <p key={text}>{`${text}: ${items.join(", ")}`}</p>
+        ))}
+      </>
+    );
+    return { title: `Removed ${name}`, body };
   };
-  const body = (
+  openForm({
+    title: `Remove ${name}?`,
+    body: <Removal peerId={peerId} rank={rank} />,
+    action: { text: "Remove", isDestructive: true, run },
+  });
+}
+
+/** The preview runs beside the question, so that it never delays the removal of a stolen machine. */
+function Removal({ peerId, rank }: Pick<MemberView, "peerId" | "rank">): JSX.Element {
+  const [isVoid, setVoid] = useState(false);
+  const json = { member: peerId, void: isVoid };
+  const { reply, problem } = useRequest(
+    (signal) => client.request("POST /v1/members/losses", { json, signal }),
+    [isVoid],
+  );
+  const losses = problem === undefined ? reply?.losses : [unchecked(problem)];
+  return (
     <>
       <p>
         It can no longer connect, but keeps the data that it has.
@@ -150,13 +180,10 @@ export function removeMember({ peerId, name, rank }: MemberView): void {
         <CheckField
           label="Its key may be stolen: also void its invitations and grants"
           name="void"
+          onChange={setVoid}
         />
       )}
+      {losses === undefined ? <p>Checking for last copies...</p> : <LossList losses={losses} />}
     </>
   );
-  openForm({
-    title: `Remove ${name}?`,
-    body,
-    action: { text: "Remove", isDestructive: true, run },
-  });
 }

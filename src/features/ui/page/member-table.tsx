@@ -1,11 +1,23 @@
 import type { JSX } from "preact";
 import { memberName, timeAgo } from "../../../pages/shared/format.ts";
+import { partsText, standingText } from "../../health/copies-text.ts";
 import type { MemberView } from "../messages.ts";
+import type { Network } from "./network.ts";
+
+type Props = Pick<Network, "standings"> & { readonly members: readonly MemberView[] };
 
 const order: readonly MemberView["status"][] = ["failed", "suspect", "alive", "offline"];
 
 /** All members, those with problems first. */
-export function MemberTable({ members }: { readonly members: readonly MemberView[] }): JSX.Element {
+export function MemberTable({ members, standings }: Props): JSX.Element {
+  const dataCell = ({ peerId }: MemberView): JSX.Element => {
+    const standing = standings.get(peerId);
+    return (
+      <td class="data" title={standing && partsText(standing.lacks)}>
+        {standing && standingText(standing)}
+      </td>
+    );
+  };
   const sorted = members.toSorted((a, b) => {
     const byStatus = order.indexOf(a.status) - order.indexOf(b.status);
     return byStatus || memberName(a).localeCompare(memberName(b), "en", { numeric: true });
@@ -17,6 +29,9 @@ export function MemberTable({ members }: { readonly members: readonly MemberView
           <tr>
             <th scope="col">Name</th>
             <th scope="col">Status</th>
+            <th scope="col" class="data">
+              Data
+            </th>
             <th scope="col" class="number">
               Latency
             </th>
@@ -31,6 +46,7 @@ export function MemberTable({ members }: { readonly members: readonly MemberView
               <td>
                 <span class={`status ${member.status}`}>{member.status}</span>
               </td>
+              {dataCell(member)}
               <td class="number">{latencyText(member)}</td>
             </tr>
           ))}

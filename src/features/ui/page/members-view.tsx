@@ -2,6 +2,8 @@ import type { JSX } from "preact";
 import { statusText } from "../../../core/status-text.ts";
 import { nameOf, shortId } from "../../../pages/shared/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
+import { partsText, standingText } from "../../health/copies-text.ts";
+import type { MemberStanding } from "../../health/schema.ts";
 import type { MemberView } from "../messages.ts";
 import type { ViewProps } from "./address.ts";
 import { client } from "./client.ts";
@@ -26,7 +28,11 @@ export function MembersView({ network, node, members }: ViewProps): JSX.Element 
       <Section title="Members" actions={<InviteButton network={network} />}>
         <List empty="This node has not been admitted yet.">
           {[...members.values()].toSorted(byName).map((member) => (
-            <MemberRow key={member.peerId} member={member} />
+            <MemberRow
+              key={member.peerId}
+              member={member}
+              standing={network.standings.get(member.peerId)}
+            />
           ))}
         </List>
       </Section>
@@ -56,10 +62,16 @@ export function MembersView({ network, node, members }: ViewProps): JSX.Element 
   );
 }
 
-function MemberRow({ member }: { readonly member: MemberView }): JSX.Element {
+type RowProps = { readonly member: MemberView; readonly standing: MemberStanding | undefined };
+
+function MemberRow({ member, standing }: RowProps): JSX.Element {
   const { name, peerId, rank, tags, self } = member;
   const facts = [latencyText(member), rank ?? "not admitted"];
   if (!name.endsWith(shortId(peerId))) facts.push(shortId(peerId));
+  if (standing !== undefined)
+    facts.unshift(
+      standing.state === "behind" ? `lacks ${partsText(standing.lacks)}` : standingText(standing),
+    );
   const detail = (
     <>
       <span class={`status ${member.status}`}>{statusText(member, Date.now())}</span> ·{" "}

@@ -11,6 +11,7 @@ export const emptyNetwork: Network = {
   node: new Map(),
   health: new Map(),
   members: new Map(),
+  standings: new Map(),
   shares: new Map(),
   services: new Map(),
   folders: new Map(),

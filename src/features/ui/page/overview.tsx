@@ -15,7 +15,7 @@ export function Overview({ network, members }: ViewProps): JSX.Element {
         {all.length > 1 ? (
           <div class="members">
             <MemberMap members={all} />
-            <MemberTable members={all} />
+            <MemberTable members={all} standings={network.standings} />
           </div>
         ) : (
           <p class="panel">

@@ -61,6 +61,24 @@ export function List({ empty, children }: ListProps): JSX.Element {
   );
 }
 
+const rowsShownMax = 8;
+
+/** A `List` that folds away all but its first rows, so that what follows it stays in reach. */
+export function ShortList({ empty, children }: ListProps): JSX.Element {
+  const rest = children.slice(rowsShownMax);
+  return (
+    <>
+      <List empty={empty}>{children.slice(0, rowsShownMax)}</List>
+      {rest.length > 0 && (
+        <details>
+          <summary>{rest.length} more</summary>
+          <List empty="">{rest}</List>
+        </details>
+      )}
+    </>
+  );
+}
+
 /** An error of the API with its hint; nothing without one. */
 export function Failure({ problem, hint }: Problem): JSX.Element | null {
   if (problem === undefined) return null;

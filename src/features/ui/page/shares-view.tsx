@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { download } from "../../../pages/shared/client.ts";
-import { byteCount, plural } from "../../../pages/shared/format.ts";
+import { humanBytes, plural } from "../../../cli/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
 import type { ShareView } from "../messages.ts";
 import { linkTo, type Query, type ViewProps } from "./address.ts";
@@ -47,7 +47,7 @@ function ShareRow({
       <span class={`status ${copies < copiesMin ? "suspect" : "alive"}`}>
         {copies < copiesMin ? `${copies} of ${copiesMin} copies` : plural(copies, "copy", "copies")}
       </span>{" "}
-      · {kind}, {byteCount(share.bytes)}
+      · {kind}, {humanBytes(share.bytes)}
       {isHere && " · on this node"}
       {isContested && " · shared twice under this name"}
     </>
@@ -90,7 +90,7 @@ function Directory({ share, query, home }: DirectoryProps): JSX.Element {
                 <Row
                   key={name}
                   title={kind === "folder" ? <a href={link([...names, name])}>{name}</a> : name}
-                  detail={bytes === null ? kind : byteCount(bytes)}
+                  detail={bytes === null ? kind : humanBytes(bytes)}
                 >
                   {kind !== "symlink" && <GetButton what={cid} {...{ name, kind, home }} />}
                 </Row>

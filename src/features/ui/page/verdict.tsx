@@ -1,4 +1,5 @@
 import type { JSX } from "preact";
+import { plural } from "../../../cli/format.ts";
 import { Headline } from "../../../pages/shared/headline.tsx";
 import type { Connection } from "../../../pages/shared/use-updates.ts";
 import type { HealthView, NodeView } from "../messages.ts";
@@ -8,6 +9,10 @@ type Props = {
   readonly health: HealthView | undefined;
   readonly connection: Connection;
 };
+
+type Problem = Omit<HealthView["problems"][number], "hint">;
+
+const problemsShownMax = 3;
 
 /** The state of the network in one sentence, and what to do about its problems. */
 export function Verdict({ node, health, connection }: Props): JSX.Element {
@@ -19,6 +24,11 @@ export function Verdict({ node, health, connection }: Props): JSX.Element {
       connection={connection}
       command="coterie ui"
     >
+      {health?.copyLines.map((line) => (
+        <p key={line} class="copies">
+          {line}
+        </p>
+      ))}
       {health !== undefined && <Problems {...health} />}
     </Headline>
   );
@@ -27,20 +37,30 @@ export function Verdict({ node, health, connection }: Props): JSX.Element {
 function toneOf(health: HealthView | undefined): "good" | "warn" | "bad" | "unknown" {
   if (health === undefined) return "unknown";
   if (!health.healthy) return "bad";
-  return health.problems.length === 0 ? "good" : "warn";
+  return health.problems.length + health.copyLines.length === 0 ? "good" : "warn";
 }
 
-/** What to do about each problem. Those that the sentence names are not named again. */
-function Problems({ summary, problems }: HealthView): JSX.Element | null {
-  if (problems.length === 0) return null;
+/** Each problem with its fix. Those beyond the first few are folded away. */
+export function Problems({ problems }: { readonly problems: readonly Problem[] }): JSX.Element {
+  const items = problems.map(({ code, severity = "warning", message, fix }) => (
+    <li key={`${code} ${message}`}>
+      <span class={severity} title={code}>
+        {severity}:
+      </span>{" "}
+      {message}
+      <small>{fix}</small>
+    </li>
+  ));
+  const rest = items.splice(problemsShownMax);
   return (
-    <ul>
-      {problems.map(({ message, hint }) => (
-        <li key={message}>
-          {!summary.toLowerCase().includes(message.toLowerCase()) && message}
-          <small>{hint}</small>
-        </li>
-      ))}
-    </ul>
+    <div class="problems">
+      {items.length > 0 && <ul>{items}</ul>}
+      {rest.length > 0 && (
+        <details>
+          <summary>{plural(rest.length, "more problem")}</summary>
+          <ul>{rest}</ul>
+        </details>
+      )}
+    </div>
   );
 }
