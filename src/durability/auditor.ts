@@ -110,6 +110,12 @@ export class Auditor {
     let lack = await this.#unlessFailed(peer, raceSignal(snapshot.audit(ask), signal));
     if (lack instanceof PeerObstacle) {
       if (this.find(data.id) === undefined) return undefined; // its store is closed
+      const last = this.receipts.get(data.id, peer);
+      if (lack.isPause && last !== undefined && last.copy === copy) {
+        const kept = { ...last.lack, reason: lack.message };
+        this.receipts.add({ ...last, lack: kept });
+        return sumOf([kept, ...data.changesSince(last.version).values()]);
+      }
       lack = { ...sumOf(data.changesSince(undefined).values()), reason: lack.message };
     }
     if (lack === undefined || copy === undefined) return lack;

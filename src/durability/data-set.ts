@@ -54,7 +54,11 @@ export type Ask = (dataSet: string, question: Uint8Array) => Promise<Uint8Array>
 
 /** Why a copy cannot be audited now. Members with access see the message, so it names no local path. */
 export class Obstacle extends CoterieError {
-  constructor(message: string) {
+  /** True if it still has what it confirmed earlier, like a member that is offline. */
+  readonly isPause: boolean;
+
+  constructor(message: string, { isPause = false } = {}) {
     super("CONFLICT", message);
+    this.isPause = isPause;
   }
 }

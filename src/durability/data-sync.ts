@@ -224,7 +224,7 @@ export class DataSync {
     const { auditor, clock, onProgress, signal } = this.#deps;
     if (this.#exchanges.get(peer) !== exchange) return;
     const [snapshot, beganMs] = [this.#snapshot!, clock.monotonicMs()];
-    const known = data.isImmutable ? nothing : exchange.offers;
+    const known: Lack | undefined = data.isImmutable ? nothing : exchange.offers;
     const answered =
       known && isSettled(known)
         ? known

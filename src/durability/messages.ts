@@ -5,14 +5,10 @@ import type { Lack } from "./amount.ts";
 import { Obstacle } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
 
-const outcomes = { answer: 0, obstacle: 1, busy: 2 } as const;
+const outcomes = { answer: 0, obstacle: 1, busy: 2, pause: 3 } as const;
 
 /** An `Obstacle` on the member that was asked. */
-export class PeerObstacle extends CoterieError {
-  constructor(message: string) {
-    super("CONFLICT", message);
-  }
-}
+export class PeerObstacle extends Obstacle {}
 
 export function encodeRequest(dataSet: string, body: Uint8Array): Uint8Array {
   return new BinaryWriter().prefixedText(dataSet).bytes(body).finish();
@@ -28,7 +24,10 @@ export function encodeResponse(result: Uint8Array | CoterieError): Uint8Array {
   const out = new BinaryWriter();
   if (result instanceof Uint8Array) return out.u8(outcomes.answer).bytes(result).finish();
   if (result instanceof Obstacle)
-    return writeText(out.u8(outcomes.obstacle), result.message).finish();
+    return writeText(
+      out.u8(result.isPause ? outcomes.pause : outcomes.obstacle),
+      result.message,
+    ).finish();
   if (!result.code.startsWith("STORE_"))
     return writeText(out.u8(outcomes.busy), result.code).finish();
   return writeText(out.u8(outcomes.obstacle), `its disk fails (${result.code})`).finish();
@@ -39,7 +38,9 @@ export function decodeResponse(bytes: Uint8Array): Uint8Array {
   const reader = new BinaryReader(bytes);
   const outcome = reader.u8();
   if (outcome === outcomes.answer) return reader.bytes(reader.remaining);
-  if (outcome === outcomes.obstacle) throw new PeerObstacle(readText(reader));
+  const isPause = outcome === outcomes.pause;
+  if (isPause || outcome === outcomes.obstacle)
+    throw new PeerObstacle(readText(reader), { isPause });
   if (outcome !== outcomes.busy) badFormat("an unknown response");
   throw new CoterieError("OVERLOADED", `the member has no answer yet (${readText(reader)})`);
 }

@@ -31,6 +31,10 @@ export class Receipts {
     this.#receipts.set(pairKey(receipt.dataSet, receipt.peer), receipt);
   }
 
+  get(dataSet: string, peer: PeerId): Receipt | undefined {
+    return this.#receipts.get(pairKey(dataSet, peer));
+  }
+
   /** Forgets those of other data sets and of former holders, and returns the rest. */
   prune(dataSets: readonly DataSet[]): Receipt[] {
     const holders = new Map(dataSets.map((data) => [data.id, data.holders()]));
@@ -47,7 +51,7 @@ export class Receipts {
     const receipts = new Map<PeerId, Receipt | undefined>();
     const trusted = new Set<PeerId>();
     for (const [peer, copy] of data.holders()) {
-      const last = this.#receipts.get(pairKey(data.id, peer));
+      const last = this.get(data.id, peer);
       receipts.set(peer, last?.copy === copy ? last : undefined);
       if (last === undefined || (last.copy === copy && last.lack.reason === undefined))
         trusted.add(peer);

@@ -162,6 +162,20 @@ describe("the report", () => {
     expect(ann.report.onlyHere.items).toBe(1);
   });
 
+  test.each([
+    [true, 1],
+    [false, 2],
+  ])("after an obstacle with isPause %s has %i only here", async (isPause, items) => {
+    const { group, ann, bob } = trio();
+    ann.put("a");
+    ann.sendTo(bob);
+    await group.run(1_000);
+    bob.data.answer = () => Promise.reject(new Obstacle("not now", { isPause }));
+    expect(await ann.sync()).toMatchObject({ outcome: "timeout" });
+    ann.put("b");
+    expect(ann.report.onlyHere.items).toBe(items);
+  });
+
   test("is refreshed within a moment, also over a cut link", async () => {
     const { group, ann, bob, cat } = trio();
     cat.link = "cut";

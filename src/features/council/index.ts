@@ -46,14 +46,12 @@ export const feature: Feature<CouncilApi> = {
       problems: () => problemsOf(councils),
       checks: async () => checkMajorities(councils),
       holdings: () =>
-        councils
-          .all()
-          .map(({ name, voters }) => ({
-            kind: "council",
-            name,
-            holders: voters.voters.map(({ peer }) => peer),
-            needsMajority: true,
-          })),
+        councils.all().map(({ name, voters }) => ({
+          kind: "council",
+          name,
+          holders: voters.voters.map(({ peer }) => peer),
+          needsMajority: true,
+        })),
       stop() {
         stopCollecting();
         stopAnswering();

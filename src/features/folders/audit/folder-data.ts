@@ -145,7 +145,7 @@ export class FolderData {
 
   #checkRuns(): void {
     const engine = this.#deps.engine();
-    if (this.#deps.isPaused()) throw new Obstacle(pausedReason);
+    if (this.#deps.isPaused()) throw new Obstacle(pausedReason, { isPause: true });
     if (engine === undefined || engine.failure !== undefined || engine.isStuck)
       throw new Obstacle(stoppedReason(engine?.failure));
   }
