@@ -44,6 +44,7 @@ const slowTests = [
   "test/migrations/interrupted.test.ts",
   "test/releases/side-by-side.test.ts",
   "test/testnet/clock.test.ts",
+  "test/testnet/converge.test.ts",
   "test/testnet/guide.test.ts",
   "test/testnet/netns/mobility.test.ts",
   "test/testnet/netns/namespaces.test.ts",
