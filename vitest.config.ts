@@ -28,6 +28,7 @@ const slowTests = [
   "test/features/council/lease-run.test.ts",
   "test/features/files/large-vectors.test.ts",
   "test/features/folders/{bug-reports,copies,faults,programs}.test.ts",
+  "test/features/health/daemons.test.ts",
   "test/features/jobs/daemons.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",
   "test/features/namespaces/{daemons,sharded}.test.ts",

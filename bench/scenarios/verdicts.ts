@@ -63,19 +63,23 @@ async function untilIdle({ client }: DaemonProcess): Promise<void> {
   await until("the folder is idle", isIdle, 600_000);
 }
 
-/** As `sync` does: first here, then on the other member. */
-async function scan({ daemons }: Group): Promise<void> {
-  for (const daemon of daemons.slice(0, 2)) {
-    await daemon.client.request("POST /v1/folders/{name}/scan", { name });
-    await untilIdle(daemon);
-  }
+/** A `sync` scans here, and then on the other member. */
+async function scanMs({ daemons }: Group): Promise<number> {
+  const all = await Promise.all(daemons.map(({ client }) => client.status()));
+  return all.reduce(
+    (sum, { counters }) => sum + 1_000 * (counters["durability.scan_seconds"] ?? 0),
+    0,
+  );
 }
 
-async function medians(rounds: number, works: Record<string, () => Promise<void>>): Promise<void> {
-  const taken = new Map(Object.keys(works).map((what) => [what, [] as number[]]));
-  for (let round = 0; round < rounds; round++)
-    for (const [what, work] of Object.entries(works)) taken.get(what)!.push(await timed(work));
-  for (const [what, ms] of taken) console.log(`${what}: ${median(ms).toFixed(1)} ms`);
+async function printMedians(
+  count: number,
+  round: () => Promise<Record<string, number>>,
+): Promise<void> {
+  const rounds: Record<string, number>[] = [];
+  while (rounds.length < count) rounds.push(await round());
+  for (const what of Object.keys(rounds[0]!))
+    console.log(`${what}: ${median(rounds.map((each) => each[what]!)).toFixed(1)} ms`);
 }
 
 const release = buildRelease("4a53f3e"); // while the registry is in reach
@@ -88,6 +92,16 @@ await withTemporaryFolder(async (folder) => {
     settledGroup(root, join(folder, "ours"), stack),
     settledGroup(release, join(folder, "theirs"), stack),
   ]);
+  await ours.run("sync", "--all");
+  await printMedians(40, async () => ({
+    status: await timed(() => ours.run("status")),
+    "status of 4a53f3e": await timed(() => theirs.run("status")),
+  }));
+  await printMedians(9, async () => {
+    const scanned = await scanMs(ours);
+    const sync = await timed(() => ours.run("sync"));
+    return { sync, "sync apart from its scans": sync - ((await scanMs(ours)) - scanned) };
+  });
   await sleep(60_000); // until the heaps have shrunk
   const used = (): Promise<number[]> =>
     Promise.all([ours, theirs].map(({ daemons }) => cpuMs(daemons)));
@@ -95,13 +109,4 @@ await withTemporaryFolder(async (folder) => {
   await sleep(120_000);
   const [now, then] = (await used()).map((ms, at) => ((ms - before[at]!) / 3 / 2).toFixed(0));
   console.log(`idle CPU per member and minute: ${now} ms; 4a53f3e: ${then} ms`);
-  await medians(40, {
-    status: () => ours.run("status"),
-    "status of 4a53f3e": () => theirs.run("status"),
-  });
-  await medians(9, {
-    sync: () => ours.run("sync"),
-    "its two scans": () => scan(ours),
-    "sync -n default": () => ours.run("sync", "-n", "default"),
-  });
 });

@@ -93,6 +93,15 @@ export class Auditor {
     };
   }
 
+  /** Takes a snapshot after a scan. */
+  async scan(data: DataSet, signal: AbortSignal): Promise<Snapshot> {
+    const { clock, metrics } = this.#deps;
+    const beganMs = clock.monotonicMs();
+    const snapshot = await data.snapshot({ scan: true, signal });
+    metrics.count("durability.scan_seconds", (clock.monotonicMs() - beganMs) / 1_000);
+    return snapshot;
+  }
+
   /** Resolves with what the member lacks, or with undefined if it could not be found out. */
   async audit(
     data: DataSet,
@@ -134,7 +143,7 @@ export class Auditor {
 
   /** Resolves with what this node lacks of what the member had at the first request with this token; undefined as for `audit`. */
   async reverseAudit(
-    data: DataSet,
+    data: Pick<DataSet, "id">,
     token: Uint8Array,
     peer: PeerId,
     signal: AbortSignal,

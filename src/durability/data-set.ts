@@ -29,6 +29,8 @@ export interface DataSet {
   withheld?(): Lack;
   /** What this node knows of and has yet to fetch. */
   incoming?(): Amount;
+  /** Before a verdict: takes in changes that are being noticed just now. The verdict waits only a moment for it. */
+  catchUp?(): Promise<void>;
   /** With `scan`, it first looks for changes that it has not noticed. Rejects with an `Obstacle`. */
   snapshot(options: { readonly scan: boolean; readonly signal: AbortSignal }): Promise<Snapshot>;
   /** Answers a question of `Snapshot.audit`. What it confirms must survive a power cut. Rejects with an `Obstacle` or `BAD_FORMAT`. */

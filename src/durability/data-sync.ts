@@ -145,10 +145,10 @@ export class DataSync {
   }
 
   async #takeSnapshot(data: DataSet): Promise<void> {
-    const { clock, onProgress, signal } = this.#deps;
+    const { auditor, clock, onProgress, signal } = this.#deps;
     this.#snapshotMs = Infinity;
     try {
-      this.#snapshot = await data.snapshot({ scan: true, signal });
+      this.#snapshot = await auditor.scan(data, signal);
       [this.#obstacle, this.#snapshotMs] = [undefined, clock.monotonicMs()];
       if (this.#isReleased) this.release();
     } catch (error) {

@@ -1,12 +1,13 @@
 /** Answers "who has my data?" for all kinds of replicated data. Design and invariants: docs/internals/durability.md. */
-import { withDeadline } from "../core/concurrency.ts";
+import { settledWithin, withDeadline } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
 import { Auditor, type DataReport, type DurabilityDeps, type DurabilityHost } from "./auditor.ts";
 import type { DataSet } from "./data-set.ts";
+import { durabilityLimits } from "./limits.ts";
 import { pairKey, type Receipt } from "./receipts.ts";
 import { Refresher } from "./refresher.ts";
-import { Responder } from "./responder.ts";
+import { Responder, retraction } from "./responder.ts";
 import { memberTurns, runSync, type SyncProgress, type SyncRequest } from "./sync-run.ts";
 
 type Selection = (data: DataSet) => boolean;
@@ -35,13 +36,13 @@ export class Durability {
   /** Until then, it knows of no data. */
   start(host: DurabilityHost): void {
     const auditor = new Auditor(this.#deps, host);
-    const responder = new Responder(this.#deps, auditor);
+    const refresher = new Refresher(this.#deps, auditor, this.#stopped.signal);
+    const responder = new Responder(this.#deps, auditor, refresher);
     const stops = [
       host.questions.serve(responder.onQuestion),
       host.reverseAudits.serve(responder.onReverseAudit),
       () => responder.stop(),
     ];
-    const refresher = new Refresher(this.#deps, auditor, this.#stopped.signal);
     this.#running = { auditor, refresher, stops };
     refresher.onChange();
   }
@@ -61,6 +62,17 @@ export class Durability {
     this.#running?.refresher.onConnected(peer);
   }
 
+  /** Tells neighbours that what this node has confirmed may no longer hold. Other members ask again when they connect. */
+  retract(dataSet: string, neighbours: readonly PeerId[]): void {
+    for (const peer of neighbours)
+      void this.#running?.auditor.reverseAudit(
+        { id: dataSet },
+        retraction,
+        peer,
+        this.#stopped.signal,
+      );
+  }
+
   dataSets(select: Selection = () => true): DataSet[] {
     return this.#running?.auditor.dataSets().filter(select) ?? [];
   }
@@ -77,6 +89,8 @@ export class Durability {
 
   /** For verdicts: first audits the neighbours whose receipts are outdated, for a moment at most. If none is, it sends nothing. */
   async refresh(select?: Selection): Promise<DataReport[]> {
+    const catchingUp = this.dataSets(select).flatMap((data) => data.catchUp?.() ?? []);
+    await settledWithin(this.#deps.clock, durabilityLimits.refreshMs, Promise.all(catchingUp));
     await this.#running?.refresher.refresh(this.dataSets(select));
     return this.report(select);
   }
@@ -91,7 +105,7 @@ export class Durability {
     await withDeadline(this.#deps.clock, withinMs, given, async (signal) => {
       const inTurn = memberTurns(signal);
       const checkOne = async (data: DataSet): Promise<void> => {
-        const snapshot = await data.snapshot({ scan: true, signal });
+        const snapshot = await this.#auditor.scan(data, signal);
         const audit = async (peer: PeerId): Promise<void> => {
           if (this.#auditor.contactOf(peer) === "offline") return;
           if (await this.#auditor.audit(data, snapshot, peer, signal))

@@ -63,6 +63,11 @@ export class Refresher {
     this.onChange();
   }
 
+  onRetracted(dataSet: string, peer: PeerId): void {
+    this.#attempts.get(peer)?.delete(dataSet);
+    this.onChange();
+  }
+
   /** Audits the neighbours whose receipts are outdated, and waits a moment for them. */
   async refresh(dataSets: readonly DataSet[]): Promise<void> {
     const { clock } = this.#deps;

@@ -8,8 +8,11 @@ import type { Auditor, DurabilityDeps } from "./auditor.ts";
 import { type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
 import { decodeRequest, encodeLack, encodeResponse } from "./messages.ts";
+import type { Refresher } from "./refresher.ts";
 
 export const tokenBytes = 8;
+/** In place of a token: the member only asks to be audited again soon. */
+export const retraction = new Uint8Array(0);
 /** The one reason that counts as progress. */
 export const stillScanning = "it is still scanning";
 
@@ -26,9 +29,11 @@ type ReverseAudit = {
 export class Responder {
   readonly #deps: DurabilityDeps;
   readonly #auditor: Auditor;
+  readonly #refresher: Refresher;
   readonly #audits = new Map<string, ReverseAudit>();
 
-  constructor(deps: DurabilityDeps, auditor: Auditor) {
+  constructor(deps: DurabilityDeps, auditor: Auditor, refresher: Refresher) {
+    this.#refresher = refresher;
     this.#deps = deps;
     this.#auditor = auditor;
   }
@@ -38,6 +43,10 @@ export class Responder {
 
   readonly onReverseAudit: MemberCalls["call"] = (peer, request) =>
     this.#respond(peer, request, async (data, token) => {
+      if (token.length === retraction.length) {
+        this.#refresher.onRetracted(data.id, peer);
+        return encodeLack(nothing);
+      }
       const key = `${peer} ${data.id} ${bytesKey(token.subarray(0, tokenBytes))}`;
       const lack = await this.#continue(key, data, peer).catch((error: unknown) => {
         this.#end(key);
@@ -96,7 +105,7 @@ export class Responder {
     // the oldest is likely of a `sync` that has ended; if not, that gets a later snapshot
     if (same.length >= durabilityLimits.snapshotsPerPeerMax) this.#end(same[0]!);
     const ended = new AbortController();
-    const audit = { ended, snapshot: data.snapshot({ scan: true, signal: ended.signal }) };
+    const audit = { ended, snapshot: this.#auditor.scan(data, ended.signal) };
     this.#audits.set(key, audit);
     return audit;
   }

@@ -1,8 +1,11 @@
 /** A directory of this machine that is bound to a private namespace. It runs an engine whenever this node's copy allows that. */
+import { access } from "node:fs/promises";
+import { join } from "node:path";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import { parseByteSize } from "../../core/units.ts";
 import { type DataSet, Obstacle } from "../../durability/data-set.ts";
+import { durabilityLimits } from "../../durability/limits.ts";
 import { scopeData } from "../../durability/scope-data.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
@@ -17,6 +20,7 @@ import { nodeWatcher } from "./disk/watcher.ts";
 import { Engine } from "./engine/engine.ts";
 import { folderLimits } from "./limits.ts";
 import { Patterns } from "./model/ignore-rules.ts";
+import { ownDirectory } from "./model/paths.ts";
 import type { FolderSettings } from "./schema.ts";
 import { type ConflictKind, FolderIndex } from "./store/folder-index.ts";
 import { blockSource, serveBlocks, sourcesOf, type TransferContext } from "./transfer.ts";
@@ -26,6 +30,8 @@ export type FolderContext = TransferContext & { readonly disks: DiskThread };
 /** The setting of a namespace's policy that makes it a folder. */
 export const folderSetting = "folder";
 export const mergedByDefault = ["*.md", "*.txt"];
+
+const idlePollMs = 20;
 
 type Running = {
   readonly engine: Engine;
@@ -52,6 +58,7 @@ export class Folder {
   readonly #onJoined: () => void;
   readonly #updates = new Semaphore(1);
   #running: Running | undefined;
+  #catchingUp: Promise<void> | undefined;
   #opened: Opened | undefined;
   #startFailure: CoterieError | undefined;
   #sources = "";
@@ -127,7 +134,25 @@ export class Folder {
     const { clock, node } = this.#context;
     const { dataId, held, name } = this;
     if (held === undefined) return orphanedData(dataId, name);
-    return this.open().data.dataSet(dataId, name, scopeData(node.scopes, held, clock));
+    const data = this.open().data.dataSet(dataId, name, scopeData(node.scopes, held, clock));
+    const catchUp = (): Promise<void> =>
+      (this.#catchingUp ??= this.#catchUp().finally(() => (this.#catchingUp = undefined)));
+    return { ...data, catchUp };
+  }
+
+  /** Tells the other holders not to count on this copy. */
+  retract(): void {
+    this.#context.node.durability.retract(this.dataId, this.held?.sync.neighbours ?? []);
+  }
+
+  /** A disk can go without a notification, and a saved file is read only after a rest. */
+  async #catchUp(): Promise<void> {
+    const [{ clock }, { engine }] = [this.#context, this];
+    if (engine === undefined || engine.failure !== undefined) return;
+    await access(join(this.settings.path, ownDirectory)).catch(() => engine.rescan());
+    const endMs = clock.monotonicMs() + durabilityLimits.refreshMs;
+    while (clock.monotonicMs() < endMs && engine.progress.phase !== "idle")
+      await clock.sleep(idlePollMs);
   }
 
   /** Finds what is only here while no engine does. Without its directory, the report keeps saying that edits go unnoticed. */
@@ -207,6 +232,7 @@ export class Folder {
       historyBytes: () => parseByteSize(context.config().folders.history) ?? 0,
       openWatcher: (listener: Parameters<typeof nodeWatcher>[1]) => nodeWatcher(path, listener),
       onJoined: this.#onJoined,
+      onFailure: () => this.retract(),
     };
     const engine = new Engine(deps, isNew);
     return {

@@ -169,6 +169,7 @@ export class Folders {
       }
       await folder.stop();
       this.#folders.delete(folder.name);
+      folder.retract();
       await this.#file.write(this.#folders.values());
       return losses;
     });

@@ -71,6 +71,7 @@ test("members do not agree while a file has no other copy", async () => {
   };
   await limit("100KiB");
   writeFileSync(join(folder, "wages", "big"), randomBytes(40 * 2 ** 20));
+  expect(await run(ann, "status --check")).not.toContain("agree");
   await eventually(ann, "status").toMatch(/Only on this machine: .*\(40\.0 MiB\) of folder wages/);
   const { verdict } = JSON.parse((await run(ann, "status --json")).slice(2));
   expect(verdict).toMatchObject({ healthy: true, summary: expect.not.stringContaining("agree") });
@@ -86,8 +87,8 @@ test("members do not agree while a file has no other copy", async () => {
 
 test("a stopped folder fails the check, also from afar, where only its members learn its name", async () => {
   renameSync(join(folder, "disk"), join(folder, "unmounted"));
-  await nas.client.request("GET /v1/copies", { query: { check: true } }); // scans
   await eventually(nas, "status --check").toMatch(/^1 Folder wages/);
+  await eventually(ann, "status --check").toMatch(/^0 .*nas lacks .*the folder has stopped/s);
   const seen = await run(ann, "status --all --check");
   expect(seen).toMatch(/^1 2 of 3 members are healthy; nas is unhealthy\.\n- nas: folder wages/);
   expect(await run(ann, "status nas --json")).not.toContain("coterie-test-");

@@ -166,6 +166,7 @@ export class FolderData {
     for (const [path, { reason }] of engine.unsent())
       paths.set(path, { bytes: stuck.get(path)?.bytes ?? 0, reason });
     for (const path of engine.heldPaths) paths.set(path, { bytes: 0, reason: heldReason });
+    for (const [path, bytes] of engine.unread()) if (!paths.has(path)) paths.set(path, { bytes });
     return withheldOf(paths);
   }
 }

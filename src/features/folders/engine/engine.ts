@@ -161,6 +161,11 @@ export class Engine {
     yield* backlog.problems.entries().filter(([, { isIncoming }]) => !isIncoming);
   }
 
+  /** See `Observer.unread`. */
+  unread(): Iterable<[path: string, bytes: number]> {
+    return this.#parts.observer.unread();
+  }
+
   /** Examines a path that has changed, without waiting long for it to rest. */
   expedite(path: string): Wait {
     this.#parts.backlog.add(path);
@@ -335,6 +340,7 @@ export class Engine {
       this.#deps.log.warn("a folder is not being synchronized", { reason: error.message });
     this.failure = error;
     this.#isOpen = false;
+    if (isNews) this.#deps.onFailure?.();
   }
 
   async #join(): Promise<void> {

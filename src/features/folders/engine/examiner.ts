@@ -97,6 +97,7 @@ export class Examiner {
     for (const [at, path] of possible.entries()) {
       const sighting = { path, found: found[at]!, base: index.base(path) };
       if (this.#isWanted(sighting)) sightings.push(sighting);
+      else observer.forget(path);
       await breathe();
     }
     const observed = await observer.observe(sightings);

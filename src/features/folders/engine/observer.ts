@@ -31,7 +31,7 @@ export class Observer {
   readonly #deps: ObserverDeps;
   readonly #backlog: Backlog;
   readonly #signal: AbortSignal;
-  readonly #restlessSinceMs = new Map<string, number>();
+  readonly #restless = new Map<string, { readonly sinceMs: number; readonly size: number }>();
   /** Large files, which are hashed in the background. */
   readonly #large = new Map<string, { readonly stat: FileStat; reading?: Reading }>();
   readonly #turns = new Semaphore(1);
@@ -46,6 +46,18 @@ export class Observer {
   /** Of large files that wait to be hashed. */
   get bytesLeft(): number {
     return this.#bytesLeft;
+  }
+
+  /** Changed files that have yet to rest or to be hashed, with their sizes. */
+  *unread(): Generator<[path: string, bytes: number]> {
+    for (const [path, { size }] of this.#restless) yield [path, size];
+    for (const [path, { stat, reading }] of this.#large) if (!reading) yield [path, stat.size];
+  }
+
+  /** For a path that is not observed any more. */
+  forget(path: string): void {
+    this.#large.delete(path);
+    this.#restless.delete(path);
   }
 
   isReading(path: string): boolean {
@@ -72,8 +84,7 @@ export class Observer {
       const { path, found } = sighting;
       const known = this.#withoutReading(sighting);
       if (known !== undefined || found.kind !== "file") {
-        this.#large.delete(path);
-        this.#restlessSinceMs.delete(path);
+        this.forget(path);
         if (known !== undefined) seen.set(path, known);
       } else if (!this.#hasRested(path, found.stat)) {
         this.#backlog.add(path, folderLimits.restMs);
@@ -118,15 +129,15 @@ export class Observer {
   }
 
   /** A file that never rests, such as a log, is read from time to time anyway. */
-  #hasRested(path: string, { mtimeMs }: FileStat): boolean {
+  #hasRested(path: string, { mtimeMs, size }: FileStat): boolean {
     const { awaited, clock } = this.#deps;
-    const sinceMs = this.#restlessSinceMs.get(path) ?? clock.monotonicMs();
+    const sinceMs = this.#restless.get(path)?.sinceMs ?? clock.monotonicMs();
     const ageMs = clock.wallMs() - mtimeMs;
     const isFresh = ageMs > -folderLimits.restMs && ageMs < folderLimits.restMs * 0.9;
     const msMax = awaited.paths.has(path) ? folderLimits.awaitedRestMsMax : folderLimits.restMsMax;
     const waits = isFresh && clock.monotonicMs() - sinceMs < msMax;
-    if (waits) this.#restlessSinceMs.set(path, sinceMs);
-    else this.#restlessSinceMs.delete(path);
+    if (waits) this.#restless.set(path, { sinceMs, size });
+    else this.#restless.delete(path);
     return !waits;
   }
 

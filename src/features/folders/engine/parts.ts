@@ -43,6 +43,7 @@ export type EngineDeps = {
   openWatcher(listener: WatchListener): Watcher;
   /** Called once the index knows the directory. */
   onJoined(): void;
+  onFailure?(): void;
 };
 
 /** What is on the disk at a path. `blocks` is absent if the base has them. */
