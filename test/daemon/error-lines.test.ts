@@ -46,7 +46,7 @@ function damaged(ticket: string): string {
 function brokenConfig(): string {
   const dataDir = dirOf("broken-config");
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  writeFileSync(join(dataDir, "config.toml"), "[network]\nlisten = 4001\n");
+  writeFileSync(join(dataDir, "config.toml"), "[network]\nlisten = true\n");
   return dataDir;
 }
 

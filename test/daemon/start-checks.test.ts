@@ -46,7 +46,7 @@ test("a daemon that can be started is only not running, and the checks leave not
 const causes: Record<string, readonly [string, (dataDir: string) => unknown, RegExp]> = {
   "a wrong setting": [
     "config",
-    (dataDir) => writeFileSync(join(dataDir, "config.toml"), "[network]\nlisten = 4001\n"),
+    (dataDir) => writeFileSync(join(dataDir, "config.toml"), "[network]\nlisten = true\n"),
     /config.toml:2: network.listen must be/,
   ],
   "a plugin that is not there": [
