@@ -57,8 +57,6 @@ export async function* runSync(
       progressed = Promise.withResolvers();
       const [nowMs, current] = [clock.monotonicMs(), selected()];
       followRemovals(parts, current, () => new DataSync(shared));
-      if (parts.size === 0)
-        throw new CoterieError("NOT_FOUND", "this node no longer has that data");
       const dataSets = Array.from(parts, ([id, part]) => part.step(current.get(id)!));
       const busyMs = clock.monotonicMs() - nowMs;
       if (dataSets.every(({ phase }) => phase === "done"))
@@ -97,6 +95,7 @@ function followRemovals(
     parts.delete(id);
   }
   if (gone.length === 0) return;
+  if (current.size === 0) throw new CoterieError("NOT_FOUND", "this node no longer has that data");
   for (const id of current.keys()) if (!parts.has(id)) parts.set(id, create());
 }
 

@@ -11,6 +11,7 @@ const namesOf = (members: readonly Member[]): string => namesText(members.map(({
 
 /** Who has what. Data sets with the same members share a line. */
 export function doneLines({ data }: SyncProgress): string[] {
+  if (data.length === 0) return ["this node keeps no copy; its writes go straight to the holders"];
   const done = data.filter(({ phase, copies }) => phase === "done" && copies > 0);
   const holdersOf = ({ members }: Data): Member[] =>
     members

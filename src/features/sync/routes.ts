@@ -7,7 +7,7 @@ import type { SyncGoal } from "../../durability/data-sync.ts";
 import { durabilityLimits } from "../../durability/limits.ts";
 import { scopeDataId } from "../../durability/scope-data.ts";
 import type { FeatureContext } from "../feature.ts";
-import { findHeld, privateName } from "../namespace-resolver.ts";
+import { findBound, findHeld, privateName } from "../namespace-resolver.ts";
 import { Copies, CopiesQuery, SyncProgress, SyncRequest } from "./schema.ts";
 import { copiesView, progressView } from "./views.ts";
 
@@ -73,8 +73,11 @@ function selectionOf(
     });
   }
   if (namespace === undefined) return undefined;
-  if (namespace.startsWith("@"))
-    return isPartOf(scopeDataId(findHeld(context, privateName(namespace)).held.id));
+  if (namespace.startsWith("@")) {
+    const name = privateName(namespace);
+    // a sharded namespace need not have a copy here
+    return isPartOf(scopeDataId((findBound(context, name) ?? findHeld(context, name).policy).id));
+  }
   namespaceParam({ ns: namespace });
   return isPartOf(publicData.id);
 }

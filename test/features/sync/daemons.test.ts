@@ -54,6 +54,15 @@ test("fails for data that no other member keeps, until one does", async () => {
   expect(readFileSync(at("copy", "file"), "utf8")).toBe("first");
 });
 
+test("has nothing to wait for where a sharded namespace has no copy", async () => {
+  await coterieJson(["namespace", "create", "@far", "--read", "all", "--copies", "1"], one.info);
+  await new NodeClient(one.client).sync({ namespace: "default" });
+  expect(await coterie(["sync", "-n", "@far"], other.info)).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("keeps no copy"),
+  });
+});
+
 test.each([
   [{ with: ["nobody"] }, "NOT_FOUND"],
   [{ with: ["one"] }, "BAD_REQUEST"],
