@@ -151,8 +151,10 @@ export class Folder {
     if (engine === undefined || engine.failure !== undefined) return;
     await access(join(this.settings.path, ownDirectory)).catch(() => engine.rescan());
     const endMs = clock.monotonicMs() + durabilityLimits.refreshMs;
-    while (clock.monotonicMs() < endMs && engine.progress.phase !== "idle")
-      await clock.sleep(idlePollMs);
+    // with downloads, the verdict is known already
+    const isUndecided = (): boolean =>
+      engine.progress.phase !== "idle" && engine.progress.downloads === 0;
+    while (clock.monotonicMs() < endMs && isUndecided()) await clock.sleep(idlePollMs);
   }
 
   /** Finds what is only here while no engine does. Without its directory, the report keeps saying that edits go unnoticed. */

@@ -33,8 +33,10 @@ export async function* watchNetwork(
   const findChanges = createComparison();
   let lastRecord: LogRecord | undefined;
   for (let isFirst = true; ; isFirst = false) {
+    // not timed, since it waits for other members rather than working
+    const health = await api.request("GET /v1/health");
     const beganMs = clock.monotonicMs();
-    const changes = findChanges(await readNetwork(api, node()));
+    const changes = findChanges(await readNetwork(api, node(), health));
     const pauseMs = Math.max(intervalMs, pauseFactor * (clock.monotonicMs() - beganMs));
     const log = await recordsAfter(lastRecord, logs, signal);
     lastRecord = log.at(-1) ?? lastRecord;
@@ -77,10 +79,9 @@ export function nodeView({ config, net, network, state }: FeatureContext): NodeV
   };
 }
 
-async function readNetwork(api: LocalApi, node: NodeView): Promise<Change[]> {
-  const [health, { members }, shares, { services }, { folders, others }, { namespaces }] =
+async function readNetwork(api: LocalApi, node: NodeView, health: Health): Promise<Change[]> {
+  const [{ members }, shares, { services }, { folders, others }, { namespaces }] =
     await Promise.all([
-      api.request("GET /v1/health"),
       api.request("GET /v1/members"),
       listShares(api),
       api.request("GET /v1/services"),

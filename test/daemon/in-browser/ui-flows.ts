@@ -176,7 +176,7 @@ export function testFlows(setup: () => Setup): void {
       name: "photos",
       json: { path: at("photos") },
     });
-    await limitDownloads("1MB");
+    await limitDownloads("500KB");
     const { page } = await signIn(setup(), "folders");
     await press(page, "Join photos");
     await submit(page, "Join", { Directory: at("joined") });
