@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { defineConfig } from "vitest/config";
 import { skippedReporter } from "./test/support/skipped-reporter.ts";
 
@@ -43,7 +44,7 @@ const slowTests = [
   "test/hostile/peer-attacks.test.ts",
   "test/hostile/smallest-frames.test.ts",
   "test/migrations/interrupted.test.ts",
-  "test/releases/side-by-side.test.ts",
+  "test/releases/{mixed-data,side-by-side}.test.ts",
   "test/testnet/clock.test.ts",
   "test/testnet/converge.test.ts",
   "test/testnet/guide.test.ts",
@@ -78,9 +79,17 @@ const suites = [
   { name: "root", include: [...onlyAsRoot, ...alsoAsRoot] },
 ];
 
+/** Each commit tries other cases, and always the same ones. Outside a checkout, the seed is 0. */
+function seedOfCommit(): string {
+  const { status, stdout } = spawnSync("git", ["rev-parse", "HEAD"], { encoding: "utf8" });
+  return String(status === 0 ? Number.parseInt(stdout.slice(0, 7), 16) : 0);
+}
+
 export default defineConfig({
   test: {
     projects: suites.map((test) => ({ extends: true, test })),
+    env: { PROPERTY_SEED: process.env["PROPERTY_SEED"] ?? seedOfCommit() },
+    setupFiles: ["test/support/property-seed.ts"],
     pool: "forks",
     isolate: false, // loading and compiling the code again for each file takes a third of the CPU time
     maxWorkers: 4, // many tests wait for real processes
