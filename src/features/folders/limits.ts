@@ -31,6 +31,11 @@ export const folderLimits = {
   /** Deleting more than half of the files within this time, and at least so many, waits for confirmation. */
   massDeletionMs: 60_000,
   massDeletionMin: 20,
+  /** Files that were created this long before such a deletion may be what has replaced the deleted ones. */
+  replacementMs: 600_000,
+  /** A file counts as deleted if less than this share of it is left, and at most so many bytes. */
+  truncatedShare: 0.1,
+  truncatedBytesMax: 1 * KiB,
   /** The first pause after a failure, which doubles. */
   retryMs: 1_000,
   retryMsMax: 60_000,

@@ -33,7 +33,7 @@ export function* problemsOf(folder: Folder): Generator<Problem, void> {
     return yield warning("FOLDER_PAUSED", "it is paused", `run: ${command("resume")}`);
   const cause = engine === undefined ? folder.obstacle : engine.failure;
   if (cause !== undefined) {
-    const rejoin = `to merge what is in ${quote(settings.path)} now with the other members' files, run: ${command("confirm")}`;
+    const rejoin = `to merge what is in ${quote(settings.path)} now with the other members' files, run: ${command("confirm")} --rejoin`;
     const fix =
       (cause instanceof UnknownDirectory ? rejoin : cause.hint) ?? "it is tried again every minute";
     const isFilling = held !== undefined && held.access !== "none" && !held.current.isReady;
@@ -65,10 +65,13 @@ function* problemsWhileRunning(
   }
   const { heldDeletions } = engine.progress;
   if (heldDeletions > 0) {
+    const [loss, verb] = engine.holdsTruncations
+      ? ["truncation or deletion", "apply it"]
+      : ["deletion", "delete them"];
     yield warning(
       "FOLDER_DELETIONS_HELD",
-      `the deletion of ${plural(heldDeletions, "file")} waits for confirmation`,
-      `delete them everywhere with: ${command("confirm")}; or get them back with: coterie folder restore ${quote(settings.path)}`,
+      `the ${loss} of ${plural(heldDeletions, "file")} waits for confirmation`,
+      `${verb} everywhere with: ${command("confirm")} --deletions; or get them back with: coterie folder restore ${quote(settings.path)}`,
     );
   }
   const unconfirmed = count(engine.problems().filter(([, { kind }]) => kind === "unconfirmed"));
@@ -76,7 +79,7 @@ function* problemsWhileRunning(
     yield warning(
       "FOLDER_PATHS_UNCONFIRMED",
       `another member has stopped ignoring ${plural(unconfirmed, "path")} of this machine`,
-      `list them with: ${command("status")}; send them with: ${command("confirm")}`,
+      `list them with: ${command("status")}; send them with: ${command("confirm")} --unignored`,
     );
   }
   const conflicts = countConflicts(folder);

@@ -83,10 +83,11 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
     defineRoute("POST /v1/folders/{name}/confirm", {
       summary:
         "Agree to a mass deletion, to sending files that are no longer ignored, or to joining again",
+      query: schema.ConfirmQuery,
       response,
-      handle: async ({ params }) => {
+      handle: async ({ params, query }) => {
         const folder = folders.get(params.name);
-        await folder.requireEngine().confirm();
+        await folder.requireEngine().confirm(query);
         return details(folder);
       },
     }),

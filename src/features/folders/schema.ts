@@ -58,6 +58,22 @@ const JoinedFolder = Type.Object({
 });
 export type JoinedFolder = Static<typeof JoinedFolder>;
 
+export const ConfirmQuery = Type.Object(
+  {
+    deletions: Type.Optional(
+      Type.Boolean({ description: "agree to a mass deletion or truncation" }),
+    ),
+    unignored: Type.Optional(
+      Type.Boolean({ description: "send files that are no longer ignored" }),
+    ),
+    rejoin: Type.Optional(
+      Type.Boolean({ description: "join again; without any of these, agree to all" }),
+    ),
+  },
+  { additionalProperties: false },
+);
+export type ConfirmQuery = Static<typeof ConfirmQuery>;
+
 export const Left = Type.Object({ ...Ok.properties, ...lossesField }, { title: "FolderLeft" });
 
 export const FolderList = Type.Object(

@@ -98,7 +98,11 @@ export function folderCommands(folder: Command): void {
     .examples("coterie folder keep ~/notes/plan.md")
     .run(keep);
   ofFolder("confirm", "agree to what a folder is waiting for, such as a mass deletion")
-    .examples("coterie folder confirm notes")
+    .description("Without options, it agrees to everything.")
+    .option("--deletions", "agree to a mass deletion or truncation")
+    .option("--unignored", "send the files that are no longer ignored")
+    .option("--rejoin", "join again with what the directory has now")
+    .examples("coterie folder confirm notes", "coterie folder confirm notes --deletions")
     .run(confirm);
   ofFolder("pause", "stop sending and receiving until it is resumed")
     .examples("coterie folder pause notes")

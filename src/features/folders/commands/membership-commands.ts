@@ -8,7 +8,7 @@ import { expandHome } from "../../../host/data-dir/data-dir.ts";
 import { warnOrAsk, wouldAsk } from "../../sync/farewell.ts";
 import type { Loss } from "../../sync/loss-schema.ts";
 import { unchecked } from "../../sync/losses.ts";
-import type { FolderDetails } from "../schema.ts";
+import type { ConfirmQuery, FolderDetails } from "../schema.ts";
 import { findFolder } from "./find-folder.ts";
 import { printFolder, untilSettled } from "./status-commands.ts";
 
@@ -96,9 +96,18 @@ export async function join(
   await follow(call, folder);
 }
 
-export async function confirm(call: CommandContext, given: string | undefined): Promise<void> {
+export async function confirm(
+  call: CommandContext,
+  given: string | undefined,
+  { deletions, unignored, rejoin }: ConfirmQuery,
+): Promise<void> {
+  const query = {
+    ...(deletions && { deletions }),
+    ...(unignored && { unignored }),
+    ...(rejoin && { rejoin }),
+  };
   const { name } = await findFolder(call, given);
-  await follow(call, await call.client.request("POST /v1/folders/{name}/confirm", { name }));
+  await follow(call, await call.client.request("POST /v1/folders/{name}/confirm", { name, query }));
 }
 
 export async function setPaused(

@@ -1,8 +1,21 @@
-/** Local deletions that are not published yet. They wait a moment, and a mass deletion waits for the user. */
+/** Local deletions and truncations that are not published yet. They wait a moment, and a mass deletion waits for the user. */
 import { createYielder } from "../../../core/concurrency.ts";
 import { folderLimits } from "../limits.ts";
+import { ignoreFile, nameOf } from "../model/paths.ts";
 import type { Backlog } from "./backlog.ts";
-import type { EngineDeps } from "./parts.ts";
+import type { EngineDeps, Task } from "./parts.ts";
+
+export const isDeletion = ({ step, seen }: Task): boolean =>
+  step === "publish" && seen.content.kind === "deleted";
+
+/** True for a local edit that leaves next to nothing of a file. The ignore file cannot wait, since all else waits for it. */
+export function isTruncation({ path, step, base, seen: { content } }: Task): boolean {
+  if (step !== "publish" || content.kind !== "file" || base?.content.kind !== "file") return false;
+  const { truncatedBytesMax, truncatedShare } = folderLimits;
+  const isStub =
+    content.size <= truncatedBytesMax && content.size < base.content.size * truncatedShare;
+  return isStub && path !== ignoreFile;
+}
 
 export class Deletions {
   readonly #deps: EngineDeps;
@@ -10,12 +23,16 @@ export class Deletions {
   readonly #wake: () => void;
   readonly #pending = new Set<string>();
   readonly #released = new Set<string>();
-  /** How many files were deleted at which times within `massDeletionMs`. */
-  #recent: { readonly atMs: number; readonly files: number }[] = [];
+  /** The pending paths that still have a file. */
+  readonly #truncated = new Set<string>();
+  /** How many files were lost at which times within `massDeletionMs`, and how many of those have left the index. */
+  #recent: { readonly atMs: number; readonly files: number; readonly removed: number }[] = [];
   #wait: { readonly sinceMs: number; readonly cancel: () => void } | undefined;
   #isDue = false;
   #restMsMax: number = folderLimits.deletionRestMsMax;
   #heldFiles = 0;
+  /** When the first of the pending paths was offered, in Unix ms. */
+  #beganMs = 0;
 
   constructor(deps: EngineDeps, backlog: Backlog, wake: () => void) {
     this.#deps = deps;
@@ -28,6 +45,10 @@ export class Deletions {
     return this.#heldFiles;
   }
 
+  get hasTruncations(): boolean {
+    return this.#truncated.size > 0;
+  }
+
   get paths(): ReadonlySet<string> {
     return this.#pending;
   }
@@ -36,17 +57,27 @@ export class Deletions {
     return this.#wait !== undefined || this.#isDue;
   }
 
+  /** True if the task must be offered before it is published. */
+  guards(task: Task): boolean {
+    if (!isTruncation(task)) return isDeletion(task);
+    return this.#deps.index.totals.files >= folderLimits.massDeletionMin;
+  }
+
   /** True if the deletion may be published now. Otherwise the path comes back to the backlog when it may. */
-  offer(path: string): boolean {
+  offer({ path, seen }: Task): boolean {
     if (this.#released.has(path)) return true;
+    if (this.#pending.size === 0) this.#beganMs = this.#deps.clock.wallMs();
     if (!this.#pending.has(path)) this.#reviewSoon();
     this.#pending.add(path);
+    if (seen.content.kind === "file") this.#truncated.add(path);
+    else this.#truncated.delete(path);
     return false;
   }
 
   /** The path is back, or its deletion is published. */
   forget(path: string): void {
     this.#released.delete(path);
+    this.#truncated.delete(path);
     if (this.#pending.delete(path) && this.#heldFiles > 0) this.#reviewSoon();
   }
 
@@ -72,15 +103,21 @@ export class Deletions {
     if (!this.#isDue) return;
     this.#isDue = false;
     const breathe = createYielder(clock);
-    let files = 0;
+    const lost: string[] = [];
     for (const path of this.#pending) {
-      if (this.#isLoss(path)) files++;
+      if (this.#isLoss(path)) lost.push(path);
       await breathe();
     }
     const nowMs = clock.monotonicMs();
     this.#recent = this.#recent.filter(({ atMs }) => nowMs - atMs < folderLimits.massDeletionMs);
     const before = this.#recent.reduce((sum, each) => sum + each.files, 0);
-    const half = Math.floor((index.totals.files + before) / 2);
+    const files = lost.length;
+    const total = this.#recent.reduce((sum, each) => sum + each.removed, index.totals.files);
+    // with one replacement for each lost file, a third of the total is half of what there was
+    const mayBeMass =
+      files > 0 && files + before >= Math.max(folderLimits.massDeletionMin, total / 3);
+    const replacements = mayBeMass ? await this.#countReplacements(lost, breathe) : 0;
+    const half = Math.floor((total - Math.min(replacements, files + before)) / 2);
     const limit = Math.max(folderLimits.massDeletionMin, half + 1) - before;
     // once held, they stay so even when the earlier deletions are no longer recent
     const holdAt = Math.min(limit, index.meta?.holdAt ?? limit);
@@ -88,13 +125,40 @@ export class Deletions {
       this.#heldFiles = files;
       index.update({ holdAt });
     } else {
-      this.#recent.push({ atMs: nowMs, files });
+      const removed = lost.filter((path) => !this.#truncated.has(path)).length;
+      this.#recent.push({ atMs: nowMs, files, removed });
       this.#releaseAll();
     }
   }
 
   stop(): void {
     this.#wait?.cancel();
+  }
+
+  /** Counts the files that were just created here, later than most of the lost ones. One that has the name of a lost file was moved and edited. */
+  async #countReplacements(lost: readonly string[], breathe: () => Promise<void>): Promise<number> {
+    const { index, self } = this.#deps;
+    const [names, times] = [new Set<string>(), new Float64Array(lost.length)];
+    for (const [at, path] of lost.entries()) {
+      names.add(nameOf(path));
+      times[at] = index.base(path)?.id ?? 0;
+      await breathe();
+    }
+    const medianMs = times.toSorted()[lost.length >> 1]!;
+    const sinceMs = Math.max(
+      medianMs + folderLimits.restMs / 2,
+      this.#beganMs - folderLimits.replacementMs,
+    );
+    let count = 0;
+    for (const parent of index.parents()) {
+      for (const [path, { author, content, id }] of await index.readChildren(parent, breathe)) {
+        const isRecent = content.kind === "file" && author === self && id > sinceMs;
+        const isEdit = (): boolean => index.history(path).some(({ untilMs }) => untilMs >= id);
+        if (isRecent && !names.has(nameOf(path)) && !isEdit()) count++;
+        await breathe();
+      }
+    }
+    return count;
   }
 
   /** False for a file whose content is still at another path, as after a rename. */

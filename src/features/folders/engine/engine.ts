@@ -8,6 +8,7 @@ import { absent, hasSameBytes } from "../model/content.ts";
 import type { IgnoreRules } from "../model/ignore-rules.ts";
 import { ignoreFile } from "../model/paths.ts";
 import { joinVectors } from "../model/vector.ts";
+import type { ConfirmQuery } from "../schema.ts";
 import { liveVersions } from "../store/versions.ts";
 import { Applier } from "./applier.ts";
 import { Awaited, type Wait } from "./awaited.ts";
@@ -144,6 +145,10 @@ export class Engine {
     return deletions.heldFiles > 0 ? deletions.paths : new Set();
   }
 
+  get holdsTruncations(): boolean {
+    return this.#parts.deletions.hasTruncations;
+  }
+
   /** The paths where the disk may not have the base, or cannot get the winner. */
   get doubts(): Set<string> {
     const { backlog, deletions, scanner } = this.#parts;
@@ -227,16 +232,19 @@ export class Engine {
     this.#resume?.();
   }
 
-  /** Agrees to everything that waits for the user: a mass deletion, files that are no longer ignored, or joining again. */
-  confirm(): Promise<void> {
-    const { backlog, deletions, rules } = this.#parts;
+  /** Agrees to what waits for the user: to everything, unless there are `answers`. */
+  confirm(answers: ConfirmQuery = {}): Promise<void> {
+    const { deletions, rules } = this.#parts;
+    const agrees = (question: keyof ConfirmQuery): boolean =>
+      answers[question] ?? Object.keys(answers).length === 0;
     return this.#request(async () => {
-      if (this.failure instanceof UnknownDirectory) return this.#join();
-      deletions.confirm();
-      rules.forgetFormer();
-      for (const [path, { kind }] of backlog.problems)
-        if (kind === "unconfirmed") backlog.add(path);
-      return undefined;
+      if (this.failure instanceof UnknownDirectory) {
+        if (!agrees("rejoin")) throw this.failure;
+        return this.#join();
+      }
+      if (agrees("deletions")) deletions.confirm();
+      if (agrees("unignored")) rules.forgetFormer();
+      return this.#retryUnconfirmed();
     });
   }
 
@@ -266,6 +274,11 @@ export class Engine {
     return (
       backlog.size === 0 && !deletions.isWaiting && !downloads.isBusy && !scanner.hasRestingPaths
     );
+  }
+
+  #retryUnconfirmed(): void {
+    const { backlog } = this.#parts;
+    for (const [path, { kind }] of backlog.problems) if (kind === "unconfirmed") backlog.add(path);
   }
 
   #request(work: () => Promise<void>): Promise<void> {

@@ -10,6 +10,7 @@ import type { Base } from "../store/folder-index.ts";
 import { liveOf, liveVersions } from "../store/versions.ts";
 import type { Applier } from "./applier.ts";
 import type { Awaited } from "./awaited.ts";
+import { isDeletion } from "./deletions.ts";
 import type { Marker } from "./marker.ts";
 import type { Sighting } from "./observer.ts";
 import { baseFor, type OperationDeps } from "./operations.ts";
@@ -54,7 +55,7 @@ export class Examiner {
     backlog.finish();
     onExamined(tasks);
     for (const { path } of edits.filter(
-      (task) => isDeletion(task) && awaited.paths.has(task.path),
+      (task) => deletions.guards(task) && awaited.paths.has(task.path),
     )) {
       // the old path of a rename was published without being in this batch
       if (!paths.includes(path)) backlog.add(path);
@@ -161,11 +162,11 @@ export class Examiner {
     const { live } = situation;
     const planned = { path, seen, base, live, step: plan(situation), winner: winnerOf(situation) };
     const task = restores.override(planned);
-    if (!isDeletion(task)) deletions.forget(path);
+    if (!deletions.guards(task)) deletions.forget(path);
     const isOver =
       task.step === "adopt" ||
       task.step === "withhold" ||
-      (isDeletion(task) && hasSameBytes(base?.content ?? absent, task.winner));
+      (deletions.guards(task) && hasSameBytes(base?.content ?? absent, task.winner));
     downloads.keepOnly(path, isOver ? undefined : task.winner);
     return task;
   }
@@ -215,6 +216,3 @@ export class Examiner {
     });
   }
 }
-
-const isDeletion = ({ step, seen }: Task): boolean =>
-  step === "publish" && seen.content.kind === "deleted";

@@ -55,16 +55,17 @@ export class Publisher {
           "error",
           failure?.message ?? "it changed while it was being published",
         );
-      } else if (seen.content.kind === "deleted") {
+      } else {
         deletions.forget(path);
-        backlog.addParentOf(path);
+        if (seen.content.kind === "deleted") backlog.addParentOf(path);
       }
     }
   }
 
-  #isReady({ path, seen: { content }, base, live }: Task): boolean {
+  #isReady(task: Task): boolean {
+    const [{ path, base, live }, { content }] = [task, task.seen];
     const { backlog, deletions, index } = this.#deps;
-    if (content.kind === "deleted" && !deletions.offer(path)) return false;
+    if (deletions.guards(task) && !deletions.offer(task)) return false;
     // its children go first, since they imply the directory; the last of them brings it back to the backlog
     if (content.kind !== "directory" && index.hasChildren(path)) return false;
     const isTooLarge = content.kind === "file" && content.size > folderLimits.fileBytesMax;

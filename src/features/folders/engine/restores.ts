@@ -2,6 +2,7 @@
 import { type Content, directory, isSameContent } from "../model/content.ts";
 import { parentOf } from "../model/paths.ts";
 import type { Backlog } from "./backlog.ts";
+import { isTruncation } from "./deletions.ts";
 import type { Task } from "./parts.ts";
 
 export class Restores {
@@ -38,9 +39,12 @@ export class Restores {
       return task;
     }
     const isSaved = base !== undefined && isSameContent(seen.content, base.content);
-    // a reader's edit goes to history
+    // a reader's edit goes to history, and so does the rest of a truncated file
     const mayReplace =
-      seen.content.kind === "deleted" || step === "withhold" || (isSaved && step !== "resolve");
+      seen.content.kind === "deleted" ||
+      step === "withhold" ||
+      isTruncation(task) ||
+      (isSaved && step !== "resolve");
     if (mayReplace) return { ...task, step: "apply", winner, isRestore: true };
     this.#backlog.add(path, 1_000);
     return task;
