@@ -16,9 +16,14 @@ export const folderLimits = {
   sliceChunks: 32,
   /** Work for merging one file, in two turns of the event loop. */
   mergeStepsMax: 1_600_000,
-  /** Patterns in an ignore file, and the total length of those with wildcards, which sets the cost of matching a path. */
+  /** Patterns in a folder's ignore files, and the total length of those with wildcards, which sets the cost of matching a path. */
   patternsMax: 50_000,
   wildcardCharsMax: 65_536,
+  /** The patterns of `.stignore`, or of all subdirectories, when they are spelled out for the top of the folder. */
+  ruleTextCharsMax: 1 * MiB,
+  /** Files that `.stignore` includes, and the length of its patterns. */
+  includesMax: 64,
+  stignoreLineCharsMax: 1 * KiB,
 
   /** A file is read once it has not changed for this long, or has kept changing for `restMsMax`. */
   restMs: 200,

@@ -78,7 +78,7 @@ function* problemsWhileRunning(
   if (unconfirmed > 0) {
     yield warning(
       "FOLDER_PATHS_UNCONFIRMED",
-      `another member has stopped ignoring ${plural(unconfirmed, "path")} of this machine`,
+      `the rules have stopped ignoring ${plural(unconfirmed, "path")} of this machine`,
       `list them with: ${command("status")}; send them with: ${command("confirm")} --unignored`,
     );
   }

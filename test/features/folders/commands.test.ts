@@ -152,6 +152,7 @@ test("a removed .coterie stops the folder until it is confirmed", async () => {
   await settled(other, name);
   rmSync(at("b", ".coterie"), { recursive: true });
   await expect.poll(async () => (await run(other, "status")).out, soon).toContain("is missing");
+  expect((await run(other, "confirm", "--deletions")).err).toContain("is missing");
   await json(other, "confirm");
   write(at("b"), { afterwards: "a" });
   await expect.poll(() => treeOf(at("My Nötes"))["afterwards"], soon).toBe("a");

@@ -618,6 +618,7 @@ describe("ignore rules", () => {
     save(bob, ".env", "secret");
     lift(ann);
     await settle();
+    await Promise.all([ann.running!.engine.confirm(), settle()]);
     bob.crash("power");
     world.start(bob);
     await world.run(4_000_000);

@@ -5,10 +5,11 @@
 import { type CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, hasSameBytes } from "../model/content.ts";
-import type { IgnoreRules } from "../model/ignore-rules.ts";
-import { ignoreFile } from "../model/paths.ts";
+import { type IgnoreRules, isIgnoreFile } from "../model/ignore-rules.ts";
+import { ignoreFile, ownDirectory } from "../model/paths.ts";
 import { joinVectors } from "../model/vector.ts";
 import type { ConfirmQuery } from "../schema.ts";
+import type { BaseChange } from "../store/folder-index.ts";
 import { liveVersions } from "../store/versions.ts";
 import { Applier } from "./applier.ts";
 import { Awaited, type Wait } from "./awaited.ts";
@@ -24,6 +25,7 @@ import { baseFor } from "./operations.ts";
 import { type EngineDeps, type Problem, retryDelayMs } from "./parts.ts";
 import { Publisher } from "./publisher.ts";
 import { Restores } from "./restores.ts";
+import { RuleFiles } from "./rule-files.ts";
 import { Rules } from "./rules.ts";
 import { Scanner } from "./scanner.ts";
 
@@ -50,6 +52,8 @@ export class Engine {
   readonly #opened = Promise.withResolvers<void>();
   readonly #parts;
   #feed: Feed;
+  /** The rules by which the last full scan began. */
+  #scannedBy: IgnoreRules;
   /** Requests of the user, which run between two passes. */
   readonly #requests: (() => Promise<void>)[] = [];
   #isOpen = false;
@@ -76,6 +80,7 @@ export class Engine {
       awaited,
       backlog,
       observer,
+      ruleFiles: new RuleFiles({ ...deps, backlog, observer, rules }),
       marker: new Marker(deps),
       restores: (this.restores = new Restores(backlog)),
       deletions,
@@ -83,10 +88,11 @@ export class Engine {
       history: new History({ ...deps, backlog, observer, wake }),
       scanner: new Scanner({ ...deps, backlog, rules: () => rules.current, isInDoubt, wake }),
     };
-    const applier = new Applier({ ...shared, beforeNewRules: (task) => rules.remember(task) });
+    const applier = new Applier({ ...shared, beforeNewRules: (task) => rules.beforeChange(task) });
     const examiner = new Examiner({ ...shared, applier, rules, publisher: new Publisher(shared) });
     this.#parts = { ...shared, applier, examiner, rules };
     this.#feed = new Feed(deps, backlog);
+    this.#scannedBy = rules.current;
     this.#tick();
     this.#running = this.#run(joins);
   }
@@ -312,8 +318,11 @@ export class Engine {
   }
 
   async #run(joinsFirst: boolean): Promise<void> {
-    const { clock, node } = this.#deps;
-    const unsubscribe = node.onChange(() => this.#wake());
+    const { clock, index, node } = this.#deps;
+    const subscriptions = [
+      node.onChange(() => this.#wake()),
+      index.onBase((change) => this.#onBase(change)),
+    ];
     let [joins, failures] = [joinsFirst, 0];
     while (!this.#stopped.signal.aborted) {
       [this.#isWoken, this.#isWorking] = [false, true];
@@ -334,8 +343,15 @@ export class Engine {
       this.#isWorking = false;
       await this.#rest(failures);
     }
-    unsubscribe();
+    for (const unsubscribe of subscriptions) unsubscribe();
     for (const request of this.#requests.splice(0)) await request();
+  }
+
+  #onBase(change: BaseChange): void {
+    const { backlog, rules } = this.#parts;
+    rules.onBase(change);
+    // the scanner drops notifications of what has arrived, but its rules have yet to be read
+    if (change.path !== ignoreFile && isIgnoreFile(change.path)) backlog.add(change.path);
   }
 
   #rest(failures: number): Promise<void> {
@@ -365,13 +381,37 @@ export class Engine {
   }
 
   async #open(): Promise<void> {
-    const { applier, backlog, disk, marker, observer, scanner } = this.#parts;
+    const { applier, backlog, disk, marker, observer, ruleFiles, scanner } = this.#parts;
     marker.verify(await disk.markers());
+    await this.#probeCase();
+    for (const path of ruleFiles.paths) backlog.add(path);
     observer.hasModes = await disk.hasModes(marker.name);
     await applier.recover();
     this.#feed = new Feed(this.#deps, backlog);
     scanner.scanAll();
     this.#isOpen = true;
+  }
+
+  /** As in git, ignore rules disregard case if the disk does. */
+  async #probeCase(): Promise<void> {
+    const { disk, index, marker } = this.#parts;
+    const {
+      found: [found],
+      markers,
+    } = await disk.inspect([`${ownDirectory}/ID-${marker.name}`]);
+    marker.verify(markers);
+    if (found?.kind === "unknown") throw new Error(`${ownDirectory}: ${found.reason}`);
+    const foldsCase = found?.kind === "file";
+    if (foldsCase !== (index.meta!.foldsCase ?? false)) index.update({ foldsCase });
+  }
+
+  #followRules(): void {
+    const { rules, scanner } = this.#parts;
+    if (rules.current === this.#scannedBy) return;
+    this.#scannedBy = rules.current;
+    this.#feed.rewind();
+    scanner.scanAll();
+    this.#retryUnconfirmed();
   }
 
   async #pass(): Promise<void> {
@@ -383,6 +423,7 @@ export class Engine {
     await scanner.step();
     const paths = backlog.next(folderLimits.batchPaths).filter((path) => path !== ignoreFile);
     if (paths.length > 0) await examiner.examine(paths);
+    this.#followRules();
     downloads.start();
     await history.maintain();
     if (backlog.readyCount > 0 || scanner.isScanning || this.#feed.isBehind) return this.#wake();
@@ -392,12 +433,10 @@ export class Engine {
 
   /** Returns false while the ignore file may be about to change, since nothing must be sent by outdated rules. */
   async #settleRules(): Promise<boolean> {
-    const { backlog, deletions, examiner, index, mayWrite, rules, scanner } = this.#parts;
+    const { backlog, deletions, examiner, index, mayWrite, rules } = this.#parts;
     const [task] = await examiner.examine([ignoreFile]);
-    if (rules.reload()) {
-      this.#feed.rewind();
-      scanner.scanAll();
-    }
+    rules.reload();
+    this.#followRules();
     if (task === undefined) return false;
     const [{ content }, base] = [task.seen, index.base(ignoreFile)];
     const problem = rules.problemOf(task.seen);

@@ -17,6 +17,7 @@ import { baseFor, type OperationDeps } from "./operations.ts";
 import type { Seen, Task } from "./parts.ts";
 import type { Publisher } from "./publisher.ts";
 import type { Restores } from "./restores.ts";
+import type { RuleFiles } from "./rule-files.ts";
 import type { Rules } from "./rules.ts";
 import type { Scanner } from "./scanner.ts";
 
@@ -26,12 +27,13 @@ type ExaminerDeps = OperationDeps & {
   readonly marker: Marker;
   readonly publisher: Publisher;
   readonly restores: Restores;
+  readonly ruleFiles: RuleFiles;
   readonly rules: Rules;
   readonly scanner: Scanner;
 };
 
 const readersEdit = "it was changed here, and this node only receives";
-const noLongerIgnored = "another member has stopped ignoring it";
+const noLongerIgnored = "another member has stopped ignoring it, or an ignore file is gone";
 
 export class Examiner {
   readonly #deps: ExaminerDeps;
@@ -88,11 +90,13 @@ export class Examiner {
   }
 
   async #decide(paths: readonly string[]): Promise<Task[]> {
-    const { backlog, clock, disk, index, marker, observer } = this.#deps;
+    const { backlog, clock, disk, index, marker, observer, ruleFiles } = this.#deps;
     backlog.begin(paths);
     const possible = paths.filter((path) => this.#isPossible(path));
-    const { found, markers } = await disk.inspect(possible);
+    const governing = ruleFiles.governing(possible);
+    const { found, markers } = await disk.inspect([...possible, ...governing]);
     marker.verify(markers);
+    await ruleFiles.refresh(governing, found.slice(possible.length));
     const breathe = createYielder(clock);
     const sightings: (Sighting & { readonly base: Base | undefined })[] = [];
     for (const [at, path] of possible.entries()) {
@@ -109,7 +113,7 @@ export class Examiner {
       if (seen !== undefined) tasks.push(this.#taskOf(path, seen, base, isJoining));
       await breathe();
     }
-    return tasks;
+    return tasks.filter((task) => ruleFiles.permits(task));
   }
 
   #isPossible(path: string): boolean {

@@ -1,8 +1,10 @@
-/** The ignore rules in force. They come from the base of the ignore file, so a save in progress never lifts them. */
+/** The ignore rules in force. Those of the top ignore file come from its base, so a save in progress never lifts them. */
 import { decodeTextFile } from "../../../core/text-file.ts";
 import { absent, bytesId, type Content, type HeldBlock } from "../model/content.ts";
 import { IgnoreRules } from "../model/ignore-rules.ts";
 import { ignoreFile } from "../model/paths.ts";
+import { noRuleText, ruleTextOf } from "../model/rule-text.ts";
+import type { BaseChange } from "../store/folder-index.ts";
 import type { EngineDeps, Seen, Task } from "./parts.ts";
 
 /** Stands for an ignore file whose bytes are not kept. It is refused, whereas an empty text would let everything be sent. */
@@ -13,26 +15,50 @@ type RulesDeps = Pick<EngineDeps, "index" | "only" | "chunkBytes">;
 export class Rules {
   current = new IgnoreRules("");
   readonly #deps: RulesDeps;
-  #former: readonly IgnoreRules[];
+  #former: readonly IgnoreRules[] = [];
+  #top = "";
+  #others = noRuleText;
+  #foldsCase = false;
   #loaded: string | undefined;
 
   constructor(deps: RulesDeps) {
     this.#deps = deps;
-    this.#former = deps.index.formerRules.map((text) => new IgnoreRules(text));
+    this.#loadFormer();
+    this.reloadRuleFiles();
     this.reload();
   }
 
-  /** Returns true if they have changed. */
-  reload(): boolean {
-    const { index, only } = this.#deps;
+  /** Replaces `current` if the top ignore file or the kind of disk has changed. */
+  reload(): void {
+    const { index } = this.#deps;
+    const { foldsCase = this.#foldsCase } = index.meta ?? {};
+    if (foldsCase !== this.#foldsCase) {
+      [this.#foldsCase, this.#former] = [foldsCase, []];
+      this.#loadFormer();
+      this.#combine();
+    }
     const base = index.base(ignoreFile);
     const id = base === undefined ? "" : bytesId(base.content);
     const isInProgress = base !== undefined && base.stat === undefined;
-    if (id === this.#loaded || (isInProgress && this.#loaded !== undefined)) return false;
+    if (id === this.#loaded || (isInProgress && this.#loaded !== undefined)) return;
     const blocks = base && index.blocks.of({ path: ignoreFile, id: base.id }, base.content);
-    this.current = new IgnoreRules(this.#textOf(base?.content ?? absent, blocks), only);
+    this.#top = this.#textOf(base?.content ?? absent, blocks);
     this.#loaded = isInProgress ? "in progress" : id;
-    return true;
+    this.#combine();
+  }
+
+  reloadRuleFiles(): void {
+    const others = ruleTextOf(
+      new Map(this.#deps.index.ruleFiles().map(([path, { text }]) => [path, text])),
+    );
+    this.#others = typeof others === "string" ? { before: unreadable, after: "" } : others;
+    this.#combine();
+  }
+
+  /** An ignore file that vanishes or is emptied, as by `git checkout`, lifts nothing unasked. */
+  onBase({ path, next }: BaseChange): void {
+    const hasRules = next?.content.kind === "file" && next.content.size > 0;
+    if (path === ignoreFile && this.#top !== "" && !hasRules) this.remember([this.current.text]);
   }
 
   /** Why the ignore file cannot be trusted to mean what its author wrote, if so. */
@@ -42,7 +68,7 @@ export class Rules {
     );
   }
 
-  /** True if another member's change has stopped ignoring the path, and the user has not agreed yet. Refused rules may have named any path. */
+  /** True if another member's change or the loss of an ignore file has stopped ignoring the path, and the user has not agreed yet. Refused rules may have named any path. */
   wasIgnored(path: string, isDirectory: boolean): boolean {
     if (path === ignoreFile) return false;
     return this.#former.some(
@@ -51,8 +77,12 @@ export class Rules {
   }
 
   /** Call it before the ignore file is changed for another member. */
-  remember({ seen }: Task): void {
-    const texts = [this.current.text, this.#textOf(seen.content, seen.blocks)];
+  beforeChange({ seen }: Task): void {
+    this.remember([this.current.text, this.#textOf(seen.content, seen.blocks)]);
+  }
+
+  /** What these rules ignore is not sent until `forgetFormer`. */
+  remember(texts: readonly string[]): void {
     this.#setFormer([...this.#deps.index.formerRules, ...texts]);
   }
 
@@ -61,10 +91,20 @@ export class Rules {
   }
 
   #setFormer(texts: readonly string[]): void {
-    const { index } = this.#deps;
-    index.formerRules = texts;
-    this.#former = index.formerRules.map(
-      (text) => this.#former.find((rules) => rules.text === text) ?? new IgnoreRules(text),
+    this.#deps.index.formerRules = texts;
+    this.#loadFormer();
+  }
+
+  #combine(): void {
+    const { before, after } = this.#others;
+    this.current = new IgnoreRules(before + this.#top + after, this.#deps.only, this.#foldsCase);
+  }
+
+  #loadFormer(): void {
+    this.#former = this.#deps.index.formerRules.map(
+      (text) =>
+        this.#former.find((rules) => rules.text === text) ??
+        new IgnoreRules(text, [], this.#foldsCase),
     );
   }
 

@@ -1,20 +1,51 @@
 import { folderLimits } from "../limits.ts";
 import { GlobMatcher, isPlain } from "./glob-matcher.ts";
 import { parseRule, type Rule } from "./glob.ts";
-import { ignoreFile, isReserved } from "./paths.ts";
+import { ignoreFile, isReserved, nameOf, parentOf } from "./paths.ts";
+
+export const isIgnoreFile = (path: string): boolean => nameOf(path) === ignoreFile;
+
+/** The name of Finder's file for a directory's icon ends with a carriage return. */
+const finderIcon = "Icon[[:cntrl:]]";
 
 /** What systems and editors leave behind. A folder's own rules can include them again with `!`. */
-const defaults = [
+export const defaultPatterns: readonly string[] = [
   [".DS_Store", "._*", ".Spotlight-V100", ".fseventsd", ".Trashes", ".TemporaryItems"],
   ["Thumbs.db", "desktop.ini", "$RECYCLE.BIN", "System Volume Information"],
   ["lost+found", ".Trash-*", ".nfs[0-9a-f]*", ".fuse_hidden*", ".goutputstream-*"],
   [".*.sw[a-px]", "*~", ".#*", "\\#*#", "~$*", ".~lock.*#", "*___jb_tmp___", "*___jb_old___"],
+  [finderIcon, ".*.icloud", "$Recycle.Bin", "@eaDir", "\\#recycle", "*.crdownload"],
+  [
+    ".stfolder",
+    ".stfolder.removed-*",
+    ".stignore",
+    ".stversions",
+    ".syncthing.*.tmp",
+    "~syncthing~*.tmp",
+  ],
 ].flat();
 
 /** Lines other than comments. */
 const patternLines = /(?<![^\r\n])[^#\r\n][^\r\n]*/g;
 /** Normalizing takes quadratic time in the length of such a run. */
 const longRunOfMarks = /(?<!\p{M})\p{M}{31}/u;
+
+/** A carriage return ends a line, except in the two usual ways to name Finder's icon. */
+export const patternsIn = (text: string): IteratorObject<string> =>
+  text
+    .replaceAll(/Icon(?:\r(?=\r)|\[\r\])/g, finderIcon)
+    .matchAll(patternLines)
+    .map(([line]) => line);
+
+/** Why the text is refused, if it is. */
+export function rulesProblem(text: string): string | undefined {
+  const rules = parseRules(text);
+  return typeof rules === "string" ? rules : undefined;
+}
+
+/** The final sigma depends on what follows it, which a wildcard hides. */
+const foldCase = (text: string): string => text.toLowerCase().replaceAll("ς", "σ");
+const foldPattern = (text: string): string => foldCase(text).replaceAll("[:upper:]", "[:lower:]");
 
 /** Returns the rules, or why they are refused. */
 function parseRules(text: string): Rule[] | string {
@@ -23,7 +54,7 @@ function parseRules(text: string): Rule[] | string {
   if (longRunOfMarks.test(text)) return "has over 30 combining marks in a row; replace them with *";
   const rules: Rule[] = [];
   let wildcardChars = 0;
-  for (const [line] of text.normalize().matchAll(patternLines)) {
+  for (const line of patternsIn(text.normalize())) {
     const rule = parseRule(line);
     if (rules.push(rule) > patternsMax) {
       return `has over ${patternsMax} patterns; name directories instead of their files`;
@@ -56,15 +87,19 @@ export class Patterns {
 
 /** Which paths this node leaves alone. */
 export class IgnoreRules {
-  /** Of the ignore file. */
+  /** Of all ignore files. */
   readonly text: string;
   readonly #patterns: Patterns;
   readonly #only: readonly string[];
+  readonly #foldsCase: boolean;
 
   /** Unless `only` is empty, everything outside its paths is ignored. */
-  constructor(text: string, only: readonly string[] = []) {
+  constructor(text: string, only: readonly string[] = [], foldsCase = false) {
     this.text = text;
-    this.#patterns = new Patterns(text, defaults);
+    this.#patterns = foldsCase
+      ? new Patterns(foldPattern(text), defaultPatterns.map(foldPattern))
+      : new Patterns(text, defaultPatterns);
+    this.#foldsCase = foldsCase;
     this.#only = only;
   }
 
@@ -74,10 +109,13 @@ export class IgnoreRules {
   }
 
   ignores(path: string, isDirectory: boolean): boolean {
-    if (path === ignoreFile) return false;
+    if (isIgnoreFile(path)) return path !== ignoreFile && this.ignores(parentOf(path), true);
     const isWanted = (wanted: string): boolean =>
       `${path}/`.startsWith(`${wanted}/`) || wanted.startsWith(`${path}/`);
     if (this.#only.length > 0 && !this.#only.some(isWanted)) return true;
-    return isReserved(path) || this.#patterns.matches(path, isDirectory);
+    return (
+      isReserved(path) ||
+      this.#patterns.matches(this.#foldsCase ? foldCase(path) : path, isDirectory)
+    );
   }
 }

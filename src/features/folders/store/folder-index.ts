@@ -49,6 +49,17 @@ type FolderMeta = {
   readonly revision: string;
   /** Set while a mass deletion waits: with fewer deleted files than this, it no longer is one. */
   readonly holdAt?: number | undefined;
+  /** True if the disk takes names that differ in case for the same. */
+  readonly foldsCase?: boolean;
+};
+
+/** A file with ignore rules, other than the top ignore file, as it was last read. */
+export type RuleFile = {
+  readonly text: string;
+  readonly hash?: string;
+  readonly stat?: FileStat;
+  /** Why what it has now is refused. */
+  readonly problem?: string;
 };
 
 export type Totals = { readonly files: number; readonly bytes: number; readonly textBytes: number };
@@ -67,6 +78,7 @@ export type BaseChange = Placement & {
   readonly next: NewBase | undefined;
 };
 
+const ruleFilePrefix = "ruleFile\0";
 const baseKey = (path: string): string => `${parentOf(path)}\0${nameOf(path)}`;
 const historyKey = (path: string, id: number): string => `${path}\0${`${id}`.padStart(15, "0")}`;
 const textBytesOf = (blocks: readonly HeldBlock[]): number =>
@@ -107,13 +119,22 @@ export class FolderIndex {
     this.meta = { ...this.meta!, ...change };
   }
 
-  /** Ignore rules that others have replaced. Local files that these ignore are not sent without confirmation. */
+  /** Ignore rules that have vanished, or that others have replaced. Local files that these ignore are not sent without confirmation. */
   get formerRules(): readonly string[] {
     return (this.#meta.get("formerRules") as string[] | undefined) ?? [];
   }
 
   set formerRules(texts: readonly string[]) {
     this.#meta.set("formerRules", [...new Set(texts)]);
+  }
+
+  *ruleFiles(): Generator<[path: string, file: RuleFile]> {
+    for (const [key, file] of this.#meta.entries(ruleFilePrefix))
+      yield [key.slice(ruleFilePrefix.length), file as RuleFile];
+  }
+
+  setRuleFile(path: string, file: RuleFile | undefined): void {
+    this.#meta.set(ruleFilePrefix + path, file);
   }
 
   get totals(): Totals {

@@ -1,0 +1,56 @@
+/** Rewrites the patterns of `.stignore` and of ignore files in subdirectories as patterns for the top of the folder. */
+import { folderLimits } from "../limits.ts";
+import { parseRule } from "./glob.ts";
+import { defaultPatterns, isIgnoreFile, patternsIn, rulesProblem } from "./ignore-rules.ts";
+import { parentOf } from "./paths.ts";
+import { readStignore, translateStignore } from "./stignore.ts";
+
+/** What goes before and after the top ignore file, since later patterns overrule earlier ones. */
+export type RuleText = { readonly before: string; readonly after: string };
+
+export const noRuleText: RuleText = { before: "", after: "" };
+
+/** `texts` are by path. Returns why they are refused, if they are. */
+export function ruleTextOf(texts: ReadonlyMap<string, string>): RuleText | string {
+  const { includesMax, stignoreLineCharsMax } = folderLimits;
+  const { files, patterns } = readStignore((path) => texts.get(path) ?? "");
+  if (files.size > includesMax + 1) return `includes over ${includesMax} files; combine them`;
+  if (patterns.some(({ length }) => length > stignoreLineCharsMax))
+    return `has a pattern of over ${stignoreLineCharsMax} characters; split it`;
+  const nested = [...texts.keys()].filter(isIgnoreFile).toSorted((a, b) => a.length - b.length);
+  const translated = joinLines(translateStignore(patterns));
+  const after = joinLines(
+    nested.values().flatMap((path) => patternsBelow(parentOf(path), texts.get(path)!)),
+  );
+  if (translated === undefined || after === undefined)
+    return "has over 1 MiB of patterns when they are spelled out; remove some";
+  // an exception in `.stignore` does not lift the defaults
+  const before = translated && `${translated}\n${defaultPatterns.join("\n")}\n`;
+  return rulesProblem(before + after) ?? { before, after };
+}
+
+export function patternsBelow(directory: string, text: string): IteratorObject<string> {
+  const escaped = directory.replaceAll(/[*?[\\]/g, "\\$&").replaceAll(/[\r\n\ufffd]/g, "?");
+  return patternsIn(text)
+    .map(parseRule)
+    .filter(({ glob }) => glob !== "")
+    .map(({ isNegated, isAnchored, glob, needsDirectory }) =>
+      [
+        isNegated ? "!" : "",
+        escaped && `/${escaped}`,
+        isAnchored ? "/" : "/**/",
+        glob,
+        needsDirectory ? "/" : "",
+      ].join(""),
+    );
+}
+
+/** Undefined if it gets too long. It stops at one pattern more than `rulesProblem` allows. */
+function joinLines(lines: IteratorObject<string>): string | undefined {
+  let text = "";
+  for (const line of lines.take(folderLimits.patternsMax + 1)) {
+    text += `\n${line}`;
+    if (text.length > folderLimits.ruleTextCharsMax) return undefined;
+  }
+  return text;
+}
