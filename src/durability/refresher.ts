@@ -116,7 +116,9 @@ export class Refresher {
     const current = report.holders.filter(
       (each) => isNothing(each.lacks) && !outdated.includes(each),
     );
-    const wanted = Math.max(0, durabilityLimits.backgroundCopies - current.length);
+    const missing = Math.max(0, durabilityLimits.backgroundCopies - current.length);
+    // under a stream of writes, each receipt is outdated at once
+    const wanted = this.#rounds.has(nowMs) ? missing : Math.min(missing, 1);
     const missesOf = ({ peer }: HolderReport): number => this.#last(data.id, peer)?.misses ?? 0;
     for (const { peer } of outdated
       .toSorted((a, b) => missesOf(a) - missesOf(b))
