@@ -196,3 +196,12 @@ test("a conflict copy that a third member makes names the author and the time of
     { author: carl.peer, editor: ann.peer, mtimeMs },
   ]);
 });
+
+test("a file that is saved again and then renamed during the sync must still arrive", async () => {
+  const { world, time, ann, sync } = await auditing({});
+  world.silent.add(ann);
+  save(ann, "a", "first");
+  time.after(2_000, () => save(ann, "a", "first, second", "by rename"));
+  time.after(4_000, () => move(ann, "a", "b"));
+  expect(await sync(ann)).toMatchObject(lacking({ examples: ["b"] }));
+});

@@ -19,8 +19,8 @@ export class PastBases {
   /** By `marksOf`: what has left, and what has come to a path since. Either can be published first. */
   readonly #departed = new Set<string>();
   readonly #arrived = new Map<string, readonly [string, NewBase]>();
-  /** Paths whose file has left, so that what they have now is a later one. */
-  readonly #vacated = new Set<string>();
+  /** Paths whose file has left. What replaces it at once may be an edit of it, and is followed too; what comes after a gap is not. */
+  readonly #vacated = new Map<string, "replaced" | "emptied">();
   #isFixed = false;
 
   /** Until `fix`, it only notes departures. */
@@ -46,11 +46,13 @@ export class PastBases {
     const [old, now] = [marksOf(before), marksOf(next)];
     if (old[0] === now[0]) return;
     const isFollowed = !this.#isFixed || this.heirs.has(path) || this.at(path) !== undefined;
-    if (old.length > 0 && isFollowed && !this.#vacated.has(path)) {
-      if (this.#isFixed) this.#vacated.add(path);
-      if (this.heirs.has(path)) this.movedHeirs++;
+    if (old.length > 0 && isFollowed && this.#vacated.get(path) !== "emptied") {
+      // these can go on for ever, and reuse inodes
+      const isSavedAgain = this.#vacated.has(path) && now.length > 0;
+      if (this.#isFixed) this.#vacated.set(path, now.length > 0 ? "replaced" : "emptied");
+      if (this.heirs.has(path) && !isSavedAgain) this.movedHeirs++;
       if (displacedTo === undefined) this.departures.push(before!.stat!.ino);
-      for (const mark of old) {
+      for (const mark of isSavedAgain ? [bytesId(before!.content)] : old) {
         this.#departed.add(mark);
         const arrival = this.#arrived.get(mark);
         if (arrival !== undefined && arrival[0] !== path) this.#inherit(...arrival);
