@@ -51,6 +51,7 @@ test("launchd's agent has the command and the environment as they are", async (c
     Label: "coterie",
     ProgramArguments: job.command,
     EnvironmentVariables: job.environment,
+    MaterializeDatalessFiles: true,
     KeepAlive: { SuccessfulExit: false },
   });
 });

@@ -22,6 +22,7 @@ export function launchdAgent({ name, command, environment }: Job, logFile: strin
   <key>EnvironmentVariables</key>
   <dict>${variables.join("")}</dict>
   <key>RunAtLoad</key><true/>
+  <key>MaterializeDatalessFiles</key><true/>
   <key>KeepAlive</key>
   <dict><key>SuccessfulExit</key><false/></dict>
   <key>StandardErrorPath</key>${text(logFile)}
