@@ -1,8 +1,9 @@
 /** Notifications from the file system. They only say where to look, and some get lost. */
-import { type FSWatcher, watch } from "node:fs";
-import { join } from "node:path";
+import fs, { type FSWatcher } from "node:fs";
+import { isAbsolute, join } from "node:path";
 import { errnoOf } from "../../../host/files.ts";
 import { portableLinkTarget } from "../../../host/platform/file-names.ts";
+import { hidesRemoteChanges } from "../../../host/platform/network-mounts.ts";
 import { isMacOs, isWindows } from "../../../host/platform/os.ts";
 import { childOf } from "../model/paths.ts";
 
@@ -35,10 +36,17 @@ export function nodeWatcher(root: string, listener: WatchListener): Watcher {
     handles.delete(path);
   };
   const open = (path: string, at: string): FSWatcher =>
-    watch(join(root, at), { recursive, persistent: false }, (type, name) => {
-      const changed = name === null ? path : childOf(path, portableLinkTarget(name).normalize());
-      listener.onEvent(changed, name === null || type === "rename");
-    }).on("error", fail);
+    fs
+      .watch(join(root, at), { recursive, persistent: false }, (type, name) => {
+        if (name !== null && isAbsolute(name)) {
+          // Windows repeats this without end once the watched directory is removed
+          unwatch(path);
+          return listener.onEvent("", true);
+        }
+        const changed = name === null ? path : childOf(path, portableLinkTarget(name).normalize());
+        listener.onEvent(changed, name === null || type === "rename");
+      })
+      .on("error", fail);
   return {
     watch(path, at) {
       if (recursive && path !== "") return;
@@ -46,6 +54,8 @@ export function nodeWatcher(root: string, listener: WatchListener): Watcher {
         const handle = open(path, at); // first, so that no event falls between the two
         unwatch(path);
         handles.set(path, handle);
+        if (path === "" && hidesRemoteChanges(root))
+          listener.onFailure("it is on a network file system");
       } catch (error) {
         fail(error);
       }
