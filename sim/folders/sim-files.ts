@@ -53,7 +53,8 @@ export class SimFiles implements FileSystem {
 
   create(kind: SimInode["kind"], data = ""): SimInode {
     const times = { mtimeMs: this.#now(), ctimeMs: this.#now() };
-    const inode = { kind, ino: ++this.#inodes, data, flushed: data, mode: 0o644, nlink: 0 };
+    const mode = kind === "directory" ? 0o755 : 0o644;
+    const inode = { kind, ino: ++this.#inodes, data, flushed: data, mode, nlink: 0 };
     return { ...inode, ...times, children: new Map() };
   }
 
@@ -87,7 +88,8 @@ export class SimFiles implements FileSystem {
     const inode = this.find(path);
     if (inode === undefined) return undefined;
     const { kind, ino, data, mode, nlink, mtimeMs, ctimeMs } = inode;
-    return { kind, ino, size: data.length, mode, nlink, mtimeMs, ctimeMs, dev: 1 };
+    const access = { mode, uid: 1, gid: 1 };
+    return { kind, ino, size: data.length, mode, access, nlink, mtimeMs, ctimeMs, dev: 1 };
   }
 
   read(path: string, offset: number, into: Uint8Array): number {
@@ -144,8 +146,8 @@ export class SimFiles implements FileSystem {
     this.#log(path, undefined);
   }
 
-  mkdir(path: string): void {
-    this.#add(path, this.create("directory"));
+  mkdir(path: string, mode = 0o755): void {
+    this.#add(path, { ...this.create("directory"), mode });
   }
 
   rmdir(path: string): void {
@@ -157,6 +159,19 @@ export class SimFiles implements FileSystem {
     const inode = this.#get(path);
     if (this.rules.hasModes) inode.mode = mode;
     this.#touch(inode, path, false);
+  }
+
+  /** There is one user, and there are no ACLs. */
+  chown(): void {
+    fail("EPERM");
+  }
+
+  inodesWithAcl(): number[] {
+    return [];
+  }
+
+  copyAcl(): boolean {
+    return false;
   }
 
   setMtime(path: string, mtimeMs: number): void {

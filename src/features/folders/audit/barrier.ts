@@ -5,6 +5,7 @@ import { Obstacle } from "../../../durability/data-set.ts";
 import type { Wait } from "../engine/awaited.ts";
 import type { Engine } from "../engine/engine.ts";
 import { checkMarker, UnknownDirectory } from "../engine/marker.ts";
+import { changingReason } from "../engine/observer.ts";
 import { folderLimits } from "../limits.ts";
 import type { AuditDeps } from "./parts.ts";
 import { type Difference, survey } from "./survey.ts";
@@ -150,5 +151,6 @@ export class Barrier {
 function whyStuck(engine: Engine, path: string, wait: Wait): string | undefined {
   if (!wait.isExamined) return undefined;
   if (wait.tornReads >= folderLimits.tornReadsMax) return restless;
-  return engine.heldPaths.has(path) ? heldReason : engine.problemOf(path)?.reason;
+  const reason = engine.heldPaths.has(path) ? heldReason : engine.problemOf(path)?.reason;
+  return reason === changingReason ? undefined : reason; // it may just have come to rest
 }

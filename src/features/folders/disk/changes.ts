@@ -10,27 +10,38 @@ import {
   isSameStat,
   statOf,
 } from "./file-system.ts";
+import { HardLinks, tempDirectory } from "./hard-links.ts";
 import { Listings } from "./listings.ts";
+import { type Former, Permissions, type Route } from "./permissions.ts";
 
 /** A file that is replaced or removed, and where in history it goes. */
 export type Displaced = { readonly stat: FileStat; readonly to: string };
 
-export type Change = { readonly path: string } & (
-  | {
-      readonly kind: "put";
-      readonly temp: string;
-      readonly replaces: Displaced | undefined;
-      /** Undefined where the file system has no such bit. */
-      readonly isExecutable: boolean | undefined;
-      readonly mtimeMs: number;
-      readonly wantsBytes: boolean;
-    }
-  | { readonly kind: "move"; readonly from: string; readonly stat: FileStat }
-  | { readonly kind: "remove"; readonly displaced: Displaced }
-  | { readonly kind: "chmod"; readonly stat: FileStat; readonly isExecutable: boolean }
-  | { readonly kind: "link"; readonly target: string }
-  | { readonly kind: "mkdir" | "rmdir" }
-);
+/** What limits the access to a new path. Empty where the file system has no modes. */
+export type Protection = {
+  readonly isPrivate?: boolean;
+  readonly former?: Former | undefined;
+  readonly route?: Route;
+};
+
+export type Change = Protection & { readonly path: string } & (
+    | {
+        readonly kind: "put";
+        readonly temp: string;
+        readonly replaces: Displaced | undefined;
+        /** Undefined where the file system has no such bit. */
+        readonly isExecutable: boolean | undefined;
+        readonly mtimeMs: number;
+        readonly wantsBytes: boolean;
+      }
+    | { readonly kind: "move"; readonly from: string; readonly stat: FileStat }
+    | { readonly kind: "remove"; readonly displaced: Displaced }
+    | { readonly kind: "chmod"; readonly stat: FileStat; readonly isExecutable: boolean }
+    | { readonly kind: "link"; readonly target: string }
+    /** `leftover` is a directory to rename instead, if it occupies the name. */
+    | { readonly kind: "mkdir"; readonly leftover?: string | undefined }
+    | { readonly kind: "rmdir" | "make-private" }
+  );
 
 /** Unless it is `done`, nothing was changed. `stale`: the path is not as expected. `isRacy`: it changed again at once. */
 export type Outcome =
@@ -41,17 +52,27 @@ export type Outcome =
 export const caseReason =
   "this file system takes its name for that of another file, which differs in case";
 
+export const isCaseTwin = (a: string, b: string): boolean =>
+  a !== b && a.toLowerCase().toUpperCase() === b.toLowerCase().toUpperCase();
+
 const stale: Outcome = { kind: "stale" };
+const noStat: FileStat = { ino: 0, size: 0, mtimeMs: 0, ctimeMs: 0 };
 
 export class Changes {
   /** The directories to flush. */
   readonly touched = new Set<string>();
   readonly #fs: FileSystem;
   readonly #listings: Listings;
+  readonly #links: HardLinks;
+  readonly #permissions: Permissions;
+  /** The directories that `#spell` has checked. */
+  readonly #parents = new Map<string, Inode>();
 
-  constructor(fs: FileSystem) {
+  constructor(fs: FileSystem, batch: readonly Change[]) {
     this.#fs = fs;
     this.#listings = new Listings(fs);
+    this.#links = new HardLinks(fs);
+    this.#permissions = new Permissions(fs, [tempDirectory, ...batch.flatMap(predecessorsOf)]);
   }
 
   apply(change: Change): Outcome {
@@ -74,8 +95,11 @@ export class Changes {
     const parent = this.#listings.list(parentOf(path));
     if (parent.kind !== "listing") return undefined;
     for (let above = parent.at; above !== ""; above = parentOf(above)) {
-      if (this.#fs.stat(above)?.kind !== "directory") return undefined;
+      const found = this.#fs.stat(above);
+      if (found?.kind !== "directory") return undefined;
+      this.#parents.set(above, found);
     }
+    if (!this.#parents.has("")) this.#parents.set("", this.#fs.stat("")!);
     return childOf(parent.at, parent.names.get(nameOf(path))?.[0] ?? nameOf(path));
   }
 
@@ -90,6 +114,7 @@ export class Changes {
       case "remove":
         if (!isSameStat(current, change.displaced.stat)) return stale;
         fs.rename(at, change.displaced.to);
+        if (current!.nlink > 1) this.#links.detach(change.displaced.to);
         this.touched.add(parentOf(change.displaced.to));
         return { kind: "done" };
       case "chmod":
@@ -98,11 +123,16 @@ export class Changes {
         return this.#done(at, current);
       case "rmdir":
         return this.#removeDirectory(at, current);
+      case "make-private":
+        if (current?.kind !== "directory") return stale;
+        fs.chmod(at, current.access.mode & ~0o077);
+        return { kind: "done" };
+      case "mkdir":
+        return this.#makeDirectory(change, at, current);
       default:
         if (current !== undefined) return this.#occupied(change.path);
-        if (change.kind === "link") fs.symlink(change.target, at);
-        else fs.mkdir(at);
-        return this.#done(at, { ino: 0, size: 0, mtimeMs: 0, ctimeMs: 0 });
+        fs.symlink(change.target, at);
+        return this.#done(at, noStat);
     }
   }
 
@@ -115,13 +145,59 @@ export class Changes {
     if (built === undefined || built.nlink > 1) return { kind: "no-download" };
     const bytes = change.wantsBytes ? new Uint8Array(built.size) : undefined;
     if (bytes !== undefined) fs.read(temp, 0, bytes);
-    const mode = modeWith((current ?? built).mode, isExecutable ?? false);
-    if (isExecutable !== undefined && mode !== built.mode) fs.chmod(temp, mode);
+    if (isExecutable !== undefined) {
+      const former = current ? { access: current.access, at } : change.former;
+      const allowed = former
+        ? this.#permissions.succeed(temp, built, former)
+        : this.#permissions.inherit(temp, built.access, this.#parents.get(parentOf(at))!.access);
+      const mode = modeWith(this.#narrowed(change, allowed), isExecutable);
+      if (former || mode !== built.mode) fs.chmod(temp, mode);
+    }
     attempt(() => fs.setMtime(temp, change.mtimeMs)); // some file systems lack the years before 1980
     const placed = fs.stat(temp)!;
     if (!(replaces ? this.#replace(temp, at, replaces) : this.#create(temp, at))) return stale;
+    if (replaces && current!.nlink > 1) this.#links.detach(replaces.to);
     this.touched.add(parentOf(temp));
     return { ...this.#done(at, placed), ...(bytes && { bytes }) };
+  }
+
+  #narrowed({ isPrivate, route }: Protection, mode: number): number {
+    const allowed = isPrivate ? mode & 0o700 : mode;
+    if (route === undefined) return allowed;
+    const spell = (path: string): string | undefined => {
+      const listing = this.#listings.list(path);
+      return listing.kind === "listing" ? listing.at : undefined;
+    };
+    const leaves = route.leaves.map(({ access, at, heir }) => {
+      return { access, at: at && spell(at), heir: heir && spell(heir) };
+    });
+    const enters = route.enters.flatMap((path) => spell(path) ?? []);
+    return this.#permissions.follow({ leaves, enters }, allowed);
+  }
+
+  #makeDirectory(
+    { path, former, isPrivate, leftover }: Extract<Change, { kind: "mkdir" }>,
+    at: string,
+    current: Inode | undefined,
+  ): Outcome {
+    if (current === undefined) {
+      this.#fs.mkdir(at, isPrivate ? 0o700 : undefined);
+      if (former) attempt(() => this.#permissions.succeedDirectory(at, { access: former.access }));
+    } else {
+      if (leftover === undefined || !this.#isOtherSpelling(leftover, path))
+        return this.#occupied(path);
+      if (current.kind !== "directory") return stale;
+      this.#fs.rename(this.#spell(leftover)!, at);
+      this.#listings.changed(leftover, false);
+    }
+    return this.#done(at, noStat);
+  }
+
+  /** True if what `stat` finds at `to` is `from`. Inode numbers cannot tell, since those of NTFS get rounded. */
+  #isOtherSpelling(from: string, to: string): boolean {
+    if (!isCaseTwin(from, to)) return false;
+    const listings = new Listings(this.#fs);
+    return listings.find(to).kind === "absent" && "stat" in listings.find(from);
   }
 
   /** The path always has a whole file. With a link in history, even a write through an open descriptor is kept. */
@@ -162,9 +238,12 @@ export class Changes {
   ): Outcome {
     const fs = this.#fs;
     const from = this.#spell(change.from);
-    if (from === undefined || !isSameStat(fs.stat(from), change.stat)) return stale;
-    const onlyCaseChanges = current?.ino === change.stat.ino && current.nlink === 1;
+    const source = from === undefined ? undefined : fs.stat(from);
+    if (from === undefined || !source || !isSameStat(source, change.stat)) return stale;
+    const onlyCaseChanges = current?.nlink === 1 && this.#isOtherSpelling(change.from, change.path);
     if (current !== undefined && !onlyCaseChanges) return this.#occupied(change.path);
+    const mode = this.#narrowed(change, source.mode);
+    if (mode !== source.mode) fs.chmod(from, mode);
     if (!onlyCaseChanges && fs.stat(at) !== undefined) return stale;
     fs.rename(from, at);
     this.#listings.changed(change.from, false);
@@ -197,8 +276,14 @@ export class Changes {
     attempt(() => (found = this.#fs.stat(at)));
     return found !== undefined && isSameFile(found, expected)
       ? { kind: "done", stat: statOf(found) }
-      : { kind: "done", stat: statOf(expected), isRacy: true };
+      : { kind: "done", stat: { ...statOf(expected), access: found?.access }, isRacy: true };
   }
+}
+
+/** The paths whose ACLs a change may depend on. */
+function predecessorsOf(change: Change): string[] {
+  if (change.kind === "put" && change.replaces) return [change.path];
+  return [change.former, ...(change.route?.leaves ?? [])].flatMap((each) => each?.at ?? []);
 }
 
 /** Sets the execute bits wherever the read bits are set, or clears them. */

@@ -2,9 +2,13 @@
 import fs, { constants } from "node:fs";
 import { join } from "node:path";
 import { freeBytesOn, unlessFailing } from "../../../host/files.ts";
+import { copyAcl, inodesWithAcl } from "../../../host/platform/acls.ts";
 import { syncFileNow } from "../../../host/platform/flush.ts";
 import { isWindows } from "../../../host/platform/os.ts";
 import { DataDirGuard, dataDirReason } from "../../../host/data-dir/guard.ts";
+
+/** Who may use a file. The mode includes the setgid and sticky bits. */
+export type Access = { readonly mode: number; readonly uid: number; readonly gid: number };
 
 /** What changes when a file does. */
 export type FileStat = {
@@ -12,12 +16,15 @@ export type FileStat = {
   readonly size: number;
   readonly mtimeMs: number;
   readonly ctimeMs: number;
+  /** Missing in the rows of earlier releases. */
+  readonly access?: Access | undefined;
 };
 
 export type Inode = FileStat & {
   readonly kind: "file" | "directory" | "link" | "other";
   readonly dev: number;
   readonly mode: number;
+  readonly access: Access;
   readonly nlink: number;
   /** It belongs to this node's data directory, as a hard link can. */
   readonly isNodeFile?: boolean;
@@ -45,6 +52,11 @@ export interface FileSystem {
   mkdir(path: string, mode?: number): void;
   rmdir(path: string): void;
   chmod(path: string, mode: number): void;
+  chown(path: string, uid: number, gid: number): void;
+  /** Slow, but hardly slower for many paths than for one. */
+  inodesWithAcl(paths: readonly string[]): number[];
+  /** Between files. Also copies the mode. False if it fails. */
+  copyAcl(from: string, to: string): boolean;
   setMtime(path: string, mtimeMs: number): void;
   freeBytes(): number;
 }
@@ -56,8 +68,11 @@ export const isSameFile = (a: FileStat | undefined, b: FileStat): boolean =>
 export const isSameStat = (a: FileStat | undefined, b: FileStat): boolean =>
   isSameFile(a, b) && a?.ctimeMs === b.ctimeMs;
 
-export function statOf({ ino, size, mtimeMs, ctimeMs }: FileStat): FileStat {
-  return { ino, size, mtimeMs, ctimeMs };
+export const isSameAccess = (a: Access | undefined, b: Access | undefined): boolean =>
+  a?.mode === b?.mode && a?.uid === b?.uid && a?.gid === b?.gid;
+
+export function statOf({ ino, size, mtimeMs, ctimeMs, access }: FileStat): FileStat {
+  return { ino, size, mtimeMs, ctimeMs, access };
 }
 
 /** False if a system call fails. */
@@ -88,9 +103,18 @@ export function nodeFileSystem(root: string, dataDirs?: readonly string[]): File
       const full = at(path);
       const stat = fs.lstatSync(full, { throwIfNoEntry: false });
       if (stat === undefined) return undefined;
-      const { dev, mode, nlink } = stat;
+      const { dev, mode, nlink, uid, gid } = stat;
+      const access = { mode: mode & 0o7777, uid, gid };
       const isNodeFile = guard.isOwn(full, stat);
-      return { ...statOf(stat), kind: kindOf(stat), dev, mode: mode & 0o777, nlink, isNodeFile };
+      return {
+        ...statOf(stat),
+        kind: kindOf(stat),
+        dev,
+        mode: mode & 0o777,
+        access,
+        nlink,
+        isNodeFile,
+      };
     },
     read: (path, offset, into) =>
       withFile(path, constants.O_RDONLY, (file) => {
@@ -101,7 +125,8 @@ export function nodeFileSystem(root: string, dataDirs?: readonly string[]): File
         return done;
       }),
     write: (path, offset, bytes) =>
-      withFile(path, constants.O_WRONLY | constants.O_CREAT, (file) => {
+      withFile(path, constants.O_RDWR | constants.O_CREAT, (file) => {
+        if (isZero(bytes) && leaveHole(file, offset, bytes.length)) return;
         for (let done = 0; done < bytes.length;) {
           done += fs.writeSync(file, bytes, done, bytes.length - done, offset + done);
         }
@@ -119,9 +144,27 @@ export function nodeFileSystem(root: string, dataDirs?: readonly string[]): File
     mkdir: (path, mode) => fs.mkdirSync(at(path), mode),
     rmdir: (path) => fs.rmdirSync(at(path)),
     chmod: (path, mode) => fs.chmodSync(at(path), mode),
+    chown: (path, uid, gid) => fs.lchownSync(at(path), uid, gid),
+    inodesWithAcl: (paths) => inodesWithAcl(paths.map(at)),
+    copyAcl: (from, to) => copyAcl(at(from), at(to)),
     setMtime: (path, mtimeMs) => fs.lutimesSync(at(path), new Date(mtimeMs), new Date(mtimeMs)),
     freeBytes: () => freeBytesOn(fs.statfsSync(root)),
   };
+}
+
+const isZero = (bytes: Uint8Array): boolean =>
+  bytes[0] === 0 && Buffer.compare(bytes.subarray(1), bytes.subarray(0, -1)) === 0;
+
+/** Makes a range read as zeros without writing it, so that a sparse file stays sparse. False if it has other bytes. */
+function leaveHole(file: number, offset: number, length: number): boolean {
+  const { size } = fs.fstatSync(file);
+  if (size > offset) {
+    const present = new Uint8Array(Math.min(length, size - offset));
+    const count = fs.readSync(file, present, 0, present.length, offset);
+    if (count < present.length || !isZero(present)) return false;
+  }
+  if (size < offset + length) fs.ftruncateSync(file, offset + length);
+  return true;
 }
 
 function kindOf(stat: fs.Stats): Inode["kind"] {

@@ -3,11 +3,12 @@ import { fileProblem } from "../../../host/files.ts";
 import { type Block, hashOf } from "../model/content.ts";
 import { childOf, ownDirectory } from "../model/paths.ts";
 import { type Change, Changes, type Outcome } from "./changes.ts";
-import { type FileStat, type FileSystem, isSameStat } from "./file-system.ts";
+import { attempt, type FileStat, type FileSystem, isSameStat } from "./file-system.ts";
+import { HardLinks, tempDirectory } from "./hard-links.ts";
 import { type Found, Listings } from "./listings.ts";
 import { type ChangeId, hasReceipt, receiptDirectory, writeReceipt } from "./receipts.ts";
 
-export const tempDirectory = `${ownDirectory}/tmp`;
+export { tempDirectory };
 export const historyDirectory = `${ownDirectory}/history`;
 /** Or `git add` would take the history. */
 const gitIgnoreFile = `${ownDirectory}/.gitignore`;
@@ -93,6 +94,9 @@ export class FolderDisk {
       const found = this.#fs.stat(path);
       if (found === undefined && path !== ownDirectory) this.#fs.mkdir(path);
       else if (found?.kind !== "directory") throw new Error(`${path} is not a directory`);
+      // what is in it has left the directories that protected it
+      const isOpen = path === ownDirectory && !this.#fs.isWindows && (found!.mode & 0o077) !== 0;
+      if (isOpen) attempt(() => this.#fs.chmod(path, 0o700));
     }
   }
 
@@ -230,13 +234,17 @@ export class FolderDisk {
 
   /** With a `batch`, it leaves a receipt. */
   change(list: readonly Change[], batch?: string): { outcomes: Outcome[]; touched: string[] } {
-    const changes = new Changes(this.#fs);
+    const changes = new Changes(this.#fs, list);
     const outcomes = list.map((change) => changes.apply(change));
     const areDone = outcomes.map(({ kind }) => kind === "done");
     if (batch !== undefined && areDone.includes(true)) {
       writeReceipt(this.#fs, gitIgnoreFile, batch, areDone);
     }
     return { outcomes, touched: [...changes.touched] };
+  }
+
+  hasOtherName(path: string): boolean {
+    return new HardLinks(this.#fs).hasOtherName(path);
   }
 
   hasReceipt(id: ChangeId): boolean {

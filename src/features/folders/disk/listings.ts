@@ -46,7 +46,10 @@ export class Listings {
     if (parent.kind === "unknown") return { ...parent, isInherited: true };
     if (parent.kind === "absent") return parent;
     const [name] = parent.names.get(nameOf(path)) ?? [];
-    return name === undefined ? { kind: "absent" } : this.#stat(path, childOf(parent.at, name));
+    if (name !== undefined) return this.#stat(path, childOf(parent.at, name));
+    return parent.names.has(`.${nameOf(path)}.icloud`)
+      ? unknown("iCloud has removed its download; download it again in Finder")
+      : { kind: "absent" };
   }
 
   list(path: string): Listing {

@@ -8,13 +8,15 @@ import { type FileStat, isSameFile } from "../disk/file-system.ts";
 import { historyDirectory, tempDirectory } from "../disk/folder-disk.ts";
 import type { ChangeId } from "../disk/receipts.ts";
 import { folderLimits } from "../limits.ts";
-import { absent, hasSameBytes, isSameContent } from "../model/content.ts";
+import { absent, hasSameBytes, isPrivate, isSameContent } from "../model/content.ts";
 import { ignoreFile, parentOf } from "../model/paths.ts";
 import type { Intent } from "../store/folder-index.ts";
+import { liveVersions } from "../store/versions.ts";
 import type { History } from "./history.ts";
 import type { Marker } from "./marker.ts";
 import { baseFor, type Operation, type OperationDeps, Operations } from "./operations.ts";
 import type { Seen, Task } from "./parts.ts";
+import { Predecessors } from "./predecessors.ts";
 import type { Scanner } from "./scanner.ts";
 
 type ApplierDeps = OperationDeps & {
@@ -30,15 +32,20 @@ const removal: Intent = { result: absent, base: undefined, history: undefined };
 export class Applier {
   readonly #deps: ApplierDeps;
   readonly #operations: Operations;
+  readonly #predecessors: Predecessors;
+  /** Directories that were made for a child that arrived before their own entry. */
+  readonly #implied = new Set<string>();
 
   constructor(deps: ApplierDeps) {
     this.#deps = deps;
-    this.#operations = new Operations(deps);
+    this.#predecessors = new Predecessors(deps);
+    this.#operations = new Operations(deps, this.#predecessors);
   }
 
   /** The tasks are sorted by path. */
   async apply(tasks: readonly Task[]): Promise<void> {
     const { disk, index, marker, random } = this.#deps;
+    if (this.#implied.size > 0) await this.#protectImplied();
     const operations = await this.#operations.of(tasks);
     if (operations.length === 0) return;
     const batch = toHex(random.bytes(6));
@@ -75,6 +82,20 @@ export class Applier {
       const kept = intent.history !== undefined && "stat" in found[0]! ? found[0].stat : undefined;
       await this.#settle(path, intent, seen, kept);
       backlog.add(path);
+    }
+  }
+
+  async #protectImplied(): Promise<void> {
+    const { disk, index, observer, self, state } = this.#deps;
+    for (const path of this.#implied) {
+      const base = index.base(path);
+      if (base?.author === self) continue;
+      const isClosed = liveVersions(state, path).some(({ content }) => isPrivate(content));
+      if (base && observer.hasModes && isClosed) {
+        const { outcomes } = await disk.change([{ kind: "make-private", path }]);
+        if (outcomes[0]!.kind === "failed") continue;
+      }
+      this.#implied.delete(path);
     }
   }
 
@@ -138,6 +159,7 @@ export class Applier {
     const { path } = task;
     const { stat, bytes } = outcome;
     if (intent === undefined) return [change.path, path].forEach((each) => backlog.add(each));
+    this.#predecessors.forget(path);
     const isCoarse = stat !== undefined && stat.mtimeMs % 1_000 === 0 && observer.isRacy(stat);
     const isRacy = intent.result.kind === "file" && (outcome.isRacy === true || isCoarse);
     const held = bytes === undefined ? blocks : blocks?.map((block) => ({ ...block, bytes }));
@@ -147,6 +169,8 @@ export class Applier {
     if (!isSettled || intent.base?.isMerge) backlog.add(path);
     if (change.kind === "put") downloads.keepOnly(path);
     if (change.kind === "mkdir") scanner.add(path, path);
+    if (change.kind === "mkdir" && task.live.length === 0) this.#implied.add(path);
+    if (change.kind === "mkdir" && change.leftover) backlog.add(change.leftover);
     if (change.kind === "move") index.setBase(change.from, undefined);
     const gone = change.kind === "move" ? change.from : placed === undefined ? path : "";
     backlog.addParentOf(gone);

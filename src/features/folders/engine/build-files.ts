@@ -22,6 +22,8 @@ export type Build = {
   doneBytes: number;
   /** Its hash lists and chunks. */
   blocks: HeldBlock[];
+  /** True if this node had some of its chunks. */
+  reusesChunks?: boolean;
   problem?: Problem | undefined;
 };
 
@@ -131,6 +133,7 @@ export class FileBuilder {
         const { build, block } = need;
         if (!isOpen(build)) return [];
         const local = locateBlock(this.#deps, block.hash);
+        if (block.length > 0 && (local?.bytes ?? local?.places[0])) build.reusesChunks = true;
         const to = { path: build.temp, offset: block.offset };
         const places = [...(resumed.has(build) ? [to] : []), ...(local?.places ?? [])];
         const bytes = block.length === 0 ? new Uint8Array(0) : local?.bytes;

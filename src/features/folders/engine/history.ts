@@ -5,7 +5,7 @@ import { historyDirectory } from "../disk/folder-disk.ts";
 import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
 import { bytesId, hasSameBytes } from "../model/content.ts";
-import { childOf, conflictCopyOf, nameOf, taggedName } from "../model/paths.ts";
+import { childOf, conflictCopyOf, nameOf, parentOf, taggedName } from "../model/paths.ts";
 import { type Kept, toPrune } from "../model/retention.ts";
 import type { Base, PastVersion } from "../store/folder-index.ts";
 import type { Backlog } from "./backlog.ts";
@@ -138,14 +138,17 @@ export class History {
     const seen = await observer.observeNow(past.file!);
     if (seen?.stat === undefined) return this.added(path, past);
     const { content, stat } = seen;
-    if (hasSameBytes(content, past.content)) return index.setPast(path, { ...past, stat });
+    if (hasSameBytes(content, past.content))
+      return index.setPast(path, { ...past, stat: { ...stat, access: past.stat?.access } });
+    if (await disk.hasOtherName(past.file!)) return disk.unlink([past.file!]);
     // its directory may be gone
     const copies = [path, nameOf(path)].flatMap((beside) =>
       [0, 1, 2, 3].map((attempt) => conflictCopyOf(beside, bytesId(content), attempt)),
     );
     for (const copy of copies) {
+      const isPrivate = observer.hasModes && parentOf(copy) !== parentOf(path);
       const { outcomes } = await disk.change([
-        { kind: "move", path: copy, from: past.file!, stat },
+        { kind: "move", path: copy, from: past.file!, stat, isPrivate },
       ]);
       if (outcomes[0]!.kind !== "done") continue;
       log.info("a program wrote to a file after it was replaced; kept as a conflict copy", {

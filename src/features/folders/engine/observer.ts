@@ -5,7 +5,7 @@ import { type FileStat, isSameStat } from "../disk/file-system.ts";
 import type { Hashed, HashRequest } from "../disk/folder-disk.ts";
 import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
-import { absent, blocksOf, buildHashLists, directory, isExecutable } from "../model/content.ts";
+import { absent, blocksOf, buildHashLists, isExecutable, isPrivate } from "../model/content.ts";
 import { ignoreFile } from "../model/paths.ts";
 import type { NewBase } from "../store/folder-index.ts";
 import type { Awaited } from "./awaited.ts";
@@ -25,6 +25,8 @@ type Reading = { readonly hashed: Hashed; readonly isRacy: boolean };
 /** A second write within one tick of the file system's clock leaves the time as it is. FAT counts in steps of 2 s. */
 const tickMs = ({ mtimeMs }: FileStat): number => (mtimeMs % 1_000 === 0 ? 2_000 : 20);
 
+export const changingReason = "it changes faster than it can be read";
+
 export class Observer {
   /** Without them, the executable bit is carried over from the base. */
   hasModes = true;
@@ -34,6 +36,8 @@ export class Observer {
   readonly #restless = new Map<string, { readonly sinceMs: number; readonly size: number }>();
   /** Large files, which are hashed in the background. */
   readonly #large = new Map<string, { readonly stat: FileStat; reading?: Reading }>();
+  /** Files that are not read yet, and when they were first and last seen to change. */
+  readonly #changing = new Map<string, { stat: FileStat; firstMs: number; lastMs: number }>();
   readonly #turns = new Semaphore(1);
   #bytesLeft = 0;
 
@@ -58,6 +62,7 @@ export class Observer {
   forget(path: string): void {
     this.#large.delete(path);
     this.#restless.delete(path);
+    this.#changing.delete(path);
   }
 
   isReading(path: string): boolean {
@@ -100,6 +105,10 @@ export class Observer {
     for (const [at, hashed] of results.entries()) {
       this.#take(small[at]!, { hashed, isRacy: areRacy[at]! }, seen);
     }
+    for (const { path, found } of sightings) {
+      if (seen.has(path)) this.#changing.delete(path);
+      else if (found.kind === "file") this.#noteUnread(path, found.stat);
+    }
     return seen;
   }
 
@@ -116,7 +125,8 @@ export class Observer {
     if (found.kind === "unknown") return this.#backlog.report(path, "error", found.reason);
     if (found.kind === "absent") return { content: absent };
     const { stat } = found;
-    if (found.kind === "directory") return { content: directory, stat };
+    if (found.kind === "directory")
+      return { content: { kind: "directory", ...this.#privacy(stat, base) }, stat };
     if (found.kind === "link") return { content: { kind: "link", target: found.target }, stat };
     const isUnchanged =
       base?.content.kind === "file" && !base.isRacy && isSameStat(base.stat, stat);
@@ -126,6 +136,24 @@ export class Observer {
 
   #isExecutable({ mode }: FoundFile, base: NewBase | undefined): boolean {
     return this.hasModes ? (mode & 0o100) !== 0 : isExecutable(base?.content ?? absent);
+  }
+
+  #privacy({ access }: FileStat, base: NewBase | undefined): { isPrivate?: true } {
+    const isClosed =
+      this.hasModes && access ? (access.mode & 0o077) === 0 : isPrivate(base?.content ?? absent);
+    return isClosed ? { isPrivate: true } : {};
+  }
+
+  /** Reports a file that has gone on changing after it was due to be read. */
+  #noteUnread(path: string, stat: FileStat): void {
+    const { editedRestMs, restMsMax } = folderLimits;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const known = this.#changing.get(path) ?? { stat, firstMs: nowMs, lastMs: nowMs };
+    const lastMs = isSameStat(known.stat, stat) ? known.lastMs : nowMs;
+    this.#changing.set(path, { ...known, stat, lastMs });
+    if (lastMs - known.firstMs < restMsMax + editedRestMs || nowMs - lastMs >= editedRestMs) return;
+    this.#backlog.report(path, "waiting", changingReason);
+    this.#backlog.add(path, editedRestMs);
   }
 
   /** A file that never rests, such as a log, is read from time to time anyway. */
@@ -148,6 +176,7 @@ export class Observer {
   #take(sighting: FileSighting, { hashed, isRacy }: Reading, seen: Map<string, Seen>): void {
     const { path, found } = sighting;
     if (hashed.kind !== "hashed" || isRacy) this.#large.delete(path);
+    if (hashed.kind === "unknown") this.#changing.delete(path);
     if (hashed.kind === "unknown") return this.#backlog.report(path, "error", hashed.reason);
     if (hashed.kind === "changed") this.#deps.awaited.onTornRead(path);
     if (hashed.kind === "changed") return this.#backlog.add(path, folderLimits.restMs);
@@ -166,7 +195,12 @@ export class Observer {
     const chunks = blocksOf(hashes, stat.size, chunkBytes);
     const blocks = bytes === undefined ? [...lists, ...chunks] : [{ ...chunks[0]!, bytes }];
     const content = { hash, size: stat.size, isExecutable: this.#isExecutable(found, base) };
-    return { content: { kind: "file", ...content }, stat, isRacy, blocks };
+    return {
+      content: { kind: "file", ...content, ...this.#privacy(stat, base) },
+      stat,
+      isRacy,
+      blocks,
+    };
   }
 
   #readLarge(path: string, found: FoundFile): Reading | undefined {

@@ -1,5 +1,5 @@
 /** Chooses the change of the disk that brings a path closer to its winner. A change of kind takes two: removing, then creating. */
-import type { Change, Displaced } from "../disk/changes.ts";
+import { caseReason, type Change, type Displaced, type Protection } from "../disk/changes.ts";
 import { folderLimits } from "../limits.ts";
 import {
   absent,
@@ -8,6 +8,7 @@ import {
   hasSameBytes,
   type HeldBlock,
   isExecutable,
+  isPrivate,
   isSameContent,
   stateId,
 } from "../model/content.ts";
@@ -23,6 +24,7 @@ import type { Downloads } from "./downloads.ts";
 import { historyFileOf } from "./history.ts";
 import type { Observer } from "./observer.ts";
 import type { EngineDeps, Task } from "./parts.ts";
+import type { Predecessors } from "./predecessors.ts";
 import { mergeWithWinner } from "./text-merge.ts";
 
 export type Operation = {
@@ -56,14 +58,17 @@ export function baseFor(
 
 export class Operations {
   readonly #deps: OperationDeps;
+  readonly #predecessors: Predecessors;
 
-  constructor(deps: OperationDeps) {
+  constructor(deps: OperationDeps, predecessors: Predecessors) {
     this.#deps = deps;
+    this.#predecessors = predecessors;
   }
 
   /** Paths without an operation are waiting for something that brings them back to the backlog, or have a problem. */
   async of(tasks: readonly Task[]): Promise<Operation[]> {
     const rested = tasks.filter((task) => this.#hasRested(task));
+    if (rested.length > 0) this.#predecessors.begin();
     const removals = rested.filter(
       ({ seen, winner }) => seen.content.kind === "file" && winner.kind === "deleted",
     );
@@ -116,12 +121,36 @@ export class Operations {
     if (step === "resolve") return (await this.#merge(task, download)) ?? this.#moveAside(task);
     const { kind } = seen.content;
     if (download !== undefined && (kind === "file" || kind === "deleted")) {
-      const change = this.#put(task, download.temp, winner);
+      const change = {
+        ...this.#put(task, download.temp, winner),
+        ...this.#protection(task, download),
+      };
       return { ...this.#reaching(task, change), blocks: download.blocks };
     }
     if (kind !== "deleted") return this.#remove(task, task.isRestore ? task.base : undefined);
-    if (winner.kind !== "link") return this.#reaching(task, { kind: "mkdir", path });
+    if (winner.kind !== "link") return this.#reaching(task, this.#makeDirectory(task));
     return this.#reaching(task, { kind: "link", path, target: winner.target });
+  }
+
+  #makeDirectory(task: Task): Change {
+    const { path } = task;
+    const isOccupied = this.#deps.backlog.problems.get(path)?.reason === caseReason;
+    const leftover = isOccupied ? this.#predecessors.leftoverAt(path) : undefined;
+    return { kind: "mkdir", path, leftover, ...this.#protection(task) };
+  }
+
+  /** Without a download, it is for a directory. */
+  #protection(task: Task, download?: Build): Protection {
+    const { path, seen, live, winner } = task;
+    if (!this.#deps.observer.hasModes || seen.content.kind !== "deleted") return {};
+    const former = this.#predecessors.at(task, download ? "file" : "directory");
+    const mayBeRenamed = former === undefined && download?.reusesChunks;
+    const equals = live.map(({ content }) => content).filter((each) => hasSameBytes(each, winner));
+    return {
+      isPrivate: [winner, ...equals].some(isPrivate),
+      former,
+      ...(mayBeRenamed && this.#predecessors.renamedTo(path, download.content)),
+    };
   }
 
   /** An operation after which the disk has the winner. */
@@ -172,7 +201,10 @@ export class Operations {
   #rename({ path: from, seen, base }: Task, task: Task): Operation {
     const blocks = this.#deps.index.blocks.of({ path: from, id: base!.id }, seen.content);
     const change = { kind: "move", path: task.path, from, stat: seen.stat! } as const;
-    return { ...this.#reaching(task, change), blocks };
+    const protection = this.#deps.observer.hasModes && {
+      route: this.#predecessors.route(from, task.path),
+    };
+    return { ...this.#reaching(task, { ...change, ...protection }), blocks };
   }
 
   async #merge(task: Task, download: Build | undefined): Promise<Operation | undefined> {
@@ -200,6 +232,7 @@ export class Operations {
       const there = (await observer.observeNow(copy))?.content;
       if (there === undefined) break;
       if (there.kind === "deleted" && this.#deps.index.base(copy) === undefined) {
+        this.#predecessors.onMovedAside(task, copy);
         return { task, change: { kind: "move", path: copy, from: path, stat: seen.stat! } };
       }
       if (!hasSameBytes(there, seen.content)) continue;

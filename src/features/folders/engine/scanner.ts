@@ -1,6 +1,6 @@
 /** Finds the paths that may have changed on the disk, by notifications and by comparing directories with the index. */
 import { createYielder } from "../../../core/concurrency.ts";
-import { isSameStat } from "../disk/file-system.ts";
+import { isSameAccess, isSameStat } from "../disk/file-system.ts";
 import type { Scanned } from "../disk/folder-disk.ts";
 import type { Found } from "../disk/listings.ts";
 import type { Watcher } from "../disk/watcher.ts";
@@ -44,6 +44,8 @@ export class Scanner {
   /** During a full scan: the directories that `#findOrphans` has yet to check. */
   #parents: Iterator<string, void> | undefined;
   #scannedMs = 0;
+  /** True if the system has dropped notifications since the last full scan. */
+  #hasOverflowed = false;
   #burst = { events: 0, lastMs: 0 };
   #cancelCalm: (() => void) | undefined;
 
@@ -64,7 +66,7 @@ export class Scanner {
   }
 
   get hasRestingPaths(): boolean {
-    return this.#resting.size > 0;
+    return this.#resting.size > 0 || this.#hasOverflowed;
   }
 
   get problems(): [string, Problem][] {
@@ -74,6 +76,7 @@ export class Scanner {
   scanAll(): void {
     this.#scannedMs = this.#deps.clock.monotonicMs();
     this.watchProblem = undefined;
+    this.#hasOverflowed = false;
     this.#parents = this.#deps.index.parents();
     this.add("", "");
   }
@@ -81,8 +84,11 @@ export class Scanner {
   /** Call it every minute. */
   tick(): void {
     const { scanMs, unwatchedScanMs } = folderLimits;
-    const intervalMs = this.watchProblem === undefined ? scanMs : unwatchedScanMs;
-    if (this.#deps.clock.monotonicMs() - this.#scannedMs >= intervalMs) this.scanAll();
+    const ageMs = this.#deps.clock.monotonicMs() - this.#scannedMs;
+    const isBlind = this.watchProblem !== undefined || this.#hasOverflowed;
+    // going by its age alone, a scan that began just after one tick would skip the next
+    const isDue = isBlind && (this.#queue.size === 0 || ageMs >= unwatchedScanMs);
+    if (isDue || ageMs >= scanMs) this.scanAll();
     for (const [directory, [first]] of this.#problems) {
       if (first?.[1].kind === "error") this.add(directory, directory);
     }
@@ -147,13 +153,13 @@ export class Scanner {
 
   /** Most notifications are about the engine's own changes, which this drops cheaply. */
   async #lookAtNotified(): Promise<void> {
-    const { backlog, disk, index, rules } = this.#deps;
+    const { disk, index, rules } = this.#deps;
     const paths = [...this.#notified.values().take(folderLimits.batchPaths)];
     if (paths.length === 0) return;
     const areNew = paths.map((path) => this.#notified.delete(path) && this.#appeared.delete(path));
     for (const [at, found] of (await disk.inspect(paths)).found.entries()) {
       const path = paths[at]!;
-      if (!this.#isSettled(path, found, index.base(path))) backlog.add(path);
+      this.#check(path, found, index.base(path));
       // a scan reports a directory that has become a data directory
       const dataDir = found.kind === "unknown" ? found.dataDir : undefined;
       if (dataDir && !rules().ignores(dataDir, true)) this.add(dataDir, dataDir);
@@ -162,8 +168,12 @@ export class Scanner {
     }
   }
 
-  #isSettled(path: string, found: Found, base: Base | undefined): boolean {
-    return !this.#deps.isInDoubt(path) && equalsBase(found, base);
+  #check(path: string, found: Found, base: Base | undefined): void {
+    const { backlog, index, isInDoubt } = this.#deps;
+    if (isInDoubt(path) || !equalsBase(found, base)) return backlog.add(path);
+    // a path that comes back gets the access that it last had
+    if ("stat" in found && !isSameAccess(found.stat.access, base!.stat!.access))
+      index.setBase(path, { ...base!, stat: found.stat });
   }
 
   async #compare(
@@ -188,7 +198,7 @@ export class Scanner {
       if (reason !== undefined) impossible.push([path, reason]);
       if (isIgnored || reason !== undefined) continue;
       bases.delete(path);
-      if (!this.#isSettled(path, found, base)) backlog.add(path);
+      this.#check(path, found, base);
       if (isDirectory) this.#queue.set(path, found.at);
     }
     for (const path of bases.keys()) backlog.add(path);
@@ -206,7 +216,10 @@ export class Scanner {
     this.#countEvent();
     if (path === ownDirectory) this.#deps.wake(); // each pass checks the marker
     if (isReserved(path)) return;
-    if (path === "") return this.scanAll();
+    if (path === "") {
+      this.#hasOverflowed = true;
+      return this.#scanWhenCalm();
+    }
     const parent = parentOf(path);
     const isImpossible = pathProblem(path, disk.isWindows) !== undefined;
     if (isImpossible || this.#problems.has(parent)) this.add(parent, parent);

@@ -11,12 +11,14 @@ export type FileContent = {
   readonly hash: string;
   readonly size: number;
   readonly isExecutable: boolean;
+  /** Only its owner had access. It applies to new paths, and is no difference between contents. */
+  readonly isPrivate?: true;
 };
 
 export type Content =
   | FileContent
   | { readonly kind: "link"; readonly target: string }
-  | { readonly kind: "directory" }
+  | { readonly kind: "directory"; readonly isPrivate?: true }
   /** `removed` is the `bytesId` of the file or link that was there, and `wasCopy` says that it was a conflict copy. */
   | { readonly kind: "deleted"; readonly removed?: string; readonly wasCopy?: boolean }
   /** Written by a later version, or invalid. */
@@ -37,6 +39,8 @@ export const hasSameBytes = (a: Content, b: Content): boolean => bytesId(a) === 
 
 export const isExecutable = (content: Content): boolean =>
   content.kind === "file" && content.isExecutable;
+
+export const isPrivate = (content: Content): boolean => "isPrivate" in content;
 
 export const isSameContent = (a: Content, b: Content): boolean =>
   hasSameBytes(a, b) && isExecutable(a) === isExecutable(b);

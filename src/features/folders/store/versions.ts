@@ -19,7 +19,7 @@ import {
   type WriterStamp,
 } from "../../../state/write.ts";
 import { folderLimits } from "../limits.ts";
-import { absent, type Content, directory } from "../model/content.ts";
+import { absent, type Content } from "../model/content.ts";
 import { mergeIdChars } from "../model/merge-id.ts";
 import {
   type Ancestor,
@@ -99,7 +99,8 @@ const branchChars = 16;
 
 function contentOf(fields: Readonly<Record<string, unknown>>): Content {
   const { kind, hash, size, isExecutable, target, removed, wasCopy } = fields;
-  if (kind === "directory") return directory;
+  const privacy = fields["isPrivate"] === true && { isPrivate: true as const };
+  if (kind === "directory") return { kind, ...privacy };
   if (kind === "deleted")
     return typeof removed === "string" ? { kind, removed, wasCopy: wasCopy === true } : absent;
   if (kind === "link" && typeof target === "string") return { kind, target };
@@ -108,7 +109,7 @@ function contentOf(fields: Readonly<Record<string, unknown>>): Content {
   if (kind !== "file" || !isHash || !isSize || size > folderLimits.fileBytesMax) {
     return { kind: "unsupported" };
   }
-  return { kind, hash, size, isExecutable: isExecutable === true };
+  return { kind, hash, size, isExecutable: isExecutable === true, ...privacy };
 }
 
 const writerText = (writer: Uint8Array): string => Buffer.from(writer).toString("base64url");

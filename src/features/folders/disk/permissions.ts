@@ -1,0 +1,107 @@
+/** Keeps changes from opening files to more local users. Access that cannot be carried over is narrowed. */
+import { parentOf } from "../model/paths.ts";
+import { type Access, attempt, type FileSystem, type Inode } from "./file-system.ts";
+
+/** The access that a path had. `at` is where its inode may still be, with its ACL. */
+export type Former = { readonly access: Access; readonly at?: string | undefined };
+
+/** The directories that a renamed file leaves and enters. An `heir` is a new one that takes the place of one that it leaves. */
+export type Route = {
+  readonly leaves: readonly (Former & { readonly heir?: string | undefined })[];
+  readonly enters: readonly string[];
+};
+
+const setgid = 0o2000;
+const ownerOnly = (mode: number): number => mode & ~0o077;
+
+/** Gives the group and others only what both had, for when it is unknown whom the group bits stood for. */
+function withoutGroup(mode: number): number {
+  const shared = mode & (mode >> 3) & 0o007;
+  return ownerOnly(mode) | (shared << 3) | shared;
+}
+
+/** True if whoever may enter the first directory may also enter the second. */
+function isAsClosed(first: Access, second: Access): boolean {
+  const allowed = first.gid === second.gid ? second.mode : withoutGroup(second.mode);
+  return (first.mode & ~allowed & 0o011) === 0;
+}
+
+/** For one batch of changes. Paths are spelled as on the disk. */
+export class Permissions {
+  readonly #fs: FileSystem;
+  readonly #likely: readonly string[];
+  readonly #asked = new Set<string>();
+  readonly #withAcl = new Set<number>();
+
+  /** Asking for ACLs starts a program, so the first question covers all `likely` paths. */
+  constructor(fs: FileSystem, likely: readonly string[]) {
+    this.#fs = fs;
+    this.#likely = likely;
+  }
+
+  /** Gives a download the group of a setgid directory, as if it had been created there. Returns the mode that it may have. */
+  inherit(temp: string, built: Access, parent: Access): number {
+    if ((parent.mode & setgid) === 0) return built.mode;
+    return this.#own(temp, built, { ...built, gid: parent.gid })
+      ? built.mode
+      : withoutGroup(built.mode);
+  }
+
+  /** Gives a download the owner, group and ACL of the file that it succeeds. Returns the mode that it may have. */
+  succeed(temp: string, built: Inode, { access, at }: Former): number {
+    const fs = this.#fs;
+    const mode = access.mode & 0o777;
+    const hasGroup = this.#own(temp, built.access, access);
+    if (mode === ownerOnly(mode)) return mode;
+    // the group bits of a file with an ACL are its mask, see acl(5)
+    if (at === undefined || fs.stat(at)?.access.mode !== access.mode) return withoutGroup(mode);
+    if (!this.#hasAcl(at) && !this.#hasAcl(parentOf(temp)))
+      return hasGroup ? mode : withoutGroup(mode);
+    return hasGroup && fs.copyAcl(at, temp) ? mode : ownerOnly(mode);
+  }
+
+  /** Closes a new directory to all who could not use the one that it succeeds. */
+  succeedDirectory(path: string, former: Former): void {
+    const found = this.#fs.stat(path);
+    if (found?.kind !== "directory") return;
+    const access = this.#accessOf(former, [path]);
+    const allowed = this.#own(path, found.access, access) ? access.mode : withoutGroup(access.mode);
+    const mode = (found.access.mode & (allowed | 0o7700)) | (access.mode & 0o3000);
+    if (mode !== found.access.mode) attempt(() => this.#fs.chmod(path, mode));
+  }
+
+  /** Prepares the directories that a file enters. Returns its mode, which must protect it if they do not. */
+  follow({ leaves, enters }: Route, mode: number): number {
+    for (const left of leaves) if (left.heir !== undefined) this.succeedDirectory(left.heir, left);
+    const entered = enters.flatMap((path) => this.#fs.stat(path)?.access ?? []);
+    const isProtected = leaves
+      .map((left) => this.#accessOf(left, enters))
+      .every((left) => (left.mode & 0o011) === 0o011 || entered.some((to) => isAsClosed(to, left)));
+    return isProtected ? mode : ownerOnly(mode);
+  }
+
+  /** A directory's ACL cannot be copied, so it counts as private, unless a successor seems to have inherited the same one. */
+  #accessOf({ access, at }: Former, successors: readonly string[]): Access {
+    const found = at === undefined ? undefined : this.#fs.stat(at);
+    if (found?.kind !== "directory") return { ...access, mode: withoutGroup(access.mode) };
+    const isAlike = (path: string): boolean =>
+      this.#fs.stat(path)?.mode === found.mode && this.#hasAcl(path);
+    if (!this.#hasAcl(at!) || successors.some(isAlike)) return found.access;
+    return { ...found.access, mode: ownerOnly(found.access.mode) };
+  }
+
+  /** True if the path has the group afterwards. Only root can give it to another user. */
+  #own(path: string, has: Access, { uid, gid }: Access): boolean {
+    if (has.uid !== uid && attempt(() => this.#fs.chown(path, uid, gid))) return true;
+    return has.gid === gid || attempt(() => this.#fs.chown(path, has.uid, gid));
+  }
+
+  #hasAcl(path: string): boolean {
+    if (!this.#asked.has(path)) {
+      const paths = [...new Set([path, ...this.#likely])].filter((each) => !this.#asked.has(each));
+      for (const ino of this.#fs.inodesWithAcl(paths)) this.#withAcl.add(ino);
+      for (const each of paths) this.#asked.add(each);
+    }
+    return this.#withAcl.size > 0 && this.#withAcl.has(this.#fs.stat(path)?.ino ?? NaN);
+  }
+}

@@ -1,0 +1,97 @@
+/** Finds what a new file or directory takes the place of on this disk, since it must not be open to more users than that was. */
+import type { Former, Route } from "../disk/permissions.ts";
+import { isCaseTwin } from "../disk/changes.ts";
+import type { FileContent } from "../model/content.ts";
+import { parentOf } from "../model/paths.ts";
+import { winnerOf } from "../model/planner.ts";
+import { liveOf } from "../store/versions.ts";
+import type { EngineDeps, Task } from "./parts.ts";
+
+/** Stands for a directory whose access was never recorded. `chown` leaves an id of -1 as it is. */
+const closed = { mode: 0o700, uid: -1, gid: -1 };
+
+/** The directories above a path that are not above the other, the nearest first. */
+function onlyAbove(path: string, other: string): string[] {
+  const parent = parentOf(path);
+  return parent === "" || other.startsWith(`${parent}/`)
+    ? []
+    : [parent, ...onlyAbove(parent, other)];
+}
+
+export class Predecessors {
+  readonly #deps: EngineDeps;
+  /** Losers of conflicts, until the winner is at their path. */
+  readonly #movedAside = new Map<string, Former>();
+  #hasHistory = true;
+
+  constructor(deps: EngineDeps) {
+    this.#deps = deps;
+  }
+
+  /** Call it before each batch. It saves a first sync one query for each file. */
+  begin(): void {
+    this.#hasHistory = this.#deps.index.allHistory().some(() => true);
+  }
+
+  onMovedAside({ path, seen }: Task, at: string): void {
+    const access = seen.stat?.access;
+    if (access && seen.content.kind === "file") this.#movedAside.set(path, { access, at });
+  }
+
+  forget(path: string): void {
+    this.#movedAside.delete(path);
+  }
+
+  /** The last file or directory at the path. */
+  at({ path, base }: Pick<Task, "path" | "base">, kind: "file" | "directory"): Former | undefined {
+    if (kind === "file" && this.#movedAside.has(path)) return this.#movedAside.get(path);
+    const fits = (each: Task["base"]): boolean =>
+      each?.content.kind === kind && each.stat?.access !== undefined;
+    if (fits(base)) return { access: base!.stat!.access!, at: path };
+    const history = this.#hasHistory ? this.#deps.index.history(path) : [];
+    const past = history.findLast(fits);
+    return past && { access: past.stat!.access!, at: past.file };
+  }
+
+  /** For a rename whose two halves are applied apart: the deleted file that had this content. */
+  renamedTo(to: string, { hash }: FileContent): { former: Former; route: Route } | undefined {
+    const { index } = this.#deps;
+    const path = index.blocks.find(hash).find((holder) => this.#isDeleted(holder.path))?.path;
+    if (path === undefined) return undefined;
+    const former = this.at({ path, base: index.base(path) }, "file");
+    return former && { former, route: this.route(path, to) };
+  }
+
+  route(from: string, to: string): Route {
+    const { index, self } = this.#deps;
+    const enters = onlyAbove(to, from);
+    const leaves = onlyAbove(from, to).map((path, depth) => {
+      const { access = closed } = this.at({ path, base: index.base(path) }, "directory") ?? {};
+      const heir = enters[depth];
+      const isNew =
+        heir !== undefined && index.base(heir)?.author !== self && !this.#holdsFiles(heir);
+      return { access, at: path, ...(isNew && { heir }) };
+    });
+    return { leaves, enters };
+  }
+
+  /** A deleted directory whose name differs only in case, and which has stayed for its ignored files. */
+  leftoverAt(path: string): string | undefined {
+    for (const [other, { content }] of this.#deps.index.children(parentOf(path))) {
+      const isTwin = content.kind === "directory" && isCaseTwin(other, path);
+      if (isTwin && this.#isDeleted(other) && !this.#holdsFiles(other)) return other;
+    }
+    return undefined;
+  }
+
+  #isDeleted(path: string): boolean {
+    return winnerOf(liveOf(this.#deps.state, path)).kind === "deleted";
+  }
+
+  #holdsFiles(directory: string): boolean {
+    for (const [path, { content }] of this.#deps.index.children(directory)) {
+      if (content.kind !== "directory" || this.#holdsFiles(path)) return true;
+    }
+    return false;
+  }
+}

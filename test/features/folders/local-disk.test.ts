@@ -1,0 +1,188 @@
+/** What other members' changes do to this machine's permissions and links, and disks that behave in their own ways. */
+import { describe, expect, test, vi } from "vitest";
+import type { Machine } from "../../../sim/folders/machine.ts";
+import { fail } from "../../../sim/folders/sim-files.ts";
+import { move, remove, save, treeOf, writeOpenFile } from "../../../sim/folders/user.ts";
+import type { WatchListener } from "../../../src/features/folders/disk/watcher.ts";
+import { Engine } from "../../../src/features/folders/engine/engine.ts";
+import { versionsToRestore } from "../../../src/features/folders/restore.ts";
+import { pathWrite } from "../../../src/features/folders/store/versions.ts";
+import { scopeNamespace } from "../../../src/scopes/genesis.ts";
+import { group, problemsOf } from "./sim-of-test.ts";
+
+const hourMs = 3_600_000;
+const mac = { platform: "macos" } as const;
+const modes = ({ files }: Machine, ...paths: string[]) =>
+  paths.map((path) => files.find(path)?.mode.toString(8)).join(" ");
+
+describe("local access", () => {
+  test("what is private arrives private", async () => {
+    const { ann, bob, settle } = await group({});
+    for (const path of ["d/x", "key", "open/x"]) save(ann, path, path);
+    ann.files.chmod("d", 0o700);
+    ann.files.chmod("key", 0o600);
+    await settle();
+    expect(modes(bob, "d", "key", "open", "open/x")).toBe("700 600 755 644");
+  });
+
+  test("a private directory whose entry comes after its child's is closed then", async () => {
+    const { ann, bob, settle } = await group({});
+    for (const path of ["d/child", "d"]) {
+      const edit = {
+        content: { kind: "directory", isPrivate: true },
+        mtimeMs: 0,
+        isMerge: false,
+      } as const;
+      void ann.running!.node.write(scopeNamespace, [pathWrite(path, edit, undefined, () => {})]);
+      await settle();
+    }
+    expect(modes(bob, "d")).toBe("700");
+  });
+
+  test.each([
+    ["d", "e", ["e", "e/sub", "e/sub/x"], "700 750 640"],
+    ["d", "D", ["D", "D/sub", "D/sub/x"], "700 700 640"], // the old directories go first, with any ACL
+    ["d", "open/d", ["open", "open/d", "open/d/sub"], "755 700 750"],
+    ["d/sub/x", "open/x", ["open", "open/x"], "755 600"],
+  ])("renaming %s to %s opens nothing", async (from, to, paths, expected) => {
+    const { ann, bob, settle } = await group({ "d/sub/x": "x", "open/y": "y" }, mac);
+    ann.files.chmod("d", 0o700);
+    ann.files.chmod("d/sub", 0o750);
+    ann.files.chmod("d/sub/x", 0o640);
+    await settle();
+    move(bob, from, to);
+    await settle();
+    expect(treeOf(ann)).toEqual(treeOf(bob));
+    expect(modes(ann, ...paths)).toBe(expected);
+  });
+
+  test("both sides of a conflict stay private", async () => {
+    const { ann, bob, apart } = await group({ x: "old" });
+    ann.files.chmod("x", 0o600);
+    await apart(
+      () => save(ann, "x", "ann"),
+      () => save(bob, "x", "bob"),
+    );
+    expect(modes(ann, ...Object.keys(treeOf(ann)))).toBe("600 600");
+  });
+
+  test.each(["ann", "bob"] as const)("what %s deleted is restored private", async (who) => {
+    const all = await group({ "d/x": "x" });
+    const { ann, settle } = all;
+    ann.files.chmod("d", 0o700);
+    ann.files.chmod("d/x", 0o600);
+    await settle();
+    remove(all[who], "d");
+    await settle();
+    const { engine, index } = ann.running!;
+    engine.restores.add(versionsToRestore(index, engine.missing, { path: "d" }));
+    await settle();
+    expect(modes(ann, "d", "d/x")).toBe("700 600");
+  });
+
+  test("history is closed again before it gets a file", async () => {
+    const { ann, bob, settle } = await group({ x: "x" });
+    ann.files.chmod(".coterie", 0o755);
+    remove(bob, "x");
+    await settle();
+    expect(modes(ann, ".coterie")).toBe("700");
+  });
+});
+
+test.each(["deleted", "replaced", "deleted on a full disk"])(
+  "edits under the other name of a file that was %s are not sent",
+  async (how) => {
+    const { world, ann, bob, settle } = await group({ x: "old" });
+    const report = ann.files.find("x")!;
+    report.nlink++;
+    const isFull = how.includes("full");
+    ann.beforeCall = (name) => void (isFull && name === "copy" && fail("ENOSPC"));
+    if (how === "replaced") save(bob, "x", "new");
+    else remove(bob, "x");
+    await settle();
+    writeOpenFile(ann, report, "secret", "outside/report");
+    await world.run(2 * hourMs);
+    expect(treeOf(bob)).toEqual(how === "replaced" ? { x: "new" } : {});
+    const kept = ann.files.find(".coterie/history")!.children.values();
+    expect(Array.from(kept, ({ data }) => data)).toEqual(isFull ? [] : ["old"]);
+  },
+);
+
+test.each([".DS_Store", "sub/.DS_Store"])(
+  "a directory with %s follows a change of case",
+  async (ignored) => {
+    const { ann, bob, settle } = await group({ "Dir/a": "a", "Dir/sub/b": "b" }, mac, mac);
+    save(bob, `Dir/${ignored}`, "view");
+    move(ann, "Dir", "dir");
+    await settle();
+    const renamed = { dir: "/", "dir/a": "a", "dir/sub": "/", "dir/sub/b": "b" };
+    expect(treeOf(ann)).toEqual(renamed);
+    expect(treeOf(bob)).toEqual({ ...renamed, [`dir/${ignored}`]: "view" });
+    expect(problemsOf(bob)).toEqual({});
+  },
+);
+
+test("a file that iCloud has evicted is reported, and not deleted", async () => {
+  const { ann, bob, settle } = await group({ x: "x" }, mac);
+  save(ann, ".x.icloud", "placeholder");
+  remove(ann, "x");
+  await settle();
+  expect(treeOf(bob)["x"]).toBe("x");
+  expect(problemsOf(ann)["x"]).toContain("iCloud");
+  remove(ann, ".x.icloud");
+  await settle();
+  await settle();
+  expect(treeOf(bob)).toEqual({});
+});
+
+test("a large log that grows while it is read is named, and sent once it rests", async () => {
+  const { world, ann, bob, settle } = await group({});
+  let log = "start".repeat(400);
+  const append = () => save(ann, "log", (log += "."));
+  ann.beforeCall = (name) => void (name === "read" && append());
+  for (let step = 0; step < 300; step++) {
+    append();
+    await world.run(100);
+    if (step > 150) expect(problemsOf(ann)["log"]).toContain("changes faster");
+  }
+  ann.beforeCall = () => undefined;
+  await settle();
+  expect([treeOf(bob), problemsOf(ann)]).toEqual([{ log }, {}]);
+});
+
+/** ann's engine gets a watcher that reports nothing by itself. */
+async function withWatcher(onWatch: (listener: WatchListener) => void) {
+  const all = await group({});
+  const running = all.ann.running!;
+  await Promise.all([running.engine.stop(), all.settle()]);
+  const openWatcher = (listener: WatchListener) => ({
+    watch: () => onWatch(listener),
+    unwatch() {},
+    close() {},
+  });
+  all.ann.running = { ...running, engine: new Engine({ ...running, openWatcher }) };
+  await all.world.run(5_000);
+  return all;
+}
+
+test("without notifications, each change is found within a minute", async () => {
+  const { world, ann, bob } = await withWatcher((listener) => listener.onFailure("EMFILE"));
+  for (const x of ["1", "2", "3"]) {
+    save(ann, "x", x);
+    await world.run(60_000);
+    expect(treeOf(bob)).toEqual({ x });
+  }
+});
+
+test("a series of overflows causes one scan", async () => {
+  const onScan = vi.fn<(listener: WatchListener) => void>();
+  const { world, settle } = await withWatcher(onScan);
+  const [listener] = onScan.mock.lastCall!;
+  onScan.mockClear();
+  for (let count = 0; count < 20; count++) {
+    listener.onEvent("", true);
+    await world.run(100);
+  }
+  await settle();
+  expect(onScan).toHaveBeenCalledOnce();
+});
