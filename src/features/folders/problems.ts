@@ -91,7 +91,9 @@ function* problemsWhileRunning(
     );
   if (engine.watchProblem !== undefined) {
     const slow = "changes take up to a minute to be noticed";
-    const fix = "raise the system's limit on watches, or ignore large directories";
+    const fix = engine.watchProblem.includes("network file system")
+      ? "keep the folder on a local disk"
+      : "raise the system's limit on watches, or ignore large directories";
     yield {
       ...warning("FOLDER_UNWATCHED", `${slow} (${engine.watchProblem})`, fix),
       messageFor: () => slow,
