@@ -17,6 +17,7 @@ export type Offer = { readonly hasRoom: boolean; readonly isDraining: boolean };
 
 export type PlacementFacts = {
   offerOf(peer: PeerId): Offer | undefined;
+  isDown(peer: PeerId): boolean;
   /** For how long it has been failed or offline; 0 if it is not. */
   downForMs(peer: PeerId): number;
 };
@@ -31,7 +32,10 @@ export function byRendezvous(scope: ScopeId, peers: readonly PeerId[]): PeerId[]
 }
 
 /** Fewer than the scope asks for if there are too few candidates. */
-export function chosenHolders(policy: Policy, { offerOf, downForMs }: PlacementFacts): PeerId[] {
+export function chosenHolders(
+  policy: Policy,
+  { offerOf, isDown, downForMs }: PlacementFacts,
+): PeerId[] {
   const { sharding } = policy;
   if (sharding === undefined) return [];
   const isCandidate = (peer: PeerId): boolean => {
@@ -41,5 +45,10 @@ export function chosenHolders(policy: Policy, { offerOf, downForMs }: PlacementF
     const hasRoom = offer.hasRoom || policy.copies.has(peer);
     return hasRoom && downForMs(peer) < sharding.replaceAfterMs;
   };
-  return [...policy.rankedWriters.values().filter(isCandidate).take(sharding.copies)];
+  // only a complete copy is worth waiting for, unless nobody else can take one
+  const isAbsent = (peer: PeerId): boolean => isDown(peer) && !policy.isReadyWriter(peer);
+  const best = (count: number, isWanted: (peer: PeerId) => boolean): PeerId[] =>
+    policy.rankedWriters.values().filter(isWanted).filter(isCandidate).take(count).toArray();
+  const chosen = best(sharding.copies, (peer) => !isAbsent(peer));
+  return [...chosen, ...best(sharding.copies - chosen.length, isAbsent)];
 }

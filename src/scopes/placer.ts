@@ -46,6 +46,8 @@ export class Placer implements PlacementFacts {
     return room && { hasRoom: room["free"] === true, isDraining: this.isDraining(peer) };
   };
 
+  readonly isDown = (peer: PeerId): boolean => this.#deps.members.isDown(peer);
+
   /** A failure counts from when this process noticed it. */
   readonly downForMs = (peer: PeerId): number => {
     const { clock, members } = this.#deps;
