@@ -3,6 +3,7 @@ import { CoterieError, type ErrorCode } from "../core/errors.ts";
 import type { PrivateName } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import { quote } from "../host/platform/shell.ts";
+import { nameWithId } from "../scopes/genesis.ts";
 import type { HeldScope } from "../scopes/held-scope.ts";
 import type { Policy } from "../scopes/policy.ts";
 import type { FeatureContext } from "./feature.ts";
@@ -82,6 +83,22 @@ export function notReady(
   });
 }
 
+/** Undefined unless all complete copies are on members that may not write. */
+export function stranded(
+  context: NodeContext,
+  policy: Policy,
+): { message: string; hint: string } | undefined {
+  const isDown = (peer: PeerId): number => Number(context.node.members.isDown(peer));
+  const holders = policy.strandedHolders().toSorted((a, b) => isDown(a) - isDown(b));
+  if (holders.length === 0) return undefined;
+  const names = holders.map((peer) => memberName(context, peer));
+  const { name } = policy.genesis;
+  return {
+    message: `no writer has a complete copy of @${name}; it is kept by ${names.join(", ")}`,
+    hint: `to make a holder a writer again, ask ${managersText(context, policy)} to run: coterie namespace recover ${quote(nameWithId(name, policy.id))} ${quote(names[0]!)}`,
+  };
+}
+
 /** `failures` say why each holder that was asked did not answer. */
 export function noHolder(
   context: NodeContext,
@@ -91,6 +108,8 @@ export function noHolder(
   const name = `@${policy.genesis.name}`;
   const holders = policy.holders().filter((peer) => policy.isReadyWriter(peer));
   const why = failures.length === 0 ? "" : ` (${failures.join("; ")})`;
+  const cause = stranded(context, policy);
+  if (cause) return new CoterieError("UNREACHABLE", cause.message + why, { hint: cause.hint });
   const names = holders.map((peer) => memberName(context, peer)).join(", ");
   return new CoterieError(
     "UNREACHABLE",

@@ -80,6 +80,12 @@ export function privateName(text: string): PrivateName {
 export const hasName = ({ id, genesis }: Policy, { name, idStart = "" }: PrivateName): boolean =>
   genesis.name === name && id.startsWith(idStart);
 
+/** Of namesakes, those that have copies. Copies without access, such as a removed member's, count only if there are no others. */
+export function inUse(named: readonly Policy[]): Policy[] {
+  const held = named.filter((policy) => policy.holders().length > 0);
+  return held.length > 0 ? held : named.filter(({ copies }) => copies.size > 0);
+}
+
 /**
  * Only `create` and `join` bind a name, or any member could create a namespace of that name and collect the writes. An admin's sharded
  * namespace needs neither. Throws `CONFLICT` if admins have made several of one name.
@@ -89,7 +95,7 @@ export function findBound(
   name: PrivateName,
 ): Policy | undefined {
   const named = scopes.policies.all().filter((policy) => hasName(policy, name));
-  const endorsed = named.filter(({ sharding, copies }) => sharding?.isEndorsed && copies.size > 0);
+  const endorsed = inUse(named.filter(({ sharding }) => sharding?.isEndorsed));
   const meant = named.find((policy) => scopes.hasJoined(policy));
   if (meant !== undefined || endorsed.length < 2) return meant ?? endorsed[0];
   throw new CoterieError(
@@ -101,10 +107,19 @@ export function findBound(
   );
 }
 
-/** False if the requests for a sharded namespace go to another member. */
-export function answersHere({ node: { scopes } }: ResolverContext, { id }: Policy): boolean {
+/** True if this node uses it, though perhaps only by its id. */
+export const isBound = (context: ResolverContext, { id, genesis }: Policy): boolean =>
+  findBound(context, { name: genesis.name, idStart: id }) !== undefined;
+
+/** False if such requests for a sharded namespace go to another member. */
+export function answersHere(
+  { node: { scopes } }: Pick<ResolverContext, "node">,
+  { id }: Policy,
+  needed: "read" | "write",
+): boolean {
   const held = scopes.get(id);
-  return held?.access === "write" && held.current.isReady && !held.sync.isLeaving;
+  if (held?.access !== "write" && held?.access !== needed) return false;
+  return held.current.isReady && !held.sync.isLeaving;
 }
 
 /** Throws `BAD_NAMESPACE`, since clients take `NOT_FOUND` for a missing key; or `UNREACHABLE` if other members keep it. */

@@ -21,6 +21,9 @@ export const scopeNamespace = "data";
 
 export const isScopeId = (text: string): boolean => /^[0-9a-f]{64}$/.test(text);
 
+/** Tells scopes of one name apart, as in `@pay.3fa91c07`. */
+export const nameWithId = (name: string, id: ScopeId): string => `@${name}.${id.slice(0, 8)}`;
+
 export function scopeIdOf(network: Uint8Array, { name, creator, nonce }: Genesis): ScopeId {
   const parts = [network, publicKeyOf(creator), fromHex(nonce), encodeUtf8(name)];
   return toHex(sha256(concatBytes(domainTag("coterie/scope"), ...parts)));

@@ -14,7 +14,7 @@ import { ranks } from "../trust/statement.ts";
 import { type Genesis, genesisOf, isScopeId, type ScopeId } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
 import { offerScope } from "./placement.ts";
-import { Policy, type PolicyRegister } from "./policy.ts";
+import { Policy, type PolicyRegister, rulePrefix } from "./policy.ts";
 
 type PoliciesDeps = {
   readonly self: PeerId;
@@ -33,6 +33,9 @@ export type PolicyPreview = {
   readonly writes?: readonly PolicyWrite[];
   readonly adoptedFrom?: PeerId | undefined;
 };
+
+/** `settings` leaves out what gives access or vouches for a copy, for a manager that is not trusted. */
+export type Adopted = "all" | "settings";
 
 const afterAllTimestamps = 1n << 64n;
 
@@ -120,8 +123,10 @@ export class Policies {
    * Signs copies of a manager's rules and settings, so that they outlast its rank. A copy takes the place of its original in the order,
    * and so cannot undo a later `deny`.
    */
-  adoptFrom(manager: PeerId): Promise<void> {
-    return this.write(this.#copiesOf(manager));
+  adoptFrom(manager: PeerId, adopted: Adopted = "all"): Promise<void> {
+    const isAdopted = ({ name }: PolicyRegister): boolean =>
+      adopted === "all" || !(name.startsWith(rulePrefix) || name === "recovery");
+    return this.write(this.#copiesOf(manager).filter(isAdopted));
   }
 
   /** The policies as they would be. */

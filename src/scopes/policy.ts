@@ -56,6 +56,8 @@ export class Policy {
   /** The rules and settings that are in force, by name. */
   readonly inForce = new Map<string, PolicyRegister>();
   readonly #roster: Roster;
+  readonly #ofFormerCreator = new Map<string, PolicyRegister>();
+  readonly #everAdmins: ReadonlySet<PeerId>;
   #writersHash: string | undefined;
   #rankedWriters: readonly PeerId[] | undefined;
 
@@ -69,6 +71,7 @@ export class Policy {
     this.id = id;
     this.genesis = genesis;
     this.#roster = roster;
+    this.#everAdmins = everAdmins;
     this.#setRule(genesis.creator, "write");
     for (const register of registers.toSorted((a, b) => this.#compare(a, b))) {
       const { author, name, fields } = register;
@@ -79,6 +82,7 @@ export class Policy {
         this.inForce.set(name, register);
         if (name.startsWith(rulePrefix)) this.#setRule(ruleOf(name), fields["access"]);
       } else if (author === genesis.creator || everAdmins.has(author)) {
+        if (author === genesis.creator) this.#ofFormerCreator.set(name, register);
         if (!name.startsWith(rulePrefix)) continue;
         this.inForce.delete(name);
         this.#setRule(ruleOf(name), "none");
@@ -117,6 +121,14 @@ export class Policy {
     return this.copies.get(peer)?.isReady === true && this.accessOf(peer) === "write";
   }
 
+  /** The members with a complete copy, if none of them may write. No other copy can fill then. */
+  strandedHolders(): PeerId[] {
+    const ready = [...this.copies.keys()].filter(
+      (peer) => this.copies.get(peer)!.isReady && this.#roster.isMember(peer),
+    );
+    return ready.some((peer) => this.isReadyWriter(peer)) ? [] : ready.toSorted();
+  }
+
   /** Equal on nodes that accept the same entries. 32 hexadecimal digits. */
   get writersHash(): string {
     const writers = (): PeerId[] =>
@@ -131,15 +143,28 @@ export class Policy {
 
   /** Undefined if all that join keep a copy. */
   get sharding(): Sharding | undefined {
-    const register = this.inForce.get("copies");
+    return this.#shardingIn(this.inForce, (peer) => this.#roster.hasRank(peer, ranks.admin));
+  }
+
+  /** How it was sharded, if that ended with the creator's membership because no admin adopted the setting. */
+  get lapsedSharding(): Sharding | undefined {
+    if (this.sharding !== undefined) return undefined;
+    return this.#shardingIn(this.#ofFormerCreator, (peer) => this.#everAdmins.has(peer));
+  }
+
+  #shardingIn(
+    settings: ReadonlyMap<string, PolicyRegister>,
+    isAdmin: (peer: PeerId) => boolean,
+  ): Sharding | undefined {
+    const register = settings.get("copies");
     const { count, replaceAfterMs: waitMs, needsJoin } = register?.fields ?? {};
     if (typeof count !== "number" || !Number.isInteger(count) || count < 1) return undefined;
-    if (this.inForce.has("folder")) return undefined;
+    if (settings.has("folder")) return undefined;
     return {
       copies: Math.min(count, scopeLimits.copiesMax),
       replaceAfterMs:
         typeof waitMs === "number" && waitMs > 0 ? waitMs : scopeLimits.replaceAfterMs,
-      isEndorsed: needsJoin !== true && this.#roster.hasRank(register!.author, ranks.admin),
+      isEndorsed: needsJoin !== true && isAdmin(register!.author),
     };
   }
 

@@ -14,7 +14,7 @@ import { genesisOf, type ScopeId, scopeIdOf } from "./genesis.ts";
 import { HeldScope, type HeldScopeDeps } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
 import { Placer } from "./placer.ts";
-import { Policies, type PolicyWrite } from "./policies.ts";
+import { type Adopted, Policies, type PolicyWrite } from "./policies.ts";
 import type { Policy } from "./policy.ts";
 import { ringPeers } from "./ring.ts";
 import { ScopeStreams } from "./scope-streams.ts";
@@ -176,8 +176,8 @@ export class Scopes {
   }
 
   /** See `Policies.adoptFrom`. Never rejects, since nothing may stand in the way of a removal. */
-  async adoptFrom(manager: PeerId): Promise<void> {
-    await this.policies.adoptFrom(manager).catch((error: unknown) => {
+  async adoptFrom(manager: PeerId, adopted?: Adopted): Promise<void> {
+    await this.policies.adoptFrom(manager, adopted).catch((error: unknown) => {
       const { message: reason } = toCoterieError(error);
       this.#deps.log.warn("access that a former manager granted lapses", { manager, reason });
     });

@@ -17,8 +17,8 @@ import { restoreStores } from "./restore.ts";
 export class UnpackedBackup {
   readonly info: BackupInfo;
   readonly state: State;
-  /** The private namespaces, by their names with `@`. */
-  readonly scopes = new Map<string, State>();
+  /** The private namespaces, whose names need not be unique. */
+  readonly scopes: { readonly id: ScopeId; readonly name: string; readonly state: State }[] = [];
   readonly #stores: Store[] = [];
 
   /** Needs no passphrase. Throws `BAD_BACKUP`, `STORE_VERSION`, and errors of the store. */
@@ -44,7 +44,7 @@ export class UnpackedBackup {
     const stores = scopeStores(paths);
     for (const { scope, generation } of stores.list()) {
       const state = this.#stateOf(stores.open(scope, generation).store, scope);
-      this.scopes.set(`@${this.#nameOf(scope)}`, state);
+      this.scopes.push({ id: scope, name: this.#nameOf(scope), state });
     }
   }
 

@@ -8,7 +8,7 @@ import { fileError } from "../../host/files.ts";
 import { createLog } from "../../host/log.ts";
 import { createMetrics } from "../../host/metrics.ts";
 import { systemClock, systemRandom } from "../../host/system.ts";
-import { scopeNamespace } from "../../scopes/genesis.ts";
+import { nameWithId, scopeNamespace } from "../../scopes/genesis.ts";
 import type { State } from "../../state/state.ts";
 import type { OnProgress } from "../backup/backup-file.ts";
 import { UnpackedBackup } from "../backup/unpacked-backup.ts";
@@ -17,7 +17,7 @@ import { createDocWorker } from "../documents/worker-client.ts";
 import { exportLines, type Source } from "./exporter.ts";
 import type { Selection } from "./selection.ts";
 
-/** Checks the whole backup before the first line. Throws `BAD_BACKUP`, `STORE_VERSION`, `BAD_NAMESPACE`, and errors of the store. */
+/** Checks the whole backup before the first line. Throws `BAD_BACKUP`, `STORE_VERSION`, `BAD_NAMESPACE`, `CONFLICT`, and errors of the store. */
 export async function* exportBackup(
   file: string,
   selection: Selection,
@@ -27,20 +27,32 @@ export async function* exportBackup(
   await using backup = await UnpackedBackup.open(file, folder.path, onProgress).catch(explainFull);
   const { info, state, scopes } = backup;
   const documents = readOnlyDocuments(state);
-  const sourceOf = (shownAs: string): Source => {
-    const isPrivate = shownAs.startsWith("@");
-    const held = isPrivate ? scopes.get(shownAs) : state;
-    if (held === undefined) {
-      const hint = `its private namespaces: ${[...scopes.keys()].join(", ") || "none"}`;
-      throw new CoterieError("BAD_NAMESPACE", `${file} has no ${shownAs}`, { hint });
-    }
-    const namespace = isPrivate ? scopeNamespace : shownAs;
+  const privateNames = scopes.map(({ id, name }) =>
+    scopes.some((other) => other.name === name && other.id !== id)
+      ? nameWithId(name, id)
+      : `@${name}`,
+  );
+  const findScope = (ns: string): UnpackedBackup["scopes"][number] => {
+    const [scope, twin] = scopes.filter(({ id, name }) =>
+      `@${name}.${id}`.startsWith(ns.includes(".") ? ns : `${ns}.`),
+    );
+    const hint = `its private namespaces: ${privateNames.join(", ") || "none"}`;
+    if (scope === undefined)
+      throw new CoterieError("BAD_NAMESPACE", `${file} has no ${ns}`, { hint });
+    if (twin === undefined) return scope;
+    throw new CoterieError("CONFLICT", `${file} has several namespaces named ${ns}`, { hint });
+  };
+  const sourceOf = (ns: string): Source => {
+    const scope = ns.startsWith("@") ? findScope(ns) : undefined;
+    const [held, namespace] = scope ? [scope.state, scopeNamespace] : [state, ns];
+    // as on a node, one that is selected by its id can be imported into its namesake
+    const shownAs = scope && selection.namespaces ? `@${scope.name}` : ns;
     const own = documents.of({ state: held, node: noWrites });
     const readDocument = async (key: string) => (await own.get(namespace, key))?.text;
     return { shownAs, state: held, namespace, readDocument };
   };
   try {
-    const names = selection.namespaces ?? [...state.namespaces(), ...scopes.keys()];
+    const names = selection.namespaces ?? [...state.namespaces(), ...privateNames];
     const origin = { network: info.network.name, node: info.name, atMs: info.createdAt };
     const input = { origin, sources: names.map(sourceOf), selection, clock: systemClock };
     for await (const lines of exportLines(input)) yield Buffer.from(lines);

@@ -1,7 +1,8 @@
 import { toCoterieError } from "../../core/errors.ts";
+import { nameWithId } from "../../scopes/genesis.ts";
 import {
   answersHere,
-  findBound,
+  isBound,
   openNamespace,
   type ResolverContext,
 } from "../namespace-resolver.ts";
@@ -21,17 +22,24 @@ export function nodeSources(
   };
   if (namespaces !== undefined) return namespaces.map(open);
   const { scopes } = context.node;
+  const bound = scopes.policies.all().filter((policy) => isBound(context, policy));
   const privates = scopes.policies.all().map((policy): Source | LeftOut => {
     const { id, genesis, sharding } = policy;
-    const namespace = `@${genesis.name}`;
+    // under one name, an import would mix their data
+    const hasTwin = bound.some(
+      (other) => other.id !== id && other.genesis.name === genesis.name && scopes.get(other.id),
+    );
+    const namespace = hasTwin ? nameWithId(genesis.name, id) : `@${genesis.name}`;
     const held = scopes.get(id);
-    const isBound = findBound(context, { name: genesis.name, idStart: id }) !== undefined;
-    if (!isBound) return { namespace, reason: "not joined" };
-    if (held === undefined || (sharding && !answersHere(context, policy))) {
+    if (!bound.includes(policy)) return { namespace, reason: "not joined" };
+    if (
+      held === undefined ||
+      (sharding && held.access !== "none" && !answersHere(context, policy, "read"))
+    ) {
       return { namespace, reason: "other members keep it; export it on one of them" };
     }
     try {
-      return open(sharding ? `${namespace}.${id}` : namespace);
+      return { ...open(`@${genesis.name}.${id}`), shownAs: namespace };
     } catch (error) {
       const reason = toCoterieError(error).message;
       return { namespace, reason, ...(held.access !== "none" && { failed: true }) };

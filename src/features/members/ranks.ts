@@ -199,7 +199,7 @@ export async function removeMember(
   const { peer, signed, statements, adoptedFrom } = planRemoval(context, request);
   const membersBefore = admittedBy(context, peer);
   const written = writtenLately(context, peer);
-  if (adoptedFrom !== undefined) await context.node.scopes.adoptFrom(adoptedFrom);
+  await context.node.scopes.adoptFrom(peer, adoptedFrom === undefined ? "settings" : "all");
   await admission.publish(statements);
   const stay = membersBefore.filter((other) => roster.isMember(other));
   return {

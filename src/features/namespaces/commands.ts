@@ -314,12 +314,14 @@ async function print({ out }: CommandContext, found: PrivateNamespace): Promise<
   const absent = placement ? "no copy" : "not joined";
   const list = (items: readonly string[]): string => items.join(", ") || "nobody";
   const used = bytes === null ? "" : `${humanBytes(bytes)} of `;
+  const unplaced = placement ? found.holders.filter(({ access }) => access !== "write") : [];
   const rows = [
     ["writers", list(found.writers)],
     ["readers", list(found.readers)],
     ["managers", list(found.managers)],
     ["rules", list(found.rules.map((rule) => `${rule.name}: ${rule.access}`))],
     ["copies", placement ? placementText(placement) : list(found.holders.map(holderText))],
+    ...(unplaced.length > 0 ? [["also on", list(unplaced.map(holderText))]] : []),
     ...(placement ? [["moving", movesText(placement)]] : []),
     ["quota", `${used}${humanBytes(found.quotaBytes)}`],
     ["here", digest === null ? absent : `${found.copy}, digest ${digest.slice(0, 16)}`],

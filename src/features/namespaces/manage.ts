@@ -5,6 +5,7 @@ import type { PeerId } from "../../core/ports.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { waitUntil } from "../../host/wait.ts";
 import { allowRuleText, parseAllowRule, resolveAllowRule } from "../../membership/access.ts";
+import { nameWithId } from "../../scopes/genesis.ts";
 import type { PolicyWrite } from "../../scopes/policies.ts";
 import { accessLevels, type Policy, rulePrefix, type Sharding } from "../../scopes/policy.ts";
 import type { FeatureContext } from "../feature.ts";
@@ -20,6 +21,7 @@ import {
   findHeld,
   frozenNames,
   hasName,
+  inUse,
   type ResolverContext,
 } from "../namespace-resolver.ts";
 import type { PolicyChange } from "./schema.ts";
@@ -28,19 +30,18 @@ export type ManageContext = ResolverContext & Pick<FeatureContext, "admission">;
 
 /** How long `join` waits for the copy to fill, and `purge` for a writer to confirm that it has everything. */
 const waitLimits = { timeoutMs: 10_000, everyMs: 20 };
-const idCharsShown = 8;
 
 /** The one that this node has joined, or else the only one of that name. Throws `NOT_FOUND` or `CONFLICT`. */
 export function findPolicy(context: ResolverContext, name: PrivateName): Policy {
   const { scopes } = context.node;
   const named = scopes.policies.all().filter((policy) => hasName(policy, name));
-  const used = named.filter((policy) => policy.copies.size > 0);
+  const used = inUse(named);
   const joined = named.filter((policy) => scopes.hasJoined(policy));
   const [policy, another] = [joined, used].find(({ length }) => length > 0) ?? named;
   if (policy === undefined) throw noSuchNamespace(name, "NOT_FOUND");
   if (another === undefined) return policy;
   const choices = named.slice(0, 4).map(({ id, genesis }) => {
-    const full = quote(`@${genesis.name}.${id.slice(0, idCharsShown)}`);
+    const full = quote(nameWithId(genesis.name, id));
     return `${full} of ${memberName(context, genesis.creator)}`;
   });
   throw new CoterieError("CONFLICT", `${named.length} private namespaces are named @${name.name}`, {
@@ -89,12 +90,13 @@ export function policyWrites(
   change: PolicyChange,
 ): PolicyWrite[] {
   checkManager(context, policy);
-  if (policy.sharding === undefined && (change.copies ?? change.replaceAfterMs) !== undefined) {
+  const sharding = policy.sharding ?? policy.lapsedSharding;
+  if (sharding === undefined && (change.copies ?? change.replaceAfterMs) !== undefined) {
     throw new CoterieError("CONFLICT", `@${policy.genesis.name} is not sharded`, {
       hint: "unless it is a folder, create another with --copies, and move the data with coterie export and import",
     });
   }
-  const settings = settingsOf(context, change, policy.sharding);
+  const settings = settingsOf(context, change, sharding);
   if (settings.length === 0) throw new CoterieError("BAD_REQUEST", "there is nothing to change");
   return settings.map((each) => ({ ...each, scope: policy.id }));
 }

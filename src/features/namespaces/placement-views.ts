@@ -3,8 +3,8 @@ import { humanDuration, plural } from "../../cli/format.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { Policy } from "../../scopes/policy.ts";
-import { memberName } from "../namespace-errors.ts";
-import { findBound, type ResolverContext } from "../namespace-resolver.ts";
+import { memberName, stranded } from "../namespace-errors.ts";
+import { isBound, type ResolverContext } from "../namespace-resolver.ts";
 import type { Draining, Placement } from "./schema.ts";
 
 export function placementOf(context: ResolverContext, policy: Policy): Placement | null {
@@ -24,13 +24,14 @@ export function placementOf(context: ResolverContext, policy: Policy): Placement
     (peer) => copyOf(peer) !== undefined && policy.accessOf(peer) === "write",
   );
   const isAvailable = (peer: PeerId): boolean => copyOf(peer)!.isReady && !members.isDown(peer);
+  const awaited = policy.strandedHolders().length > 0 ? [] : chosen;
   return {
     copies: sharding.copies,
     replaceAfterMs: sharding.replaceAfterMs,
     needsJoin: !sharding.isEndorsed,
     available: new Set(holders.filter(isAvailable)).size,
     candidates: chosen.length,
-    members: Array.from(new Set([...chosen, ...holders]), (peerId) => {
+    members: Array.from(new Set([...awaited, ...holders]), (peerId) => {
       return { peerId, name: memberName(context, peerId), state: stateOf(peerId) };
     }),
   };
@@ -41,8 +42,10 @@ export function* placementProblems(context: ResolverContext) {
   const { scopes } = context.node;
   for (const policy of scopes.policies.all()) {
     if (policy.sharding === undefined || policy.accessOf(scopes.self) === "none") continue;
-    if (findBound(context, { name: policy.genesis.name, idStart: policy.id }) === undefined)
-      continue;
+    if (!isBound(context, policy)) continue;
+    const isReadable = (peer: PeerId): boolean =>
+      policy.accessOf(peer) === "read" && !context.node.members.isDown(peer);
+    if (policy.strandedHolders().some(isReadable)) continue; // `policyProblems` reports it
     const placement = placementOf(context, policy)!;
     const name = `@${policy.genesis.name}`;
     const { available, copies, candidates } = placement;
@@ -51,7 +54,8 @@ export function* placementProblems(context: ResolverContext) {
       available < copies
         ? `${name} has ${available} of ${plural(copies, "copy", "copies")} online`
         : `${name} has too few members to move its ${plural(copies, "copy", "copies")} to`;
-    yield { policy, available, message, hint: remedyFor(name, placement) };
+    const hint = stranded(context, policy)?.hint ?? remedyFor(name, placement);
+    yield { policy, available, message, hint };
   }
 }
 
@@ -79,8 +83,11 @@ export function drainingOf(context: ResolverContext): Draining {
     const isBlocked =
       placement.candidates < placement.copies ||
       scopes.placer.chosen(policy).some((peer) => context.node.members.isDown(peer));
-    if (policy.accessOf(scopes.self) !== "write")
-      return { name, obstacle: "this node may no longer write it" };
+    if (policy.accessOf(scopes.self) !== "write") {
+      const remedy =
+        stranded(context, policy)?.hint ?? `run: coterie namespace purge ${quote(name)}`;
+      return { name, obstacle: `this node may no longer write it; ${remedy}` };
+    }
     return { name, obstacle: isBlocked ? remedyFor(name, placement) : null };
   });
   return { draining: scopes.placer.isDraining(scopes.self), left };

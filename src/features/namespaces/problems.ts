@@ -4,10 +4,11 @@ import { quote } from "../../host/platform/shell.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import { latestWritesMs } from "../../sync/agreement.ts";
-import { managersText, memberName, notReady, quotaHint } from "../namespace-errors.ts";
+import { managersText, memberName, notReady, quotaHint, stranded } from "../namespace-errors.ts";
 import { frozenNames, type ResolverContext } from "../namespace-resolver.ts";
 import { failure, type Problem, warning } from "../problem.ts";
 import { placementProblems } from "./placement-views.ts";
+import { policyProblems } from "./policy-problems.ts";
 
 const nearlyFull = 0.9;
 
@@ -32,7 +33,12 @@ export function problemsOf(context: ResolverContext): Problem[] {
         : warning("NAMESPACE_LACKS_COPIES", message, hint),
     ),
   );
-  return [...ofCopies, ...ofPlacements];
+  const byName = Map.groupBy(scopes.policies.all(), ({ genesis }) => genesis.name);
+  const ofPolicies = byName
+    .values()
+    .flatMap((named) => policyProblems(context, named))
+    .map(([policy, problem]) => forReaders(policy, problem));
+  return [...ofPolicies, ...ofCopies, ...ofPlacements];
 }
 
 function forReaders(policy: Policy, problem: Problem): Problem {
@@ -62,7 +68,7 @@ function* problemsOfCopy(
     yield warning(
       "NAMESPACE_ACCESS_LOST",
       `this node has lost access to ${name}, and keeps its copy as ${frozen.at(-1)}`,
-      exportAndPurge(name),
+      (policy.sharding && stranded(context, policy)?.hint) ?? exportAndPurge(name),
     );
     return;
   }
@@ -73,7 +79,8 @@ function* problemsOfCopy(
     yield warning("NAMESPACE_INCOMPLETE", message, hint);
     return;
   }
-  if (held.access === "read" && !policy.holders().some((peer) => policy.isReadyWriter(peer))) {
+  const hasWriter = policy.holders().some((peer) => policy.isReadyWriter(peer));
+  if (held.access === "read" && !hasWriter && policy.sharding === undefined) {
     const hint = `ask ${managersText(context, policy)} to run: coterie namespace recover ${quote(name)} MEMBER`;
     yield warning("NAMESPACE_WITHOUT_WRITER", `no writer has a complete copy of ${name}`, hint);
   }

@@ -32,7 +32,8 @@ export class Forwarder {
     const { ns = "" } = request.params as { readonly ns?: string };
     const name = ns.startsWith("@") && isDataRoute(route) ? parsePrivateName(ns) : undefined;
     const policy = name && name.setAside === undefined ? findBound(this.#context, name) : undefined;
-    if (policy?.sharding === undefined || answersHere(this.#context, policy)) return undefined;
+    if (policy?.sharding === undefined || answersHere(this.#context, policy, accessFor(route)))
+      return undefined;
     const { scopes } = this.#context.node;
     const access = policy.accessOf(scopes.self);
     if (access === "none" && scopes.get(policy.id) !== undefined) return undefined; // it can be exported
@@ -52,8 +53,8 @@ export class Forwarder {
     const failures = new Map<PeerId, string>();
     for (let round = 1; ; round++) {
       const policy = node.scopes.policies.get(id)!;
-      if (answersHere(this.#context, policy)) return route.handle(request);
-      const holders = this.#holdersOf(policy);
+      if (answersHere(this.#context, policy, accessFor(route))) return route.handle(request);
+      const holders = this.#holdersOf(policy, accessFor(route));
       for (const peer of holders) {
         try {
           metrics.count("scopes.forwarded");
@@ -70,20 +71,22 @@ export class Forwarder {
     }
   }
 
-  /** The one that was asked last, then those that are staying, and the nearest first. */
-  #holdersOf(policy: Policy): PeerId[] {
+  /** The one that was asked last, then writers, those that are staying, and the nearest first. */
+  #holdersOf(policy: Policy, needed: "read" | "write"): PeerId[] {
     const { members, net, node } = this.#context;
     const last = this.#lastAsked.get(policy.id);
-    const usable = [...policy.copies.keys()].filter(
-      (peer) =>
-        peer !== net.self && policy.isReadyWriter(peer) && !this.#context.members.isDown(peer),
-    );
+    const answers = (peer: PeerId): boolean =>
+      needed === "read" ? policy.copies.get(peer)!.isReady : policy.isReadyWriter(peer);
+    const usable = policy
+      .holders()
+      .filter((peer) => peer !== net.self && answers(peer) && !this.#context.members.isDown(peer));
     if (last !== undefined && usable.includes(last) && members.status(last) === "alive") {
       return [last, ...usable.filter((peer) => peer !== last)];
     }
     const chosen = node.scopes.placer.chosen(policy);
     const costOf = (peer: PeerId): number =>
       1e6 * Number(members.status(peer) !== "alive") +
+      2e5 * Number(!policy.isReadyWriter(peer)) +
       1e5 * Number(!chosen.includes(peer)) +
       (net.roundTripMs(peer) || 1e4);
     return usable.toSorted((a, b) => costOf(a) - costOf(b));

@@ -84,7 +84,11 @@ export class HolderServer implements BulkHandler {
     const { scopes } = this.#context.node;
     const { name, idStart = "" } = privateName(ns);
     const policy = scopes.policies.get(idStart);
-    if (policy?.sharding === undefined || this.#isDraining || !answersHere(this.#context, policy)) {
+    if (
+      policy?.sharding === undefined ||
+      this.#isDraining ||
+      !answersHere(this.#context, policy, needed)
+    ) {
       throw new CoterieError("UNREACHABLE", "it has no complete copy, or is stopping");
     }
     const access = policy.accessOf(peer);

@@ -1,0 +1,56 @@
+/** A network of one test, driven through the command line. */
+import { join } from "node:path";
+import { expect } from "vitest";
+import { runPiped } from "./cli-terminal.ts";
+import { daemonOfTest } from "./daemon-of-test.ts";
+import { connected } from "./daemon-pair.ts";
+import { type DaemonProcess, root } from "./daemon-process.ts";
+import { temporaryFolder } from "./temporary-folder.ts";
+
+export const soon = { timeout: 60_000, interval: 200 };
+
+/** The first is the owner, and the others are admins. `builds`: of those that run another one. */
+export async function namedDaemons(
+  names: readonly string[],
+  builds: Readonly<Record<string, string>> = {},
+) {
+  const folder = temporaryFolder();
+  const daemons = new Map<string, DaemonProcess>();
+  const start = async (name: string, words: string[] = []): Promise<void> => {
+    daemons.set(
+      name,
+      await daemonOfTest({ build: builds[name] ?? root, dataDir: join(folder, name), words }),
+    );
+  };
+  const attempt = (name: string, line: string, ...paths: string[]) =>
+    runPiped([...line.split(" "), ...paths], join(folder, name));
+  const run = async (name: string, line: string, ...paths: string[]): Promise<string> => {
+    const { code, out, err } = await attempt(name, line, ...paths);
+    expect(code, `${line}: ${err}`).toBe(0);
+    return out;
+  };
+  /** All that a command prints, whether or not it fails. */
+  const output = (name: string, line: string, ...paths: string[]): Promise<string> =>
+    attempt(name, line, ...paths).then(({ out, err }) => out + err);
+  const untilPrints = async (
+    name: string,
+    line: string,
+    wanted: string | RegExp,
+  ): Promise<void> => {
+    await expect.poll(() => output(name, line), soon).toMatch(wanted);
+  };
+  const stop = async (name: string): Promise<void> => {
+    daemons.get(name)!.askToStop();
+    await daemons.get(name)!.ended;
+  };
+  const owner = names[0]!;
+  await start(owner, ["--name", owner]);
+  for (const name of names.slice(1)) {
+    const { ticket } = JSON.parse(await run(owner, "--json invite --admin")) as { ticket: string };
+    await start(name, ["--name", name, "--join", ticket]);
+    await connected(daemons.get(owner)!, daemons.get(name)!);
+  }
+  const details = (name: string, ns: string) =>
+    daemons.get(name)!.client.request("GET /v1/namespaces/{ns}", { ns });
+  return { folder, daemons, start, stop, run, output, untilPrints, details };
+}
