@@ -1,6 +1,7 @@
 /**
  * One run of a sharded namespace. Members join, fail, lose their disks, drain and are partitioned while holders write, and power cuts
- * are aimed at handoffs. It checks invariants 3, 5 and 7 of docs/internals/private-namespaces.md, and that the copies end up in place.
+ * are aimed at handoffs. It checks invariants 3, 5 and 7 of docs/internals/private-namespaces.md, and that the copies end up in place,
+ * also after one of the `lifeEvents`.
  */
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
@@ -20,6 +21,7 @@ import { Trace } from "../trace.ts";
 import { VirtualTime } from "../virtual-clock.ts";
 import { Wires } from "../wires.ts";
 import { refusals } from "../workload.ts";
+import { lifeEvents } from "./life-events.ts";
 import { createNodes } from "./nodes.ts";
 import { pairsAround } from "./plan.ts";
 
@@ -101,7 +103,7 @@ class ShardedSimulation {
       this.#aimAtHandoffs();
       await this.#pass(activeMs);
       const agreedMs = await this.#heal();
-      if (agreedMs !== undefined) this.#checkCopies();
+      if (agreedMs !== undefined) await this.#liveOn();
       const facts = {
         events: time.events,
         virtualMs: time.nowMs,
@@ -273,6 +275,26 @@ class ShardedSimulation {
       node.start();
       void this.#tolerating(() => node.process!.node.scopes.placer.setDraining(false));
     }
+    return this.#settle();
+  }
+
+  async #liveOn(): Promise<void> {
+    this.#checkCopies();
+    const event = this.#prng.pick(lifeEvents);
+    this.#nodes[0]!.note(`life event: ${event.name}`);
+    this.#hasLostDisk = false; // nothing excuses a missing copy from here on
+    await event({
+      id: this.#id,
+      nodes: this.#nodes,
+      prng: this.#prng,
+      pass: (forMs) => this.#pass(forMs),
+      settle: () => this.#settle(),
+      violation: (text) => this.#model.violation(text),
+    });
+    if ((await this.#settle()) !== undefined) this.#checkCopies();
+  }
+
+  async #settle(): Promise<number | undefined> {
     const fromMs = this.#time.nowMs;
     let why = "";
     while (this.#time.nowMs - fromMs < settleMsMax) {
@@ -287,15 +309,19 @@ class ShardedSimulation {
   }
 
   #unsettled(): string {
-    const digests = new Set(this.#nodes.map(({ process }) => stateHash(process!.state).digest));
+    const running = this.#nodes.filter(({ process }) => process !== undefined);
+    const digests = new Set(running.map(({ process }) => stateHash(process!.state).digest));
     if (digests.size > 1) return "public states differ";
-    const { placer, policies } = this.#nodes[0]!.process!.node.scopes;
+    const { placer, policies } = running[0]!.process!.node.scopes;
     const policy = policies.get(this.#id)!;
+    if (policy.sharding === undefined) return "it is no longer sharded";
+    if (running.some(({ peer }) => placer.downForMs(peer) > 0)) return "a member seems down";
+    if (running.some(({ peer }) => !placer.offerOf(peer))) return "a member has made no offer";
     const holders = this.#nodes.filter((node) => this.#held(node) !== undefined);
     const copies = holders.map((node) => this.#held(node)!.current);
     if (!copies.some(({ isReady }) => isReady)) return "no ready copy";
     const chosen = placer.chosen(policy);
-    if (chosen.length < policy.sharding!.copies) return "too few are chosen";
+    if (chosen.length < policy.sharding.copies) return "too few are chosen";
     if (
       holders
         .map(({ peer }) => peer)
@@ -304,6 +330,8 @@ class ShardedSimulation {
     )
       return "others hold it";
     if (!copies.every(({ isReady }) => isReady)) return "a copy is filling";
+    if (running.some((node) => policy.isReadyWriter(node.peer) !== holders.includes(node)))
+      return "a move is not announced";
     return new Set(copies.map(({ state }) => stateHash(state).digest)).size > 1
       ? "copies differ"
       : "";
