@@ -32,6 +32,7 @@ const slowTests = [
   "test/features/health/daemons.test.ts",
   "test/features/jobs/daemons.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",
+  "test/features/namespaces/lifecycle.test.ts",
   "test/features/namespaces/{daemons,sharded}.test.ts",
   "test/features/sync/farewell.test.ts",
   "test/host/net/slow-link.test.ts",
