@@ -51,6 +51,14 @@ test.each<[string, (ann: Machine) => void]>([
   expect(await sync(ann)).toMatchObject(lacking({ items: 1, bytes: 5 }));
 });
 
+test("a file that moves behind a Unicode twin does not count as deleted", async () => {
+  const { ann, sync, time, world } = await auditing({ "\u00e9": "twin" });
+  world.silent.add(ann);
+  save(ann, "x", "first");
+  time.after(2_000, () => move(ann, "x", "e\u0301"));
+  expect(await sync(ann)).toMatchObject(lacking({ items: 1 }));
+});
+
 test("a winner does not stand in for the version that it beat", async () => {
   const { ann, bob, sync, time, world } = await auditing({ x: "0" });
   world.silent.add(ann);
