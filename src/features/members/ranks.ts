@@ -302,7 +302,7 @@ function planGrant(
   return { signed, removals };
 }
 
-/** Grants a rank or tags anew, and takes back removals where this node can. */
+/** Reissues a rank or tags, and reverts removals where this node can. */
 async function grant(
   context: RanksContext,
   peer: PeerId,

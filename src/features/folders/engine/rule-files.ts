@@ -82,7 +82,7 @@ export class RuleFiles {
     const { backlog, rules } = this.#deps;
     const sends = (step === "publish" || step === "resolve") && seen.content.kind !== "deleted";
     if (!sends || path === ignoreFile) return true;
-    // too many patterns together with the top file: the engine stops, and scans again once that is mended
+    // too many patterns together with the top file: the engine stops, and scans again once that is fixed
     if (rules.current.problem !== undefined) return false;
     for (const file of [...this.#ofSyncthing, ...filesFrom(parentOf(path))]) {
       const obstacle = this.#obstacles.get(file);
