@@ -138,6 +138,14 @@ export class SimDisk {
     for (const key of this.#keys) yield [key, this.#values.get(key)!];
   }
 
+  /** As when a copy of the store is put back, while it is closed. */
+  replaceRows(rows: Iterable<[string, Uint8Array]>): void {
+    this.#keys.length = 0;
+    this.#values.clear();
+    this.#unsynced = [];
+    for (const [name, value] of rows) this.#set(name, value);
+  }
+
   /** What the worst power cut would leave, in no order. */
   *flushedRows(): Generator<[string, Uint8Array]> {
     const undone = this.#unsynced.toReversed().flatMap(({ undo }) => [...undo]);

@@ -41,6 +41,7 @@ export type Surroundings = {
   readonly machines: readonly Machine[];
   readonly calls: SimCalls;
   sourceOf(machine: Machine): BlockSource;
+  hasCaughtUp(machine: Machine): boolean;
   /** Called for each batch that is on the machine's disk. */
   share(machine: Machine, bundle: Uint8Array): void;
 };
@@ -63,6 +64,9 @@ export class Machine {
   durability: Durability | undefined;
   /** Called before each call of the file system by the engine. */
   beforeCall: (name: string, words: readonly unknown[]) => void = () => undefined;
+  /** Called before the engine starts. */
+  onStart: (deps: EngineDeps) => void = () => undefined;
+  #copies = 0;
   readonly #world: Surroundings;
   readonly #identity: Identity;
   readonly #only: readonly string[];
@@ -98,7 +102,7 @@ export class Machine {
       identity,
       random,
       network: new Uint8Array(32),
-      origin: "here",
+      origin: `copy ${this.#copies}`,
     });
     const listeners = new Set<(keys: readonly KeyRef[]) => void>();
     state.listen({
@@ -123,6 +127,7 @@ export class Machine {
       chunkBytes,
       log: silentLog,
       self: identity.peer,
+      id: "f01de2",
       node: {
         write: (...request) => writes.write(...request),
         onChange: (notify) => (listeners.add(notify), () => void listeners.delete(notify)),
@@ -134,10 +139,12 @@ export class Machine {
       only: this.#only,
       mergeable: new Patterns("*.md"),
       historyBytes: () => 2 ** 30,
+      hasCaughtUp: () => this.#world.hasCaughtUp(this),
       openWatcher: (listener) => this.#watcher(listener, clock),
       onJoined: () => undefined,
     };
     before(state);
+    this.onStart(deps);
     this.running = { ...deps, engine: new Engine(deps, deps.index.meta === undefined) };
     if (this.#audits) this.durability = this.#startAudits(this.running);
   }
@@ -173,6 +180,18 @@ export class Machine {
     node.onChange(() => durability.onChange());
     index.onBase(() => durability.onChange());
     return durability;
+  }
+
+  /** It never resolves if the machine crashes meanwhile. */
+  async stop(): Promise<void> {
+    await this.running?.engine.stop();
+    this.crash("kill");
+  }
+
+  /** Puts back a copy of its data directory, while it is down. */
+  replaceStore(rows: Iterable<[string, Uint8Array]>): void {
+    this.store.replaceRows(rows);
+    this.#copies++;
   }
 
   crash(how: "kill" | "power"): void {

@@ -50,6 +50,18 @@ export class World implements Surroundings {
     this.connectionsChanged();
   }
 
+  /** As `folder leave`: the files stay, and the copy of the namespace goes. `start` joins again. */
+  async leave(machine: Machine): Promise<void> {
+    await Promise.allSettled([machine.running!.engine.saveJournal()]);
+    await machine.stop();
+    machine.replaceStore([]);
+    this.#has.delete(machine);
+  }
+
+  hasCaughtUp(machine: Machine): boolean {
+    return this.#peersOf(machine).some(({ mayWrite }) => mayWrite) && this.#missing(machine).length === 0;
+  }
+
   shareAll(machine: Machine, state: State): void {
     for (const { bundle } of state.batchRecordsAfter(0, Infinity)) this.share(machine, bundle);
   }

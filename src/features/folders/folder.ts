@@ -18,6 +18,7 @@ import type { DiskThread } from "./disk/disk-thread.ts";
 import type { Disk } from "./disk/folder-disk.ts";
 import { nodeWatcher } from "./disk/watcher.ts";
 import { Engine } from "./engine/engine.ts";
+import { Journal } from "./engine/journal.ts";
 import { folderLimits } from "./limits.ts";
 import { Patterns } from "./model/ignore-rules.ts";
 import { ownDirectory } from "./model/paths.ts";
@@ -211,6 +212,25 @@ export class Folder {
     return this.update();
   }
 
+  /** Call it before the index is deleted, so that joining again continues from here. Never rejects. */
+  async saveJournal(): Promise<void> {
+    const { clock, log } = this.#context;
+    const { chunkBytes } = folderLimits;
+    try {
+      const deps = { ...this.open(), chunkBytes, clock, log, id: this.settings.id };
+      await (this.engine?.saveJournal() ?? new Journal(deps).saveAll());
+    } catch (error) {
+      // a folder whose disk is gone or full can still be left
+      log.warn("could not save the folder's journal", { reason: toCoterieError(error).message });
+    }
+  }
+
+  #hasCaughtUp({ sync }: HeldScope): boolean {
+    const [{ policy }, self] = [this, this.#context.identity.peer];
+    const isAlone = !policy?.holders().some((peer) => peer !== self && policy.isReadyWriter(peer));
+    return isAlone || sync.isFilled || Number.isFinite(sync.equalToWriterMs);
+  }
+
   #start(held: HeldScope): Running {
     const context = this.#context;
     const { path, only = [], isNew = false } = this.settings;
@@ -225,6 +245,7 @@ export class Folder {
       random: context.random,
       log: context.log.child(this.name),
       self: context.identity.peer,
+      id: held.id,
       node,
       only,
       mayWrite,
@@ -232,6 +253,7 @@ export class Folder {
       mergeable: new Patterns((Array.isArray(merge) ? merge : mergedByDefault).join("\n")),
       chunkBytes: folderLimits.chunkBytes,
       historyBytes: () => parseByteSize(context.config().folders.history) ?? 0,
+      hasCaughtUp: () => this.#hasCaughtUp(held),
       openWatcher: (listener: Parameters<typeof nodeWatcher>[1]) => nodeWatcher(path, listener),
       onJoined: this.#onJoined,
       onFailure: () => this.retract(),

@@ -157,6 +157,7 @@ export class Folders {
       const force = options.force || held?.access !== "write" || !held.current.isReady;
       const losses = await checkLeave(this.#context, folder, { ...options, force });
       if (options.dryRun) return losses;
+      await folder.saveJournal();
       const isSpare =
         held?.access !== "write" || others.some((peer) => policy!.isReadyWriter(peer));
       if (held && policy && isSpare && hasOnlyPaths(held.current.state)) {

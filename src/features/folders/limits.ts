@@ -65,6 +65,14 @@ export const folderLimits = {
   writeBackMs: 300_000,
   flushedPaths: 128,
 
+  /** The journal is written anew once a third of its lines and so many more are outdated, or when so many paths have changed at once. */
+  journalStaleMin: 1_000,
+  journalPathsMax: 50_000,
+  journalSliceBytes: 256 * KiB,
+  journalLineBytesMax: 2 * MiB,
+  /** After a rollback, a folder waits this long for another member before it reports that it has stopped. */
+  catchUpMs: 5_000,
+
   /** Free space that downloads leave, since the store may be on the same disk. */
   headroomBytes: 16 * MiB,
   historyMs: 30 * dayMs,

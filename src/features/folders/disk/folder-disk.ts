@@ -232,6 +232,28 @@ export class FolderDisk {
     for (const path of paths) if (this.#fs.stat(path) !== undefined) this.#fs.unlink(path);
   }
 
+  /** A part of a file in the folder's own directory. A negative `from` counts from the end, and a missing file is empty. */
+  readOwn(path: string, from: number, length: number): { bytes: Uint8Array; size: number } {
+    const found = this.#fs.stat(path);
+    if (found?.kind !== "file") return { bytes: new Uint8Array(0), size: 0 };
+    const offset = from < 0 ? Math.max(0, found.size + from) : Math.min(from, found.size);
+    const bytes = new Uint8Array(Math.min(length, found.size - offset));
+    return { bytes: bytes.subarray(0, this.#fs.read(path, offset, bytes)), size: found.size };
+  }
+
+  /** Returns the new size. Throws unless the directory still has this marker, and the file this size and no link in a snapshot. */
+  appendOwn(marker: string, path: string, size: number, bytes: Uint8Array): number {
+    const found = this.#fs.stat(path) ?? { size: 0, nlink: 1 };
+    if (this.#fs.stat(markerPath(marker)) === undefined || found.size !== size || found.nlink > 1)
+      throw new Error(`another program has changed ${path}`);
+    this.#fs.write(path, size, bytes);
+    return size + bytes.length;
+  }
+
+  renameOwn(from: string, to: string): void {
+    this.#fs.rename(from, to);
+  }
+
   /** With a `batch`, it leaves a receipt. */
   change(list: readonly Change[], batch?: string): { outcomes: Outcome[]; touched: string[] } {
     const changes = new Changes(this.#fs, list);

@@ -19,15 +19,18 @@ import { Downloads } from "./downloads.ts";
 import { Examiner } from "./examiner.ts";
 import { Feed } from "./feed.ts";
 import { History } from "./history.ts";
+import { Journal } from "./journal.ts";
 import { Marker, UnknownDirectory } from "./marker.ts";
 import { Observer } from "./observer.ts";
 import { baseFor } from "./operations.ts";
 import { type EngineDeps, type Problem, retryDelayMs } from "./parts.ts";
 import { Publisher } from "./publisher.ts";
+import { replayJournal } from "./replay.ts";
 import { Restores } from "./restores.ts";
 import { RuleFiles } from "./rule-files.ts";
 import { Rules } from "./rules.ts";
 import { Scanner } from "./scanner.ts";
+import { EntriesMissing, Shelf } from "./shelf.ts";
 
 export type Progress = {
   readonly phase: "scanning" | "syncing" | "idle";
@@ -82,6 +85,7 @@ export class Engine {
       observer,
       ruleFiles: new RuleFiles({ ...deps, backlog, observer, rules }),
       marker: new Marker(deps),
+      journal: new Journal(deps),
       restores: (this.restores = new Restores(backlog)),
       deletions,
       downloads: new Downloads(deps, backlog, wake),
@@ -89,8 +93,15 @@ export class Engine {
       scanner: new Scanner({ ...deps, backlog, rules: () => rules.current, isInDoubt, wake }),
     };
     const applier = new Applier({ ...shared, beforeNewRules: (task) => rules.beforeChange(task) });
-    const examiner = new Examiner({ ...shared, applier, rules, publisher: new Publisher(shared) });
-    this.#parts = { ...shared, applier, examiner, rules };
+    const shelf = new Shelf({ ...shared, rules });
+    const examiner = new Examiner({
+      ...shared,
+      applier,
+      rules,
+      shelf,
+      publisher: new Publisher(shared),
+    });
+    this.#parts = { ...shared, applier, examiner, rules, shelf };
     this.#feed = new Feed(deps, backlog);
     this.#scannedBy = rules.current;
     this.#tick();
@@ -240,13 +251,13 @@ export class Engine {
 
   /** Agrees to what waits for the user: to everything, unless there are `answers`. */
   confirm(answers: ConfirmQuery = {}): Promise<void> {
-    const { deletions, rules } = this.#parts;
+    const { deletions, rules, shelf } = this.#parts;
     const agrees = (question: keyof ConfirmQuery): boolean =>
       answers[question] ?? Object.keys(answers).length === 0;
     return this.#request(async () => {
       if (this.failure instanceof UnknownDirectory) {
         if (!agrees("rejoin")) throw this.failure;
-        return this.#join();
+        return this.failure instanceof EntriesMissing ? shelf.stopWaiting() : this.#join();
       }
       if (agrees("deletions")) deletions.confirm();
       if (agrees("unignored")) rules.forgetFormer();
@@ -264,6 +275,11 @@ export class Engine {
       deletions.release(path);
       backlog.add(path);
     });
+  }
+
+  /** See `Journal.saveAll`. */
+  saveJournal(): Promise<void> {
+    return this.#request(() => this.#parts.journal.saveAll());
   }
 
   async stop(): Promise<void> {
@@ -312,7 +328,7 @@ export class Engine {
       const { scanner } = this.#parts;
       if (Math.abs(clock.wallMs() - clock.monotonicMs() - epochMs) > tickMs) scanner.scanAll();
       scanner.tick();
-      if (this.#parts.history.isDue) this.#wake();
+      if (this.#parts.history.isDue || this.#parts.journal.isDue) this.#wake();
       this.#tick();
     });
   }
@@ -343,13 +359,15 @@ export class Engine {
       this.#isWorking = false;
       await this.#rest(failures);
     }
+    if (this.#isOpen) await this.#parts.journal.save("debug");
     for (const unsubscribe of subscriptions) unsubscribe();
     for (const request of this.#requests.splice(0)) await request();
   }
 
   #onBase(change: BaseChange): void {
-    const { backlog, rules } = this.#parts;
+    const { backlog, journal, rules } = this.#parts;
     rules.onBase(change);
+    journal.onBase(change);
     // the scanner drops notifications of what has arrived, but its rules have yet to be read
     if (change.path !== ignoreFile && isIgnoreFile(change.path)) backlog.add(change.path);
   }
@@ -374,15 +392,32 @@ export class Engine {
 
   async #join(): Promise<void> {
     const { marker, rules } = this.#parts;
-    await marker.join();
+    await marker.join(() => replayJournal(this.#parts));
     this.#deps.onJoined();
     rules.reload();
     [this.failure, this.#isOpen] = [undefined, false];
   }
 
   async #open(): Promise<void> {
-    const { applier, backlog, disk, marker, observer, ruleFiles, scanner } = this.#parts;
+    const {
+      applier,
+      backlog,
+      disk,
+      index,
+      journal,
+      log,
+      marker,
+      observer,
+      ruleFiles,
+      scanner,
+      shelf,
+    } = this.#parts;
     marker.verify(await disk.markers());
+    if (!(await journal.open())) {
+      log.warn("this node's data is older than the folder's directory; joining it again");
+      await this.#join();
+    }
+    if (index.meta!.isJoining) await shelf.awaitEntries(this.#stopped.signal);
     await this.#probeCase();
     for (const path of ruleFiles.paths) backlog.add(path);
     observer.hasModes = await disk.hasModes(marker.name);
@@ -428,6 +463,7 @@ export class Engine {
     await history.maintain();
     if (backlog.readyCount > 0 || scanner.isScanning || this.#feed.isBehind) return this.#wake();
     await deletions.review();
+    await this.#parts.journal.save("warn");
     if (observer.bytesLeft === 0) await this.#onCaughtUp();
   }
 

@@ -20,6 +20,7 @@ import type { Restores } from "./restores.ts";
 import type { RuleFiles } from "./rule-files.ts";
 import type { Rules } from "./rules.ts";
 import type { Scanner } from "./scanner.ts";
+import type { Shelf } from "./shelf.ts";
 
 type ExaminerDeps = OperationDeps & {
   readonly applier: Applier;
@@ -30,6 +31,7 @@ type ExaminerDeps = OperationDeps & {
   readonly ruleFiles: RuleFiles;
   readonly rules: Rules;
   readonly scanner: Scanner;
+  readonly shelf: Shelf;
 };
 
 const readersEdit = "it was changed here, and this node only receives";
@@ -90,13 +92,14 @@ export class Examiner {
   }
 
   async #decide(paths: readonly string[]): Promise<Task[]> {
-    const { backlog, clock, disk, index, marker, observer, ruleFiles } = this.#deps;
+    const { backlog, clock, disk, index, marker, observer, ruleFiles, shelf } = this.#deps;
     backlog.begin(paths);
     const possible = paths.filter((path) => this.#isPossible(path));
     const governing = ruleFiles.governing(possible);
     const { found, markers } = await disk.inspect([...possible, ...governing]);
     marker.verify(markers);
     await ruleFiles.refresh(governing, found.slice(possible.length));
+    await shelf.begin(possible.filter((_, at) => found[at]!.kind === "absent"));
     const breathe = createYielder(clock);
     const sightings: (Sighting & { readonly base: Base | undefined })[] = [];
     for (const [at, path] of possible.entries()) {
@@ -105,7 +108,9 @@ export class Examiner {
       else observer.forget(path);
       await breathe();
     }
-    const observed = await observer.observe(sightings);
+    const observed = await observer.observe(
+      sightings.map((each) => ({ ...each, base: each.base ?? shelf.versionAt(each.path) })),
+    );
     const isJoining = index.meta!.isJoining;
     const tasks: Task[] = [];
     for (const { path, base } of sightings) {
@@ -128,18 +133,19 @@ export class Examiner {
   }
 
   #isWanted({ path, found, base }: Sighting & { readonly base: Base | undefined }): boolean {
-    const { backlog, deletions, downloads, index, rules, scanner } = this.#deps;
+    const { backlog, deletions, downloads, rules, scanner, shelf } = this.#deps;
     const isIgnored = this.#isIgnored(path, found, base);
     scanner.onExamined(path, found, base, isIgnored);
     if (isIgnored) {
       this.#deps.awaited.dismiss(path);
       deletions.forget(path);
       downloads.keepOnly(path);
-      if (base !== undefined) index.setBase(path, undefined);
+      if (base !== undefined) shelf.put(path, base);
       if (base !== undefined) backlog.addParentOf(path);
       return false;
     }
-    const isNew = base === undefined && found.kind !== "absent";
+    const isNew =
+      base === undefined && (found.kind !== "absent" || shelf.get(path)?.within !== undefined);
     if (!isNew || !rules.wasIgnored(path, found.kind === "directory")) return true;
     backlog.report(path, "unconfirmed", noLongerIgnored);
     return false;
@@ -160,7 +166,7 @@ export class Examiner {
 
   #taskOf(path: string, seen: Seen, before: Base | undefined, isJoining: boolean): Task {
     const { deletions, downloads, mayWrite, restores, state } = this.#deps;
-    const former = before ?? (isJoining ? this.#recognize(path, seen) : undefined);
+    const former = before ?? this.#deps.shelf.recall(path, seen, isJoining);
     const base = former && this.#refresh(path, former, seen);
     const situation = { disk: seen.content, base, ...liveOf(state, path), mayWrite, isJoining };
     const { live } = situation;
@@ -173,17 +179,6 @@ export class Examiner {
       (deletions.guards(task) && hasSameBytes(base?.content ?? absent, task.winner));
     downloads.keepOnly(path, isOver ? undefined : task.winner);
     return task;
-  }
-
-  /** On joining again, a file that equals a version from this node's history is merely outdated. */
-  #recognize(path: string, { content, stat, isRacy, blocks }: Seen): Base | undefined {
-    const { index } = this.#deps;
-    if (content.kind !== "file") return undefined;
-    const past = index.history(path).findLast((each) => hasSameBytes(each.content, content));
-    if (past === undefined || Object.keys(past.vector).length === 0) return undefined;
-    const { untilMs: _untilMs, file: _file, ...version } = past;
-    index.setBase(path, { ...version, content, stat, isRacy }, { blocks });
-    return index.base(path);
   }
 
   /** Saves new stat data of unchanged content, so that it is not hashed again. */

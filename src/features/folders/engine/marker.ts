@@ -32,14 +32,16 @@ function counterOf(
   return Number(counter);
 }
 
-/** Rejects with `UnknownDirectory`. It can run beside the engine. */
+/** Resolves with its name, or rejects with `UnknownDirectory`. It can run beside the engine. */
 export async function checkMarker({
   disk,
   index,
   state,
-}: Pick<EngineDeps, "disk" | "index" | "state">): Promise<void> {
+}: Pick<EngineDeps, "disk" | "index" | "state">): Promise<string> {
   const { meta } = index;
-  counterOf(await disk.markers(), meta, toHex(state.storeId));
+  const markers = await disk.markers();
+  counterOf(markers, meta, toHex(state.storeId));
+  return markers[0]!;
 }
 
 export class Marker {
@@ -71,8 +73,8 @@ export class Marker {
     index.update({ counter });
   }
 
-  /** Starts over with whatever the directory has. */
-  async join(): Promise<void> {
+  /** Starts over with whatever the directory has. `replay` fills the emptied index, and resolves with the counter of its source. */
+  async join(replay: () => Promise<number>): Promise<void> {
     const { clock, disk, index, state } = this.#deps;
     // above the counter of every earlier marker
     this.#counter = Math.max(Math.floor(clock.wallMs()), index.meta?.counter ?? 0) + 1;
@@ -83,6 +85,7 @@ export class Marker {
     }
     state.renewWriter(); // the directory may lack versions that this node wrote
     await index.reset();
+    this.#counter = Math.max(this.#counter, (await replay()) + 1);
     await index.store.flushed();
     await disk.createMarker(this.name);
     await disk.flush(["", ownDirectory], "directory");

@@ -29,6 +29,8 @@ export type EngineDeps = {
   readonly random: Random;
   readonly log: Log;
   readonly self: PeerId;
+  /** Of the namespace, in hexadecimal. */
+  readonly id: string;
   readonly state: State;
   readonly node: Replication;
   readonly index: FolderIndex;
@@ -40,6 +42,8 @@ export type EngineDeps = {
   readonly mergeable: Patterns;
   readonly chunkBytes: number;
   historyBytes(): number;
+  /** True if this copy has had all entries of another writer since the start, or there is no other writer. */
+  hasCaughtUp(): boolean;
   openWatcher(listener: WatchListener): Watcher;
   /** Called once the index knows the directory. */
   onJoined(): void;

@@ -26,6 +26,13 @@ export type Base = NewBase & { readonly id: number };
 /** A former base. `file` is where its bytes were moved. */
 export type PastVersion = Base & { readonly untilMs: number; readonly file?: string | undefined };
 
+/** The base that a path had when it went out of sight. `within` is the directory that was ignored as a whole. */
+export type Shelved = {
+  readonly base: Base;
+  readonly cause: "ignored" | "joined";
+  readonly within?: string | undefined;
+};
+
 /** A change of the disk that may or may not have happened. */
 export type Intent = {
   /** What the disk has afterwards. */
@@ -89,6 +96,7 @@ export class FolderIndex {
   readonly blocks: BlockRows;
   readonly intents: JsonTable<Intent>;
   readonly conflicts: JsonTable<ConflictKind>;
+  readonly shelf: JsonTable<Shelved>;
   readonly #clock: Clock;
   readonly #bases: JsonTable<Base>;
   readonly #history: JsonTable<PastVersion>;
@@ -101,6 +109,7 @@ export class FolderIndex {
     this.blocks = new BlockRows(store, chunkBytes);
     this.intents = new JsonTable(store, folderTables.intents);
     this.conflicts = new JsonTable(store, folderTables.conflicts);
+    this.shelf = new JsonTable(store, folderTables.shelf);
     this.#bases = new JsonTable(store, folderTables.bases);
     this.#history = new JsonTable(store, folderTables.history);
     this.#meta = new JsonTable(store, folderTables.meta);
@@ -218,10 +227,14 @@ export class FolderIndex {
 
   /** Keeps a text that was never on this disk, as an ancestor for later merges. */
   remember(path: string, version: Version, block: HeldBlock): void {
+    const id = this.#nextId(path, this.base(path));
+    this.addPast(path, { ...version, id, untilMs: id }, [block]);
+  }
+
+  addPast(path: string, past: PastVersion, blocks: readonly HeldBlock[]): void {
     this.store.transaction(() => {
-      const id = this.#nextId(path, this.base(path));
-      this.setPast(path, { ...version, id, untilMs: id });
-      this.#addBlocks(path, id, [block]);
+      this.setPast(path, past);
+      this.#addBlocks(path, past.id, blocks);
     });
   }
 
@@ -243,6 +256,10 @@ export class FolderIndex {
     this.meta = undefined;
     const breathe = createYielder(this.#clock);
     for (const [path] of Array.from(this.intents.entries())) this.intents.set(path, undefined);
+    for (const [path] of this.shelf.entries()) {
+      this.shelf.set(path, undefined);
+      await breathe();
+    }
     for (const key of Array.from(this.#bases.entries(), ([each]) => each)) {
       const [parent = "", name = ""] = key.split("\0");
       this.setBase(childOf(parent, name), undefined);

@@ -10,6 +10,7 @@ export const folderTables = {
   intents: 35,
   history: 36,
   conflicts: 37,
+  shelf: 38,
 } as const;
 
 /** Rows with text keys and JSON values. Changes join the open transaction, if there is one. */

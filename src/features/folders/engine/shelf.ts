@@ -1,0 +1,166 @@
+/**
+ * The bases of paths that were out of sight: ignored, or in a directory that has joined again. Without its base, an outdated file would
+ * look like a new one, and return to members that have replaced or deleted it.
+ */
+import { createYielder } from "../../../core/concurrency.ts";
+import { folderLimits } from "../limits.ts";
+import { absent, hasSameBytes } from "../model/content.ts";
+import { childOf, ignoreFile, parentOf } from "../model/paths.ts";
+import { covers, joinVectors } from "../model/vector.ts";
+import type { Base, NewBase, Shelved } from "../store/folder-index.ts";
+import { liveVersions } from "../store/versions.ts";
+import type { Journal } from "./journal.ts";
+import { type Marker, UnknownDirectory } from "./marker.ts";
+import type { EngineDeps, Seen } from "./parts.ts";
+import type { Rules } from "./rules.ts";
+
+type ShelfDeps = EngineDeps & {
+  readonly journal: Journal;
+  readonly marker: Marker;
+  readonly rules: Rules;
+};
+
+/** Only a pattern for all that is in a directory matches it. */
+const anyName = "\u0001\u0002\u0003";
+
+const pollMs = 100;
+
+export class EntriesMissing extends UnknownDirectory {
+  constructor() {
+    super(
+      "this node's data is older than its directory; it continues once another writer is online",
+    );
+  }
+}
+
+export class Shelf {
+  readonly #deps: ShelfDeps;
+  /** Saves a first sync its queries for each file. */
+  #isEmpty = false;
+  #awaitsEntries = true;
+
+  constructor(deps: ShelfDeps) {
+    this.#deps = deps;
+  }
+
+  get(path: string): Shelved | undefined {
+    return this.#isEmpty ? undefined : this.#deps.index.shelf.get(path);
+  }
+
+  /** A disk without modes takes the executable bit from it. */
+  versionAt(path: string): NewBase | undefined {
+    const shelved = this.get(path);
+    return shelved && versionOf(shelved.base);
+  }
+
+  /** For a path that has become ignored. */
+  put(path: string, base: Base): void {
+    const { index, rules } = this.#deps;
+    let within: string | undefined;
+    for (let above = parentOf(path); above !== ""; above = parentOf(above))
+      if (rules.current.ignores(childOf(above, anyName), false)) within = above;
+    this.#isEmpty = false;
+    index.store.transaction(() => {
+      index.shelf.set(path, { base, cause: "ignored", within });
+      index.setBase(path, undefined);
+    });
+  }
+
+  /**
+   * Call it before each batch, with the paths that are not on the disk. People empty or remove an ignored directory to free space, so
+   * that is no deletion.
+   */
+  async begin(missing: readonly string[]): Promise<void> {
+    const { clock, disk, index, marker } = this.#deps;
+    this.#isEmpty = index.shelf.seek("") === undefined;
+    const breathe = createYielder(clock);
+    for (const directory of new Set(missing.flatMap((path) => this.get(path)?.within ?? []))) {
+      const { children, problem } = (await disk.scan([directory]))[0]!;
+      marker.verify(await disk.markers());
+      if (problem !== undefined) throw new Error(`${directory}: ${problem}`);
+      if (children.some(([path]) => this.get(path) ?? index.history(path).length > 0)) continue;
+      for (const [path, shelved] of index.shelf.entries(`${directory}/`)) {
+        index.shelf.set(path, { ...shelved, within: undefined });
+        await breathe();
+      }
+    }
+  }
+
+  /** Gives a path without a base the one that its content derives from, if that is known. */
+  recall(path: string, seen: Seen, isJoining: boolean): Base | undefined {
+    const { index, journal } = this.#deps;
+    const shelved = this.get(path);
+    const base =
+      shelved?.cause === "ignored"
+        ? afterIgnoring(shelved, seen)
+        : shelved || isJoining
+          ? this.#afterJoining(path, shelved?.base, seen)
+          : undefined;
+    if (shelved === undefined && base === undefined) return undefined;
+    index.store.transaction(() => {
+      index.shelf.set(path, undefined);
+      if (base !== undefined) index.setBase(path, base);
+    });
+    journal.onBase({ path, before: undefined });
+    return index.base(path);
+  }
+
+  /** A version whose entry is missing is published again, although others may have deleted it. Rejects with `EntriesMissing`. */
+  async awaitEntries(signal: AbortSignal): Promise<void> {
+    const { clock, hasCaughtUp } = this.#deps;
+    if (!this.#awaitsEntries || hasCaughtUp() || !(await this.#isAhead())) return;
+    for (let waitedMs = 0; !hasCaughtUp(); waitedMs += pollMs) {
+      if (waitedMs >= folderLimits.catchUpMs) throw new EntriesMissing();
+      await clock.sleep(pollMs, signal);
+    }
+  }
+
+  stopWaiting(): void {
+    this.#awaitsEntries = false;
+  }
+
+  async #isAhead(): Promise<boolean> {
+    const breathe = createYielder(this.#deps.clock);
+    for (const [path, { base }] of this.#deps.index.shelf.entries()) {
+      if (!this.#hasEntries(path, base)) return true;
+      await breathe();
+    }
+    return false;
+  }
+
+  /** The files may come from a backup, so a missing one is no deletion, and an earlier version is no edit. */
+  #afterJoining(
+    path: string,
+    last: Base | undefined,
+    { content, stat }: Seen,
+  ): NewBase | undefined {
+    const { index, mayWrite } = this.#deps;
+    if (stat === undefined) return undefined;
+    const earlier = content.kind === "file" ? index.history(path) : [];
+    const known = [...earlier, last].findLast(
+      (each) => each && hasSameBytes(each.content, content),
+    );
+    // the rules come from the base of the ignore file, which therefore needs its bytes
+    const isEdit = path !== ignoreFile && stat.mtimeMs >= (last?.stat?.mtimeMs ?? 0);
+    const base = known ? { ...known, content } : isEdit ? last : undefined;
+    if (base === undefined || Object.keys(base.vector).length === 0) return undefined;
+    if (this.#hasEntries(path, base)) return versionOf(base);
+    // its entry is lost, so it is published again
+    return mayWrite ? { ...versionOf(base), content: absent } : undefined;
+  }
+
+  #hasEntries(path: string, base: Base): boolean {
+    const live = liveVersions(this.#deps.state, path);
+    return covers(joinVectors(live.map(({ vector }) => vector)), base.vector);
+  }
+}
+
+function afterIgnoring({ base, within }: Shelved, { content }: Seen): NewBase | undefined {
+  return content.kind === "deleted" && within === undefined ? undefined : versionOf(base);
+}
+
+/** Without what says where its bytes are. The publisher takes a merge without stat data for one that it has yet to send. */
+function versionOf(base: Base & { untilMs?: number; file?: string | undefined }): NewBase {
+  const { stat, untilMs: _untilMs, file: _file, ...version } = base;
+  return { ...version, isMerge: version.isMerge && stat === undefined };
+}
