@@ -39,6 +39,7 @@ type Report = {
   readonly virtualMs: number;
   readonly acknowledged: number;
   readonly syncs: number;
+  readonly removals: Readonly<Record<string, number>>;
   /** From the heal until all agreed. */
   readonly agreedMs: readonly number[];
   readonly broken: readonly Broken[];
@@ -89,6 +90,7 @@ async function runSeed(seed: number, twice: boolean): Promise<Broken & Omit<Repo
     virtualMs: outcome.virtualMs,
     acknowledged: outcome.acknowledged,
     syncs: outcome.syncs ?? 0,
+    removals: outcome.removals ?? {},
     agreedMs: outcome.agreedMs === undefined ? [] : [outcome.agreedMs],
     violations: [...outcome.violations, ...differs],
   };
@@ -107,6 +109,7 @@ async function work(worker: number, jobs: number): Promise<void> {
 async function runAll(): Promise<Report> {
   const jobs = Math.max(1, Number(values.jobs));
   const sum = { seeds: 0, events: 0, virtualMs: 0, acknowledged: 0, syncs: 0 };
+  const removals: Record<string, number> = {};
   const agreedMs: number[] = [];
   const broken: Broken[] = [];
   const beganMs = performance.now();
@@ -119,6 +122,8 @@ async function runAll(): Promise<Report> {
     for (const name of ["seeds", "events", "virtualMs", "acknowledged", "syncs"] as const) {
       sum[name] += done[name];
     }
+    for (const [verdict, count] of Object.entries(done.removals))
+      removals[verdict] = (removals[verdict] ?? 0) + count;
     agreedMs.push(...done.agreedMs);
     if (done.violations.length > 0) {
       broken.push({ seed: done.seed, violations: done.violations });
@@ -139,7 +144,14 @@ async function runAll(): Promise<Report> {
     broken.push({ seed: 0, violations: [`only ${sum.seeds} of ${seeds} seeds were run`] });
   }
   console.error(`${sum.seeds} seeds, ${broken.length} broken, ${perHour()} an hour`);
-  return { ...sum, agreedMs, broken };
+  const removed = Object.values(removals).reduce((total, count) => total + count, 0);
+  if (removed > 0) {
+    const percent = ((100 * (removals["checked"] ?? 0)) / removed).toFixed(1);
+    console.error(
+      `${percent}% of ${removed} deleted or replaced files were checked for resurrection`,
+    );
+  }
+  return { ...sum, removals, agreedMs, broken };
 }
 
 function planText({ faults, operations, nodes, healMs }: Plan): string {

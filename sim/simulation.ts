@@ -37,6 +37,8 @@ export type Outcome = {
   readonly acknowledged: number;
   /** Successes of `sync` that were checked. */
   readonly syncs?: number;
+  /** Deleted and replaced files: how many were `checked` for resurrection, and how many were exempt for each reason. */
+  readonly removals?: Readonly<Record<string, number>>;
 };
 
 export type SimulationOptions = {

@@ -3,15 +3,20 @@
  * file system by the engine may be preceded by a crash, an error, or a user's write to that very path.
  */
 import { UnknownDirectory } from "../../src/features/folders/engine/marker.ts";
-import { isReserved, parentOf } from "../../src/features/folders/model/paths.ts";
+import { bytesId } from "../../src/features/folders/model/content.ts";
+import { ignoreFile, isReserved, parentOf } from "../../src/features/folders/model/paths.ts";
+import { winnerOf } from "../../src/features/folders/model/planner.ts";
+import { liveOf } from "../../src/features/folders/store/versions.ts";
 import type { Prng } from "../prng.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { Trace } from "../trace.ts";
+import { planAbsence } from "./absences.ts";
 import { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
+import { idOf } from "./removals.ts";
 import { fail, type Platform, type SimInode } from "./sim-files.ts";
 import { SyncCheck } from "./sync-check.ts";
-import { treeOf } from "./user.ts";
+import { save, treeOf } from "./user.ts";
 import { Workload } from "./workload.ts";
 import { World } from "./world.ts";
 
@@ -31,7 +36,7 @@ class FolderSimulation {
   readonly #world: World;
   readonly #prng: Prng;
   readonly #trace: Trace;
-  readonly #ledger = new Ledger();
+  readonly #ledger: Ledger;
   readonly #workload: Workload;
   /** The chances of what may precede a call. */
   readonly #chances: { crash: number; write: number; error: number; unmount: number };
@@ -39,6 +44,7 @@ class FolderSimulation {
   readonly #unmounted = new Map<Machine, SimInode>();
   readonly #backups = new Map<Machine, SimInode>();
   readonly #rollsBack: boolean;
+  readonly #hasAbsence: boolean;
   readonly #syncs: SyncCheck | undefined;
   #isHealed = false;
   #actions = 0;
@@ -48,9 +54,11 @@ class FolderSimulation {
     this.#world = new World(seed);
     const prng = (this.#prng = this.#world.prng.fork("faults"));
     this.#trace = new Trace(print);
+    this.#ledger = new Ledger(this.#world.machines);
     this.#workload = new Workload(prng, this.#ledger);
     this.#workload.ignores = prng.chance(0.15);
     this.#rollsBack = prng.chance(0.1) && !sync; // a rollback undoes what a disk has flushed
+    this.#hasAbsence = prng.chance(0.35) && !sync && !this.#rollsBack;
     const survivorsOf = (lost: Machine): [string, string][] =>
       this.#world.machines.flatMap((each) =>
         each === lost ? [] : each.files.survivors(this.#unmounted.get(each)),
@@ -68,6 +76,7 @@ class FolderSimulation {
       const machine = this.#world.add(name, { ...options, audits: sync });
       machine.eventLoss = prng.chance(0.2) ? 0.3 : 0;
       machine.beforeCall = (call, words) => this.#beforeCall(machine, call, words as string[]);
+      machine.onStart = (deps) => this.#ledger.removals.watch(machine, deps);
       this.#note(machine, JSON.stringify(options));
     }
   }
@@ -88,6 +97,10 @@ class FolderSimulation {
     for (let left = this.#syncs === undefined ? 0 : 12; left > 0; left--) {
       time.after(prng.between(0, activeMs), () => void this.#sync(prng.pick(machines)));
     }
+    if (this.#hasAbsence) {
+      const note = (machine: Machine, what: string): void => this.#note(machine, what);
+      planAbsence({ world, prng, note, removals: ledger.removals }, activeMs);
+    }
     await world.run(activeMs + 5_000);
     if (this.#syncs !== undefined && (await this.#destroyAfterSync(prng.pick(machines))))
       return this.#outcome();
@@ -106,7 +119,14 @@ class FolderSimulation {
       );
     }
     this.#check();
-    return this.#outcome();
+    if (this.#workload.ignores) {
+      // an ignored path keeps its old version until then
+      ledger.record(machines[0]!, () => save(machines[0]!, ignoreFile, "# none\n"));
+      await this.#heal();
+      this.#check();
+    }
+    const removals = ledger.removals.check(ledger.violations);
+    return { ...this.#outcome(), removals };
   }
 
   /** Users act just before and during it, and contents may lag behind entries. */
@@ -211,6 +231,7 @@ class FolderSimulation {
       if (!trees.some((tree) => tree[path] === data)) this.#ledger.giveUp(data);
     }
     this.#note(machine, "ROLLBACK");
+    this.#ledger.removals.onForgetting(machine);
     machine.files.flushDirectories();
     machine.files.root = backup;
   }
@@ -254,6 +275,7 @@ class FolderSimulation {
       this.#ledger.violations.add(`5: ${machine.name} leaves the folder`);
     }
     if (!isReading) this.#ledger.checkWholeFiles(machine);
+    if (call === "list" && words[0] === "") this.#ledger.removals.noteIgnored(machine);
     if (this.#isHealed) return;
     const weight = isReading ? 0.1 : 1;
     const near = touched.findLast(
@@ -291,13 +313,27 @@ class FolderSimulation {
           this.#ledger.violations.add(`4: ${machine.name} has stopped: ${engine.failure.message}`);
         }
         void engine.confirm();
-        const mayLackSources = this.#rollsBack || this.#workload.ignores;
-        if (round >= 2 && mayLackSources && machine.mayWrite) {
-          for (const path of lostOn(machine)) void engine.keep(path);
+        for (const path of round >= 2 && machine.mayWrite ? lostOn(machine) : []) {
+          if (this.#hasSource(machine, path)) continue;
+          this.#note(machine, `KEEP ${path}`);
+          this.#ledger.removals.onKept(path);
+          void engine.keep(path);
         }
       }
       await world.run(round === 1 ? 100_000 : hourMs);
     }
+  }
+
+  /** True unless a rollback, an absence or an ignore rule has taken the winner of the path from all machines. */
+  #hasSource({ running }: Machine, path: string): boolean {
+    if (!this.#rollsBack && !this.#workload.ignores && !this.#hasAbsence) return true;
+    const id = bytesId(winnerOf(liveOf(running!.state, path)));
+    return this.#world.machines.some((other) =>
+      Object.entries(treeOf(other)).some(
+        ([at, data]) =>
+          idOf(data) === id && other.mayWrite && !other.running!.engine.isIgnored(at.normalize()),
+      ),
+    );
   }
 
   #hasErrors({ running }: Machine): boolean {
@@ -340,8 +376,5 @@ class FolderSimulation {
       if (values.size === 1 || isReported(path) || trees.every(isLeftOver)) continue;
       ledger.violations.add(`4: the writers differ at ${path}`);
     }
-    const { crash, write, error } = this.#chances;
-    if (this.#rollsBack || this.#workload.ignores || (write > 0 && crash + error > 0)) return;
-    for (const machine of writers) ledger.checkNothingResurrected(machine);
   }
 }

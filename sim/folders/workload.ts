@@ -44,9 +44,10 @@ export class Workload {
     const [prng, { files }] = [this.#prng, machine];
     const inode = files.find(path);
     const roll = prng.below(20);
-    if (roll === 0 && this.ignores) {
-      save(machine, ignoreFile, prng.pick(["", "x\n", "d/\n", "*.md\n"]));
-      return "ignore, not";
+    if (this.ignores && prng.chance(0.08)) {
+      const rule = prng.pick(["", "x\n", "d/\n", "d/\n", "*.md\n"]);
+      save(machine, ignoreFile, rule);
+      return `ignore "${rule.trim()}", not`;
     }
     if (roll === 1) return this.#writeLate(machine, path, inode);
     if (inode === undefined) {
@@ -73,7 +74,7 @@ export class Workload {
     }
     if (roll > 9) return this.#save(machine, path, inode.data);
     files.chmod(path, inode.mode ^ 0o111);
-    this.#ledger.mayReturn.add(inode.data);
+    this.#ledger.removals.onModeChanged(machine, inode.data);
     return "chmod";
   }
 
@@ -106,7 +107,7 @@ export class Workload {
     if (now === undefined) return "open";
     const data = this.#edit(openedAs!, opened!.data);
     this.#ledger.giveUp(opened!.data);
-    this.#ledger.placed(now, data);
+    this.#ledger.written(data);
     writeOpenFile(machine, opened!, data, now);
     return `write ${data.slice(0, 5)} to the open ${now}, open`;
   }

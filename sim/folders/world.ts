@@ -58,8 +58,12 @@ export class World implements Surroundings {
     this.#has.delete(machine);
   }
 
+  reachesWriter(machine: Machine): boolean {
+    return this.#peersOf(machine).some(({ mayWrite }) => mayWrite);
+  }
+
   hasCaughtUp(machine: Machine): boolean {
-    return this.#peersOf(machine).some(({ mayWrite }) => mayWrite) && this.#missing(machine).length === 0;
+    return this.reachesWriter(machine) && this.#missing(machine).length === 0;
   }
 
   shareAll(machine: Machine, state: State): void {

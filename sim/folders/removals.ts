@@ -1,0 +1,205 @@
+/** The synchronized versions that users have replaced or deleted. None may be back at the end (invariant 3), unless it is exempt. */
+import type { EngineDeps } from "../../src/features/folders/engine/parts.ts";
+import { buildHashLists, bytesId, hashOf } from "../../src/features/folders/model/content.ts";
+import { ignoreFile, parentOf } from "../../src/features/folders/model/paths.ts";
+import { contendersOf } from "../../src/features/folders/model/planner.ts";
+import { covers, type Vector } from "../../src/features/folders/model/vector.ts";
+import type { NewBase } from "../../src/features/folders/store/folder-index.ts";
+import { liveVersions } from "../../src/features/folders/store/versions.ts";
+import { chunkBytes, type Machine } from "./machine.ts";
+import { entriesOf, type Tree, treeOf } from "./user.ts";
+
+/** Each is a limit in docs/guarantees.md. */
+type Exemption = "concurrent" | "conflict copy" | "ignored" | "kept" | "not sent before joining";
+
+type Removal = {
+  readonly machine: Machine;
+  readonly path: string;
+  readonly data: string;
+  readonly id: string;
+  readonly base: NewBase;
+  exemption?: Exemption | undefined;
+};
+
+/** As `bytesId`. */
+export function idOf(data: string): string {
+  if (data.startsWith("-> ")) return bytesId({ kind: "link", target: data.slice(3) });
+  const chunks = data.match(new RegExp(`.{1,${chunkBytes}}`, "gs")) ?? [""];
+  return `${buildHashLists(chunks.map(hashOf), chunkBytes).root}-${data.length}`;
+}
+
+const keyOf = (path: string, id: string): string => `${path.normalize()} ${id}`;
+
+function append<Key, Item>(lists: Map<Key, Item[]>, key: Key, item: Item): void {
+  lists.set(key, [...(lists.get(key) ?? []), item]);
+}
+
+export class Removals {
+  readonly #machines: readonly Machine[];
+  readonly #removals = new Map<string, Removal>();
+  /** The versions that each machine has had as bases, by its name and their key. */
+  readonly #bases = new Map<string, NewBase>();
+  /** The machines whose users have put a version at its path, and those that have changed the mode of some bytes. */
+  readonly #placers = new Map<string, Machine[]>();
+  readonly #modeChangers = new Map<string, Machine[]>();
+  /** The vectors with which machines have had a version. */
+  readonly #vectors = new Map<string, Vector[]>();
+  /** From the loss of their index or directory until they have joined again. */
+  readonly #away = new Set<Machine>();
+  /** Removals of received files that the index did not have yet. They are exempt. */
+  #justArrived = 0;
+
+  constructor(machines: readonly Machine[]) {
+    this.#machines = machines;
+  }
+
+  watch(machine: Machine, { index }: EngineDeps): void {
+    index.onBase(({ path, next }) => {
+      if (next?.stat === undefined) return;
+      const key = keyOf(path, bytesId(next.content));
+      this.#bases.set(`${machine.name} ${key}`, next);
+      append(this.#vectors, key, next.vector);
+    });
+  }
+
+  /** A user has changed the machine's tree. */
+  record(machine: Machine, before: Tree, after: Tree): void {
+    if (!machine.mayWrite) return;
+    for (const [spelled, data] of Object.entries(before)) {
+      if (after[spelled] === data) continue;
+      const [path, id] = [spelled.normalize(), idOf(data)];
+      const key = keyOf(path, id);
+      const base = this.#bases.get(`${machine.name} ${key}`);
+      if (base !== undefined) this.#removals.set(key, { machine, path, data, id, base });
+      else if (this.#vectors.has(key) && !this.#placers.get(key)?.includes(machine))
+        this.#justArrived++;
+    }
+    if (this.#isAway(machine)) this.#exemptUnsent(machine, (removal) => !isEdited(removal));
+    for (const [path, data] of Object.entries(after)) {
+      if (before[path] === data) continue;
+      const key = keyOf(path, idOf(data));
+      this.#removals.delete(key);
+      append(this.#placers, key, machine);
+    }
+  }
+
+  onModeChanged(machine: Machine, data: string): void {
+    append(this.#modeChangers, data, machine);
+  }
+
+  onKept(path: string): void {
+    for (const removal of this.#removals.values())
+      if (removal.path === path) removal.exemption ??= "kept";
+  }
+
+  /** The machine loses its index or its directory. */
+  onForgetting(machine: Machine): void {
+    this.#away.add(machine);
+    this.#exemptUnsent(machine, () => true);
+  }
+
+  /** Call it when the machine has looked at its disk: what is removed as a whole while it is ignored is fetched again. */
+  noteIgnored(machine: Machine): void {
+    const { shelf } = machine.running!.index;
+    if (shelf.seek("") === undefined) return;
+    const paths = Object.keys(treeOf(machine)).map((path) => path.normalize());
+    for (const removal of this.#removals.values()) {
+      const { cause, within } = (removal.machine === machine && shelf.get(removal.path)) || {};
+      const isPartial = paths.some(
+        (path) =>
+          parentOf(path) === within && (shelf.get(path) ?? machine.running!.index.base(path)),
+      );
+      if (cause === undefined || isPartial || paths.includes(removal.path)) continue;
+      removal.exemption ??= cause === "ignored" ? "ignored" : "not sent before joining";
+    }
+  }
+
+  /** Returns how many removals were checked, and how many were exempt for each reason. */
+  check(violations: Set<string>): Record<string, number> {
+    const counts: Record<string, number> = { "just arrived": this.#justArrived };
+    const writers = this.#machines.filter(({ mayWrite }) => mayWrite);
+    for (const [key, removal] of this.#removals) {
+      const verdict = removal.exemption ?? this.#exemptionOf(key, removal) ?? "checked";
+      counts[verdict] = (counts[verdict] ?? 0) + 1;
+      for (const machine of verdict === "checked" ? writers : []) {
+        // a reported path is not in sync, and says so
+        const isBack = Object.entries(treeOf(machine)).some(
+          ([path, data]) =>
+            data === removal.data &&
+            path.normalize() === removal.path &&
+            !isReported(machine, path),
+        );
+        if (isBack)
+          violations.add(
+            `3: ${machine.name} has a version of ${removal.path} that was replaced or deleted: ${removal.data.slice(0, 5)}`,
+          );
+      }
+    }
+    return counts;
+  }
+
+  #exemptUnsent(machine: Machine, mayReturn: (removal: Removal) => boolean): void {
+    const others = this.#machines.filter((other) => other !== machine);
+    for (const removal of this.#removals.values()) {
+      if (removal.machine !== machine || others.some((other) => knows(other, removal))) continue;
+      if (mayReturn(removal)) removal.exemption ??= "not sent before joining";
+    }
+  }
+
+  #exemptionOf(
+    key: string,
+    { machine, path, data, id, base: { vector } }: Removal,
+  ): Exemption | undefined {
+    // each of these is a version of its own, which the removal cannot cover unless its user had it
+    if (this.#vectors.get(key)!.every((other) => covers(vector, other))) return undefined;
+    if (path.includes(`.conflict-${id.slice(0, 8)}`)) return "conflict copy";
+    const placers = this.#placers.get(key) ?? [];
+    const rivals = [
+      ...(placers.length > 1 ? placers : []),
+      ...(this.#modeChangers.get(data) ?? []),
+    ];
+    return rivals.some((other) => other !== machine) ? "concurrent" : undefined;
+  }
+
+  #isAway(machine: Machine): boolean {
+    const { engine, index } = machine.running ?? {};
+    const counters = machine.files
+      .walk()
+      .flatMap(([path]) => /^\.coterie\/id-\w+-(\d+)/.exec(path)?.slice(1) ?? []);
+    const isBack =
+      engine?.failure === undefined &&
+      index?.meta?.isJoining === false &&
+      counters.some((counter) => Number(counter) === index.meta!.counter);
+    if (isBack) this.#away.delete(machine);
+    return this.#away.has(machine);
+  }
+}
+
+/** True if a later file is at its path. */
+function isEdited({ machine, path, base }: Removal): boolean {
+  return (
+    path !== ignoreFile &&
+    entriesOf(machine).some(
+      ([at, { kind, mtimeMs }]) => at === path && kind === "file" && mtimeMs >= base.stat!.mtimeMs,
+    )
+  );
+}
+
+/** True if the machine has an entry that supersedes the version. */
+function knows({ running }: Machine, { path, id, base: { vector } }: Removal): boolean {
+  const live = running === undefined ? [] : liveVersions(running.state, path);
+  return (
+    live.some((each) => covers(each.vector, vector)) &&
+    !contendersOf(live).some(({ content }) => bytesId(content) === id)
+  );
+}
+
+function isReported({ running }: Machine, path: string): boolean {
+  return running!.engine
+    .problems()
+    .some(
+      ([other, { kind }]) =>
+        kind === "impossible" &&
+        [path, path.normalize()].some((each) => `${each}/`.startsWith(`${other}/`)),
+    );
+}
