@@ -8,4 +8,10 @@ export const hostLimits = {
   ownFilesAgeMsMax: 10_000,
   /** Of a tree that is searched for data directories. */
   searchedDirectoriesMax: 20_000,
+  /** A database is vacuumed once both this much and this share of it are free. */
+  vacuumFreeBytesMin: 2 * 1024 * 1024,
+  vacuumFreeShareMin: 0.25,
+  /** Lets a burst of removals share one vacuum. */
+  vacuumDelayMs: 5_000,
+  vacuumRetryMsMax: 600_000,
 } as const;

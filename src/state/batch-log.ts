@@ -249,11 +249,11 @@ export class BatchLogWriter {
     const row = readBatchRecord(this.#tx, batchNumber);
     if (row === undefined) return;
     this.#tx.remove(liveIndexesKey(batchNumber));
+    this.#tx.remove(batchRecordKey(batchNumber)); // also before a put: the store counts only removed rows as freed
     if (left > 0) {
       this.#tx.put(batchRecordKey(batchNumber), row.prune(live));
       return;
     }
-    this.#tx.remove(batchRecordKey(batchNumber));
     const { header, encoded } = decodeBundle(row.bundle);
     dropHeader(this.#tx, { header, encoded }, this.#isKept(header, row.writer));
   }

@@ -1,6 +1,6 @@
 import { WorkerThread } from "../process/worker-thread.ts";
 import { systemClock } from "../system.ts";
-import type { CheckpointRequest } from "./checkpoint-worker.ts";
+import type { CheckpointRequest, VacuumRequest } from "./checkpoint-worker.ts";
 
 /** A thread takes about 20 MB, so all stores share one idle thread, and it exists only while much is written. */
 let idle: { readonly thread: WorkerThread; readonly cancel: () => void } | undefined;
@@ -41,11 +41,18 @@ export class CheckpointThread {
   }
 
   /** Takes `changes` over. */
-  async write(generation: number, changes: Uint8Array<ArrayBuffer>): Promise<void> {
+  write(generation: number, changes: Uint8Array<ArrayBuffer>): Promise<void> {
+    return this.#ask({ path: this.#path, generation, changes }, [changes.buffer]);
+  }
+
+  vacuum(): Promise<void> {
+    return this.#ask({ vacuum: this.#path }, []);
+  }
+
+  async #ask(request: CheckpointRequest | VacuumRequest, transfer: ArrayBuffer[]): Promise<void> {
     const thread = (this.#busy = takeIdleThread() ?? createThread());
-    const request: CheckpointRequest = { path: this.#path, generation, changes };
     try {
-      await thread.ask(request, [changes.buffer]);
+      await thread.ask(request, transfer);
     } finally {
       if (this.#busy === thread) keepIdle(thread); // otherwise it was stopped
       this.#busy = undefined;

@@ -1,4 +1,4 @@
-/** The thread that writes memtables to the database. */
+/** The thread that writes memtables to the database, and vacuums it. */
 import { parentPort } from "node:worker_threads";
 import type { WorkerAnswer } from "../process/worker-thread.ts";
 import { Database } from "./database.ts";
@@ -11,6 +11,17 @@ export type CheckpointRequest = {
   readonly changes: Uint8Array<ArrayBuffer>;
 };
 
+export type VacuumRequest = { readonly vacuum: string };
+
+function vacuum(path: string): WorkerAnswer {
+  try {
+    Database.vacuum(path);
+    return { value: null };
+  } catch (error) {
+    return { error: storeError(error, "cannot vacuum the store").toBody() };
+  }
+}
+
 function checkpoint({ path, generation, changes }: CheckpointRequest): WorkerAnswer {
   try {
     using database = new Database(path);
@@ -21,7 +32,11 @@ function checkpoint({ path, generation, changes }: CheckpointRequest): WorkerAns
   }
 }
 
-parentPort?.on("message", (request: CheckpointRequest) => {
+parentPort?.on("message", (request: CheckpointRequest | VacuumRequest) => {
+  if ("vacuum" in request) {
+    parentPort?.postMessage(vacuum(request.vacuum), []);
+    return;
+  }
   // a checkpoint that reads the resizable buffer takes 40% longer
   const changes = new Uint8Array(request.changes.buffer.transferToFixedLength());
   parentPort?.postMessage(checkpoint({ ...request, changes }), []);

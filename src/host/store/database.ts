@@ -3,6 +3,7 @@
  * `WITHOUT ROWID` table, SQLite loads the whole row.
  */
 import { randomInt } from "node:crypto";
+import { dirname } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { BinaryReader, BinaryWriter, plainBytes } from "../../core/codec.ts";
 import type { StoreWriter } from "../../core/ports.ts";
@@ -38,7 +39,9 @@ const lengthDigits = 5;
 
 const queries = {
   get: "SELECT coalesce(value, (SELECT value FROM large WHERE key = rows.key), x'') AS bytes FROM rows WHERE key = ?",
-  has: "SELECT 1 FROM rows WHERE key = ?",
+  valueBytes:
+    "SELECT coalesce(length(value), (SELECT length(value) FROM large WHERE key = rows.key), 0) AS bytes FROM rows WHERE key = ?",
+  space: "SELECT page_count, freelist_count FROM pragma_page_count, pragma_freelist_count",
   ascending: pageQuery("ASC"),
   descending: pageQuery("DESC"),
   insert: "INSERT OR IGNORE INTO rows VALUES (?, ?)",
@@ -54,6 +57,8 @@ export type PageRow = {
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
 };
+
+export type DatabaseSpace = { readonly totalBytes: number; readonly freeBytes: number };
 
 /** All methods throw errors of SQLite, and `STORE_DAMAGED`. */
 export class Database {
@@ -86,6 +91,20 @@ export class Database {
     db.exec("COMMIT; PRAGMA journal_mode = WAL");
   }
 
+  /**
+   * Rewrites a database in place without its free pages, in one transaction that blocks no reader. The temporary copy stays beside
+   * it, since the system's directory may be small or unencrypted. That setting is process-wide, so run one vacuum at a time.
+   */
+  static vacuum(path: string): void {
+    using database = new Database(path);
+    const db = database.#db;
+    try {
+      db.exec(`PRAGMA temp_store_directory = '${dirname(path).replaceAll("'", "''")}'; VACUUM`);
+    } finally {
+      db.exec("PRAGMA temp_store_directory = ''; PRAGMA wal_checkpoint(TRUNCATE)");
+    }
+  }
+
   get generation(): number {
     const row = this.get(generationKey);
     if (row === undefined) throw damageError("the number of its last checkpoint is missing");
@@ -97,8 +116,17 @@ export class Database {
     return stored && checked(key, stored);
   }
 
-  has(key: Uint8Array): boolean {
-    return this.#statement("has").get(key) !== undefined;
+  /** The stored size of a value, which is not loaded; undefined if there is no such row. */
+  valueBytes(key: Uint8Array): number | undefined {
+    return this.#statement("valueBytes").get(key)?.["bytes"] as number | undefined;
+  }
+
+  space(): DatabaseSpace {
+    const pages = this.#statement("space").get()!;
+    return {
+      totalBytes: pageBytes * Number(pages["page_count"]),
+      freeBytes: pageBytes * Number(pages["freelist_count"]),
+    };
   }
 
   /** Up to `limit` rows with `from <= key < to`. */

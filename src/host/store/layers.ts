@@ -55,7 +55,10 @@ export class Layers implements StoreWriter {
   remove(key: Uint8Array): void {
     if (!this.#keys.mayHave(key)) return;
     const older = this.#changed(bytesKey(key), 1);
-    this.memtables[0]!.remove(key, older === undefined ? this.#database.has(key) : older !== null);
+    const hiddenBytes = older === undefined ? this.#database.valueBytes(key) : older?.length;
+    const active = this.memtables[0]!;
+    active.remove(key, hiddenBytes !== undefined);
+    if (hiddenBytes !== undefined) active.removedBytes += key.length + hiddenBytes;
   }
 
   /** Seeks each row anew, since the store may change between two of them. */

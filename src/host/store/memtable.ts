@@ -13,6 +13,8 @@ export type Change = { readonly key: Uint8Array; readonly value: Uint8Array | nu
 
 export class Memtable {
   readonly generation: number;
+  /** Roughly how much its removals will free in the database. */
+  removedBytes = 0;
   #buffer: Buffer;
   #length = 0;
   /** Where the latest change of each key begins. */

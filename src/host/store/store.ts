@@ -8,9 +8,10 @@
 import { join } from "node:path";
 import { CoterieError } from "../../core/errors.ts";
 import type { Log, RangeOptions, Row, Store, StoreWriter } from "../../core/ports.ts";
+import { hostLimits } from "../limits.ts";
 import { systemClock } from "../system.ts";
 import { CheckpointThread } from "./checkpoint-thread.ts";
-import { Database, databaseFile } from "./database.ts";
+import { Database, databaseFile, type DatabaseSpace } from "./database.ts";
 import { GroupFlush } from "./group-flush.ts";
 import { Journal, removeJournals } from "./journal.ts";
 import { Layers } from "./layers.ts";
@@ -18,6 +19,7 @@ import { takeBuffer } from "./memtable-buffers.ts";
 import { joinMemtables, Memtable } from "./memtable.ts";
 import { checkDiskWritable, failedError, storeError } from "./store-errors.ts";
 import { prepareStore, sizeOf, storeBytes } from "./store-folder.ts";
+import { VacuumScheduler } from "./vacuum-scheduler.ts";
 
 /**
  * Writers are slowed down once enough memtables wait for the next checkpoint: one for each so many bytes of the database. Random keys
@@ -27,6 +29,8 @@ const databaseBytesPerMemtable = 16 * 1024 * 1024;
 const waitingMemtablesMax = 6;
 /** With so many, a transaction writes them itself: memory stays bounded under writers that never wait, such as a repair. */
 const memtablesMax = 16;
+/** A vacuum holds the write lock, for which no transaction may wait. With so many memtables, it fails instead. */
+const memtablesInVacuumMax = 32;
 /** Stepping over so many tombstones takes about as long as the checkpoint that ends them. */
 const skippedTombstonesMax = 100_000;
 /** Free space is checked again after this time, or after a transaction of this size. */
@@ -43,6 +47,7 @@ export type StoreOptions = {
   readonly log?: Log | undefined;
   /** The size at which a memtable is full. */
   readonly memtableBytes?: number;
+  readonly vacuumDelayMs?: number;
 };
 
 /** Opens or creates the store in a folder. Throws `STORE_DAMAGED`, `STORE_FAILED`, `STORE_FULL`, `STORE_READ_ONLY` or `STORE_VERSION`. */
@@ -63,6 +68,7 @@ class DiskStore implements Store {
   readonly #database: Database;
   readonly #layers: Layers;
   readonly #thread: CheckpointThread;
+  readonly #vacuums: VacuumScheduler;
   /** By generation, the oldest first. Those of an earlier process are not open. */
   readonly #journals = new Map<number, Journal>();
   readonly #flushes = new GroupFlush(() => this.#flushJournals());
@@ -72,11 +78,13 @@ class DiskStore implements Store {
     put: (key, value) => this.#layers.put(key, value),
     remove: (key) => this.#layers.remove(key),
   };
-  /** The one in the other thread. Never rejects. */
+  /** The checkpoint or vacuum in progress. Never rejects. */
   #checkpoint: Promise<void> | undefined;
   /** The generation of the active memtable from which on writers wait for it. */
   #congestedAt = 0;
   #retryMs = 0;
+  /** While it is set, only `#shrink` uses the thread. */
+  #shrinkStep: "checkpoint" | "vacuum" | undefined;
   #inTransaction = false;
   #writableUntilMs = 0;
   /** Also set once the store is closed. */
@@ -84,7 +92,8 @@ class DiskStore implements Store {
   #closing: Promise<void> | undefined;
   #journalsClosed = Promise.resolve();
 
-  constructor(folder: string, { onFailure, log, memtableBytes = 4 * 1024 * 1024 }: StoreOptions) {
+  constructor(folder: string, options: StoreOptions) {
+    const { onFailure, log, memtableBytes = 4 * 1024 * 1024 } = options;
     const { memtables, generation, keys } = prepareStore(folder);
     this.#folder = folder;
     this.#file = join(folder, databaseFile);
@@ -93,15 +102,24 @@ class DiskStore implements Store {
     this.#thread = new CheckpointThread(this.#file);
     this.#layers = new Layers(this.#database, memtables.toReversed(), keys);
     this.#log = log;
+    this.#vacuums = new VacuumScheduler({
+      file: this.#file,
+      delayMs: options.vacuumDelayMs ?? hostLimits.vacuumDelayMs,
+      space: () => this.#space(),
+      shrink: () => this.#shrink(),
+      onError: (thrown) => this.#postpone(thrown, "vacuum"),
+    });
     this.#addMemtable(generation + 1);
     try {
       if (this.#isSmall) this.#checkpointIfWritable();
       this.#startCheckpoint();
     } catch (error) {
+      this.#vacuums.cancel();
       this.#database.close();
       throw error;
     }
     this.#onFailure = onFailure;
+    this.#vacuums.schedule();
   }
 
   get #active(): Memtable {
@@ -137,10 +155,12 @@ class DiskStore implements Store {
     this.#inTransaction = true;
     try {
       this.#checkDisk();
-      if (this.#layers.memtables.length >= memtablesMax) this.#checkpointHere();
+      this.#limitMemtables();
       this.#rotateIfFull();
+      const { removedBytes } = this.#active;
       const result = work(this.#writer);
       this.#active.commit((changes) => this.#append(changes));
+      if (this.#active.removedBytes > removedBytes) this.#vacuums.schedule();
       return result;
     } catch (error) {
       this.#active.rollBack();
@@ -177,10 +197,22 @@ class DiskStore implements Store {
       this.#checkpointIfWritable();
     } finally {
       this.#failure ??= new CoterieError("STORE_FAILED", "the store is closed");
+      if (this.#shrinkStep === "vacuum") await this.#checkpoint; // SQLite cannot be interrupted
       await this.#thread.stop();
+      this.#vacuums.cancel();
       for (const journal of this.#journals.values()) this.#closeJournal(journal);
       this.#database.close();
       await this.#journalsClosed; // Windows cannot move or remove a folder with open files
+    }
+  }
+
+  #limitMemtables(): void {
+    const { length } = this.#layers.memtables;
+    if (length < memtablesMax) return;
+    if (this.#shrinkStep !== "vacuum") this.#checkpointHere();
+    else if (length >= memtablesInVacuumMax) {
+      const message = "too many writes are waiting for a vacuum of the store";
+      throw new CoterieError("OVERLOADED", message, { hint: "try again" });
     }
   }
 
@@ -230,7 +262,7 @@ class DiskStore implements Store {
   }
 
   #startCheckpoint(): void {
-    if (this.#checkpoint ?? this.#closing ?? this.#failure) return;
+    if (this.#checkpoint ?? this.#shrinkStep ?? this.#closing ?? this.#failure) return;
     const [, newest] = this.#layers.memtables;
     this.#database.holdSnapshot(newest === undefined);
     if (newest !== undefined) this.#checkpoint = this.#checkpointInThread(newest.generation);
@@ -250,6 +282,42 @@ class DiskStore implements Store {
     }
     this.#checkpoint = undefined;
     systemClock.after(this.#retryMs, () => this.#startCheckpoint());
+  }
+
+  #space(): DatabaseSpace | undefined {
+    if (this.#closing ?? this.#failure) return undefined;
+    const { totalBytes, freeBytes } = this.#database.space();
+    const removedBytes = this.#layers.memtables.reduce((sum, each) => sum + each.removedBytes, 0);
+    return { totalBytes, freeBytes: freeBytes + removedBytes };
+  }
+
+  /** Begins with a checkpoint: removals are small, so they may never fill their memtable. */
+  async #shrink(): Promise<void> {
+    this.#shrinkStep = "checkpoint";
+    try {
+      await this.#checkpoint;
+      if (!this.#vacuums.isDue()) return;
+      if (this.#active.length > 0) this.#addMemtable();
+      const [, newest] = this.#layers.memtables;
+      if (newest !== undefined) {
+        this.#database.holdSnapshot(false);
+        await (this.#checkpoint = this.#checkpointInThread(newest.generation));
+        if (this.#retryMs > 0) return; // a successful retry schedules the vacuum again
+      }
+      if (this.#vacuums.isDue()) await this.#vacuum();
+    } finally {
+      this.#shrinkStep = this.#checkpoint = undefined;
+      this.#startCheckpoint();
+    }
+  }
+
+  #vacuum(): Promise<void> {
+    this.#shrinkStep = "vacuum";
+    this.#database.holdSnapshot(false);
+    this.#congestedAt = this.#layers.memtables.at(-1)!.generation + waitingMemtablesMax;
+    const vacuum = this.#thread.vacuum();
+    this.#checkpoint = vacuum.catch(() => undefined); // the caller reports it
+    return vacuum;
   }
 
   /** Blocks until all but the active memtable are written. */
@@ -274,9 +342,9 @@ class DiskStore implements Store {
   }
 
   /** The journals still have everything. If the cause lasts, writers get its error at `memtablesMax`. */
-  #postpone(thrown: unknown): void {
+  #postpone(thrown: unknown, work: "checkpoint" | "vacuum" = "checkpoint"): void {
     const { code, message: reason } = this.#coded(thrown, "cannot write to the store");
-    this.#log?.warn("a checkpoint of the store is postponed", { code, reason });
+    this.#log?.warn(`a ${work} of the store is postponed`, { code, reason });
   }
 
   /** Forgets the memtables and journals up to a generation. */
@@ -285,6 +353,7 @@ class DiskStore implements Store {
     this.#layers.memtables = memtables.filter((each) => each.generation > written);
     for (const each of memtables) if (each.generation <= written) each.release();
     this.#layers.skipped = 0;
+    this.#vacuums.schedule();
     try {
       removeJournals(this.#folder, (generation) => generation <= written);
     } finally {

@@ -3,7 +3,7 @@ import assert from "node:assert";
 import { toCoterieError } from "../../../src/core/errors.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 
-const store = openStore(process.argv[2]!, { memtableBytes: 40_000 });
+const store = openStore(process.argv[2]!, { memtableBytes: 40_000, vacuumDelayMs: 1 });
 const counter = Uint8Array.of(0);
 const keyOf = (number: number) => Uint8Array.of(1, number % 200);
 const valueOf = (number: number) => Buffer.alloc((number * 997) % 9_000, `${number},`);

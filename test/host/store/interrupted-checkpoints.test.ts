@@ -1,12 +1,17 @@
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { Database, databaseFile } from "../../../src/host/store/database.ts";
+import { scanStore, sizeOf } from "../../../src/host/store/store-folder.ts";
+import { openStore } from "../../../src/host/store/store.ts";
 import { noSmallDisk, smallDisk } from "../../daemon/small-disk.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 const rounds = Number(process.env["COTERIE_STORE_KILLS"] ?? 8);
+let writer: ChildProcess | undefined;
 
 /** Kills the writer once `isEnough` says so of its lines. Returns what it found at its start, and what it acknowledged. */
 async function writeUntil(
@@ -21,6 +26,7 @@ async function writeUntil(
     folder,
   ];
   const child = spawn(program, words, { stdio: ["ignore", "pipe", "inherit"] });
+  writer = child;
   const exited = once(child, "exit");
   const lines: string[] = [];
   for await (const line of createInterface({ input: child.stdout })) {
@@ -57,5 +63,53 @@ test.for(["a kill", "a full disk"])(
       );
       disk.free();
     }
+  },
+);
+
+const MiB = 2 ** 20;
+
+/** A store of 40 MiB, half of it free. */
+async function halfEmptyStore(): Promise<string> {
+  const folder = temporaryFolder();
+  await openStore(folder).close();
+  using database = new Database(join(folder, databaseFile));
+  const value = Buffer.alloc(MiB, "x");
+  const rows = Array.from({ length: 40 }, (_, index) => ({ key: Uint8Array.of(2, index), value }));
+  const removals = rows.slice(0, 20).map(({ key }) => ({ key, value: null }));
+  database.checkpoint(database.generation + 1, [...rows, ...removals]);
+  return folder;
+}
+
+test.for(["a kill", "a full disk"])(
+  "%s during a vacuum loses nothing, and the store shrinks later",
+  { timeout: 180_000 },
+  async (fault, { skip }) => {
+    const reason = fault === "a kill" ? undefined : noSmallDisk();
+    skip(reason !== undefined, reason);
+    const disk = fault === "a kill" ? undefined : await smallDisk(112 * MiB);
+    const folder = disk?.dataDir ?? temporaryFolder();
+    const seen = join(disk?.seenAt ?? "", folder);
+    const file = join(seen, databaseFile);
+    cpSync(await halfEmptyStore(), seen, { recursive: true });
+    const hasShrunk = () => sizeOf(file) < 25 * MiB;
+    let hasStruck = false;
+    // writers may be waiting, so their output cannot time the fault
+    const watcher = setInterval(() => {
+      if (hasStruck || (sizeOf(`${file}-wal`) < MiB && !hasShrunk())) return;
+      hasStruck = true;
+      if (disk) disk.fill();
+      else writer?.kill("SIGKILL");
+    }, 1);
+    onTestFinished(() => clearInterval(watcher));
+    const isOver = () => hasStruck && sizeOf(`${file}-wal`) < MiB;
+    const { acknowledged } = await writeUntil(folder, isOver, disk?.through);
+    disk?.free();
+    const { found } = await writeUntil(folder, hasShrunk, disk?.through);
+    expect(found).toBeGreaterThanOrEqual(acknowledged);
+    const copy = temporaryFolder();
+    cpSync(seen, copy, { recursive: true });
+    let kept = 0;
+    const scan = scanStore(copy, (key) => void (kept += Number(key[0] === 2)));
+    expect({ ...scan, kept }).toMatchObject({ damagedPages: 0, damagedRows: 0, kept: 20 });
   },
 );

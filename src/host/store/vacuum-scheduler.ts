@@ -1,0 +1,75 @@
+/** Decides when a store returns its free pages to the file system. Design: docs/internals/state.md, "Releasing space". */
+import { statfsSync } from "node:fs";
+import { CoterieError } from "../../core/errors.ts";
+import { limits } from "../../core/limits.ts";
+import { freeBytesOn } from "../files.ts";
+import { hostLimits } from "../limits.ts";
+import { systemClock } from "../system.ts";
+import type { DatabaseSpace } from "./database.ts";
+
+/** A vacuum writes the rows to a temporary file, and from there to SQLite's log, which adds a header to each page. */
+const diskBytesPerUsedByte = 2.1;
+
+/** Stores take turns: they share the disk's free space, a thread, and SQLite's temporary directory. */
+let queue = Promise.resolve();
+
+type VacuumSchedulerDeps = {
+  readonly file: string;
+  readonly delayMs: number;
+  /** As expected after the next checkpoint; undefined once the store is closing or has failed. */
+  readonly space: () => DatabaseSpace | undefined;
+  readonly shrink: () => Promise<void>;
+  readonly onError: (thrown: unknown) => void;
+};
+
+export class VacuumScheduler {
+  readonly #deps: VacuumSchedulerDeps;
+  #cancel: (() => void) | undefined;
+  #failures = 0;
+
+  constructor(deps: VacuumSchedulerDeps) {
+    this.#deps = deps;
+  }
+
+  /** Call it when space may have become free. */
+  schedule(): void {
+    const delayMs = Math.min(this.#deps.delayMs * 2 ** this.#failures, hostLimits.vacuumRetryMsMax);
+    this.#cancel ??= systemClock.after(delayMs, () => {
+      queue = queue.then(() => this.#run());
+    });
+  }
+
+  cancel(): void {
+    this.#cancel?.();
+    this.#cancel = undefined;
+  }
+
+  /** Throws `STORE_FULL` if a vacuum is due, but would fill the disk or stop writes. */
+  isDue(): boolean {
+    const space = this.#deps.space();
+    if (space === undefined) return false;
+    const { totalBytes, freeBytes } = space;
+    const { vacuumFreeBytesMin, vacuumFreeShareMin } = hostLimits;
+    if (freeBytes < Math.max(vacuumFreeBytesMin, totalBytes * vacuumFreeShareMin)) return false;
+    const available = freeBytesOn(statfsSync(this.#deps.file));
+    // once writes have stopped, a vacuum within the headroom may let them resume
+    const reserved = available < limits.storeHeadroomBytes ? 0 : limits.storeHeadroomBytes;
+    const needed = diskBytesPerUsedByte * (totalBytes - freeBytes);
+    if (available - reserved >= needed) return true;
+    const neededMiB = Math.ceil((needed + limits.storeHeadroomBytes) / 2 ** 20);
+    throw new CoterieError("STORE_FULL", `a vacuum needs ${neededMiB} MiB of free disk space`);
+  }
+
+  async #run(): Promise<void> {
+    this.#cancel = undefined;
+    try {
+      if (this.isDue()) await this.#deps.shrink();
+      this.#failures = 0;
+    } catch (thrown) {
+      this.#deps.onError(thrown);
+      this.#failures++;
+      this.cancel();
+      this.schedule();
+    }
+  }
+}
