@@ -28,7 +28,7 @@ const slowTests = [
   "test/features/council/fencing.test.ts",
   "test/features/council/lease-run.test.ts",
   "test/features/files/large-vectors.test.ts",
-  "test/features/folders/{bug-reports,copies,faults,programs}.test.ts",
+  "test/features/folders/{bug-reports,copies,faults,programs,rejoin}.test.ts",
   "test/features/health/daemons.test.ts",
   "test/features/jobs/daemons.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
 import { ifPresent } from "../../src/host/files.ts";
 import { waitUntil } from "../../src/host/wait.ts";
+import { buildRelease } from "../../test/releases/build.ts";
 import { launchPair } from "../../test/support/daemon-pair.ts";
 import { requireThat } from "../measurement.ts";
 import { writeRandomFile } from "../speed/files.ts";
@@ -33,8 +34,12 @@ async function until(what: string, holds: () => boolean | Promise<boolean>, ever
   requireThat(await waitUntil(holds, { timeoutMs: 900_000, everyMs }), what);
 }
 
-async function coteriePair(folder: string, stack: AsyncDisposableStack): Promise<Pair> {
-  const { one, other } = await launchPair(folder);
+async function coteriePair(
+  folder: string,
+  stack: AsyncDisposableStack,
+  build?: string,
+): Promise<Pair> {
+  const { one, other } = await launchPair(folder, [], build);
   for (const { kill } of [one, other]) stack.defer(kill);
   return {
     pids: [one.pid, other.pid],
@@ -77,15 +82,16 @@ async function syncthingPair(folder: string, stack: AsyncDisposableStack): Promi
   };
 }
 
+function measure(work: Work, start: typeof syncthingPair): Measure {
+  return async (folder, stack) => {
+    const [from, to] = [join(folder, "from"), join(folder, "to")];
+    for (const path of [from, to]) fs.mkdirSync(path);
+    return work(await start(folder, stack), from, to);
+  };
+}
+
 function comparison(title: string, rows: readonly Row[], work: Work): Comparison {
-  const measure =
-    (start: typeof coteriePair): Measure =>
-    async (folder, stack) => {
-      const [from, to] = [join(folder, "from"), join(folder, "to")];
-      for (const path of [from, to]) fs.mkdirSync(path);
-      return work(await start(folder, stack), from, to);
-    };
-  const [ours, theirs] = [measure(coteriePair), measure(syncthingPair)];
+  const [ours, theirs] = [measure(work, coteriePair), measure(work, syncthingPair)];
   return { name: title, peer: "Syncthing", needs: ["syncthing", "syncthing"], rows, ours, theirs };
 }
 
@@ -114,6 +120,19 @@ async function secondsOf(...steps: (() => Promise<unknown>)[]): Promise<number> 
   return ms / 1_000;
 }
 
+function firstSyncSeconds(
+  pair: Pair,
+  from: string,
+  to: string,
+  paths: readonly string[],
+): Promise<number> {
+  execFileSync("sync");
+  return secondsOf(
+    () => pair.share(from, to),
+    () => untilAll(to, paths),
+  );
+}
+
 async function rest(pair: Pair): Promise<void> {
   await sleep(3_000);
   await until("both are idle", () => pair.isIdle(), 500);
@@ -127,11 +146,7 @@ const smallFiles = comparison(
   [time("First sync of 10,000 files of 2 KiB"), time("1,000 renames")],
   async (pair, from, to) => {
     const paths = plant(from, 10_000);
-    execFileSync("sync");
-    const first = await secondsOf(
-      () => pair.share(from, to),
-      () => untilAll(to, paths),
-    );
+    const first = await firstSyncSeconds(pair, from, to, paths);
     await rest(pair);
     const old = paths.filter((_path, at) => at % 10 === 0);
     const renamed = old.map((path) => `${path}.renamed`);
@@ -140,6 +155,20 @@ const smallFiles = comparison(
     return [first, await secondsOf(() => pair.scan(), ...arrived)];
   },
 );
+
+const syncSmallFiles: Work = async (pair, from, to) => [
+  await firstSyncSeconds(pair, from, to, plant(from, 10_000)),
+];
+
+const firstSync: Comparison = {
+  name: "first-sync",
+  peer: "4a53f3e",
+  rows: [{ what: "First sync of 10,000 files of 2 KiB", unit: "s", required: 1 }],
+  ours: measure(syncSmallFiles, coteriePair),
+  theirs: measure(syncSmallFiles, (folder, stack) =>
+    coteriePair(folder, stack, buildRelease("4a53f3e")),
+  ),
+};
 
 function byteAt(path: string, replacement?: number): number {
   const file = fs.openSync(path, replacement === undefined ? "r" : "r+");
@@ -155,11 +184,7 @@ const largeFile = comparison(
   [time("First sync of 1 GiB"), time("One changed byte in 1 GiB")],
   async (pair, from, to) => {
     writeRandomFile(join(from, "large"), 1_024);
-    execFileSync("sync");
-    const first = await secondsOf(
-      () => pair.share(from, to),
-      () => untilAll(to, ["large"]),
-    );
+    const first = await firstSyncSeconds(pair, from, to, ["large"]);
     await rest(pair);
     const byte = byteAt(join(from, "large"), byteAt(join(from, "large")) ^ 1);
     // Syncthing removes the old file before it renames the new one
@@ -183,11 +208,7 @@ const manyFiles = comparison(
   ],
   async (pair, from, to) => {
     const paths = plant(from, 100_000);
-    execFileSync("sync");
-    const first = await secondsOf(
-      () => pair.share(from, to),
-      () => untilAll(to, paths),
-    );
+    const first = await firstSyncSeconds(pair, from, to, paths);
     await rest(pair);
     await sleep(60_000);
     const cpu = await idleCpuSeconds(pair.pids);
@@ -228,6 +249,7 @@ const idleFloor: Comparison = {
 
 export const folders: readonly Comparison[] = [
   smallFiles,
+  firstSync,
   largeFile,
   manyFiles,
   idleFloor,

@@ -78,7 +78,9 @@ if (chosen.length < positionals.length || !(Number(values.runs) >= 1)) {
   );
   process.exit(2);
 }
-if (chosen.some(({ peer }) => peer === "94175fe")) buildRelease("94175fe"); // while the registry is in reach
+// while the registry is in reach
+for (const release of ["94175fe", "4a53f3e"] as const)
+  if (chosen.some(({ peer }) => peer === release)) buildRelease(release);
 const code = withOwnLoopback();
 if (code !== undefined) process.exit(code);
 printLoad("before");

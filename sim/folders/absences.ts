@@ -1,18 +1,20 @@
 /** A machine forgets what it had: it leaves and joins again, or gets an earlier copy of its data directory back. */
 import type { Prng } from "../prng.ts";
 import type { Machine } from "./machine.ts";
-import type { Removals } from "./removals.ts";
 import type { World } from "./world.ts";
 
 type AbsenceDeps = {
   readonly world: World;
   readonly prng: Prng;
-  readonly removals: Removals;
+  onForgotten(machine: Machine): void;
   note(machine: Machine, what: string): void;
 };
 
 /** Schedules one absence within this time. */
-export function planAbsence({ world, prng, removals, note }: AbsenceDeps, withinMs: number): void {
+export function planAbsence(
+  { world, prng, onForgotten, note }: AbsenceDeps,
+  withinMs: number,
+): void {
   const machine = prng.pick(world.machines);
   const atMs = prng.between(withinMs / 5, withinMs);
   let copy: [string, Uint8Array][] | undefined;
@@ -31,7 +33,7 @@ export function planAbsence({ world, prng, removals, note }: AbsenceDeps, within
     note(machine, copy === undefined ? "LEFT" : "STORE ROLLBACK");
     machine.store.faults.full = false;
     if (copy !== undefined) machine.replaceStore(copy);
-    removals.onForgetting(machine);
+    onForgotten(machine);
     world.time.after(prng.between(500, 15_000), comeBack);
   };
   world.time.after(atMs, () => void go());

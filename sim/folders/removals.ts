@@ -5,12 +5,20 @@ import { ignoreFile, parentOf } from "../../src/features/folders/model/paths.ts"
 import { contendersOf } from "../../src/features/folders/model/planner.ts";
 import { covers, type Vector } from "../../src/features/folders/model/vector.ts";
 import type { NewBase } from "../../src/features/folders/store/folder-index.ts";
+import { decodeLines } from "../../src/features/folders/store/journal-lines.ts";
 import { liveVersions } from "../../src/features/folders/store/versions.ts";
 import { chunkBytes, type Machine } from "./machine.ts";
-import { entriesOf, type Tree, treeOf } from "./user.ts";
+import type { SimInode } from "./sim-files.ts";
+import { type Tree, treeOf } from "./user.ts";
 
 /** Each is a limit in docs/guarantees.md. */
-type Exemption = "concurrent" | "conflict copy" | "ignored" | "kept" | "not sent before joining";
+type Exemption =
+  | "concurrent"
+  | "conflict copy"
+  | "ignored"
+  | "kept"
+  | "not recorded"
+  | "not sent before joining";
 
 type Removal = {
   readonly machine: Machine;
@@ -46,8 +54,9 @@ export class Removals {
   readonly #vectors = new Map<string, Vector[]>();
   /** From the loss of their index or directory until they have joined again. */
   readonly #away = new Set<Machine>();
-  /** Removals of received files that the index did not have yet. They are exempt. */
-  #justArrived = 0;
+  /** Removals of received files that the index does not have yet. If it never gets them, they are exempt. */
+  readonly #justArrived = new Map<string, Omit<Removal, "base">>();
+  readonly #unjournalled = new Set<string>();
 
   constructor(machines: readonly Machine[]) {
     this.#machines = machines;
@@ -55,8 +64,15 @@ export class Removals {
 
   watch(machine: Machine, { index }: EngineDeps): void {
     index.onBase(({ path, next }) => {
-      if (next?.stat === undefined) return;
+      if (next === undefined) return;
       const key = keyOf(path, bytesId(next.content));
+      const early = this.#justArrived.get(key);
+      // without a receipt, it is fetched again
+      if (early?.machine === machine && treeOf(machine)[path] !== early.data) {
+        this.#justArrived.delete(key);
+        this.#removals.set(key, { ...early, base: next });
+      }
+      if (next.stat === undefined) return;
       this.#bases.set(`${machine.name} ${key}`, next);
       append(this.#vectors, key, next.vector);
     });
@@ -72,13 +88,14 @@ export class Removals {
       const base = this.#bases.get(`${machine.name} ${key}`);
       if (base !== undefined) this.#removals.set(key, { machine, path, data, id, base });
       else if (this.#vectors.has(key) && !this.#placers.get(key)?.includes(machine))
-        this.#justArrived++;
+        this.#justArrived.set(key, { machine, path, data, id });
     }
     if (this.#isAway(machine)) this.#exemptUnsent(machine, (removal) => !isEdited(removal));
     for (const [path, data] of Object.entries(after)) {
       if (before[path] === data) continue;
       const key = keyOf(path, idOf(data));
       this.#removals.delete(key);
+      this.#justArrived.delete(key);
       append(this.#placers, key, machine);
     }
   }
@@ -96,6 +113,15 @@ export class Removals {
   onForgetting(machine: Machine): void {
     this.#away.add(machine);
     this.#exemptUnsent(machine, () => true);
+  }
+
+  /** The machine loses its index after a fault that may have kept it from writing its journal. */
+  onUncleanExit(machine: Machine, root: SimInode): void {
+    for (const [path, { kind, data }] of machine.files.walk("", root)) {
+      const id = idOf(kind === "link" ? `-> ${data}` : data);
+      if (!isInJournal(machine, path.normalize(), id, root))
+        this.#unjournalled.add(keyOf(path, id));
+    }
   }
 
   /** Call it when the machine has looked at its disk: what is removed as a whole while it is ignored is fetched again. */
@@ -116,7 +142,7 @@ export class Removals {
 
   /** Returns how many removals were checked, and how many were exempt for each reason. */
   check(violations: Set<string>): Record<string, number> {
-    const counts: Record<string, number> = { "just arrived": this.#justArrived };
+    const counts: Record<string, number> = { "not recorded": this.#justArrived.size };
     const writers = this.#machines.filter(({ mayWrite }) => mayWrite);
     for (const [key, removal] of this.#removals) {
       const verdict = removal.exemption ?? this.#exemptionOf(key, removal) ?? "checked";
@@ -152,6 +178,7 @@ export class Removals {
   ): Exemption | undefined {
     // each of these is a version of its own, which the removal cannot cover unless its user had it
     if (this.#vectors.get(key)!.every((other) => covers(vector, other))) return undefined;
+    if (this.#unjournalled.has(key)) return "not recorded";
     if (path.includes(`.conflict-${id.slice(0, 8)}`)) return "conflict copy";
     const placers = this.#placers.get(key) ?? [];
     const rivals = [
@@ -175,14 +202,19 @@ export class Removals {
   }
 }
 
-/** True if a later file is at its path. */
-function isEdited({ machine, path, base }: Removal): boolean {
-  return (
-    path !== ignoreFile &&
-    entriesOf(machine).some(
-      ([at, { kind, mtimeMs }]) => at === path && kind === "file" && mtimeMs >= base.stat!.mtimeMs,
-    )
+function isInJournal({ files }: Machine, path: string, id: string, root = files.root): boolean {
+  const [, journal] = files.walk("", root).find(([at]) => at.startsWith(".coterie/journal")) ?? [];
+  return decodeLines(Buffer.from(journal?.data ?? "", "latin1")).some(
+    (line) =>
+      "base" in line && line.path === path && line.base && bytesId(line.base.content) === id,
   );
+}
+
+/** True if a later file is at its path, and the directory was not copied just before it recorded the version. */
+function isEdited({ machine, path, id, base }: Removal): boolean {
+  const { kind, mtimeMs = 0 } = new Map(machine.files.walk()).get(path) ?? {};
+  const isLater = kind === "file" && mtimeMs >= (base.stat?.mtimeMs ?? 0);
+  return isLater && path !== ignoreFile && isInJournal(machine, path, id);
 }
 
 /** True if the machine has an entry that supersedes the version. */
@@ -199,7 +231,6 @@ function isReported({ running }: Machine, path: string): boolean {
     .problems()
     .some(
       ([other, { kind }]) =>
-        kind === "impossible" &&
-        [path, path.normalize()].some((each) => `${each}/`.startsWith(`${other}/`)),
+        kind === "impossible" && `${path}/`.normalize().startsWith(`${other}/`.normalize()),
     );
 }

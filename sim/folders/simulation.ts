@@ -41,6 +41,8 @@ class FolderSimulation {
   /** The chances of what may precede a call. */
   readonly #chances: { crash: number; write: number; error: number; unmount: number };
   readonly #full = new Set<Machine>();
+  /** Those that have crashed, or whose disk has failed. */
+  readonly #faulted = new Set<Machine>();
   readonly #unmounted = new Map<Machine, SimInode>();
   readonly #backups = new Map<Machine, SimInode>();
   readonly #rollsBack: boolean;
@@ -99,7 +101,12 @@ class FolderSimulation {
     }
     if (this.#hasAbsence) {
       const note = (machine: Machine, what: string): void => this.#note(machine, what);
-      planAbsence({ world, prng, note, removals: ledger.removals }, activeMs);
+      const onForgotten = (machine: Machine): void => {
+        ledger.removals.onForgetting(machine);
+        const root = this.#unmounted.get(machine) ?? machine.files.root;
+        if (this.#faulted.has(machine)) ledger.removals.onUncleanExit(machine, root);
+      };
+      planAbsence({ world, prng, note, onForgotten }, activeMs);
     }
     await world.run(activeMs + 5_000);
     if (this.#syncs !== undefined && (await this.#destroyAfterSync(prng.pick(machines))))
@@ -202,6 +209,7 @@ class FolderSimulation {
     if (kind === "full") {
       machine.store.faults.full = prng.chance(0.5) && machine.running !== undefined;
       this.#full.add(machine);
+      this.#faulted.add(machine);
       forSomeTime(() => this.#makeRoom(machine));
     }
     if (kind !== "partition") return;
@@ -234,6 +242,11 @@ class FolderSimulation {
     this.#ledger.removals.onForgetting(machine);
     machine.files.flushDirectories();
     machine.files.root = backup;
+    this.#world.time.after(this.#prng.between(1_000, 8_000), () => {
+      // on a disk that comes and goes, nobody would agree
+      if (this.#chances.unmount > 0) return;
+      void Promise.allSettled([machine.running?.engine.confirm({ rejoin: true })]);
+    });
   }
 
   #crash(machine: Machine): void {
@@ -243,6 +256,7 @@ class FolderSimulation {
     this.#mount(machine);
     this.#makeRoom(machine);
     machine.crash(how);
+    this.#faulted.add(machine);
     this.#ledger.checkWholeFiles(machine);
     this.#world.time.after(this.#prng.between(10, 4_000), () => this.#world.start(machine));
   }
@@ -251,6 +265,7 @@ class FolderSimulation {
     const { files } = machine;
     if (this.#unmounted.has(machine) || machine.running!.index.meta === undefined) return;
     this.#note(machine, "UNMOUNT");
+    this.#faulted.add(machine);
     files.flushDirectories();
     this.#unmounted.set(machine, files.root);
     files.root = files.create("directory");
@@ -292,6 +307,7 @@ class FolderSimulation {
     if (this.#full.has(machine) && writingCalls.has(call)) fail("ENOSPC");
     if (!prng.chance(chances.error * weight)) return;
     this.#note(machine, `EIO at ${call} ${touched.join(" ")}`);
+    this.#faulted.add(machine);
     fail("EIO");
   }
 
@@ -313,6 +329,7 @@ class FolderSimulation {
           this.#ledger.violations.add(`4: ${machine.name} has stopped: ${engine.failure.message}`);
         }
         void engine.confirm();
+        this.#workload.renameHidingTwins(machine);
         for (const path of round >= 2 && machine.mayWrite ? lostOn(machine) : []) {
           if (this.#hasSource(machine, path)) continue;
           this.#note(machine, `KEEP ${path}`);

@@ -1,5 +1,6 @@
 /** Random things that users do, on few paths, so that they collide. */
 import { errnoOf } from "../../src/host/files.ts";
+import { twinReason } from "../../src/features/folders/engine/scanner.ts";
 import { ignoreFile } from "../../src/features/folders/model/paths.ts";
 import type { Prng } from "../prng.ts";
 import { type Ledger, textLines } from "./ledger.ts";
@@ -38,6 +39,17 @@ export class Workload {
       }
     });
     return `${done} ${path}`;
+  }
+
+  /** A path waits for this while a second spelling of its name hides it. */
+  renameHidingTwins(machine: Machine): void {
+    const names = new Set(Array.from(entriesOf(machine), ([path]) => path));
+    for (const [path, { kind, reason }] of machine.running!.engine.problems()) {
+      const isHiding =
+        kind === "error" && reason === twinReason && names.has(path) && !path.includes("/");
+      if (isHiding)
+        this.#ledger.record(machine, () => move(machine, path, `twin of ${machine.name}`));
+    }
   }
 
   #actOn(machine: Machine, path: string): string {

@@ -1,6 +1,6 @@
 /** Daemons that know one another. */
 import { join } from "node:path";
-import { type DaemonProcess, launchDaemon, until } from "./daemon-process.ts";
+import { type DaemonProcess, launchDaemon, root, until } from "./daemon-process.ts";
 
 /** The words that let some daemons into the network of another, which must be an admin. */
 export async function joining(host: DaemonProcess): Promise<string[]> {
@@ -27,13 +27,18 @@ export async function connected(one: DaemonProcess, other: DaemonProcess): Promi
 export type Pair = { readonly one: DaemonProcess; readonly other: DaemonProcess };
 
 /** Two connected daemons in folders of their own; the caller kills both. */
-export async function launchPair(folder: string, wordsOfOne: string[] = []): Promise<Pair> {
+export async function launchPair(
+  folder: string,
+  wordsOfOne: string[] = [],
+  build = root,
+): Promise<Pair> {
   const one = await launchDaemon({
+    build,
     dataDir: join(folder, "one"),
     words: ["--name", "one", ...wordsOfOne],
   });
   const words = ["--name", "other", ...(await joining(one))];
-  const other = await launchDaemon({ dataDir: join(folder, "other"), words });
+  const other = await launchDaemon({ dataDir: join(folder, "other"), words, build });
   await connected(one, other);
   return { one, other };
 }

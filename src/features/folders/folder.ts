@@ -18,7 +18,7 @@ import type { DiskThread } from "./disk/disk-thread.ts";
 import type { Disk } from "./disk/folder-disk.ts";
 import { nodeWatcher } from "./disk/watcher.ts";
 import { Engine } from "./engine/engine.ts";
-import { Journal } from "./engine/journal.ts";
+import { Journal, journalFailure } from "./engine/journal.ts";
 import { folderLimits } from "./limits.ts";
 import { Patterns } from "./model/ignore-rules.ts";
 import { ownDirectory } from "./model/paths.ts";
@@ -221,7 +221,7 @@ export class Folder {
       await (this.engine?.saveJournal() ?? new Journal(deps).saveAll());
     } catch (error) {
       // a folder whose disk is gone or full can still be left
-      log.warn("could not save the folder's journal", { reason: toCoterieError(error).message });
+      log.warn(journalFailure, { reason: toCoterieError(error).message });
     }
   }
 

@@ -1,4 +1,5 @@
 /** A directory comes back into sight: its member joins again, its data directory is put back, or a rule is lifted. */
+import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { Machine } from "../../../sim/folders/machine.ts";
 import { fail } from "../../../sim/folders/sim-files.ts";
@@ -218,4 +219,28 @@ test("a journal that cannot be written holds nothing up, and is written later", 
   await rework(all);
   await comeBack(all);
   expect(all.trees()).toEqual([reworked, reworked]);
+});
+
+test.each(["", "/child"])(
+  "a path that a new spelling hides for a while is not replaced (%j)",
+  async (below) => {
+    const { ann, bob, settle, trees, world } = await group({ [`e\u0301${below}`]: "old" });
+    const before = treeOf(bob);
+    save(ann, "\u00e9", "new");
+    await settle();
+    expect(treeOf(bob)).toEqual(before);
+    remove(bob, "\u00e9");
+    remove(ann, "\u00e9");
+    await world.run(120_000);
+    expect(trees()).toEqual([{}, {}]);
+  },
+);
+
+test("a journal of format 1 is read", async () => {
+  const all = await group({});
+  await leave(all);
+  journalOf(all.bob)[1].data = readFileSync(new URL("journal-1.txt", import.meta.url), "latin1");
+  await comeBack(all);
+  expect(all.bob.running!.index.history("a.md")).toHaveLength(2);
+  expect(await fromHistory(all, all.bob, "first")).toBe("first");
 });

@@ -123,10 +123,15 @@ export class FolderDisk {
   }
 
   /** `markers` are those that were there both before and after, so that an unmounted disk does not look empty. */
-  inspect(paths: readonly string[]): { found: Found[]; markers: string[] } {
+  inspect(paths: readonly string[]): {
+    found: Found[];
+    hidden: [string, number][];
+    markers: string[];
+  } {
     const before = this.markers();
     const found = paths.map((path) => this.#listings.find(path));
-    return { found, markers: this.markers().filter((marker) => before.includes(marker)) };
+    const hidden = this.#listings.hidden();
+    return { found, hidden, markers: this.markers().filter((marker) => before.includes(marker)) };
   }
 
   scan(directories: readonly string[]): Scanned[] {

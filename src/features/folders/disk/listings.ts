@@ -34,6 +34,7 @@ const unknown = (reason: string): Extract<Found, { kind: "unknown" }> => ({
 export class Listings {
   readonly #fs: FileSystem;
   readonly #listings = new Map<string, Listing>();
+  readonly #twins: string[] = [];
   #device: number | undefined;
 
   constructor(fs: FileSystem) {
@@ -58,6 +59,14 @@ export class Listings {
     return listing;
   }
 
+  /** The inodes that another spelling of their name hides, in the directories that were listed. */
+  hidden(): [path: string, ino: number][] {
+    return this.#twins.flatMap((at) => {
+      const inode = this.#fs.stat(at);
+      return inode === undefined ? [] : [[at.normalize(), inode.ino]];
+    });
+  }
+
   /** Call it after creating or removing the path. */
   changed(path: string, exists: boolean): void {
     this.#listings.delete(path);
@@ -76,6 +85,7 @@ export class Listings {
       if (this.#fs.isInDataDir?.(found.at)) return { ...unknown(dataDirReason), dataDir: path };
       for (const [name, spellings] of names) {
         spellings.sort((a, b) => Number(b === name) - Number(a === name) || (a < b ? -1 : 1));
+        for (const twin of spellings.slice(1)) this.#twins.push(childOf(found.at, twin));
       }
       return { kind: "listing", at: found.at, names };
     } catch (error) {

@@ -60,6 +60,8 @@ export class Engine {
   /** Requests of the user, which run between two passes. */
   readonly #requests: (() => Promise<void>)[] = [];
   #isOpen = false;
+  /** Set until a join has succeeded. */
+  #joins: boolean;
   #isWoken = false;
   #isWorking = true;
   #awaitsRules = false;
@@ -105,7 +107,8 @@ export class Engine {
     this.#feed = new Feed(deps, backlog);
     this.#scannedBy = rules.current;
     this.#tick();
-    this.#running = this.#run(joins);
+    this.#joins = joins;
+    this.#running = this.#run();
   }
 
   get progress(): Progress {
@@ -328,24 +331,23 @@ export class Engine {
       const { scanner } = this.#parts;
       if (Math.abs(clock.wallMs() - clock.monotonicMs() - epochMs) > tickMs) scanner.scanAll();
       scanner.tick();
-      if (this.#parts.history.isDue || this.#parts.journal.isDue) this.#wake();
+      if (this.#parts.history.isDue) this.#wake();
       this.#tick();
     });
   }
 
-  async #run(joinsFirst: boolean): Promise<void> {
+  async #run(): Promise<void> {
     const { clock, index, node } = this.#deps;
     const subscriptions = [
       node.onChange(() => this.#wake()),
       index.onBase((change) => this.#onBase(change)),
     ];
-    let [joins, failures] = [joinsFirst, 0];
+    let failures = 0;
     while (!this.#stopped.signal.aborted) {
       [this.#isWoken, this.#isWorking] = [false, true];
       try {
         for (const request of this.#requests.splice(0)) await request();
-        if (joins) await this.#join();
-        joins = false;
+        if (this.#joins) await this.#join();
         await this.#pass();
         [this.failure, failures] = [undefined, 0];
       } catch (error) {
@@ -359,7 +361,7 @@ export class Engine {
       this.#isWorking = false;
       await this.#rest(failures);
     }
-    if (this.#isOpen) await this.#parts.journal.save("debug");
+    await this.#parts.journal.stop(this.#isOpen);
     for (const unsubscribe of subscriptions) unsubscribe();
     for (const request of this.#requests.splice(0)) await request();
   }
@@ -395,7 +397,7 @@ export class Engine {
     await marker.join(() => replayJournal(this.#parts));
     this.#deps.onJoined();
     rules.reload();
-    [this.failure, this.#isOpen] = [undefined, false];
+    [this.failure, this.#isOpen, this.#joins] = [undefined, false, false];
   }
 
   async #open(): Promise<void> {
@@ -415,6 +417,7 @@ export class Engine {
     marker.verify(await disk.markers());
     if (!(await journal.open())) {
       log.warn("this node's data is older than the folder's directory; joining it again");
+      this.#joins = true;
       await this.#join();
     }
     if (index.meta!.isJoining) await shelf.awaitEntries(this.#stopped.signal);
@@ -463,7 +466,7 @@ export class Engine {
     await history.maintain();
     if (backlog.readyCount > 0 || scanner.isScanning || this.#feed.isBehind) return this.#wake();
     await deletions.review();
-    await this.#parts.journal.save("warn");
+    await this.#parts.journal.save(() => this.#wake());
     if (observer.bytesLeft === 0) await this.#onCaughtUp();
   }
 

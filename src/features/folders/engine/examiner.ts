@@ -19,7 +19,7 @@ import type { Publisher } from "./publisher.ts";
 import type { Restores } from "./restores.ts";
 import type { RuleFiles } from "./rule-files.ts";
 import type { Rules } from "./rules.ts";
-import type { Scanner } from "./scanner.ts";
+import { type Scanner, twinReason } from "./scanner.ts";
 import type { Shelf } from "./shelf.ts";
 
 type ExaminerDeps = OperationDeps & {
@@ -92,12 +92,11 @@ export class Examiner {
   }
 
   async #decide(paths: readonly string[]): Promise<Task[]> {
-    const { backlog, clock, disk, index, marker, observer, ruleFiles, shelf } = this.#deps;
+    const { backlog, clock, index, observer, ruleFiles, shelf } = this.#deps;
     backlog.begin(paths);
     const possible = paths.filter((path) => this.#isPossible(path));
     const governing = ruleFiles.governing(possible);
-    const { found, markers } = await disk.inspect([...possible, ...governing]);
-    marker.verify(markers);
+    const found = await this.#inspect([...possible, ...governing]);
     await ruleFiles.refresh(governing, found.slice(possible.length));
     await shelf.begin(possible.filter((_, at) => found[at]!.kind === "absent"));
     const breathe = createYielder(clock);
@@ -119,6 +118,21 @@ export class Examiner {
       await breathe();
     }
     return tasks.filter((task) => ruleFiles.permits(task));
+  }
+
+  /** A synchronized path that a new spelling of its name hides is unknown, or it would look replaced, and return later. */
+  async #inspect(paths: readonly string[]): Promise<Found[]> {
+    const { disk, index, marker } = this.#deps;
+    const { found, hidden, markers } = await disk.inspect(paths);
+    marker.verify(markers);
+    const tops = hidden.filter(
+      ([path, ino]) => (index.base(path) ?? index.shelf.get(path)?.base)?.stat?.ino === ino,
+    );
+    return found.map((each, at) =>
+      tops.some(([top]) => `${paths[at]}/`.startsWith(`${top}/`))
+        ? { kind: "unknown", reason: twinReason }
+        : each,
+    );
   }
 
   #isPossible(path: string): boolean {

@@ -18,12 +18,14 @@ import {
   type PathLine,
 } from "../store/journal-lines.ts";
 import { checkMarker } from "./marker.ts";
-import type { EngineDeps } from "./parts.ts";
+import { type EngineDeps, retryDelayMs } from "./parts.ts";
 
 type JournalDeps = Pick<
   EngineDeps,
   "chunkBytes" | "clock" | "disk" | "id" | "index" | "log" | "state"
 >;
+
+export const journalFailure = "could not save a folder's journal";
 
 const temp = `${tempDirectory}/journal`;
 const checkpointBytesMax = 128;
@@ -35,16 +37,12 @@ export class Journal {
   #end: { readonly checkpoint: Checkpoint; readonly offset: number } | undefined;
   /** The paths whose base has changed since, each with the ids of the bases that it had. */
   readonly #changed = new Map<string, Set<number>>();
-  #failedMs = -Infinity;
+  #failures = 0;
+  #cancelRetry: (() => void) | undefined;
 
   constructor(deps: JournalDeps) {
     this.#deps = deps;
     this.#path = `${ownDirectory}/journal-${journalFormat}-${deps.id.slice(0, 16)}`;
-  }
-
-  /** True if it could not be saved, and it is time to try again. */
-  get isDue(): boolean {
-    return this.#end === undefined && !this.#isResting;
   }
 
   /** Resolves with false if the index is older than the directory. */
@@ -85,21 +83,29 @@ export class Journal {
   }
 
   /** No base may change meanwhile. A failure does not stop the folder, which needs no journal until it joins again. */
-  async save(failureLevel: "warn" | "debug"): Promise<void> {
-    const { clock, index, log } = this.#deps;
-    const end = this.#end;
+  async save(onRetryDue: () => void): Promise<void> {
+    const { clock, log } = this.#deps;
+    if (this.#cancelRetry !== undefined) return;
     try {
-      const isCurrent = this.#changed.size === 0 && end?.checkpoint.counter === index.meta!.counter;
-      if (isCurrent || this.#isResting) return;
-      const { lines = 0, stale = Infinity } = end?.checkpoint ?? {};
-      if (stale > lines / 3 + folderLimits.journalStaleMin) await this.#rewrite(false);
-      else await this.#write(this.#path, this.#changedLines(), end);
+      await this.#update();
+      this.#failures = 0;
     } catch (error) {
-      [this.#end, this.#failedMs] = [undefined, clock.monotonicMs()];
-      log[failureLevel]("could not save the folder's journal", {
-        reason: toCoterieError(error).message,
+      if (this.#failures++ === 0)
+        log.warn(journalFailure, { reason: toCoterieError(error).message });
+      this.#cancelRetry = clock.after(retryDelayMs(this.#failures), () => {
+        this.#cancelRetry = undefined;
+        onRetryDue();
       });
     }
+  }
+
+  /** The store may be closed already, and the next start makes up for that. */
+  async stop(isOpen: boolean): Promise<void> {
+    this.#cancelRetry?.();
+    if (!isOpen) return;
+    await this.#update().catch((error: unknown) =>
+      this.#deps.log.debug(journalFailure, { reason: toCoterieError(error).message }),
+    );
   }
 
   /** Before the index is deleted: also saves the texts that only the index has. Rejects with `UnknownDirectory`. */
@@ -108,12 +114,16 @@ export class Journal {
     if (await this.open()) await this.#rewrite(true);
   }
 
-  get #isResting(): boolean {
-    return this.#deps.clock.monotonicMs() - this.#failedMs < folderLimits.retryMsMax;
+  async #update(): Promise<void> {
+    const { counter, lines = 0, stale = Infinity } = this.#end?.checkpoint ?? {};
+    if (this.#changed.size === 0 && counter === this.#deps.index.meta!.counter) return;
+    if (stale > lines / 3 + folderLimits.journalStaleMin) await this.#rewrite(false);
+    else await this.#write(this.#path, this.#changedLines(), this.#end);
   }
 
   async #rewrite(withTexts: boolean): Promise<void> {
     const { disk } = this.#deps;
+    this.#end = undefined;
     this.#changed.clear();
     await disk.prepare();
     await disk.unlink([temp]);
