@@ -32,11 +32,14 @@ export const operationKinds = [
   "large",
   "future",
 ] as const;
-/** `namespaces` writes a key in each of `namespacesPerOperation` new namespaces. */
-export type OperationKind = (typeof operationKinds)[number] | "namespaces";
+/** `namespaces` writes a key in each of `namespacesPerOperation` new namespaces; `keys` writes `keysPerOperation` keys in one. */
+type BulkKind = "namespaces" | "keys";
+export type OperationKind = (typeof operationKinds)[number] | BulkKind;
 
 /** Two such operations make more than the 256 that each node once accepted. */
 export const namespacesPerOperation = 140;
+/** Two such operations make more than 512 entries, from which reconciliation takes a second round. */
+export const keysPerOperation = 280;
 
 export type Pair = readonly [from: number, to: number];
 
@@ -118,6 +121,7 @@ export type Absence = Pick<Plan, "healMs" | "operations" | "faults"> & {
 export type PlanOptions = { readonly nodesMax: number; readonly absence?: boolean };
 
 const nodesMin = 3;
+const keysMax = 4;
 
 export function drawPlan(seed: number, { nodesMax, absence = false }: PlanOptions): Plan {
   const prng = new Prng(seed).fork("plan");
@@ -125,13 +129,16 @@ export function drawPlan(seed: number, { nodesMax, absence = false }: PlanOption
   // mostly few nodes: as much goes wrong among them, and in less time
   const nodes = Math.min(nodesMax, nodesMin + Math.floor(span * prng.float() ** 2 + 0.5));
   const healMs = Math.round(prng.between(8_000, prng.chance(0.1) ? 120_000 : 40_000));
-  const crowd = drawNamespaces(prng.fork("namespaces"), nodes, healMs);
+  const bulks = (["namespaces", "keys"] as const).map((kind) =>
+    drawBulk(prng.fork(kind), kind, nodes, healMs),
+  );
   const operations = [
     ...drawOperations(prng.fork("operations"), nodes, healMs),
-    ...crowd.operations,
+    ...bulks.flatMap((bulk) => bulk.operations),
+    ...drawTie(prng.fork("tie"), nodes, healMs),
   ].toSorted((a, b) => a.atMs - b.atMs);
   const faults = [
-    ...crowd.faults,
+    ...bulks.flatMap((bulk) => bulk.faults),
     ...drawFaults(prng.fork("faults"), nodes, healMs),
     ...drawPowerCuts(prng.fork("power cuts"), nodes, operations),
     ...drawWrongStart(prng.fork("wrong start"), nodes, healMs),
@@ -190,7 +197,7 @@ function drawAbsence(prng: Prng, nodes: number): Absence {
 
 function drawOperations(prng: Prng, nodes: number, healMs: number): Operation[] {
   const count = 10 + prng.below(50);
-  const keys = 1 + prng.below(4);
+  const keys = 1 + prng.below(keysMax);
   // each run has its own favourites
   const kinds = prng.some(operationKinds, 3 + prng.below(operationKinds.length - 3));
   // some of them come in bursts, which share batches and moments
@@ -204,9 +211,19 @@ function drawOperations(prng: Prng, nodes: number, healMs: number): Operation[] 
   }).toSorted((a, b) => a.atMs - b.atMs);
 }
 
-/** Rarely, because it takes long: many namespaces are created on both sides of a partition. */
-function drawNamespaces(
+/** Two nodes write a register in the same millisecond. Nothing else writes its key, so the tie-break decides its final value. */
+function drawTie(prng: Prng, nodes: number, healMs: number): Operation[] {
+  if (!prng.chance(0.15)) return [];
+  const atMs = Math.round(prng.between(500, healMs));
+  return prng.some(indexes(nodes), 2).map((node, side) => {
+    return { atMs, node, kind: "put", key: keysMax, value: 2_000 + side };
+  });
+}
+
+/** Rarely, because it takes long: many namespaces or keys are created on both sides of a partition. */
+function drawBulk(
   prng: Prng,
+  kind: BulkKind,
   nodes: number,
   healMs: number,
 ): Pick<Plan, "operations" | "faults"> {
@@ -217,7 +234,7 @@ function drawNamespaces(
   const pairs = [...across(half, rest), ...across(rest, half)];
   const atMs = Math.round(prng.between(1_000, healMs / 2));
   const operations = [half[0]!, rest[0]!].map((node, side): Operation => {
-    return { atMs: atMs + 100, node, kind: "namespaces", key: side, value: 1_000 + side };
+    return { atMs: atMs + 100, node, kind, key: side, value: 1_000 + side };
   });
   return { operations, faults: [{ atMs, forMs: 3_000, kind: "cut", shape: "full", pairs }] };
 }

@@ -63,11 +63,12 @@ const plants: Readonly<Record<string, Plant | undefined>> = {
     from: "else if (!isOldDeletion) unsent.push(item);",
     to: "else unsent.push(item); if (1 > 0) continue;",
   },
-  /** It writes them again at once, over what the others have written since. */
+  /** It writes them again at once and at a new place in the order, over what the others have written since. */
   "old-deletions-at-once": {
     file: "src/sync/recency.ts",
     from: "else if (this.#unsentDeletions.has(bytesKey(item.id))) {",
-    to: "else if (stamp > 0n) {",
+    to: `else if (stamp > 0n) {
+      if (entry.class === mergeClasses.lastWriterWins) entry.epoch = timestampAt(wallMs - 1);`,
   },
   /** A suspected member does not contradict. */
   "no-refutation": {

@@ -21,7 +21,7 @@ import {
   type DocPiece,
   piecesOf,
 } from "../src/crdt/text.ts";
-import { namespacesPerOperation, type Operation } from "./plan.ts";
+import { keysPerOperation, namespacesPerOperation, type Operation } from "./plan.ts";
 
 export const setName = "s";
 
@@ -86,6 +86,12 @@ export function requestsOf(operation: Operation, state: State, stale: () => void
       return Array.from({ length: namespacesPerOperation }, (_, index) => {
         return { namespace: `n${value}-${index}`, writes: [registerEntry(`r${key}`, text)] };
       });
+    case "keys": {
+      const writes = Array.from({ length: keysPerOperation }, (_, index) => {
+        return registerEntry(`k${value}-${index}`, text);
+      });
+      return [{ namespace: "many-keys", writes }];
+    }
     case "large":
       return one(registerEntry(`r${key}`, valueOf(textOf(operation).padEnd(1_500 + value * 400))));
     case "delete":
