@@ -101,6 +101,7 @@ export async function createNetComponents(options: NetDeps) {
   const rendezvous = options.rendezvousPort
     ? new RendezvousPort({ ...base, inner, port, ips })
     : undefined;
+  const rendezvousPorts = rendezvous ? [rendezvous.port, rendezvous.fallbackPort] : [];
   const routes = new KnownAddresses({
     ...base,
     book,
@@ -229,7 +230,7 @@ export async function createNetComponents(options: NetDeps) {
     discovery,
     reachability,
     relays,
-    prover: new AddressVerifier({ ...base, peers, dialer, book, rendezvousPort: rendezvous?.port }),
+    prover: new AddressVerifier({ ...base, peers, dialer, book, rendezvousPorts }),
     puncher,
     duplicates: new DuplicateDetector({ ...base, node }),
     mapping,

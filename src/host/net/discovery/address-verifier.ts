@@ -23,7 +23,7 @@ type AddressVerifierDeps = {
   readonly random: Random;
   readonly log: Log;
   /** Never verified: different members can listen there over time. */
-  readonly rendezvousPort: number | undefined;
+  readonly rendezvousPorts: readonly number[];
 };
 
 /** By then, streams use the first connection. */
@@ -57,11 +57,11 @@ export class AddressVerifier {
 
   /** Returns a signed address of the peer with an IP that it is connected from. */
   async #seenAt(peer: PeerId): Promise<string | undefined> {
-    const { dialer, peers, rendezvousPort } = this.#deps;
+    const { dialer, peers, rendezvousPorts } = this.#deps;
     const seen = remoteIps(peers.connections(peer));
     const addresses = await dialer.signedAddresses(peer);
     return addresses.find(
-      (address) => seen.has(ipOf(address)) && portOf(address) !== rendezvousPort,
+      (address) => seen.has(ipOf(address)) && !rendezvousPorts.includes(portOf(address)),
     );
   }
 
@@ -85,7 +85,7 @@ export class AddressVerifier {
   #verifiedBy(connection: Connection): string | undefined {
     if (connection.direction !== "outbound") return undefined;
     const address = bareAddress(connection.remoteAddr);
-    return address === undefined || portOf(address) === this.#deps.rendezvousPort
+    return address === undefined || this.#deps.rendezvousPorts.includes(portOf(address))
       ? undefined
       : address;
   }

@@ -43,7 +43,7 @@ type KnownAddressesDeps = {
 export class KnownAddresses {
   readonly #deps: KnownAddressesDeps;
   readonly #fromTickets: ReadonlyMap<PeerId, readonly string[]>;
-  /** The peer that last answered at the rendezvous port, by IP. */
+  /** The peer that last answered at a rendezvous or fallback port, by bare address. */
   readonly #holders = new Map<string, PeerId>();
 
   constructor(deps: KnownAddressesDeps) {
@@ -86,22 +86,37 @@ export class KnownAddresses {
     await dialer.dialPeer(peer, probe ? await listeningAddresses(next) : next);
   }
 
+  /** Dials the fallback port if no member answers at the rendezvous port. */
   async dialRendezvous(ip: string): Promise<void> {
-    const { dialer, rendezvous } = this.#deps;
+    const { rendezvous } = this.#deps;
     if (rendezvous === undefined) return;
-    const [address] = await listeningAddresses([addressAt(ip, rendezvous.port)]);
-    if (address === undefined)
-      throw new CoterieError("UNREACHABLE", "nothing listens at the rendezvous port");
-    const connection = await dialer.dialAnyone(address);
-    if (this.#holders.size >= netLimits.addressBookPeersMax) this.#holders.clear();
-    this.#holders.set(ip, connection.remotePeer.toString());
+    try {
+      await this.#dialHolder(addressAt(ip, rendezvous.port));
+    } catch (error) {
+      const fallback = addressAt(ip, rendezvous.fallbackPort);
+      if (this.#isReached(fallback)) throw error;
+      await this.#dialHolder(fallback);
+    }
   }
 
   /** True if this node or a connected peer listens on the rendezvous port of the IP. */
   isRendezvousReached(ip: string): boolean {
+    const { rendezvous } = this.#deps;
+    return rendezvous !== undefined && this.#isReached(addressAt(ip, rendezvous.port));
+  }
+
+  async #dialHolder(address: string): Promise<void> {
+    if ((await listeningAddresses([address])).length === 0)
+      throw new CoterieError("UNREACHABLE", "nothing listens at the rendezvous port");
+    const connection = await this.#deps.dialer.dialAnyone(address);
+    if (this.#holders.size >= netLimits.addressBookPeersMax) this.#holders.clear();
+    this.#holders.set(address, connection.remotePeer.toString());
+  }
+
+  #isReached(address: string): boolean {
     const { rendezvous, peers } = this.#deps;
-    const holder = this.#holders.get(ip);
-    return rendezvous?.holds(ip) === true || (holder !== undefined && peers.isUp(holder));
+    const holder = this.#holders.get(address);
+    return rendezvous?.holds(address) === true || (holder !== undefined && peers.isUp(holder));
   }
 
   #recorded(peer: PeerId): string[] {

@@ -1,4 +1,6 @@
-import { expect, test } from "vitest";
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
 import type { NetworkKeys } from "../../../../src/core/ports.ts";
 import type { NetDeps } from "../../../../src/host/net/network.ts";
 import { rendezvousPortOf } from "../../../../src/host/net/discovery/rendezvous-port.ts";
@@ -12,10 +14,19 @@ import {
   until,
 } from "../fixture.ts";
 
+/** A network whose rendezvous port is below the ephemeral range, where no connection of another test can occupy it. */
+function lowPortNetwork(name: string): NetworkKeys {
+  const network = testNetwork(name);
+  return rendezvousPortOf(network) < 32_768 ? network : lowPortNetwork(`${name}+`);
+}
+
 /** All stopped, then all started again on new ports, with nothing but their address books. */
 async function restartAll(nodes: readonly TestNode[]): Promise<TestNode[]> {
+  const before = nodes.flatMap((each) => each.addresses());
   await Promise.all(nodes.map((each) => each.stop()));
-  return Promise.all(nodes.map((each) => each.restart({ bootstrap: [] })));
+  const after = await Promise.all(nodes.map((each) => each.restart({ bootstrap: [] })));
+  // the kernel may hand out the same port again
+  return after.some((each) => before.includes(each.addresses()[0]!)) ? restartAll(after) : after;
 }
 
 async function wholeAgain(
@@ -27,10 +38,7 @@ async function wholeAgain(
     rendezvousPort: true,
   }));
   await until("all know all", () => connectedAll(nodes));
-  const before = nodes.flatMap((each) => each.addresses());
   const after = await restartAll(nodes);
-  const ports = after.flatMap((each) => each.addresses().slice(0, 1));
-  expect(ports.filter((address) => before.includes(address))).toEqual([]);
   await until("whole again", () => connectedAll(after));
 }
 
@@ -42,8 +50,16 @@ test("five nodes on one address restart on new ports and find each other", async
   await wholeAgain(testNetwork("ports"), () => "/ip4/127.0.0.1/tcp/0");
 });
 
+test("nodes find each other although another program has the rendezvous port", async () => {
+  const network = lowPortNetwork("taken");
+  const program = createServer((socket) => socket.destroy());
+  onTestFinished(() => void program.close());
+  await once(program.listen(rendezvousPortOf(network), "127.0.0.1"), "listening");
+  await wholeAgain(network, () => "/ip4/127.0.0.1/tcp/0");
+});
+
 test("the first node on the rendezvous port keeps it, and another takes over when it stops", async () => {
-  const network = testNetwork("take over");
+  const network = lowPortNetwork("take over");
   const first = await holder(network);
   const second = await node(network, { rendezvousPort: true, clock: hastyClock(10) });
   expect(isHolder(second)).toBe(false);
@@ -52,7 +68,7 @@ test("the first node on the rendezvous port keeps it, and another takes over whe
 });
 
 test("a ticket with the rendezvous port connects to the node that holds it now", async () => {
-  const network = testNetwork("ticket");
+  const network = lowPortNetwork("ticket");
   const first = await holder(network);
   const [rendezvous] = first.ticketAddresses();
   expect(rendezvous).toContain(`/tcp/${rendezvousPortOf(network)}/p2p/${first.self}`);
@@ -65,7 +81,7 @@ test("a ticket with the rendezvous port connects to the node that holds it now",
   expect(fourth.connected()).toContain(second.self);
 });
 
-/** A node that got the rendezvous port; another program's outgoing connection may be in its way for a moment. */
+/** A node that got the rendezvous port. */
 async function holder(network: NetworkKeys): Promise<TestNode> {
   const each = await node(network, { rendezvousPort: true, clock: hastyClock(10) });
   await until("it holds the rendezvous port", () => isHolder(each));
@@ -111,15 +127,13 @@ test("a node that stops right after it was dialled stores the address of its pee
   const network = testNetwork("early");
   const [first, second] = (await chain(2, network)) as [TestNode, TestNode];
   await until("both are connected", () => connectedAll([first, second]));
-  const port = /\/tcp\/(\d+)/.exec(first.addresses()[0]!)?.[1];
-  const again = await first.restart();
-  expect(again.addresses()[0]).not.toContain(`/tcp/${port}/`);
+  const [again] = (await restartAll([first])) as [TestNode];
   await until("it calls by itself", () => again.connected().length === 1);
   expect(again.peers()).toMatchObject([{ peerId: second.self, direction: "outbound" }]);
 });
 
 test("a member without a known address is searched at this machine's rendezvous port", async () => {
-  const network = testNetwork("nowhere");
+  const network = lowPortNetwork("nowhere");
   const first = await holder(network);
   const second = await node(network, { rendezvousPort: true });
   second.keepConnected([first.self]);
