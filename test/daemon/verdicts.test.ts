@@ -1,7 +1,7 @@
 /** What `status --check` says when connections exist, but do not work. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { enterNamespaceWords } from "../../testnet/netns/namespaces.ts";
 import type { Client } from "../../src/client/client.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
@@ -10,6 +10,8 @@ import { namespacesRefusal } from "../support/namespaces.ts";
 import { needsProgram } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { Testnet } from "../support/testnet.ts";
+
+vi.setConfig({ testTimeout: 180_000 });
 
 async function expectVerdict({ client }: { client: Client }, healthy: boolean, text: string) {
   await expect
@@ -34,7 +36,7 @@ test("a copied data directory is named on all machines, until the copy stops", a
   for (const each of [ann, bob]) await expectVerdict(each, true, "Both members agree.");
 });
 
-test("a node that gets no large packets is unhealthy", { timeout: 180_000 }, async (context) => {
+test("a node that gets no large packets is unhealthy", async (context) => {
   const refusal = await namespacesRefusal();
   context.skip(refusal !== undefined, refusal);
   needsProgram(context, "/usr/sbin/nft");

@@ -53,10 +53,11 @@ export class DuplicateDetector {
   #onIdentify({ agentVersion, connection, peerId }: IdentifyResult): void {
     if (this.#agents.has(connection)) return;
     this.#agents.set(connection, agentVersion);
-    const other = this.#deps.node
+    const others = this.#deps.node
       .getConnections(peerId)
-      .findLast((each) => this.#agents.has(each) && this.#agents.get(each) !== agentVersion);
-    if (other !== undefined) void this.#watch([connection, other]);
+      .filter((each) => this.#agents.has(each) && this.#agents.get(each) !== agentVersion);
+    // any one of them may be brief, such as the one that verifies an address
+    for (const other of others) void this.#watch([connection, other]);
   }
 
   /** After a crash or restart, the connection of the earlier process does not answer. */
