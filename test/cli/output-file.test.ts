@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { openOutputFile } from "../../src/cli/output-file.ts";
 import { startChild } from "../support/child-process.ts";
 import { temporaryFolder } from "../support/cli-process.ts";
@@ -75,7 +75,10 @@ test("a device is written in place", async () => {
   const sink = await openOutputFile("/dev/null");
   await sink.write(Buffer.from("x"));
   await sink.finish();
-  const full = openOutputFile("/dev/full").then((opened) => opened.write(Buffer.from("x")));
+  const full = openOutputFile("/dev/full").then((opened) => {
+    onTestFinished(() => opened.abort());
+    return opened.write(Buffer.from("x"));
+  });
   if (process.platform === "linux")
     await expect(full).rejects.toMatchObject({ code: "STORE_FULL" });
   else await full.catch(() => undefined);

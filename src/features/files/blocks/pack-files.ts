@@ -33,6 +33,7 @@ export class PackFiles {
   /** A flush that has not begun yet, for all that wait for one. */
   #nextSync: Promise<void> | undefined;
   #lastSync: Promise<void> = Promise.resolve();
+  #isClosed = false;
   /** Packs that are open for reading. */
   readonly #readers = new QuickLRU<number, Promise<FileHandle>>({
     maxSize: openFilesMax,
@@ -125,8 +126,9 @@ export class PackFiles {
     return this.#nextSync;
   }
 
-  /** Up to `length` bytes; fewer at the end of the pack, none if the pack does not exist. */
+  /** Up to `length` bytes; fewer at the end of the pack, none if the pack does not exist. Throws `ABORTED` after `close`. */
   async read(pack: number, at: number, length: number): Promise<Buffer> {
+    if (this.#isClosed) throw new CoterieError("ABORTED", "the block store is closed");
     const buffer = Buffer.allocUnsafeSlow(length);
     return withStoreErrors("read", this.#path(pack), async () => {
       try {
@@ -158,6 +160,7 @@ export class PackFiles {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     await this.#closeActive();
     const readers = [...this.#readers.values()];
     this.#readers.clear();

@@ -247,9 +247,12 @@ export class PackLog {
   }
 
   async close(): Promise<void> {
-    await this.commit();
-    await this.sync();
-    await this.#files.close();
+    try {
+      await this.commit();
+      await this.sync();
+    } finally {
+      await this.#files.close();
+    }
   }
 
   /** Flushes the current pack and begins the next. Runs in the queue of appends. */
