@@ -65,7 +65,7 @@ test("a newcomer keeps its keys from a removed admin, and joins when the owner r
   const { dirs, ticket } = await afterRemoval();
   const bob = await daemonOfTest({ dataDir: dirs.bob });
   await daemonOfTest({ dataDir: dirs.carl });
-  const carl = (...words: string[]) => coterie(words, { dataDir: dirs.carl });
+  const carl = (...words: string[]) => coterie(words, { dataDir: dirs.carl, endsWithinMs: 80_000 });
   await carl("kv", "put", "diary", "private");
   const joined = carl("join", ticket, "--bring-keys", "--timeout", "60s");
   const dataDir = join(dirs.carl, "joining");

@@ -14,6 +14,7 @@ export type CommandOptions = Place & {
   readonly dataDir?: string;
   readonly input?: string | Uint8Array;
   readonly env?: Readonly<Record<string, string>>;
+  readonly endsWithinMs?: number;
 };
 
 const endsWithinMs = 25_000;
@@ -40,13 +41,13 @@ async function outcomeOf(child: ChildProcessWithoutNullStreams): Promise<Outcome
   return { code, out: stdout.toString(), err: Buffer.concat(err).toString(), stdout };
 }
 
-/** Runs `coterie WORDS` to its end; its stdin is `input` or empty. Killed, with code null, after 25 s. */
+/** Runs `coterie WORDS` to its end; its stdin is `input` or empty. Killed, with code null, after 25 s by default. */
 export async function coterie(
   words: readonly string[],
   options: CommandOptions = {},
 ): Promise<Outcome> {
   const child = start(words, options);
-  const timer = setTimeout(() => child.kill("SIGKILL"), endsWithinMs);
+  const timer = setTimeout(() => child.kill("SIGKILL"), options.endsWithinMs ?? endsWithinMs);
   try {
     child.stdin.end(options.input ?? "");
     return await outcomeOf(child);
@@ -75,7 +76,7 @@ export type Followed = {
 export function follow(words: readonly string[], options: CommandOptions = {}): Followed {
   const child = start(words, options);
   const ended = new Promise((resolve) => void child.once("close", resolve));
-  const timer = setTimeout(() => child.kill("SIGKILL"), endsWithinMs);
+  const timer = setTimeout(() => child.kill("SIGKILL"), options.endsWithinMs ?? endsWithinMs);
   let err = "";
   child.stderr.on("data", (chunk: Buffer) => void (err += chunk.toString()));
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();

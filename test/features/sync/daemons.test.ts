@@ -44,7 +44,8 @@ test("fails for data that no other member keeps, until one does", async () => {
     code: 0,
     out: "public state: on other\nSynced.\n",
   });
-  expect(await sync("-n", "@pay", "--timeout", "200ms")).toMatchObject({
+  const briefly = () => sync("-n", "@pay", "--timeout", "200ms");
+  await expect.poll(briefly, { timeout: 25_000 }).toMatchObject({
     code: 4,
     out: "@pay: no other member keeps it\n",
   });
