@@ -213,6 +213,8 @@ export class Machine {
     const facts: Partial<FileSystem> = {
       isWindows: this.files.isWindows,
       isInDataDir: () => false,
+      defaultAcls: () => [],
+      withoutAcl: new Set(),
     };
     const fs = new Proxy(facts as FileSystem, {
       get: (target, name: string) =>

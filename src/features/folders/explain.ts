@@ -110,7 +110,8 @@ function stateHere(folder: Folder, path: string, winner: Content, isKnown: boole
   if (engine.isIgnored(path)) return "it is ignored";
   const problem = engine.problemOf(path);
   if (problem !== undefined) return problem.reason;
-  if (engine.missing.has(path)) return "it was deleted here, and that is not published yet";
+  if (engine.missing.has(path))
+    return "it was deleted or replaced here, and that is not published yet";
   if (base === undefined && winner.kind === "deleted")
     return isKnown ? "it is deleted" : "no member has published it";
   return base !== undefined && isSameContent(base.content, winner) ? "up to date" : "being updated";

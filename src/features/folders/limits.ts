@@ -41,6 +41,10 @@ export const folderLimits = {
   /** A file counts as deleted if less than this share of it is left, and at most so many bytes. */
   truncatedShare: 0.1,
   truncatedBytesMax: 1 * KiB,
+  /** It also does if this much of its start has turned into noise. */
+  noiseSampleBytes: 512,
+  /** The paths that a version may name as those that it was renamed from. */
+  formerPathsMax: 8,
   /** The first pause after a failure, which doubles. */
   retryMs: 1_000,
   retryMsMax: 60_000,

@@ -66,7 +66,7 @@ function* problemsWhileRunning(
   const { heldDeletions } = engine.progress;
   if (heldDeletions > 0) {
     const [loss, verb] = engine.holdsTruncations
-      ? ["truncation or deletion", "apply it"]
+      ? ["overwriting or deletion", "apply it"]
       : ["deletion", "delete them"];
     yield warning(
       "FOLDER_DELETIONS_HELD",

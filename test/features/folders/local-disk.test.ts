@@ -8,7 +8,7 @@ import { Engine } from "../../../src/features/folders/engine/engine.ts";
 import { versionsToRestore } from "../../../src/features/folders/restore.ts";
 import { pathWrite } from "../../../src/features/folders/store/versions.ts";
 import { scopeNamespace } from "../../../src/scopes/genesis.ts";
-import { group, problemsOf } from "./sim-of-test.ts";
+import { group, notifyInOrder, problemsOf } from "./sim-of-test.ts";
 
 const hourMs = 3_600_000;
 const mac = { platform: "macos" } as const;
@@ -55,6 +55,76 @@ describe("local access", () => {
     expect(treeOf(ann)).toEqual(treeOf(bob));
     expect(modes(ann, ...paths)).toBe(expected);
   });
+
+  test.each([
+    ["key.txt", "d/other.md", "in place"],
+    ["key.txt", "other.txt", "by rename"],
+    ["key.txt", "d/key.txt", "by rename"],
+    ["closed/x", "d/x", "in place"],
+  ] as const)("%s stays private when it is renamed to %s and saved %s", async (from, to, how) => {
+    const { world, ann, bob, settle } = await group({
+      "key.txt": "key",
+      "closed/x": "x",
+      "d/y": "y",
+    });
+    ann.files.chmod("key.txt", 0o600);
+    ann.files.chmod("closed", 0o700);
+    await settle();
+    notifyInOrder(world, () => move(bob, from, to));
+    save(bob, to, "edited", how);
+    save(bob, "unrelated.png", "new");
+    await settle();
+    expect(modes(ann, to, "d", "unrelated.png")).toBe("600 755 644");
+  });
+
+  test("a file stays private on a member that missed two renames and an edit", async () => {
+    const { ann, bob, apart } = await group({ a: "old" });
+    ann.files.chmod("a", 0o600);
+    await apart(
+      () => move(bob, "a", "b"),
+      () => move(bob, "b", "c"),
+      () => save(bob, "c", "edited"),
+    );
+    expect(modes(ann, "c")).toBe("600");
+  });
+
+  test("a file that only seems renamed is no more open than a new one", async () => {
+    const { ann, bob, settle } = await group({ a: "old" });
+    ann.files.chmod("a", 0o666);
+    await settle();
+    remove(bob, "a");
+    save(bob, "b", "unrelated");
+    await settle();
+    expect(modes(ann, "b")).toBe("644");
+  });
+
+  test.each(["empty", "edited"])("a renamed directory that is %s stays private", async (how) => {
+    const { world, ann, bob, settle } = await group({ "d/x": "x", "open/y": "y" });
+    ann.files.chmod("d", 0o700);
+    if (how === "empty") remove(ann, "d/x");
+    await settle();
+    notifyInOrder(world, () => move(bob, "d", "open/e"));
+    if (how === "edited") save(bob, "open/e/x", "edited", "by rename");
+    await settle();
+    expect(modes(ann, "open", "open/e")).toBe("755 700");
+  });
+
+  test.each(["this", "an earlier"])(
+    "a private version that %s release kept is restored private",
+    async (release) => {
+      const { ann, bob, settle } = await group({ x: "secret" });
+      ann.files.chmod("x", 0o600);
+      save(bob, "x", "redacted");
+      await settle();
+      ann.files.chmod("x", 0o644);
+      const { engine, index } = ann.running!;
+      for (const past of release === "this" ? [] : index.history("x"))
+        index.setPast("x", { ...past, stat: { ...past.stat!, access: undefined } });
+      engine.restores.add(versionsToRestore(index, engine.missing, { path: "x" }));
+      await settle();
+      expect([treeOf(ann), modes(ann, "x")]).toEqual([{ x: "secret" }, "600"]);
+    },
+  );
 
   test("both sides of a conflict stay private", async () => {
     const { ann, bob, apart } = await group({ x: "old" });

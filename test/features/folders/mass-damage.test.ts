@@ -1,13 +1,15 @@
+import { hash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import type { Machine } from "../../../sim/folders/machine.ts";
 import { move, remove, save, treeOf } from "../../../sim/folders/user.ts";
 import { versionsToRestore } from "../../../src/features/folders/restore.ts";
-import { group } from "./sim-of-test.ts";
+import { group, notifyInOrder } from "./sim-of-test.ts";
 
 type Change = (machine: Machine, path: string) => void;
 
 const paths = Array.from({ length: 40 }, (_, at) => `d/f${at}`);
 const files = Object.fromEntries(paths.map((path) => [path, `the contents of ${path}`]));
+const noise = (seed: string) => hash("sha512", seed, "buffer").toString("latin1");
 const replaceBy =
   (rename: (path: string) => string): Change =>
   (machine, path) => {
@@ -19,16 +21,18 @@ describe.each<[string, Change]>([
   ["replacing all files by *.locked", replaceBy((path) => `${path}.locked`)],
   ["emptying all files", (ann, path) => save(ann, path, "")],
   ["cutting all files to one byte", (ann, path) => save(ann, path, "t")],
+  ["encrypting all files in place", (ann, path) => save(ann, path, noise(path))],
+  ["filling all files with zeros", (ann, path) => save(ann, path, "\0".repeat(20))],
 ])("%s", (_what, damage) => {
   test("waits through a restart, and `restore` undoes it", async () => {
     const { world, ann, bob, settle, trees } = await group(files);
-    for (const path of paths) damage(ann, path);
+    for (const path of paths) notifyInOrder(world, () => damage(ann, path));
     await world.run(900_000);
     ann.crash("kill");
     world.start(ann);
     await settle();
     const { engine, index } = ann.running!;
-    expect([engine.heldPaths.size, treeOf(bob)]).toMatchObject([40, files]);
+    expect([engine.progress.heldDeletions, treeOf(bob)]).toEqual([40, { ...files, d: "/" }]);
     engine.restores.add(versionsToRestore(index, engine.missing, { path: "" }));
     await settle();
     expect([engine.heldPaths.size, ...trees()]).toMatchObject([0, files, files]);
@@ -57,6 +61,20 @@ test.each<[string, Change]>([
   for (const path of paths) change(ann, path);
   await settle();
   expect(treeOf(bob)).toEqual(treeOf(ann));
+});
+
+test.each([
+  ["editing photos", "\xff\xd8\xff", "\xff\xd8\xff", 0],
+  ["encrypting photos", "\xff\xd8\xff", "", 40],
+  ["changing the key of encrypted files", "", "", 0],
+  ["wiping encrypted files", "", "\0".repeat(512), 40],
+])("%s that were received is judged by what they were", async (_what, before, after, held) => {
+  const { bob, settle } = await group(
+    Object.fromEntries(paths.map((path) => [path, before + noise(path)])),
+  );
+  for (const path of paths) save(bob, path, after + noise(`new ${path}`));
+  await settle();
+  expect(bob.running!.engine.progress.heldDeletions).toBe(held);
 });
 
 test.each([

@@ -30,7 +30,7 @@ function directory() {
   const put = (path: string) => {
     files.write(temp, 0, Buffer.from("new"));
     const stat = files.stat(path);
-    const replaces = stat && { stat, to: ".coterie/history/old" };
+    const replaces = stat && { stat, to: `.coterie/history/${stat.ino}` };
     const rest = { isExecutable: false, mtimeMs: 1e12, wantsBytes: false };
     expect(apply({ kind: "put", path, temp, replaces, ...rest })).toBe("done");
     return files.stat(path)!.access;
@@ -94,6 +94,27 @@ describe("on Linux", () => {
     const before = aclOf(at("d/x"));
     put("d/x");
     expect([aclOf(at("d/x")), fs.readFileSync(at("d/x"), "utf8")]).toEqual([before, "new"]);
+  });
+
+  test("a new file gets the default ACL of its directory", () => {
+    const { files, put, at } = directory();
+    setAcl(at("d"), "default");
+    files.write("d/local", 0, Buffer.from("local"));
+    expect([put("d/new").mode, aclOf(at("d/new"))]).toEqual([0o660, aclOf(at("d/local"))]);
+  });
+
+  test("further updates start no program, until the file gets an ACL", () => {
+    const { files, put, at } = directory();
+    files.chmod("d/x", 0o644);
+    put("d/x");
+    const asks = vi.spyOn(files, "inodesWithAcl");
+    put("d/x");
+    expect(asks).not.toHaveBeenCalled();
+    setAcl(at("d/x"));
+    files.chmod("d/x", 0o644);
+    const before = aclOf(at("d/x"));
+    put("d/x");
+    expect(aclOf(at("d/x"))).toBe(before);
   });
 
   test("a renamed directory with an ACL is not opened to its group", () => {

@@ -1,4 +1,5 @@
 /** Simulated machines that share a folder, in virtual time. */
+import { vi } from "vitest";
 import type { Machine, MachineOptions } from "../../../sim/folders/machine.ts";
 import { save, type Tree, treeOf } from "../../../sim/folders/user.ts";
 import { World } from "../../../sim/folders/world.ts";
@@ -42,3 +43,9 @@ export const withoutTags = (tree: Tree) =>
   Object.fromEntries(
     Object.entries(tree).map(([path, data]) => [path.replace(/conflict-\w{8}/, "conflict"), data]),
   );
+
+/** Makes notifications arrive in order, as those of inotify do. The simulator otherwise shuffles those of the same moment. */
+export function notifyInOrder(world: World, change: () => void): void {
+  using _delays = vi.spyOn(world.prng, "between").mockImplementation((least) => least);
+  change();
+}

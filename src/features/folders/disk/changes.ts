@@ -12,7 +12,7 @@ import {
 } from "./file-system.ts";
 import { HardLinks, tempDirectory } from "./hard-links.ts";
 import { Listings } from "./listings.ts";
-import { type Former, Permissions, type Route } from "./permissions.ts";
+import { type Former, Permissions, type Restored, type Route } from "./permissions.ts";
 
 /** A file that is replaced or removed, and where in history it goes. */
 export type Displaced = { readonly stat: FileStat; readonly to: string };
@@ -22,6 +22,9 @@ export type Protection = {
   readonly isPrivate?: boolean;
   readonly former?: Former | undefined;
   readonly route?: Route;
+  /** `former` may be unrelated, so the mode is also limited to that of a new file. */
+  readonly isGuess?: boolean;
+  readonly restored?: Restored | undefined;
 };
 
 export type Change = Protection & { readonly path: string } & (
@@ -72,7 +75,12 @@ export class Changes {
     this.#fs = fs;
     this.#listings = new Listings(fs);
     this.#links = new HardLinks(fs);
-    this.#permissions = new Permissions(fs, [tempDirectory, ...batch.flatMap(predecessorsOf)]);
+    const parents = batch.flatMap(({ kind, path }) => (kind === "put" ? parentOf(path) : []));
+    this.#permissions = new Permissions(
+      fs,
+      [tempDirectory, ...batch.flatMap(predecessorsOf)],
+      [...new Set(parents)],
+    );
   }
 
   apply(change: Change): Outcome {
@@ -147,11 +155,9 @@ export class Changes {
     if (bytes !== undefined) fs.read(temp, 0, bytes);
     if (isExecutable !== undefined) {
       const former = current ? { access: current.access, at } : change.former;
-      const allowed = former
-        ? this.#permissions.succeed(temp, built, former)
-        : this.#permissions.inherit(temp, built.access, this.#parents.get(parentOf(at))!.access);
+      const allowed = this.#protect(change, built, parentOf(at), former);
       const mode = modeWith(this.#narrowed(change, allowed), isExecutable);
-      if (former || mode !== built.mode) fs.chmod(temp, mode);
+      if (former || change.restored || mode !== built.mode) fs.chmod(temp, mode);
     }
     attempt(() => fs.setMtime(temp, change.mtimeMs)); // some file systems lack the years before 1980
     const placed = fs.stat(temp)!;
@@ -159,6 +165,24 @@ export class Changes {
     if (replaces && current!.nlink > 1) this.#links.detach(replaces.to);
     this.touched.add(parentOf(temp));
     return { ...this.#done(at, placed), ...(bytes && { bytes }) };
+  }
+
+  /** Gives a download its owner, group and ACL. Returns the mode that it may have. */
+  #protect(
+    { temp, isGuess, restored }: Extract<Change, { kind: "put" }>,
+    built: Inode,
+    parent: string,
+    former: Former | undefined,
+  ): number {
+    const permissions = this.#permissions;
+    let mode = 0o777;
+    if (!former || isGuess)
+      mode &= permissions.inherit(temp, built.access, parent, this.#parents.get(parent)!.access);
+    if (former)
+      mode &=
+        permissions.succeed(temp, isGuess ? this.#fs.stat(temp)! : built, former) |
+        (isGuess ? 0o700 : 0);
+    return restored ? mode & permissions.limitOf(temp, restored) : mode;
   }
 
   #narrowed({ isPrivate, route }: Protection, mode: number): number {
@@ -182,7 +206,8 @@ export class Changes {
   ): Outcome {
     if (current === undefined) {
       this.#fs.mkdir(at, isPrivate ? 0o700 : undefined);
-      if (former) attempt(() => this.#permissions.succeedDirectory(at, { access: former.access }));
+      const old = former?.at === path ? { access: former.access } : former;
+      if (old) attempt(() => this.#permissions.succeedDirectory(at, old));
     } else {
       if (leftover === undefined || !this.#isOtherSpelling(leftover, path))
         return this.#occupied(path);
@@ -274,16 +299,20 @@ export class Changes {
   #done(at: string, expected: FileStat): Extract<Outcome, { kind: "done" }> {
     let found: Inode | undefined;
     attempt(() => (found = this.#fs.stat(at)));
+    if (found) this.#permissions.onPlaced(found);
+    const ino = expected.ino || (found?.ino ?? 0);
     return found !== undefined && isSameFile(found, expected)
       ? { kind: "done", stat: statOf(found) }
-      : { kind: "done", stat: { ...statOf(expected), access: found?.access }, isRacy: true };
+      : { kind: "done", stat: { ...statOf(expected), ino, access: found?.access }, isRacy: true };
   }
 }
 
 /** The paths whose ACLs a change may depend on. */
 function predecessorsOf(change: Change): string[] {
-  if (change.kind === "put" && change.replaces) return [change.path];
-  return [change.former, ...(change.route?.leaves ?? [])].flatMap((each) => each?.at ?? []);
+  const former = change.kind === "put" && change.replaces ? { at: change.path } : change.former;
+  return [former, change.restored, ...(change.route?.leaves ?? [])].flatMap(
+    (each) => each?.at ?? [],
+  );
 }
 
 /** Sets the execute bits wherever the read bits are set, or clears them. */

@@ -2,7 +2,7 @@
 import fs, { constants } from "node:fs";
 import { join } from "node:path";
 import { freeBytesOn, unlessFailing } from "../../../host/files.ts";
-import { copyAcl, inodesWithAcl } from "../../../host/platform/acls.ts";
+import { copyAcl, defaultAcls, inheritAcl, inodesWithAcl } from "../../../host/platform/acls.ts";
 import { syncFileNow } from "../../../host/platform/flush.ts";
 import { isWindows } from "../../../host/platform/os.ts";
 import { DataDirGuard, dataDirReason } from "../../../host/data-dir/guard.ts";
@@ -57,6 +57,12 @@ export interface FileSystem {
   inodesWithAcl(paths: readonly string[]): number[];
   /** Between files. Also copies the mode. False if it fails. */
   copyAcl(from: string, to: string): boolean;
+  /** Equal for directories in which new files seem to inherit the same. Undefined if unknown. */
+  defaultAcls?(directories: readonly string[]): (string | undefined)[];
+  /** Also sets the mode, with the execute bits. False if it fails. */
+  inheritAcl?(directory: string, to: string): boolean;
+  /** Files that are known to have no ACL. It outlives the request. */
+  readonly withoutAcl?: Set<string>;
   setMtime(path: string, mtimeMs: number): void;
   freeBytes(): number;
 }
@@ -79,6 +85,8 @@ export function statOf({ ino, size, mtimeMs, ctimeMs, access }: FileStat): FileS
 export function attempt(call: () => unknown): boolean {
   return unlessFailing(() => [call()]) !== undefined;
 }
+
+const withoutAcl = new Set<string>();
 
 /** For one request. `dataDirs` are those of this process. */
 export function nodeFileSystem(root: string, dataDirs?: readonly string[]): FileSystem {
@@ -147,6 +155,9 @@ export function nodeFileSystem(root: string, dataDirs?: readonly string[]): File
     chown: (path, uid, gid) => fs.lchownSync(at(path), uid, gid),
     inodesWithAcl: (paths) => inodesWithAcl(paths.map(at)),
     copyAcl: (from, to) => copyAcl(at(from), at(to)),
+    defaultAcls: (directories) => defaultAcls(directories.map(at)),
+    inheritAcl: (directory, to) => inheritAcl(at(directory), at(to)),
+    withoutAcl,
     setMtime: (path, mtimeMs) => fs.lutimesSync(at(path), new Date(mtimeMs), new Date(mtimeMs)),
     freeBytes: () => freeBytesOn(fs.statfsSync(root)),
   };

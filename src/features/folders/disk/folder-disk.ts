@@ -1,6 +1,7 @@
 /** Work on a folder's directory, in batches. Arguments and results are plain data, since they cross threads. */
 import { fileProblem } from "../../../host/files.ts";
 import { type Block, hashOf } from "../model/content.ts";
+import { type Noise, noiseOf } from "../model/noise.ts";
 import { childOf, ownDirectory } from "../model/paths.ts";
 import { type Change, Changes, type Outcome } from "./changes.ts";
 import { attempt, type FileStat, type FileSystem, isSameStat } from "./file-system.ts";
@@ -33,7 +34,12 @@ export type HashRequest = {
   readonly wantsBytes: boolean;
 };
 export type Hashed =
-  | { readonly kind: "hashed"; readonly hashes: string[]; readonly bytes?: Uint8Array }
+  | {
+      readonly kind: "hashed";
+      readonly hashes: string[];
+      readonly bytes?: Uint8Array;
+      readonly noise: Noise | undefined;
+    }
   | { readonly kind: "changed" }
   | { readonly kind: "unknown"; readonly reason: string };
 
@@ -161,14 +167,16 @@ export class FolderDisk {
   #hash({ at, stat, from, to, wantsBytes }: HashRequest, chunkBytes: number): Hashed {
     const hashes: string[] = [];
     let chunk: Uint8Array;
+    let noise: Noise | undefined;
     do {
       const offset = from + hashes.length * chunkBytes;
       chunk = scratchOf(Math.min(chunkBytes, to - offset));
       if (this.#fs.read(at, offset, chunk) < chunk.length) return { kind: "changed" };
+      if (offset === 0) noise = noiseOf(chunk);
       hashes.push(hashOf(chunk));
     } while (from + hashes.length * chunkBytes < to);
     if (!isSameStat(this.#fs.stat(at), stat)) return { kind: "changed" };
-    return { kind: "hashed", hashes, ...(wantsBytes && { bytes: chunk.slice() }) };
+    return { kind: "hashed", hashes, noise, ...(wantsBytes && { bytes: chunk.slice() }) };
   }
 
   /** Undefined for a block that none of its places has any more. */

@@ -1,4 +1,5 @@
 /** Keeps changes from opening files to more local users. Access that cannot be carried over is narrowed. */
+import { folderLimits } from "../limits.ts";
 import { parentOf } from "../model/paths.ts";
 import { type Access, attempt, type FileSystem, type Inode } from "./file-system.ts";
 
@@ -10,6 +11,12 @@ export type Route = {
   readonly leaves: readonly (Former & { readonly heir?: string | undefined })[];
   readonly enters: readonly string[];
 };
+
+/** A version in history. The rows of earlier releases have no `access`. */
+export type Restored = { readonly access: Access | undefined; readonly at: string | undefined };
+
+/** Setting an ACL changes the ctime. */
+const stampOf = ({ dev, ino, ctimeMs }: Inode): string => `${dev} ${ino} ${ctimeMs}`;
 
 const setgid = 0o2000;
 const ownerOnly = (mode: number): number => mode & ~0o077;
@@ -32,19 +39,52 @@ export class Permissions {
   readonly #likely: readonly string[];
   readonly #asked = new Set<string>();
   readonly #withAcl = new Set<number>();
+  readonly #directories: readonly string[];
+  readonly #defaults = new Map<string, string | undefined>();
+  /** Downloads that got the ACL of their directory. */
+  readonly #inherited = new Set<string>();
+  /** The inodes of downloads that needed no ACL. */
+  readonly #plain = new Set<number>();
 
-  /** Asking for ACLs starts a program, so the first question covers all `likely` paths. */
-  constructor(fs: FileSystem, likely: readonly string[]) {
+  /** Asking for ACLs starts a program, so the first question covers all `likely` paths, or all `directories` of new files. */
+  constructor(fs: FileSystem, likely: readonly string[], directories: readonly string[]) {
     this.#fs = fs;
     this.#likely = likely;
+    this.#directories = directories;
   }
 
-  /** Gives a download the group of a setgid directory, as if it had been created there. Returns the mode that it may have. */
-  inherit(temp: string, built: Access, parent: Access): number {
-    if ((parent.mode & setgid) === 0) return built.mode;
-    return this.#own(temp, built, { ...built, gid: parent.gid })
-      ? built.mode
-      : withoutGroup(built.mode);
+  /** Gives a download the group and ACL that it would have if it had been created in the directory. Returns the mode that it may have. */
+  inherit(temp: string, built: Access, directory: string, parent: Access): number {
+    const fs = this.#fs;
+    const hasGroup =
+      (parent.mode & setgid) === 0 || this.#own(temp, built, { ...built, gid: parent.gid });
+    let { mode } = built;
+    const [has, wanted] = [this.#defaultOf(parentOf(temp)), this.#defaultOf(directory)];
+    if (wanted !== undefined && wanted !== has) {
+      mode = fs.inheritAcl?.(directory, temp) ? fs.stat(temp)!.mode & 0o666 : ownerOnly(mode);
+      this.#inherited.add(temp);
+      fs.chmod(temp, built.mode); // as the caller knows it
+    }
+    return hasGroup ? mode : withoutGroup(mode);
+  }
+
+  /** The most that a download may have if it brings back this version. */
+  limitOf(temp: string, { access: recorded, at }: Restored): number {
+    this.#plain.clear(); // it may get an ACL after all
+    const kept = at === undefined ? undefined : this.#fs.stat(at);
+    const access = recorded ?? kept?.access;
+    if (access === undefined) return 0o777;
+    if (kept && this.#hasAcl(at!) && !this.#fs.copyAcl(at!, temp)) return 0o700;
+    const hasGroup = this.#fs.stat(temp)?.access.gid === access.gid;
+    return 0o700 | (hasGroup ? access.mode : withoutGroup(access.mode));
+  }
+
+  /** Saves the next update of this file from asking for its ACL, unless its ctime is too coarse to show a change. */
+  onPlaced(file: Inode): void {
+    const known = this.#fs.withoutAcl;
+    if (!known || !this.#plain.has(file.ino) || file.ctimeMs % 1_000 === 0) return;
+    if (known.size >= folderLimits.batchPaths) known.clear();
+    known.add(stampOf(file));
   }
 
   /** Gives a download the owner, group and ACL of the file that it succeeds. Returns the mode that it may have. */
@@ -53,10 +93,16 @@ export class Permissions {
     const mode = access.mode & 0o777;
     const hasGroup = this.#own(temp, built.access, access);
     if (mode === ownerOnly(mode)) return mode;
+    const found = at === undefined ? undefined : fs.stat(at);
     // the group bits of a file with an ACL are its mask, see acl(5)
-    if (at === undefined || fs.stat(at)?.access.mode !== access.mode) return withoutGroup(mode);
-    if (!this.#hasAcl(at) && !this.#hasAcl(parentOf(temp)))
+    if (at === undefined || found?.access.mode !== access.mode) return withoutGroup(mode);
+    // with such a mask, an ACL that the download has inherited grants no more than everybody has
+    const isKnown = mode === withoutGroup(mode) && fs.withoutAcl?.delete(stampOf(found));
+    const isPlain = isKnown || (!this.#hasAcl(at) && !this.#hasAcl(parentOf(temp)));
+    if (isPlain && !this.#inherited.has(temp)) {
+      this.#plain.add(built.ino);
       return hasGroup ? mode : withoutGroup(mode);
+    }
     return hasGroup && fs.copyAcl(at, temp) ? mode : ownerOnly(mode);
   }
 
@@ -94,6 +140,18 @@ export class Permissions {
   #own(path: string, has: Access, { uid, gid }: Access): boolean {
     if (has.uid !== uid && attempt(() => this.#fs.chown(path, uid, gid))) return true;
     return has.gid === gid || attempt(() => this.#fs.chown(path, has.uid, gid));
+  }
+
+  #defaultOf(directory: string): string | undefined {
+    const known = this.#defaults;
+    if (!known.has(directory)) {
+      const paths = known.size === 0 ? [directory, ...this.#directories] : [directory];
+      const found = this.#fs.defaultAcls?.(paths) ?? [];
+      // the others may be made later in the batch
+      for (const [at, path] of paths.entries())
+        if (at === 0 || found[at] !== undefined) known.set(path, found[at]);
+    }
+    return known.get(directory);
   }
 
   #hasAcl(path: string): boolean {

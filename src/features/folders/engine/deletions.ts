@@ -1,4 +1,4 @@
-/** Local deletions and truncations that are not published yet. They wait a moment, and a mass deletion waits for the user. */
+/** Local deletions and damaged files that are not published yet. They wait a moment, and a mass deletion waits for the user. */
 import { createYielder } from "../../../core/concurrency.ts";
 import { folderLimits } from "../limits.ts";
 import { ignoreFile, nameOf } from "../model/paths.ts";
@@ -8,13 +8,14 @@ import type { EngineDeps, Task } from "./parts.ts";
 export const isDeletion = ({ step, seen }: Task): boolean =>
   step === "publish" && seen.content.kind === "deleted";
 
-/** True for a local edit that leaves next to nothing of a file. The ignore file cannot wait, since all else waits for it. */
-export function isTruncation({ path, step, base, seen: { content } }: Task): boolean {
+/** True for a local edit that leaves next to nothing of a file, or noise. The ignore file cannot wait, since all else waits for it. */
+export function isDamage({ path, step, base, seen: { content } }: Task): boolean {
   if (step !== "publish" || content.kind !== "file" || base?.content.kind !== "file") return false;
   const { truncatedBytesMax, truncatedShare } = folderLimits;
   const isStub =
     content.size <= truncatedBytesMax && content.size < base.content.size * truncatedShare;
-  return isStub && path !== ignoreFile;
+  const isWiped = content.noise !== undefined && content.noise !== base.content.noise;
+  return (isStub || isWiped) && path !== ignoreFile;
 }
 
 export class Deletions {
@@ -33,11 +34,14 @@ export class Deletions {
   #heldFiles = 0;
   /** When the first of the pending paths was offered, in Unix ms. */
   #beganMs = 0;
+  /** True from a start with held deletions until they have all been found again. */
+  #wasHeld: boolean;
 
   constructor(deps: EngineDeps, backlog: Backlog, wake: () => void) {
     this.#deps = deps;
     this.#backlog = backlog;
     this.#wake = wake;
+    this.#wasHeld = deps.index.meta?.holdAt !== undefined;
   }
 
   /** The number of files whose deletion waits for `confirm`. */
@@ -59,17 +63,17 @@ export class Deletions {
 
   /** True if the task must be offered before it is published. */
   guards(task: Task): boolean {
-    if (!isTruncation(task)) return isDeletion(task);
+    if (!isDamage(task)) return isDeletion(task) || this.#isReplacement(task);
     return this.#deps.index.totals.files >= folderLimits.massDeletionMin;
   }
 
   /** True if the deletion may be published now. Otherwise the path comes back to the backlog when it may. */
-  offer({ path, seen }: Task): boolean {
+  offer({ path, seen, base }: Task): boolean {
     if (this.#released.has(path)) return true;
     if (this.#pending.size === 0) this.#beganMs = this.#deps.clock.wallMs();
     if (!this.#pending.has(path)) this.#reviewSoon();
     this.#pending.add(path);
-    if (seen.content.kind === "file") this.#truncated.add(path);
+    if (base && seen.content.kind === "file") this.#truncated.add(path);
     else this.#truncated.delete(path);
     return false;
   }
@@ -100,6 +104,7 @@ export class Deletions {
   /** Releases or holds what has waited long enough. Call it when all that is known to be missing was offered. */
   async review(): Promise<void> {
     const { clock, index } = this.#deps;
+    this.#wasHeld = false;
     if (!this.#isDue) return;
     this.#isDue = false;
     const breathe = createYielder(clock);
@@ -133,6 +138,16 @@ export class Deletions {
 
   stop(): void {
     this.#wait?.cancel();
+  }
+
+  /** True for a new file such as `x.locked` while the loss of `x` waits. */
+  #isReplacement({ path, step, base, seen }: Task): boolean {
+    const { index } = this.#deps;
+    if (step !== "publish" || base !== undefined || seen.content.kind !== "file") return false;
+    const waits = (other: string): boolean =>
+      this.#pending.has(other) || (this.#wasHeld && !this.#released.has(other));
+    const stems = path.matchAll(/(?<=[^/])\.(?=[^/]*$)/g).map((dot) => path.slice(0, dot.index));
+    return stems.some((stem) => waits(stem) && index.base(stem)?.content.kind === "file");
   }
 
   /** Counts the files that were just created here, later than most of the lost ones. One that has the name of a lost file was moved and edited. */

@@ -186,7 +186,7 @@ export class Observer {
 
   #seen(
     { found, base }: FileSighting,
-    { hashes, bytes }: Extract<Hashed, { kind: "hashed" }>,
+    { hashes, bytes, noise }: Extract<Hashed, { kind: "hashed" }>,
     isRacy: boolean,
   ): Seen {
     const { chunkBytes } = this.#deps;
@@ -196,7 +196,7 @@ export class Observer {
     const blocks = bytes === undefined ? [...lists, ...chunks] : [{ ...chunks[0]!, bytes }];
     const content = { hash, size: stat.size, isExecutable: this.#isExecutable(found, base) };
     return {
-      content: { kind: "file", ...content, ...this.#privacy(stat, base) },
+      content: { kind: "file", ...content, ...this.#privacy(stat, base), ...(noise && { noise }) },
       stat,
       isRacy,
       blocks,
@@ -235,15 +235,19 @@ export class Observer {
     const { chunkBytes, disk } = this.#deps;
     const whole = this.#request(path, found);
     const isRacy = this.isRacy(found.stat);
-    const slices: string[][] = [];
+    const slices: Extract<Hashed, { kind: "hashed" }>[] = [];
     for (let from = 0; ; from += folderLimits.sliceChunks * chunkBytes) {
       this.#signal.throwIfAborted();
       const to = Math.min(whole.to, from + folderLimits.sliceChunks * chunkBytes);
       const [hashed] = (await disk.hash([{ ...whole, from, to }], chunkBytes)) as [Hashed];
       if (hashed.kind !== "hashed") return { hashed, isRacy };
-      slices.push(hashed.hashes);
+      slices.push(hashed);
       onRead?.(to - from);
-      if (to === whole.to) return { hashed: { ...hashed, hashes: slices.flat() }, isRacy };
+      if (to === whole.to)
+        return {
+          hashed: { ...slices[0]!, hashes: slices.flatMap(({ hashes }) => hashes) },
+          isRacy,
+        };
     }
   }
 }

@@ -142,14 +142,19 @@ export class Operations {
   /** Without a download, it is for a directory. */
   #protection(task: Task, download?: Build): Protection {
     const { path, seen, live, winner } = task;
-    if (!this.#deps.observer.hasModes || seen.content.kind !== "deleted") return {};
-    const former = this.#predecessors.at(task, download ? "file" : "directory");
+    if (!this.#deps.observer.hasModes) return {};
+    const restored = task.isRestore ? this.#predecessors.restored(task) : undefined;
+    if (seen.content.kind !== "deleted") return { restored };
+    const kind = download ? "file" : "directory";
+    const former = this.#predecessors.at(task, kind);
     const mayBeRenamed = former === undefined && download?.reusesChunks;
+    const renamed = mayBeRenamed && this.#predecessors.renamedTo(path, download.content);
     const equals = live.map(({ content }) => content).filter((each) => hasSameBytes(each, winner));
     return {
       isPrivate: [winner, ...equals].some(isPrivate),
       former,
-      ...(mayBeRenamed && this.#predecessors.renamedTo(path, download.content)),
+      restored,
+      ...(renamed || this.#predecessors.guessed(task, kind, former)),
     };
   }
 

@@ -1,7 +1,7 @@
 /** Finds what a new file or directory takes the place of on this disk, since it must not be open to more users than that was. */
 import type { Former, Route } from "../disk/permissions.ts";
-import { isCaseTwin } from "../disk/changes.ts";
-import type { FileContent } from "../model/content.ts";
+import { isCaseTwin, type Protection } from "../disk/changes.ts";
+import { type FileContent, hasSameBytes } from "../model/content.ts";
 import { parentOf } from "../model/paths.ts";
 import { winnerOf } from "../model/planner.ts";
 import { liveOf } from "../store/versions.ts";
@@ -9,6 +9,8 @@ import type { EngineDeps, Task } from "./parts.ts";
 
 /** Stands for a directory whose access was never recorded. `chown` leaves an id of -1 as it is. */
 const closed = { mode: 0o700, uid: -1, gid: -1 };
+
+const openness = ({ access }: Former): number => access.mode & 0o077;
 
 /** The directories above a path that are not above the other, the nearest first. */
 function onlyAbove(path: string, other: string): string[] {
@@ -60,6 +62,27 @@ export class Predecessors {
     if (path === undefined) return undefined;
     const former = this.at({ path, base: index.base(path) }, "file");
     return former && { former, route: this.route(path, to) };
+  }
+
+  /** For a rename that content does not reveal: the most closed of the paths that its author names, unless the `last` at its own path was as closed. */
+  guessed({ path: to, live }: Task, kind: "file" | "directory", last?: Former): Protection {
+    const paths = live.flatMap(({ formerPaths = [] }) => formerPaths);
+    const found = paths.flatMap((path) => {
+      const former = this.at({ path, base: this.#deps.index.base(path) }, kind);
+      return former ? { former, ...this.route(path, to) } : [];
+    });
+    const [former] = found.map((each) => each.former).toSorted((a, b) => openness(a) - openness(b));
+    if (!former || (last && openness(last) <= openness(former))) return {};
+    const leaves = found.flatMap((each) => each.leaves);
+    const enters = found.flatMap((each) => each.enters);
+    return { former, route: { leaves, enters }, isGuess: true };
+  }
+
+  /** The version that a restore brings back, which may have been more closed than the last one. */
+  restored({ path, winner }: Task): Protection["restored"] {
+    const history = this.#deps.index.history(path);
+    const past = history.findLast(({ content, stat }) => stat && hasSameBytes(content, winner));
+    return past && { access: past.stat!.access, at: past.file };
   }
 
   route(from: string, to: string): Route {

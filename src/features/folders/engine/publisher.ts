@@ -12,6 +12,7 @@ import type { Downloads } from "./downloads.ts";
 import { noteConflict } from "./feed.ts";
 import type { Marker } from "./marker.ts";
 import type { EngineDeps, Task } from "./parts.ts";
+import { Renames } from "./renames.ts";
 
 type PublisherDeps = EngineDeps & {
   readonly backlog: Backlog;
@@ -22,9 +23,11 @@ type PublisherDeps = EngineDeps & {
 
 export class Publisher {
   readonly #deps: PublisherDeps;
+  readonly #renames: Renames;
 
   constructor(deps: PublisherDeps) {
     this.#deps = deps;
+    this.#renames = new Renames(deps);
   }
 
   /** The path whose base is this very file, if the task's path is new. */
@@ -40,6 +43,7 @@ export class Publisher {
   /** In the order of the tasks. */
   async publish(all: readonly Task[]): Promise<void> {
     const { backlog, deletions, marker, node } = this.#deps;
+    this.#renames.note(all);
     const tasks = all.filter((task) => this.#isReady(task));
     if (tasks.length === 0) return;
     await marker.raise();
@@ -88,7 +92,8 @@ export class Publisher {
       : { mtimeMs: loser.mtimeMs, editor: loser.author };
   }
 
-  #writeOf({ path, seen, base, winner }: Task, onWritten: () => void): DeferredWrite {
+  #writeOf(task: Task, onWritten: () => void): DeferredWrite {
+    const { path, seen, base, winner } = task;
     const { backlog, clock, downloads, index } = this.#deps;
     const { stat, isRacy, blocks } = seen;
     const isDeleted = seen.content.kind === "deleted";
@@ -96,6 +101,7 @@ export class Publisher {
       content: isDeleted ? deletionOf(path, base?.content ?? absent) : seen.content,
       mtimeMs: Math.floor(stat?.mtimeMs ?? clock.wallMs()),
       isMerge: base?.stat === undefined && base?.isMerge === true,
+      formerPaths: this.#renames.formerPaths(task, () => this.formerPath(task)),
       ...(base === undefined && isConflictCopy(path) && this.#originOf(path, seen.content)),
     };
     return pathWrite(path, edit, base, (version, concurrent) => {

@@ -2,7 +2,7 @@
 import { type Content, directory, isSameContent } from "../model/content.ts";
 import { parentOf } from "../model/paths.ts";
 import type { Backlog } from "./backlog.ts";
-import { isTruncation } from "./deletions.ts";
+import { isDamage } from "./deletions.ts";
 import type { Task } from "./parts.ts";
 
 export class Restores {
@@ -39,11 +39,11 @@ export class Restores {
       return task;
     }
     const isSaved = base !== undefined && isSameContent(seen.content, base.content);
-    // a reader's edit goes to history, and so does the rest of a truncated file
+    // a reader's edit goes to history, and so does a damaged file
     const mayReplace =
       seen.content.kind === "deleted" ||
       step === "withhold" ||
-      isTruncation(task) ||
+      isDamage(task) ||
       (isSaved && step !== "resolve");
     if (mayReplace) return { ...task, step: "apply", winner, isRestore: true };
     this.#backlog.add(path, 1_000);

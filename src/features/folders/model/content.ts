@@ -4,6 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { hashBytes } from "../../../core/ids.ts";
+import type { Noise } from "./noise.ts";
 
 export type FileContent = {
   readonly kind: "file";
@@ -13,6 +14,8 @@ export type FileContent = {
   readonly isExecutable: boolean;
   /** Only its owner had access. It applies to new paths, and is no difference between contents. */
   readonly isPrivate?: true;
+  /** Earlier releases do not record it. */
+  readonly noise?: Noise;
 };
 
 export type Content =

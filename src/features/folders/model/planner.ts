@@ -35,9 +35,11 @@ export type Version = {
    * starts a branch, which its edits inherit. Vectors name the common ancestor only within one branch.
    */
   readonly branch?: string | undefined;
+  /** Where it may have been renamed from. Its edits inherit them. */
+  readonly formerPaths?: readonly string[] | undefined;
 };
 
-export type Ancestor = Pick<Version, "content" | "vector" | "branch" | "mergeId">;
+export type Ancestor = Pick<Version, "content" | "vector" | "branch" | "mergeId" | "formerPaths">;
 
 export type Situation = {
   readonly disk: Content;

@@ -21,6 +21,7 @@ import {
 import { folderLimits } from "../limits.ts";
 import { absent, type Content } from "../model/content.ts";
 import { mergeIdChars } from "../model/merge-id.ts";
+import { pathProblem } from "../model/paths.ts";
 import {
   type Ancestor,
   contendersOf,
@@ -36,7 +37,7 @@ const space = { namespace: scopeNamespace, class: mergeClasses.multiValue, type:
 export const isPathKey = (key: KeyRef): boolean =>
   key.class === space.class && key.type === pathType;
 
-export type Edit = Pick<Version, "content" | "mtimeMs" | "isMerge" | "editor">;
+export type Edit = Pick<Version, "content" | "mtimeMs" | "isMerge" | "editor" | "formerPaths">;
 
 export function hasOnlyPaths({ store }: State): boolean {
   return Object.values(mergeClasses).every((each) =>
@@ -76,7 +77,7 @@ export function versionOf({
 }: Pick<LiveEntry, "encoded" | "writer" | "stamp">): Version {
   const { body, context = [] } = decodeEntry(encoded);
   const fields = body === undefined ? { kind: "deleted" } : (parseFields(body, bodyBytesMax) ?? {});
-  const { mtimeMs, isMerge, mergeId, branch, editor } = fields;
+  const { mtimeMs, isMerge, mergeId, branch, editor, formerPaths } = fields;
   const atMs = timestampMs(stamp);
   return {
     content: contentOf(fields),
@@ -88,7 +89,17 @@ export function versionOf({
     ...(typeof editor === "string" && /^\w{52}$/.test(editor) && { editor }),
     ...(typeof mergeId === "string" && mergeId.length === mergeIdChars && { mergeId }),
     ...(typeof branch === "string" && branch.length === branchChars && { branch }),
+    ...(Array.isArray(formerPaths) && { formerPaths: validPaths(formerPaths) }),
   };
+}
+
+/** Those that fit into half of a body. */
+function validPaths(paths: readonly unknown[]): string[] {
+  let bytes = 0;
+  return paths
+    .slice(0, folderLimits.formerPathsMax)
+    .filter((path): path is string => typeof path === "string" && !pathProblem(path, false))
+    .filter((path) => (bytes += Buffer.byteLength(JSON.stringify(path))) < bodyBytesMax / 2);
 }
 
 /** JSON can take six characters for one of a link's target. */
@@ -98,7 +109,7 @@ const bodyBytesMax = 8 * folderLimits.linkBytesMax;
 const branchChars = 16;
 
 function contentOf(fields: Readonly<Record<string, unknown>>): Content {
-  const { kind, hash, size, isExecutable, target, removed, wasCopy } = fields;
+  const { kind, hash, size, isExecutable, target, removed, wasCopy, noise } = fields;
   const privacy = fields["isPrivate"] === true && { isPrivate: true as const };
   if (kind === "directory") return { kind, ...privacy };
   if (kind === "deleted")
@@ -109,7 +120,15 @@ function contentOf(fields: Readonly<Record<string, unknown>>): Content {
   if (kind !== "file" || !isHash || !isSize || size > folderLimits.fileBytesMax) {
     return { kind: "unsupported" };
   }
-  return { kind, hash, size, isExecutable: isExecutable === true, ...privacy };
+  const isNoise = noise === "blank" || noise === "random";
+  return {
+    kind,
+    hash,
+    size,
+    isExecutable: isExecutable === true,
+    ...privacy,
+    ...(isNoise && { noise }),
+  };
 }
 
 const writerText = (writer: Uint8Array): string => Buffer.from(writer).toString("base64url");
@@ -130,14 +149,25 @@ export function fitsContext(base: Ancestor | undefined, live: readonly Version[]
 /** Writes an edit of the base. `onWritten` runs in the transaction of the write. */
 export function pathWrite(
   path: string,
-  { content, mtimeMs, isMerge, editor }: Edit,
+  { content, mtimeMs, isMerge, editor, formerPaths: renamedFrom }: Edit,
   base: Ancestor | undefined,
   onWritten: (version: Version, concurrent: readonly Version[]) => void,
 ): DeferredWrite {
   const mergeId = base?.mergeId;
+  const hasAccess = content.kind === "file" || content.kind === "directory";
+  const paths = hasAccess ? (renamedFrom ?? base?.formerPaths) : undefined;
+  const formerPaths = paths && validPaths(paths);
   const bodyOf = (branch: string | undefined): Uint8Array =>
     encodeUtf8(
-      JSON.stringify({ ...content, mtimeMs, ...(isMerge && { isMerge }), mergeId, branch, editor }),
+      JSON.stringify({
+        ...content,
+        mtimeMs,
+        ...(isMerge && { isMerge }),
+        mergeId,
+        branch,
+        editor,
+        formerPaths,
+      }),
     );
   const key = { class: space.class, type: pathType, key: path };
   const writers = Object.keys(base?.vector ?? {}).length + 4;
@@ -176,6 +206,7 @@ export function pathWrite(
         author,
         atMs: timestampMs(at.stamp),
         branch,
+        formerPaths,
       };
       written = [version, before.filter((other) => !covers(seen, other.vector))];
       const epoch = epochField(epochOf(rows));
