@@ -111,6 +111,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   health: ["folders"],
   hooks: ["events", "folders", "health"],
   jobs: ["council", "files"],
+  kv: ["sync"],
   namespaces: ["counters", "documents", "export", "kv", "logs", "records", "services", "sets"],
   schedules: ["council"],
   top: ["health"],

@@ -33,6 +33,9 @@ export const scopeLimits = {
   handoffMs: 30_000,
   /** How long a write waits for a second holder, besides two round trips. */
   secondHolderMs: 2_000,
+  /** A page of the history ends with the version that reaches either. */
+  historyPage: { versionsMax: 512, bytesMax: 128 * KiB },
+  historyAnswerBytesMax: 512 * KiB,
   /** Receipts asked of one peer at a time. */
   receiptsPerPeerMax: 8,
 } as const;

@@ -1,4 +1,4 @@
-/** The streams of all scopes: one for each session, which begins with two greetings, one for each receipt, and one for the pushes to each peer. */
+/** The streams of all scopes: one for each session, which begins with two greetings, one for each request, and one for the pushes to each peer. */
 import { badFormat } from "../core/codec.ts";
 import { createYielder, raceSignal } from "../core/concurrency.ts";
 import { CoterieError, isProtocolError, toCoterieError } from "../core/errors.ts";
@@ -7,12 +7,18 @@ import type { Clock, FrameChannel, Log, Net, PeerId } from "../core/ports.ts";
 import { Semaphore } from "../core/semaphore.ts";
 import {
   decodeScopeFrame,
+  encodeHistoryAnswer,
   encodeScopeFrame,
   type Greeting,
   type Handover,
+  type HistoryAnswer,
+  type HistoryRequest,
   type Push,
+  readHistoryAnswer,
+  type ScopeFrame,
 } from "./frames.ts";
 import type { ScopeId } from "./genesis.ts";
+import type { HistoryTransfer } from "./history-transfer.ts";
 import { scopeLimits } from "./limits.ts";
 import { PushQueue, type PushSource } from "./push-queue.ts";
 import type { Receipts } from "./receipts.ts";
@@ -24,6 +30,7 @@ export type StreamEndpoint = ChannelScope & {
   onSession(channel: ScopeChannel): void;
   onPush(push: Push, from: PeerId): Promise<void>;
   readonly receipts: Pick<Receipts, "give">;
+  readonly history: Pick<HistoryTransfer, "answer"> | undefined;
 };
 
 type ScopeStreamsDeps = {
@@ -79,18 +86,32 @@ export class ScopeStreams {
 
   /** Resolves with true if the peer gives a receipt in time. */
   async askReceipt(peer: PeerId, handover: Handover, withinMs: number): Promise<boolean> {
+    return (await this.#ask(peer, handover, withinMs, async ({ kind }) => kind)) === "receipt";
+  }
+
+  askHistory(peer: PeerId, request: HistoryRequest): Promise<HistoryAnswer | undefined> {
+    return this.#ask(peer, request, scopeLimits.handoffMs, readHistoryAnswer);
+  }
+
+  async #ask<Answer>(
+    peer: PeerId,
+    request: ScopeFrame,
+    withinMs: number,
+    read: (first: ScopeFrame, rest: AsyncIterable<Uint8Array>) => Promise<Answer>,
+  ): Promise<Answer | undefined> {
     const { clock, log, net } = this.#deps;
     const late = new AbortController();
     const cancel = clock.after(withinMs, () =>
-      late.abort(new CoterieError("TIMEOUT", "no receipt in time")),
+      late.abort(new CoterieError("TIMEOUT", "no answer in time")),
     );
-    const ask = async (): Promise<boolean> => {
+    const ask = async (): Promise<Answer> => {
       const stream = await net.openScope(peer, late.signal);
       try {
-        await raceSignal(stream.send(encodeScopeFrame(handover)), late.signal);
-        const { first } = await raceSignal(this.#readFirst(stream, withinMs), late.signal);
+        await raceSignal(stream.send(encodeScopeFrame(request)), late.signal);
+        const { first, rest } = await raceSignal(this.#readFirst(stream, withinMs), late.signal);
+        const answer = await raceSignal(read(first, rest), late.signal);
         void stream.close().catch(() => undefined); // the answer is here
-        return first.kind === "receipt";
+        return answer;
       } catch (error) {
         throw this.#fail(stream, error);
       }
@@ -98,8 +119,8 @@ export class ScopeStreams {
     try {
       return await this.#streamsOf(peer).receipts.run(ask, late.signal);
     } catch (error) {
-      log.debug("got no receipt", { peer, reason: toCoterieError(error).message });
-      return false;
+      log.debug("got no answer", { peer, to: request.kind, reason: toCoterieError(error).message });
+      return undefined;
     } finally {
       cancel();
     }
@@ -134,6 +155,7 @@ export class ScopeStreams {
       const { first, rest } = await this.#readFirst(stream);
       if (first.kind === "greeting") return await this.#answer(stream, rest, first);
       if (first.kind === "handover") return await this.#giveReceipt(stream, first);
+      if (first.kind === "historyRequest") return await this.#giveHistory(stream, first);
       await this.#onPush(first, stream.peer);
       const breathe = createYielder(this.#deps.clock); // buffered frames come without a turn between them
       for await (const bytes of rest) {
@@ -159,6 +181,13 @@ export class ScopeStreams {
   async #giveReceipt(stream: FrameChannel, { scope, bundle }: Handover): Promise<void> {
     const isGiven = await this.#deps.endpointOf(scope)?.receipts.give(stream.peer, bundle);
     await stream.send(encodeScopeFrame({ kind: isGiven === true ? "receipt" : "denial" }));
+    await stream.close();
+  }
+
+  async #giveHistory(stream: FrameChannel, request: HistoryRequest): Promise<void> {
+    const answer = this.#deps.endpointOf(request.scope)?.history?.answer(stream.peer, request);
+    const frames = answer ? encodeHistoryAnswer(answer) : [encodeScopeFrame({ kind: "denial" })];
+    for (const frame of frames) await stream.send(frame);
     await stream.close();
   }
 

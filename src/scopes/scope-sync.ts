@@ -13,6 +13,7 @@ import { LocalReplica } from "../sync/local-replica.ts";
 import { SyncRunner } from "../sync/runner.ts";
 import { encodeScopeFrame, type Greeting, type Push, tagOf } from "./frames.ts";
 import type { ScopeId } from "./genesis.ts";
+import { HistoryTransfer } from "./history-transfer.ts";
 import { scopeLimits } from "./limits.ts";
 import type { Policy } from "./policy.ts";
 import type { PushSource } from "./push-queue.ts";
@@ -55,6 +56,8 @@ export class ScopeSync implements StreamEndpoint, PushSource {
   readonly clocks: ClockCorrection;
   readonly runner: SyncRunner;
   readonly receipts: Receipts;
+  /** Undefined if this node keeps no history. */
+  readonly history: HistoryTransfer | undefined;
   /** True once it has fetched all that a ready writer had. Readers do not count: they cannot pass on a former writer's entries. */
   isFilled = false;
   /** When the last session began that ended with the same entries as a ready writer. */
@@ -124,6 +127,15 @@ export class ScopeSync implements StreamEndpoint, PushSource {
       syncWith: (peer) => this.syncSoon(peer, 0),
       flushed: () => store.flushed(),
     });
+    if (state.history.isOn) {
+      this.history = new HistoryTransfer({
+        ...deps,
+        copy,
+        mayShare: (peer) => this.#sharesHistory(peer),
+        ask: (peer, from) =>
+          streams.askHistory(peer, { kind: "historyRequest", scope: deps.id, ...from }),
+      });
+    }
     this.runner.start();
     for (const [peer, offsetMs] of deps.clockOffsets()) this.clocks.record(peer, offsetMs);
   }
@@ -205,6 +217,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
       writersHash: policy()!.writersHash,
       wallMs: Math.floor(clock.wallMs()),
       newestMs: timestampMs(this.copy.state.clock.last),
+      hasHistory: this.history !== undefined,
     };
   }
 
@@ -296,6 +309,24 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     for (const peer of peers) streams.push(peer, frame, this);
   }
 
+  #sharesHistory(peer: PeerId): boolean {
+    const { net, policy } = this.#deps;
+    const areWriters = this.mayWrite(peer) && this.mayWrite(net.self);
+    return areWriters && policy()?.sharding !== undefined && !this.#isStopped;
+  }
+
+  /** After a session that brought all of the peer's entries. If a copy is moving, the history has to follow before that counts. */
+  async #onComplete({ peer, greeting }: ScopeChannel, beganMs: number): Promise<void> {
+    const fills = !this.copy.isReady && greeting.isReady && this.mayWrite(peer);
+    const isMoving = fills || (!greeting.isReady && this.receipts.isAwaited(peer));
+    if (isMoving && this.history && greeting.hasHistory && this.#sharesHistory(peer)) {
+      if (!(await this.history.fetch(peer))) return this.syncSoon(peer);
+      this.#deps.onProgress();
+    }
+    this.isFilled ||= fills;
+    this.receipts.onComplete(peer, beganMs);
+  }
+
   #retryIfAwaited(peer: PeerId): void {
     if (this.receipts.isAwaited(peer)) this.syncSoon(peer);
   }
@@ -314,14 +345,13 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     // the peer withholds what this node refuses for its quota
     const hasAll =
       isWhole && (equal || (complete && this.copy.state.quota.refusals().length === 0));
-    if (hasAll) this.receipts.onComplete(peer, clock.monotonicMs() - report.durationMs);
+    if (hasAll) void this.#onComplete(channel, clock.monotonicMs() - report.durationMs);
     this.#retryIfAwaited(peer);
     if (!isReady || !this.mayWrite(peer)) return;
     const { orphan } = channel;
     const isAllCovered = isWhole && timestampMs(this.copy.state.clock.last) < coveredMs;
     if (equal && isAllCovered) this.equalToWriterMs = clock.monotonicMs() - report.durationMs;
     if (!this.copy.isReady) {
-      this.isFilled ||= hasAll;
       if (!this.isFilled) this.syncSoon(peer);
     } else if (!equal && orphan !== undefined && !this.mayWrite(net.self)) {
       const count = this.#strikes.get(peer)?.orphan === orphan ? 2 : 1;

@@ -156,7 +156,7 @@ function decodeType(bytes: Uint8Array): string {
   return type;
 }
 
-function decodeKey(bytes: Uint8Array): string {
+export function decodeKey(bytes: Uint8Array): string {
   const key = decodeUtf8(bytes);
   if (key === "" || key.includes("\0")) badFormat("bad key");
   return key;

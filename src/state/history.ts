@@ -1,22 +1,47 @@
 /**
- * The earlier versions of registers, as this node had them. They are not replicated. A second table has them in the order in which they
- * were replaced, and the oldest go first. Its keys count bytes, so the size of the history is the difference of two keys.
+ * The earlier versions of registers, as this node received them. They can have gaps, see predecessors.ts. A second table has them in
+ * the order in which they were added, and the oldest go first. Its keys count bytes, so the size of the history is
+ * the difference of two keys.
  */
+import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { authorBytes, systemNamespaces } from "../core/ids.ts";
 import type { Store, StoreWriter } from "../core/ports.ts";
-import { decodeEntry } from "./entry.ts";
-import { timestampMs } from "./hybrid-clock.ts";
-import type { LiveEntry } from "./live-entries.ts";
-import { prefixEnd, tables } from "./tables.ts";
+import type { VerifiedBundle } from "./bundle.ts";
+import { type Entry, mergeClasses } from "./entry.ts";
+import {
+  decodeRow,
+  encodeRow,
+  type PastEntry,
+  type RegisterName,
+  stampPrefix,
+  versionOf,
+  versionsPrefix,
+} from "./history-rows.ts";
+import { timestampMax, timestampMs } from "./hybrid-clock.ts";
+import { stateLimits } from "./limits.ts";
+import { liveEntries, type LiveEntry } from "./live-entries.ts";
+import type { ApplyResult } from "./live-entries-writer.ts";
+import { noteReceived, readReceived, withPredecessor } from "./predecessors.ts";
+import { type KeyRef, keyRefOf, prefixEnd, tables } from "./tables.ts";
 
 export type HistoryLimits = { readonly ageMs: number; readonly bytes: number };
 
-/** Without a body, it is a deletion. */
-export type PastEntry = {
-  readonly author: Uint8Array;
-  readonly stamp: bigint;
-  readonly body: Uint8Array | undefined;
+/** The timestamps between two others. */
+export type Span = { readonly after: bigint; readonly before: bigint };
+
+export type ReplacedVersion = {
+  readonly name: RegisterName;
+  readonly version: PastEntry;
+  readonly replacedMs: number;
+};
+
+/** A part of the history, for another copy of the state. `next` is the position after it. */
+export type HistoryPage = {
+  readonly versions: readonly ReplacedVersion[];
+  readonly completeSinceMs: number;
+  readonly next: number;
+  readonly hasMore: boolean;
 };
 
 /** What the store needs for two rows, besides their keys and values. */
@@ -29,17 +54,18 @@ const queueEnd = Uint8Array.of(tables.historyQueue + 1);
 const queueKey = (position: number): Uint8Array =>
   new BinaryWriter().u8(tables.historyQueue).u48(position).finish();
 const positionOf = (key: Uint8Array): number => new BinaryReader(key.subarray(1)).u48();
-const versionsPrefix = (namespace: string, key: string): BinaryWriter =>
-  new BinaryWriter().u8(tables.history).text(namespace).u8(0).text(key).u8(0);
 
 export class History {
   readonly #store: Store;
+  readonly #author: Uint8Array;
+  #startedMs = 0;
   #limits: HistoryLimits = { ageMs: 0, bytes: 0 };
   /** Positions in the queue. After a transaction that was rolled back, `prune` finds the first one again. */
   #first = 0;
   #next = 0;
 
-  constructor(store: Store) {
+  constructor(store: Store, author: Uint8Array) {
+    this.#author = author;
     this.#store = store;
   }
 
@@ -47,7 +73,7 @@ export class History {
     return this.#limits.ageMs > 0 && this.#limits.bytes > 0;
   }
 
-  /** A key whose oldest known version was written at or after this time did not exist here before. Unix ms. */
+  /** Every version that was replaced here at or after this time is kept. Unix ms. */
   get completeSinceMs(): number {
     const row = this.#store.get(sinceKey);
     return row === undefined ? Infinity : new BinaryReader(row).u48();
@@ -56,6 +82,7 @@ export class History {
   /** Call it before the first write. `nowMs` must be later than every timestamp in the store. Throws errors of the store. */
   start(limits: HistoryLimits, nowMs: number): void {
     this.#limits = limits;
+    this.#startedMs = nowMs;
     const queue = { from: queueKey(0), to: queueEnd, limit: 1 };
     for (const { key } of this.#store.range(queue)) this.#first = positionOf(key);
     for (const { key, value } of this.#store.range({ ...queue, reverse: true })) {
@@ -65,32 +92,122 @@ export class History {
     this.#store.transaction((tx) => (this.isOn ? putSince(tx, nowMs) : tx.remove(sinceKey)));
   }
 
-  /** Call it in the transaction in which an entry with this timestamp supersedes the register. */
-  record(tx: StoreWriter, replaced: LiveEntry, by: bigint): void {
-    const { namespace, type, key } = replaced.keyRef;
-    if (!this.isOn || type !== "register" || systemNamespaces.includes(namespace)) return;
-    const rowKey = versionsPrefix(namespace, key).u48(this.#next).finish();
-    const { body = new Uint8Array(0) } = decodeEntry(replaced.encoded);
-    const author = replaced.writer.subarray(0, authorBytes);
-    const row = new BinaryWriter().bytes(author).u64(replaced.stamp);
-    tx.put(rowKey, row.u8(Number(replaced.isDeletion)).bytes(body).finish());
-    const bytes = 2 * rowKey.length + authorBytes + body.length + overheadBytes;
-    const queued = new BinaryWriter().u32(bytes).u48(timestampMs(by)).bytes(rowKey);
-    tx.put(queueKey(this.#next), queued.finish());
-    this.#next += bytes;
-    // a little more than needed, so that few writes pay for it
-    if (this.#next - this.#first > this.#limits.bytes) this.#drop(tx, 0.99 * this.#limits.bytes, 0);
+  /** Adds the predecessor to a new local entry. */
+  link(tx: StoreWriter, namespace: string, entry: Entry): Entry {
+    const keyRef = keyRefOf(namespace, entry);
+    if (!this.#covers(keyRef) || entry.epoch !== undefined || entry.unknownFields) return entry;
+    const [live] = liveEntries(tx, keyRef);
+    return withPredecessor(entry, live?.isDeletion ? versionOf(live).stamp : (live?.stamp ?? 0n));
   }
 
-  /** The latest first. */
-  *versions(namespace: string, key: string): Generator<PastEntry> {
-    if (!this.isOn) return;
-    const from = versionsPrefix(namespace, key).finish();
-    for (const { value } of this.#store.range({ from, to: prefixEnd(from), reverse: true })) {
-      const row = new BinaryReader(value);
-      const [author, stamp, isDeletion] = [row.bytes(authorBytes), row.u64(), row.u8() === 1];
-      yield { author, stamp, body: isDeletion ? undefined : row.bytes(row.remaining) };
+  /** Returns a timestamp such that the author of the version knew no other one between the two. */
+  precededAt(namespace: string, { author, stamp, predecessor }: PastEntry): bigint {
+    if (predecessor !== undefined) return predecessor;
+    if (timestampMs(stamp) < this.completeSinceMs) return stamp;
+    const received = readReceived(this.#store, namespace, author);
+    return received?.since ?? (equals(author, this.#author) ? 0n : stamp);
+  }
+
+  /** Call it in the transaction in which an entry with this timestamp supersedes another. */
+  record(tx: StoreWriter, replaced: LiveEntry, by: bigint): void {
+    if (!this.#covers(replaced.keyRef)) return;
+    this.#add(tx, {
+      name: replaced.keyRef,
+      version: versionOf(replaced),
+      replacedMs: timestampMs(by),
+    });
+  }
+
+  /** Call it after applying a peer's bundle. Keeps the versions that were superseded before they arrived. */
+  recordReceived(
+    tx: StoreWriter,
+    bundle: VerifiedBundle,
+    result: ApplyResult,
+    fetchedMs = 0,
+  ): void {
+    const { namespace, author, stamp } = bundle.header;
+    if (!this.isOn || systemNamespaces.includes(namespace)) return;
+    const promptMs = Math.max(this.#startedMs, fetchedMs - stateLimits.promptArrivalMs);
+    const isEcho = result.applied === 0 && equals(author, this.#author);
+    if (!isEcho) noteReceived(tx, bundle, timestampMs(stamp) < promptMs);
+    if (result.known === 0) return;
+    for (const { entry, hash, encoded } of bundle.entries) {
+      const name = keyRefOf(namespace, entry);
+      const [live] = this.#covers(name) ? liveEntries(tx, name) : [];
+      if (live === undefined || equals(live.hash, hash)) continue;
+      const version = versionOf({ writer: author, stamp, hash, encoded });
+      this.#addIfMissing(tx, { name, version, replacedMs: timestampMs(live.stamp) });
     }
+  }
+
+  /** Follows a correction of this node's timestamps, see unshared-writes.ts. */
+  move(tx: StoreWriter, name: KeyRef, after: bigint, move: (stamp: bigint) => bigint): void {
+    if (!this.#covers(name)) return;
+    const from = stampPrefix(name, after + 1n).finish();
+    const rows = tx.range({ from, to: prefixEnd(versionsPrefix(name).finish()) });
+    for (const row of Array.from(rows)) {
+      const { version: old } = decodeRow(row);
+      if (!equals(old.author, this.#author)) continue;
+      const [stamp, predecessor] = [move(old.stamp), old.predecessor && move(old.predecessor)];
+      tx.remove(row.key);
+      this.#add(tx, {
+        name,
+        version: { ...old, stamp, predecessor },
+        replacedMs: timestampMs(stamp),
+      });
+    }
+  }
+
+  /** The latest first. It skips to the timestamp `upTo`, except among the rows of version 0.2.0. */
+  *versions(name: RegisterName, upTo = timestampMax): Generator<PastEntry> {
+    if (!this.isOn) return;
+    const [from, to] = [versionsPrefix(name).finish(), prefixEnd(stampPrefix(name, upTo).finish())];
+    for (const row of this.#store.range({ from, to, reverse: true })) yield decodeRow(row).version;
+  }
+
+  /** The live entry counts too. */
+  hasVersionIn(name: KeyRef, { after, before }: Span): boolean {
+    if (before <= after) return false;
+    const live = liveEntries(this.#store, name).map(versionOf);
+    const past = this.versions(name, before - 1n).take(1);
+    return [...live, ...past].some(({ stamp }) => after < stamp && stamp < before);
+  }
+
+  /** The versions from a position in the queue. */
+  page(
+    from: number,
+    size: { readonly versionsMax: number; readonly bytesMax: number },
+  ): HistoryPage {
+    const versions: ReplacedVersion[] = [];
+    let [next, bytes, rows] = [from, 0, 0];
+    const isFull = (): boolean => rows >= size.versionsMax || bytes >= size.bytesMax;
+    for (const queued of this.#store.range({ from: queueKey(from), to: queueEnd })) {
+      if (isFull()) break;
+      const row = new BinaryReader(queued.value);
+      const [length, replacedMs, key] = [row.u32(), row.u48(), row.bytes(row.remaining)];
+      [next, bytes, rows] = [positionOf(queued.key) + length, bytes + length, rows + 1];
+      const value = this.#store.get(key);
+      if (value === undefined) continue; // see `move`
+      const { name, version } = decodeRow({ key, value });
+      const predecessor = this.precededAt(name.namespace, version);
+      versions.push({ name, version: { ...version, predecessor }, replacedMs });
+    }
+    const completeSinceMs = Math.min(this.completeSinceMs, timestampMs(timestampMax));
+    return { versions, completeSinceMs, next, hasMore: isFull() };
+  }
+
+  /** Adds a page of another copy's history. Throws errors of the store. */
+  absorb({ versions, completeSinceMs }: HistoryPage, isFirst: boolean, nowMs: number): void {
+    this.#store.transaction((tx) => {
+      // only once, since the limits may move it forward again
+      if (isFirst && completeSinceMs < this.completeSinceMs) putSince(tx, completeSinceMs);
+      for (const each of versions) {
+        this.#addIfMissing(tx, {
+          ...each,
+          replacedMs: Math.min(each.replacedMs, Math.floor(nowMs)),
+        });
+      }
+    });
   }
 
   /** Removes some of what is over the limits. Returns true if more may be. Throws errors of the store. */
@@ -100,6 +217,31 @@ export class History {
     this.#first = positionOf(oldest.key);
     const { ageMs, bytes } = this.#limits;
     return this.#store.transaction((tx) => this.#drop(tx, this.isOn ? bytes : 0, nowMs - ageMs));
+  }
+
+  #covers({ namespace, class: entryClass, type }: KeyRef): boolean {
+    const isRegister = entryClass === mergeClasses.lastWriterWins && type === "register";
+    return isRegister && this.isOn && !systemNamespaces.includes(namespace);
+  }
+
+  /** Nothing can be put between the rows of version 0.2.0. */
+  #addIfMissing(tx: StoreWriter, replaced: ReplacedVersion): void {
+    const { stamp, author } = replaced.version;
+    for (const known of this.versions(replaced.name, stamp)) {
+      if (known.stamp < stamp) break;
+      if (known.stamp > stamp || equals(known.author, author)) return;
+    }
+    this.#add(tx, replaced);
+  }
+
+  #add(tx: StoreWriter, { name, version, replacedMs }: ReplacedVersion): void {
+    const { key, value } = encodeRow(name, version);
+    tx.put(key, value);
+    const bytes = 2 * key.length + authorBytes + (version.body?.length ?? 0) + overheadBytes;
+    tx.put(queueKey(this.#next), new BinaryWriter().u32(bytes).u48(replacedMs).bytes(key).finish());
+    this.#next += bytes;
+    // a little more than needed, so that few writes pay for it
+    if (this.#next - this.#first > this.#limits.bytes) this.#drop(tx, 0.99 * this.#limits.bytes, 0);
   }
 
   #drop(tx: StoreWriter, bytesMax: number, beforeMs: number): boolean {

@@ -4,6 +4,8 @@ const MiB = 1024 * KiB;
 export const stateLimits = {
   // state
   unknownFieldsBytesMax: 4 * KiB,
+  /** A batch that is fetched later than this was written while the node was out of touch. */
+  promptArrivalMs: 2_000,
   capabilityBytesMax: 4 * KiB,
   /** Batches whose arrival a node remembers, at least; some hundred bytes each. */
   recentBatches: 4_096,

@@ -34,7 +34,7 @@ import {
   type RawBatchRecord,
 } from "./change-feed.ts";
 import { removeEntries, saveCollected } from "./deletions.ts";
-import { type Entry, mergeClasses } from "./entry.ts";
+import type { Entry } from "./entry.ts";
 import { detectForks, missingRetirements } from "./fork-detector.ts";
 import { History, type HistoryLimits } from "./history.ts";
 import { HybridClock, nextTimestamp, timestampLimit, timestampMs } from "./hybrid-clock.ts";
@@ -138,7 +138,7 @@ export class State {
     this.#store = options.store;
     const { quotaBytes = () => Number.POSITIVE_INFINITY } = options;
     this.quota = new Quota(options.store, quotaBytes, options.isQuotaShared);
-    this.history = new History(options.store);
+    this.history = new History(options.store, options.identity.publicKey);
     const meta = openStoreMetadata(options.store, options.random, options.origin);
     this.#skipped = meta.skipped;
     this.#boundaries = new BoundaryHasher(meta.salt);
@@ -148,6 +148,7 @@ export class State {
     this.unshared = new UnsharedWrites({
       store: options.store,
       clock: this.clock,
+      history: this.history,
       signer: () => this.#signer(),
       openWriter: (tx) => this.#openWriter(tx),
       changed: (keys) => this.#events?.changed(keys),
@@ -278,7 +279,8 @@ export class State {
     const { entries, refused } = resolveWrites(tx, batchToWrite, at);
     const batch = { namespace, bundle: emptyBundle, stamp, entries: entries.length, refused };
     if (entries.length === 0) return { batch };
-    const made = signAndApply(tx, live, this.#signer(), { namespace, entries, stamp });
+    const linked = entries.map((entry) => this.history.link(tx, namespace, entry));
+    const made = signAndApply(tx, live, this.#signer(), { namespace, entries: linked, stamp });
     return { batch: { ...batch, bundle: made.signed.bytes }, made };
   }
 
@@ -295,7 +297,7 @@ export class State {
   ingestAll(bundles: readonly Uint8Array[], from: PeerId, wallMs: number): IngestResult[] {
     const offers = bundles.map((bundle) => this.validate(bundle, from, wallMs));
     const accepted = offers.flatMap((offer) => offer.accepted ?? []);
-    const outcomes = (accepted.length === 0 ? [] : this.apply(accepted)).values();
+    const outcomes = (accepted.length === 0 ? [] : this.apply(accepted, wallMs)).values();
     return offers.map((offer) => {
       if (offer.accepted === undefined) return offer.result;
       const { applied, known } = outcomes.next().value ?? emptyIngestResult;
@@ -318,10 +320,17 @@ export class State {
     return this.quota.limit(validation);
   }
 
-  /** Applies validated bundles in one transaction. Returns the results in the same order. Throws errors of the store. */
-  apply(bundles: readonly VerifiedBundle[]): ApplyResult[] {
+  /**
+   * Applies validated bundles in one transaction. Returns the results in the same order. Throws errors of the store. `fetchedMs` is the
+   * time now, for bundles that may be old.
+   */
+  apply(bundles: readonly VerifiedBundle[], fetchedMs?: number): ApplyResult[] {
     const { outcomes, forks, nonce } = this.#transact((tx, live) => {
-      const results = bundles.map((accepted) => live.apply(accepted));
+      const results = bundles.map((accepted) => {
+        const result = live.apply(accepted);
+        this.history.recordReceived(tx, accepted, result, fetchedMs);
+        return result;
+      });
       const found = detectForks(tx, this.#own, this.#provenForks, bundles, results);
       const newNonce = found.isOwn ? this.#options.random.bytes(nonceBytes) : undefined;
       if (newNonce !== undefined) tx.put(metaKeys.writer, newNonce);
@@ -389,7 +398,7 @@ export class State {
     this.#index = undefined;
     skipBatchNumbers(tx, this.#skipped); // the disk may have been full at the start
     return new LiveEntriesWriter(tx, index, this.#own, (entry, stamp) => {
-      if (entry.keyRef.class === mergeClasses.lastWriterWins) this.history.record(tx, entry, stamp);
+      this.history.record(tx, entry, stamp);
       for (const listener of this.#overwriteListeners) listener(entry);
     });
   }

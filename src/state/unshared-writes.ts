@@ -16,9 +16,11 @@ import type { Store, StoreReader, StoreWriter } from "../core/ports.ts";
 import { readBatchRecord } from "./batch-log.ts";
 import type { VerifiedBundle } from "./bundle.ts";
 import { decodeEntry, type Entry, recordType } from "./entry.ts";
+import type { History } from "./history.ts";
 import { type HybridClock, timestampAt, timestampMax, timestampMs } from "./hybrid-clock.ts";
 import type { LiveEntriesWriter } from "./live-entries-writer.ts";
 import { metaKeys } from "./metadata.ts";
+import { predecessorOf, withPredecessor } from "./predecessors.ts";
 import { itemsWithin } from "./range-index.ts";
 import { shardsOf } from "./shards.ts";
 import {
@@ -40,6 +42,7 @@ const startsMax = 64;
 type UnsharedWritesDeps = {
   readonly store: Store;
   readonly clock: HybridClock;
+  readonly history: History;
   readonly signer: () => Signer;
   readonly openWriter: (tx: StoreWriter) => LiveEntriesWriter;
   /** Called with the keys of entries that were signed again. */
@@ -122,7 +125,7 @@ export class UnsharedWrites {
 
   /** Returns the keys of the entries. */
   #moveIn(tx: StoreWriter, shard: string, moves: readonly Move[]): KeyRef[] {
-    const { signer, openWriter } = this.#deps;
+    const { history, signer, openWriter } = this.#deps;
     const author = signer().identity.publicKey;
     const known = moves.reduce((least, { after }) => (after < least ? after : least), timestampMax);
     const move = (stamp: bigint): bigint => moved(stamp, moves);
@@ -138,6 +141,7 @@ export class UnsharedWrites {
       signAndApply(tx, live, { ...signer(), nonce }, { namespace, entries, stamp: move(stamp) });
     }
     live.finish();
+    for (const key of keys) history.move(tx, key, known, move);
     return keys;
   }
 }
@@ -238,8 +242,9 @@ export function moveEntry(
 ): Entry {
   const { type, epoch, context, range, body } = entry;
   const hasTimestamps = range !== undefined || type === recordType;
+  const predecessor = predecessorOf(entry);
   return {
-    ...entry,
+    ...(predecessor ? withPredecessor(entry, move(predecessor)) : entry),
     epoch: epoch && move(epoch),
     context: context?.map(({ writer, stamp }) => {
       return { writer, stamp: isBy(author, writer) ? move(stamp) : stamp };

@@ -36,7 +36,7 @@ export function historyCommands(kv: Command): void {
   kv.command("undo")
     .summary("write the previous value of a key again")
     .description(
-      "An undo is a new write, so it reaches every member, and a second undo takes it back. A key that this node did not have before is deleted.\n\nWith --since, keys get the values that they had at that time. Exits with 5 if some were left alone, because the history is too short or they were written meanwhile.",
+      "An undo is a new write, so it reaches every member, and a second undo takes it back. A key that did not exist before is deleted. If this node may have missed the earlier value, the key is left alone, and a member to try instead is named.\n\nWith --since, keys get the values that they had at that time. Exits with 5 if some were left alone, because the history is incomplete or they were written meanwhile.",
     )
     .argument("[key]", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
@@ -109,10 +109,14 @@ async function undo(call: CommandContext, key: string | undefined, options: Undo
   return done.action === "changed" ? exitCodes.partial : exitCodes.ok;
 }
 
-function undoText({ key, action, version }: KeyUndo, dryRun: boolean): string {
+function undoText(
+  { key, action, version, member = "another member" }: KeyUndo,
+  dryRun: boolean,
+): string {
   if (action === "delete") return `${dryRun ? "would delete" : "deleted"} ${key}`;
   if (action === "none") return `nothing to undo for ${key}`;
-  if (action === "unknown") return `left ${key}: this node's history does not reach back that far`;
+  if (action === "unknown")
+    return `left ${key}: this node's history may lack its value of that time; run it on ${member}`;
   if (action === "changed") return `left ${key}: it was written meanwhile`;
   const value = truncate(valueText(version!), valueColumns);
   return `${dryRun ? "would restore" : "restored"} ${key}: ${value}`;

@@ -5,10 +5,12 @@ import { PageEnd, WrittenValue } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { peerIdOf } from "../../core/ids.ts";
 import { decodeValue, valueProperty } from "../../core/value.ts";
-import type { PastEntry } from "../../state/history.ts";
+import type { PastEntry } from "../../state/history-rows.ts";
 import { timestampMs, timestampText } from "../../state/hybrid-clock.ts";
-import { type OpenNamespace, openNamespace, type ResolverContext } from "../namespace-resolver.ts";
-import { planUndo, registersAfter, type Undo, undoWrite, versionsOf } from "./history.ts";
+import type { FeatureContext } from "../feature.ts";
+import { type OpenNamespace, openNamespace } from "../namespace-resolver.ts";
+import { planUndo, registersAfter, undoWrite, versionsOf } from "./history.ts";
+import { type CheckedUndo, Witnesses } from "./history-witnesses.ts";
 
 /** One answer ends after so many versions or keys, or so many bytes of values. */
 const answerMax = { items: 1_000, bytes: 4 * 1024 * 1024 };
@@ -32,9 +34,12 @@ const KeyUndo = Type.Object(
     key: Type.String(),
     action: Type.Enum(["restore", "delete", "none", "unknown", "changed"], {
       description:
-        "none: it has that value; unknown: the history is too short; changed: it was written meanwhile, and is left alone",
+        "none: it has that value; unknown: the history is too short or has a gap; changed: it was written meanwhile, and is left alone",
     }),
     version: Type.Union([KeyVersion, Type.Null()], { description: "null if there was none" }),
+    member: Type.Optional(
+      Type.String({ description: "for unknown: the name or id of a member to try instead" }),
+    ),
   },
   { title: "KeyUndo" },
 );
@@ -53,7 +58,8 @@ const UndoPrefixQuery = Type.Object(
   exactly,
 );
 
-export function historyRoutes(context: ResolverContext) {
+export function historyRoutes(context: FeatureContext) {
+  const witnesses = new Witnesses(context);
   const open = (params: { readonly ns: string }, writes: boolean): OpenNamespace => {
     const place = openNamespace(context, params, writes ? "write" : "read");
     if (place.state.history.isOn) return place;
@@ -80,8 +86,12 @@ export function historyRoutes(context: ResolverContext) {
       response: { as: "json", schema: KeyUndo },
       handle: async ({ params, query, signal }) => {
         const place = open(params, !query.dryRun);
-        const undo = planUndo(place, keyParam(params), query);
-        if (undo.action === "unknown") throw undo.current ? tooShort() : noSuchKey();
+        const plan = planUndo(place, keyParam(params), query);
+        const undo = (await witnesses.check(params.ns, [plan], signal))[0]!;
+        if (undo.action === "unknown") {
+          const [known] = versionsOf(place, undo.key);
+          throw known ? incomplete(undo) : noSuchKey();
+        }
         return json((await carryOut(place, [undo], query, signal))[0]!);
       },
     }),
@@ -94,7 +104,8 @@ export function historyRoutes(context: ResolverContext) {
         const all = registersAfter(place, query.prefix ?? "", query.after);
         const plans = all.map(({ keyRef }) => planUndo(place, keyRef.key, query));
         const { items, isCut } = firstOf(plans, ({ version }) => version?.body);
-        const changes = items.filter(({ action }) => action !== "none");
+        const checked = await witnesses.check(params.ns, items, signal);
+        const changes = checked.filter(({ action }) => action !== "none");
         const texts = await carryOut(place, changes, query, signal);
         const next = JSON.stringify(isCut ? items.at(-1)!.key : null);
         return json(`{"items":[${texts.join()}],"next":${next}}`);
@@ -106,7 +117,7 @@ export function historyRoutes(context: ResolverContext) {
 /** Returns each as a `KeyUndo`. */
 async function carryOut(
   { node, namespace }: OpenNamespace,
-  plans: readonly Undo[],
+  plans: readonly CheckedUndo[],
   options: { readonly dryRun?: boolean },
   signal: AbortSignal,
 ): Promise<string[]> {
@@ -115,7 +126,8 @@ async function carryOut(
   const writes = Array.from(unwritten, (undo) => undoWrite(undo, () => unwritten.delete(undo)));
   if (writes.length > 0) await node.write(namespace, writes, signal);
   return plans.map((undo) => {
-    const head = { key: undo.key, action: unwritten.has(undo) ? "changed" : undo.action };
+    const { key, action, member } = undo;
+    const head = { key, action: unwritten.has(undo) ? "changed" : action, member };
     const version = undo.version === undefined ? "null" : versionText(undo.version);
     return `${JSON.stringify(head).slice(0, -1)},"version":${version}}`;
   });
@@ -150,7 +162,11 @@ const noSuchKey = (): CoterieError =>
     hint: "history covers the keys of kv put, without --multi",
   });
 
-const tooShort = (): CoterieError =>
-  new CoterieError("NOT_FOUND", "this node's history has no earlier value of the key", {
-    hint: "try another member, or read a backup with: coterie export --from-backup FILE",
-  });
+const incomplete = ({ member = "another member" }: CheckedUndo): CoterieError =>
+  new CoterieError(
+    "NOT_FOUND",
+    "the key was left alone: this node's history may lack its earlier value",
+    {
+      hint: `run it on ${member}, choose a version of kv history with --to, or read a backup with: coterie export --from-backup FILE`,
+    },
+  );

@@ -1,11 +1,14 @@
 /** The versions of registers, and the writes that bring earlier ones back. */
 import { compareBytes, concatBytes, decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { authorBytes } from "../../core/ids.ts";
+import { peerIdOf } from "../../core/ids.ts";
+import type { PeerId } from "../../core/ports.ts";
 import { registerKeyRef, registerType } from "../../crdt/register.ts";
-import { decodeEntry, entryBytesUpperBound, mergeClasses } from "../../state/entry.ts";
-import type { PastEntry } from "../../state/history.ts";
-import { timestampMs, timestampText } from "../../state/hybrid-clock.ts";
+import { collectedRevision, readHorizon } from "../../state/deletions.ts";
+import { entryBytesUpperBound, mergeClasses } from "../../state/entry.ts";
+import type { Span } from "../../state/history.ts";
+import { type PastEntry, versionOf } from "../../state/history-rows.ts";
+import { timestampAt, timestampMs, timestampText } from "../../state/hybrid-clock.ts";
 import { liveEntriesBetween, type LiveEntry } from "../../state/live-entries.ts";
 import { keyTextOf, prefixEnd, typePrefix } from "../../state/tables.ts";
 import type { DeferredWrite } from "../../state/write.ts";
@@ -16,17 +19,17 @@ type Place = Pick<OpenNamespace, "state" | "namespace">;
 /** Which version to bring back: the one with this timestamp, the one that held at a time, or else the previous one. */
 export type Target = { readonly to?: string | undefined; readonly since?: number | undefined };
 
-/** `unknown`: the history does not reach back far enough. */
+/** `unknown`: the history may lack the version. */
 export type Undo = {
   readonly key: string;
   readonly action: "restore" | "delete" | "none" | "unknown";
   readonly current: PastEntry | undefined;
   readonly version: PastEntry | undefined;
+  /** The plan is wrong if the key had a version in this span. */
+  readonly span?: Span;
+  /** For `unknown`: a member that has had what is missing. */
+  readonly witness?: PeerId;
 };
-
-function versionOf({ writer, stamp, encoded }: LiveEntry): PastEntry {
-  return { author: writer.subarray(0, authorBytes), stamp, body: decodeEntry(encoded).body };
-}
 
 function currentOf({ state, namespace }: Place, key: string): PastEntry | undefined {
   const [live] = state.live(registerKeyRef(namespace, key));
@@ -37,7 +40,7 @@ function currentOf({ state, namespace }: Place, key: string): PastEntry | undefi
 export function* versionsOf(place: Place, key: string): Generator<PastEntry> {
   const current = currentOf(place, key);
   if (current !== undefined) yield current;
-  yield* place.state.history.versions(place.namespace, key);
+  yield* place.state.history.versions({ namespace: place.namespace, key }, current?.stamp);
 }
 
 const isSame = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
@@ -51,17 +54,54 @@ export function planUndo(place: Place, key: string, { to, since }: Target): Undo
     // a write that was repeated counts once
     return since === undefined ? !isSame(body, current?.body) : timestampMs(stamp) < since;
   };
-  let oldest: PastEntry | undefined;
-  const version = versionsOf(place, key).find((each) => isWanted((oldest = each)));
+  let version: PastEntry | undefined;
+  let next: PastEntry | undefined;
+  for (const each of versionsOf(place, key)) {
+    if (isWanted(each)) {
+      version = each;
+      break;
+    }
+    // the previous value could be in any gap, but the one at a time only in the last
+    if (next && (to ?? since) === undefined && !follows(place, each, next)) {
+      return leftAlone({ key, current }, peerIdOf(next.author));
+    }
+    next = each;
+  }
   if (version === undefined && to !== undefined) {
     throw new CoterieError("NOT_FOUND", `this node has no version ${to} of the key`, {
       hint: "list them with: coterie kv history KEY",
     });
   }
-  const wasCreated = timestampMs(oldest?.stamp ?? 0n) >= place.state.history.completeSinceMs;
-  if (version === undefined && !wasCreated) return { key, action: "unknown", current, version };
-  if (isSame(version?.body, current?.body)) return { key, action: "none", current, version };
-  return { key, action: version?.body === undefined ? "delete" : "restore", current, version };
+  const change = version?.body === undefined ? "delete" : "restore";
+  const action = isSame(version?.body, current?.body) ? "none" : change;
+  const plan = { key, action, current, version } as const;
+  if (to !== undefined) return plan;
+  // a deletion that was collected no longer says when and what it deleted
+  if (current === undefined) return leftAlone(plan);
+  if (next === undefined) return plan;
+  if (!follows(place, version, next, since)) return leftAlone(plan, peerIdOf(next.author));
+  const before = since === undefined ? next.stamp : timestampAt(since);
+  return { ...plan, span: { after: version?.stamp ?? 0n, before } };
+}
+
+export function leftAlone({ key, current }: Pick<Undo, "key" | "current">, witness?: PeerId): Undo {
+  return { key, action: "unknown", current, version: undefined, ...(witness && { witness }) };
+}
+
+/** True if nothing is missing between two versions. Without `earlier`, if `later` created the key. */
+function follows(
+  { state, namespace }: Place,
+  earlier: PastEntry | undefined,
+  later: PastEntry,
+  since = Infinity,
+): boolean {
+  const { history, store } = state;
+  if (history.precededAt(namespace, later) > (earlier?.stamp ?? 0n)) return false;
+  // a key also looks new once its deletion is collected
+  const horizon = readHorizon(store);
+  if (earlier !== undefined) return later.predecessor !== 0n || earlier.stamp >= horizon;
+  if (since < timestampMs(horizon) && collectedRevision(store, namespace) > 0n) return false;
+  return timestampMs(later.stamp) >= history.completeSinceMs;
 }
 
 /** The registers after a key that have the prefix, deleted ones too, in order. */
@@ -84,6 +124,6 @@ export function undoWrite({ key, current, version }: Undo, onAccepted: () => voi
   const name = { class: mergeClasses.lastWriterWins, type: registerType, key };
   const entry = { ...name, body: version?.body };
   const make: DeferredWrite["make"] = ([live]) =>
-    live?.stamp === current?.stamp ? entry : undefined;
+    (live && versionOf(live).stamp) === current?.stamp ? entry : undefined;
   return { ...name, bytes: entryBytesUpperBound(entry), make, onAccepted };
 }

@@ -3,6 +3,9 @@ const KiB = 1024;
 export const kvLimits = {
   /** Live entries of one type shown by `explain`; all are counted. */
   explainEntriesMax: 256,
+  /** Connected members that an undo asks for versions that it has missed, and how long it waits for each answer. */
+  undoWitnessesMax: 8,
+  undoAnswerMs: 2_000,
   /** A file that is not JSON lines is read into memory. */
   importFileBytesMax: 32 * KiB * KiB,
   /** Elements and properties of such a file, and its entries: more than 32 MiB of the shortest entries have. */

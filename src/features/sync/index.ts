@@ -3,6 +3,7 @@ import type { Feature } from "../feature.ts";
 import { memberCalls } from "../member-calls.ts";
 import { ReceiptsFile } from "./receipts-file.ts";
 import { syncRoutes } from "./routes.ts";
+import { answerVersions } from "./version-questions.ts";
 
 const since = "0.3.0";
 
@@ -18,10 +19,12 @@ export const feature: Feature = {
       receipts: await file.read(),
       onReceipt: () => file.saveSoon(),
     });
+    const stopAnswering = answerVersions(context);
     return {
       routes: syncRoutes(context),
       dataSets: () => [node.publicData],
       stop: () => {
+        stopAnswering();
         node.durability.stop();
         return file.close();
       },

@@ -21,6 +21,7 @@ test("history lists who wrote what, and undo brings a value back everywhere", as
   await one("put", "k", '{"n":12345678901234567890}', "--json-value");
   await expect.poll(() => valuesOn(pair.other, "k"), soon).toHaveProperty("k");
   await one("put", "k", "wrong");
+  await everywhere("k", { k: "wrong" });
   await one("put", "k", "wrong");
   await everywhere("k", { k: "wrong" });
   const { out } = await runOnTerminal(["kv", "history", "k"], pair.other.info.dataDir);

@@ -112,8 +112,14 @@ test("a watch is forwarded, and ends when the caller loses access", async () => 
   await expect.poll(async () => (await details(watcher)).access, soon).toBe("write");
 });
 
-test("a drained member's copy moves while clients keep counting", async () => {
+test("a drained member's copy moves with its history while clients keep counting", async () => {
   const { holders, others } = await settled(2);
+  // fills the first page of the history
+  await run(holders[0]!, `kv put -n @m u ${"x".repeat(256 * 1024)}`);
+  for (const words of ["u good", "u bad", "added bad"])
+    await run(holders[0]!, `kv put -n @m ${words}`);
+  const history = await out(holders[0]!, "kv history -n @m u");
+  expect(history.length).toBeGreaterThan(256 * 1024);
   const drained = run(holders[0]!, "namespace drain");
   const state = { isDraining: true, added: 0 };
   void drained.then(() => (state.isDraining = false));
@@ -124,7 +130,12 @@ test("a drained member's copy moves while clients keep counting", async () => {
     }
   }
   expect(await drained).toMatchObject({ code: 0, err: "This node is drained.\n" });
-  expect((await settled(2)).holders).not.toContain(holders[0]);
+  const { holders: now } = await settled(2);
+  expect(now).not.toContain(holders[0]);
+  const newcomer = now.find((daemon) => !holders.includes(daemon))!;
+  expect(await out(newcomer, "kv history -n @m u")).toBe(history);
+  expect(await out(newcomer, "kv undo -n @m u")).toBe("restored u: good\n");
+  expect(await out(newcomer, "kv undo -n @m added")).toBe("deleted added\n");
   for (const daemon of daemons) {
     await expect.poll(() => out(daemon, "counter get -n @m n"), soon).toBe(`${state.added}\n`);
   }
