@@ -7,6 +7,7 @@ const measurements: Readonly<Record<string, string>> = {
   compare: "Coterie beside etcd, Syncthing, Serf, gossipsub and its last release",
   speed: "latency, throughput and memory; --only NAME selects a part",
   network: "start, latency, partition and restart of ten nodes",
+  "large-group": "120 daemons join with one ticket, are split, and lose their founder",
   detection: "how fast members notice failures, and how often they are wrong",
   nat: "how nodes behind routers connect to each other, and how long it takes",
   "nat-traffic": "writes and files between nodes behind routers",

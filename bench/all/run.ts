@@ -43,7 +43,9 @@ function reading(name: string, { words }: Step): Step {
 /** These need a quiet machine. */
 const speed: Readonly<Record<string, Step>> = {
   peers: bench("compare writes spread file status idle testnet --runs 3"),
-  folders: bench("compare small-files large-file --runs 3"),
+  growth: bench("compare forty ten --runs 1"),
+  "large-group": bench("large-group"),
+  folders: bench("compare first-sync small-files large-file --runs 3"),
   "idle-folders": bench("compare many-files idle-floor save quick-save --runs 1"),
   keys: bench("compare keys --runs 3"),
   million: bench("compare million --runs 1"),

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { readRecord } from "../../testnet/record/testnet.ts";
 import { coterieOf } from "../speed/runs.ts";
+import { buildRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";
 
 export type Row = {
@@ -27,6 +28,16 @@ export type Comparison = {
   readonly ours: Measure;
   readonly theirs: Measure;
 };
+
+/** The same work on this build and on the last release. */
+export function besideRelease(
+  name: string,
+  rows: readonly Row[],
+  measureOf: (build: string) => Measure,
+): Comparison {
+  const theirs: Measure = (...place) => measureOf(buildRelease("4a53f3e"))(...place);
+  return { name, rows, peer: "4a53f3e", ours: measureOf(root), theirs };
+}
 
 export function startProgram(
   stack: AsyncDisposableStack,

@@ -7,13 +7,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
 import { ifPresent } from "../../src/host/files.ts";
 import { waitUntil } from "../../src/host/wait.ts";
-import { buildRelease } from "../../test/releases/build.ts";
 import { launchPair } from "../../test/support/daemon-pair.ts";
 import { requireThat } from "../measurement.ts";
 import { writeRandomFile } from "../speed/files.ts";
 import { memoryMiB } from "../speed/group.ts";
 import { timed } from "../speed/runs.ts";
-import { type Comparison, type Measure, type Row, startProgram } from "./comparison.ts";
+import {
+  besideRelease,
+  type Comparison,
+  type Measure,
+  type Row,
+  startProgram,
+} from "./comparison.ts";
 import { idleCpuSeconds } from "./groups.ts";
 import { startSyncthings } from "./syncthing.ts";
 
@@ -156,19 +161,15 @@ const smallFiles = comparison(
   },
 );
 
-const syncSmallFiles: Work = async (pair, from, to) => [
-  await firstSyncSeconds(pair, from, to, plant(from, 10_000)),
-];
-
-const firstSync: Comparison = {
-  name: "first-sync",
-  peer: "4a53f3e",
-  rows: [{ what: "First sync of 10,000 files of 2 KiB", unit: "s", required: 1 }],
-  ours: measure(syncSmallFiles, coteriePair),
-  theirs: measure(syncSmallFiles, (folder, stack) =>
-    coteriePair(folder, stack, buildRelease("4a53f3e")),
-  ),
-};
+const firstSync = besideRelease(
+  "first-sync",
+  [{ what: "First sync of 10,000 files of 2 KiB", unit: "s", required: 1 }],
+  (build) =>
+    measure(
+      async (pair, from, to) => [await firstSyncSeconds(pair, from, to, plant(from, 10_000))],
+      (folder, stack) => coteriePair(folder, stack, build),
+    ),
+);
 
 function byteAt(path: string, replacement?: number): number {
   const file = fs.openSync(path, replacement === undefined ? "r" : "r+");

@@ -3,14 +3,21 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { createClient } from "../../src/client/client.ts";
 import { median } from "../../src/core/percentile.ts";
 import { controlSocketPath } from "../../src/host/data-dir/data-dir.ts";
-import { buildRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";
+import { untilListed } from "../daemon-group.ts";
 import { requireThat } from "../measurement.ts";
 import { mean, usageOf } from "../speed/group.ts";
 import { timed } from "../speed/runs.ts";
-import { type Comparison, startProgram, startTestnet } from "./comparison.ts";
+import {
+  besideRelease,
+  type Comparison,
+  type Measure,
+  startProgram,
+  startTestnet,
+} from "./comparison.ts";
 import { countKeys, type Seen } from "./http.ts";
 import { putTo, randomKey, value, watchOn } from "./writes.ts";
 
@@ -32,16 +39,19 @@ async function spreadMs(
   return [median(taken)];
 }
 
+export function spreadInTestnet(build: string): Measure {
+  return async (folder, stack) => {
+    const nodes = await startTestnet(folder, stack, 10, build);
+    const sockets = nodes.map(({ dataDir }) => controlSocketPath(dataDir));
+    return spreadMs((key) => putTo(sockets[0]!, key), await Promise.all(sockets.map(watchOn)));
+  };
+}
+
 export const spread: Comparison = {
   name: "spread",
   peer: "gossipsub",
   rows: [{ what: "One write to all of 10 nodes", unit: "ms", required: 1.6, goal: 1 }],
-  async ours(folder, stack) {
-    const sockets = (await startTestnet(folder, stack, 10)).map(({ dataDir }) =>
-      controlSocketPath(dataDir),
-    );
-    return spreadMs((key) => putTo(sockets[0]!, key), await Promise.all(sockets.map(watchOn)));
-  },
+  ours: spreadInTestnet(root),
   async theirs(_folder, stack) {
     const ports: string[] = [];
     const nodes: ReturnType<typeof startProgram>[] = [];
@@ -58,14 +68,17 @@ export const spread: Comparison = {
   },
 };
 
-/** Per minute, from 10 to 40 seconds after the group has formed. */
-export async function idleCpuSeconds(pids: readonly number[]): Promise<number[]> {
+/** Per minute, over 30 seconds after a pause. */
+export async function idleCpuSeconds(pids: readonly number[], pauseMs = 10_000): Promise<number[]> {
   const used = (): number => mean(pids.map((pid) => usageOf(pid).cpuSeconds));
-  await sleep(10_000);
+  await sleep(pauseMs);
   const before = used();
   await sleep(30_000);
   return [2 * (used() - before)];
 }
+
+/** Until then, V8 shrinks its heap and surplus connections close. */
+const settleMs = 60_000;
 
 const serfAddress = (index: number): string => `127.0.0.1:${firstPort + index}`;
 
@@ -73,9 +86,14 @@ export const idle: Comparison = {
   name: "idle",
   peer: "Serf",
   needs: ["serf", "serf"],
-  rows: [{ what: "Idle CPU per minute, in a new group of 20", unit: "s", required: 2.5, goal: 1 }],
+  rows: [
+    { what: "Idle CPU per minute, in a settled group of 20", unit: "s", required: 2.3, goal: 1 },
+  ],
   ours: async (folder, stack) =>
-    idleCpuSeconds((await startTestnet(folder, stack, 20)).map(({ pid }) => pid)),
+    idleCpuSeconds(
+      (await startTestnet(folder, stack, 20)).map(({ pid }) => pid),
+      settleMs,
+    ),
   async theirs(_folder, stack) {
     const pids = Array.from({ length: 20 }, (_, index) => {
       const own = [
@@ -90,7 +108,7 @@ export const idle: Comparison = {
         "-retry-interval=1s",
       ]).pid!;
     });
-    const figures = await idleCpuSeconds(pids);
+    const figures = await idleCpuSeconds(pids, settleMs);
     const members = execFileSync("serf", ["members", `-rpc-addr=${serfAddress(100)}`], {
       encoding: "utf8",
     });
@@ -99,22 +117,24 @@ export const idle: Comparison = {
   },
 };
 
-async function formSeconds(folder: string, build: string): Promise<number[]> {
-  const seconds: number[] = [];
-  for (const nodes of [12, 30]) {
-    await using stack = new AsyncDisposableStack();
-    seconds.push((await timed(() => startTestnet(folder, stack, nodes, build))) / 1_000);
-  }
-  return seconds;
-}
-
-export const testnet: Comparison = {
-  name: "testnet",
-  peer: "94175fe",
-  rows: [
-    { what: "`testnet up -n 12`", unit: "s", required: 0.6, goal: 0.4 },
-    { what: "`testnet up -n 30`", unit: "s", required: 0.4, goal: 0.25 },
+export const testnet = besideRelease(
+  "testnet",
+  [
+    {
+      what: "`testnet up -n 30`, until each node lists all as alive",
+      unit: "s",
+      required: 0.65,
+      goal: 0.35,
+    },
   ],
-  ours: (folder) => formSeconds(folder, root),
-  theirs: (folder) => formSeconds(folder, buildRelease("94175fe")),
-};
+  (build) => async (folder, stack) => {
+    const ms = await timed(async () => {
+      const nodes = await startTestnet(folder, stack, 30, build);
+      const clients = nodes.map(({ dataDir }) => ({
+        client: createClient(controlSocketPath(dataDir)),
+      }));
+      await untilListed(clients, "alive", nodes.length);
+    });
+    return [ms / 1_000];
+  },
+);

@@ -10,6 +10,7 @@ import type { Comparison, Measure, Row } from "./comparison.ts";
 import { file } from "./file.ts";
 import { folders } from "./folders.ts";
 import { idle, spread, testnet } from "./groups.ts";
+import { growth } from "./growth.ts";
 import { largeStore } from "./large-store.ts";
 import { status } from "./status.ts";
 import { writes } from "./writes.ts";
@@ -19,7 +20,12 @@ const { values, positionals } = parseArgs({
   options: { runs: { type: "string", default: "5" } },
 });
 const byDefault = [writes, spread, file, status, idle, testnet, ...folders];
-const all = [...byDefault, largeStore("keys", 100_000), largeStore("million", 1_000_000)];
+const all = [
+  ...byDefault,
+  ...growth,
+  largeStore("keys", 100_000),
+  largeStore("million", 1_000_000),
+];
 const chosen =
   positionals.length === 0 ? byDefault : all.filter(({ name }) => positionals.includes(name));
 

@@ -1,0 +1,97 @@
+/** Daemons with default settings that join one by one with one ticket. */
+import { join } from "node:path";
+import type { Client } from "../src/client/client.ts";
+import { waitUntil } from "../src/host/wait.ts";
+import { type DaemonProcess, launchDaemon, root } from "../test/support/daemon-process.ts";
+import { call } from "./compare/http.ts";
+import { putTo } from "./compare/writes.ts";
+import { requireThat } from "./measurement.ts";
+import { hasOwnLoopback } from "./own-loopback.ts";
+import { usageOf } from "./speed/group.ts";
+import { timed } from "./speed/runs.ts";
+
+type Group = readonly DaemonProcess[];
+
+/** Asks one after the other, so that asking costs little. */
+export async function untilEach<Node>(
+  nodes: readonly Node[],
+  what: string,
+  holds: (node: Node) => Promise<boolean>,
+): Promise<void> {
+  for (const node of nodes)
+    requireThat(await waitUntil(() => holds(node), { timeoutMs: 300_000, everyMs: 100 }), what);
+}
+
+export function untilListed(
+  nodes: readonly { readonly client: Client }[],
+  status: "alive" | "failed",
+  count: number,
+): Promise<void> {
+  return untilEach(nodes, `each node lists ${count} as ${status}`, async ({ client }) => {
+    const { members } = await client.request("GET /v1/members", { query: {} });
+    return members.filter((member) => member.status === status).length === count;
+  });
+}
+
+export async function formGroup(
+  folder: string,
+  stack: AsyncDisposableStack,
+  size: number,
+  build = root,
+): Promise<DaemonProcess[]> {
+  const start = async (name: string, ...words: string[]): Promise<DaemonProcess> => {
+    const daemon = await launchDaemon({
+      build,
+      dataDir: join(folder, name),
+      hasDefaultNetwork: hasOwnLoopback,
+      words: ["--name", name, "--enable-faults", ...words],
+    });
+    stack.defer(daemon.kill);
+    return daemon;
+  };
+  const group = [await start("n0")];
+  const { ticket } = await group[0]!.client.request("POST /v1/invite", { query: { uses: size } });
+  while (group.length < size) group.push(await start(`n${group.length}`, "--join", ticket));
+  await untilListed(group, "alive", size);
+  return group;
+}
+
+export const cpuSecondsOf = (group: Group): number =>
+  group.reduce((sum, { pid }) => sum + usageOf(pid).cpuSeconds, 0);
+
+export const connectionsOf = (group: Group): Promise<number[]> =>
+  Promise.all(
+    group.map(async ({ client }) => (await client.request("GET /v1/peers")).peers.length),
+  );
+
+/** Each writer puts one key into the namespace. */
+export async function writeOn(writers: Group, ns: string): Promise<void> {
+  for (const { info } of writers) await putTo(info.socketPath, info.peerId, ns);
+}
+
+export function untilWritten(group: Group, writers: Group, ns: string): Promise<void> {
+  return untilEach(group, `each node has all of ${ns}`, async ({ info: { socketPath } }) => {
+    const page = await call({ socketPath }, `GET /v1/kv/${ns}?limit=1000`);
+    return writers.every(({ info }) => page.includes(`"key":"${info.peerId}"`));
+  });
+}
+
+/** Splits the group in two, and writes on every node. Resolves with the time from healing until each has all writes and lists all as alive. */
+export async function healingMs(group: Group): Promise<number> {
+  const [left, right] = [group.slice(0, group.length / 2), group.slice(group.length / 2)];
+  const block = (side: Group, others: Group): Promise<unknown> => {
+    const json = { blockedPeers: others.map(({ info }) => info.peerId) };
+    return Promise.all(side.map(({ client }) => client.request("PUT /v1/faults", { json })));
+  };
+  await Promise.all([block(left, right), block(right, left)]);
+  await writeOn(group, "apart");
+  for (const side of [left, right]) {
+    await untilWritten(side, side, "apart");
+    await untilListed(side, "failed", group.length - side.length);
+  }
+  return timed(async () => {
+    await block(group, []);
+    await untilWritten(group, group, "apart");
+    await untilListed(group, "alive", group.length);
+  });
+}
