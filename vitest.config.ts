@@ -45,6 +45,7 @@ const slowTests = [
   "test/hostile/smallest-frames.test.ts",
   "test/migrations/interrupted.test.ts",
   "test/releases/{mixed-data,side-by-side}.test.ts",
+  "test/sim/planted-bugs.test.ts",
   "test/testnet/clock.test.ts",
   "test/testnet/converge.test.ts",
   "test/testnet/guide.test.ts",

@@ -3,29 +3,56 @@
  * for `early-flush` of the simulated disk. The files in `src` stay as they are.
  */
 import { registerHooks } from "node:module";
+import type { OperationKind } from "./plan.ts";
 
-type Plant = { readonly file: string; readonly from: string; readonly to: string };
+/** How test/sim/planted-bugs.test.ts finds a bug, with `--nodes 3`. */
+export type Detection = {
+  readonly mode: readonly `--${"absence" | "private" | "sharded" | "folders" | "sync"}`[];
+  readonly seed: number;
+  /** How many seeds to try from `seed` on, since changes shift schedules: enough to expect five or more hits. */
+  readonly seedsMax: number;
+  readonly violation: RegExp;
+  /** A rare operation that the bug depends on. Seeds whose plans lack it are not run. */
+  readonly needs?: OperationKind;
+};
 
-const plants: Readonly<Record<string, Plant | undefined>> = {
+type Edit = { readonly file: string; readonly from: string; readonly to: string };
+type Plant = (Edit | { readonly file?: undefined }) & { readonly found: Detection };
+
+const divergence = /^no agreement .*: digests/;
+const lostWrite = /^lost: an acknowledged write/;
+const lostContent = /^1: .* is lost$/;
+
+export const plants: Readonly<Record<string, Plant>> = {
   /** Writes are acknowledged before they are on disk. */
-  "early-flush": undefined,
+  "early-flush": {
+    found: { mode: [], seed: 5, seedsMax: 60, violation: lostWrite },
+  },
   /** Of two entries of one stamp each node keeps the one it had first. */
   "no-tie-break": {
     file: "src/state/merge.ts",
     from: "return compareBytes(x.hash, y.hash) > 0;",
     to: "return false;",
+    found: { mode: [], seed: 14, seedsMax: 80, violation: divergence },
   },
   /** A deletion or choice supersedes what its writer had seen, but not what that had been built on. */
   "not-transitive": {
     file: "src/crdt/multi-value.ts",
     from: "for (const { writer, stamp } of entry.context ?? []) take(writer, stamp);",
     to: "",
+    found: { mode: [], seed: 2, seedsMax: 20, violation: /did not replace what it had seen$/ },
   },
   /** Of changes that share a batch the feed tells the first only, when a page ends between them. */
   "feed-skips": {
     file: "src/state/change-feed.ts",
     from: "const from = batchRecordKey(Number((after + 1n) >> 7n));",
     to: "const from = batchRecordKey(Number((after + 127n) >> 7n));",
+    found: {
+      mode: [],
+      seed: 1,
+      seedsMax: 40,
+      violation: /^a watcher of .* missed the last change/,
+    },
   },
   /** Each node accepts only the first 256 namespaces that it meets. */
   "first-namespaces": {
@@ -38,30 +65,40 @@ const plants: Readonly<Record<string, Plant | undefined>> = {
         known.add(namespace);
         return live.apply(accepted);
       });`,
+    found: { mode: [], seed: 30, seedsMax: 300, violation: divergence, needs: "namespaces" },
   },
   /** Deletions are never collected. */
   "deletions-stay": {
     file: "src/state/deletion-collector.ts",
     from: "if (expired.length === 0) return untilNextMs;",
     to: "return untilNextMs;",
+    found: {
+      mode: ["--absence"],
+      seed: 1,
+      seedsMax: 10,
+      violation: /deletions were not collected$/,
+    },
   },
   /** A node that was away for longer than deletions are kept exchanges entries as if it had been there. */
   "returns-as-before": {
     file: "src/sync/recency.ts",
     from: "if (isBehind) this.#metRecentMs = wallMs;",
     to: "if (isBehind) return false;",
+    found: { mode: ["--absence"], seed: 1, seedsMax: 10, violation: divergence },
   },
   /** Such a node takes over the state of the others without saving what they never received. */
   "unsent-lost": {
     file: "src/sync/recency.ts",
     from: "if (stamp <= (theirs.get(bytesKey(writer)) ?? -1n)) obsolete.push(locator);",
     to: "if (theirs.size > 0) obsolete.push(locator);",
+    found: { mode: ["--absence"], seed: 5, seedsMax: 40, violation: lostWrite },
   },
   /** It sends its old deletions as they are, and the others do not accept them any more. */
   "old-deletions-sent": {
     file: "src/sync/recency.ts",
     from: "else if (!isOldDeletion) unsent.push(item);",
     to: "else unsent.push(item); if (1 > 0) continue;",
+    found: { mode: ["--absence"], seed: 8, seedsMax: 50, violation: divergence },
   },
   /** It writes them again at once and at a new place in the order, over what the others have written since. */
   "old-deletions-at-once": {
@@ -69,122 +106,183 @@ const plants: Readonly<Record<string, Plant | undefined>> = {
     from: "else if (this.#unsentDeletions.has(bytesKey(item.id))) {",
     to: `else if (stamp > 0n) {
       if (entry.class === mergeClasses.lastWriterWins) entry.epoch = timestampAt(wallMs - 1);`,
+    found: { mode: ["--absence"], seed: 66, seedsMax: 150, violation: lostWrite },
   },
   /** A suspected member does not contradict. */
   "no-refutation": {
     file: "src/membership/local-member.ts",
     from: "this.#contested = Math.max(this.#contested ?? 0, record.incarnation);",
     to: "",
+    found: { mode: [], seed: 4, seedsMax: 40, violation: /^no agreement .* says n\d is failed$/ },
   },
   /** A node whose clock was set back refuses to write until it has caught up. */
   "clock-refuses": {
     file: "src/state/hybrid-clock.ts",
     from: "const now = timestampAt(wallMs);",
-    to: "const now = timestampAt(wallMs); if (timestampMs(last) > wallMs + 60_000) throw new Error();",
+    to: `const now = timestampAt(wallMs);
+      if (timestampMs(last) > wallMs + 60_000) throw new Error("the clock is behind");`,
+    found: { mode: [], seed: 2, seedsMax: 100, violation: /^[a-z ]+ failed: the clock is behind$/ },
   },
   /** Writes without contact keep the timestamps of a clock that was ahead. */
   "clock-unmoved": {
     file: "src/state/unshared-writes.ts",
     from: "if (moves.length === 0) return moves;",
     to: "if (moves.length < 99) return [];",
+    found: { mode: [], seed: 18, seedsMax: 100, violation: divergence },
   },
   /** A node whose clock is ahead of its neighbours' writes with its own time. */
   "clock-ahead": {
     file: "src/sync/clock-correction.ts",
     from: "this.#deps.clock.wallMs() - this.#aheadMs()",
     to: "this.#deps.clock.wallMs()",
+    found: { mode: [], seed: 18, seedsMax: 80, violation: divergence },
   },
   /** The median leaves out the node's own clock, and is the larger one of two. */
   "clock-median": {
     file: "src/sync/clock-correction.ts",
     from: "sorted[Math.floor((sorted.length - 1) / 2)]!",
     to: "offsets.toSorted((a, b) => a - b)[Math.floor(offsets.length / 2)]!",
+    found: { mode: [], seed: 72, seedsMax: 200, violation: /takes its clock for wrong/ },
   },
   /** With `--private`: a private namespace is sent to whoever asks. */
   "sends-to-all": {
     file: "src/scopes/scope-sync.ts",
     from: 'policy.accessOf(peer) !== "none" && ',
     to: "",
+    found: {
+      mode: ["--private"],
+      seed: 1,
+      seedsMax: 10,
+      violation: /^1: .* bytes without access$/,
+    },
   },
   /** With `--private`: the entries of whoever may read are accepted. */
   "accepts-all": {
     file: "src/scopes/scope-copy.ts",
     from: "mayWrite(from) ||",
     to: "true ||",
+    found: { mode: ["--private"], seed: 1, seedsMax: 20, violation: /^4: .* took an entry of/ },
   },
   /** With `--sharded`: a copy is deleted whether or not it got its receipts. */
   "early-deletion": {
     file: "src/scopes/held-scope.ts",
     from: "isSpare = (await Promise.all(asked)).every(Boolean);",
     to: "isSpare = true;",
+    found: {
+      mode: ["--sharded"],
+      seed: 1,
+      seedsMax: 20,
+      violation: /^5: .* deleted the last copy/,
+    },
   },
   /** With `--sharded`: a receipt is given before the flush. */
   "unflushed-receipts": {
     file: "src/scopes/receipts.ts",
     from: "if (mayGive(peer)) await flushed();",
     to: "",
+    found: {
+      mode: ["--sharded"],
+      seed: 5,
+      seedsMax: 40,
+      violation: /^5: .* deleted the last copy/,
+    },
   },
   /** With `--folders`: an edit also overwrites versions that its author never had. */
   "covers-unseen": {
     file: "src/features/folders/model/planner.ts",
     from: "vectorOf(base?.content ?? absent, live)]",
     to: "...live.map(({ vector }) => vector)]",
+    found: { mode: ["--folders"], seed: 1, seedsMax: 20, violation: lostContent },
   },
   /** With `--folders`: a file that has lost a conflict is replaced like an outdated one. */
   "loser-replaced": {
     file: "src/features/folders/model/planner.ts",
     from: "hasLost && mayWrite ?",
     to: "false ?",
+    found: { mode: ["--folders"], seed: 1, seedsMax: 20, violation: lostContent },
   },
   /** With `--folders`: downloads are put in place without a flush. */
   "download-unflushed": {
     file: "src/features/folders/engine/build-files.ts",
     from: "await this.#flush();",
     to: "",
+    found: { mode: ["--folders"], seed: 4, seedsMax: 20, violation: /^5: .* has a part of/ },
   },
   /** With `--folders`: after a crash, what was just put on the disk is taken for an edit. */
   "intents-dropped": {
     file: "src/features/folders/engine/applier.ts",
     from: "await this.#settle(path, intent, seen, kept);",
     to: "index.intents.set(path, undefined);",
+    found: {
+      mode: ["--folders"],
+      seed: 1,
+      seedsMax: 20,
+      violation: /^3: .* was replaced or deleted/,
+    },
   },
   /** With `--folders`: a disk that was rolled back is taken for one with edits. */
   "rollback-unseen": {
     file: "src/features/folders/engine/marker.ts",
     from: "!(Number(counter) >= meta.counter)",
     to: "false",
+    found: { mode: ["--folders"], seed: 1, seedsMax: 20, violation: lostContent },
   },
   /** With `--folders`: a write to a file that was just replaced stays in history. */
   "late-writes-lost": {
     file: "src/features/folders/engine/history.ts",
     from: "await this.#rescue(entry);",
     to: "",
+    found: { mode: ["--folders"], seed: 10, seedsMax: 40, violation: lostContent },
   },
   /** With `--sync`: a member confirms entries before it has flushed them. */
   "unflushed-audits": {
     file: "src/durability/state-data.ts",
     from: "await store.flushed();",
     to: "",
+    found: { mode: ["--sync"], seed: 1, seedsMax: 30, violation: /^sync of .* could lose entries/ },
   },
   /** With `--sync`: an entry that is overwritten during the sync need not arrive. */
   "shrinking-snapshot": {
     file: "src/durability/state-snapshot.ts",
     from: "this.#overwritten.push(kept);",
     to: "",
+    found: {
+      mode: ["--sync"],
+      seed: 12,
+      seedsMax: 60,
+      violation: /^sync of .* could lose entries/,
+    },
   },
   /** With `--sync`: it does not wait for the other member's data. */
-  "one-way-sync": { file: "src/durability/data-sync.ts", from: " && isSettled(offers);", to: ";" },
+  "one-way-sync": {
+    file: "src/durability/data-sync.ts",
+    from: " && isSettled(offers);",
+    to: ";",
+    found: {
+      mode: ["--sync"],
+      seed: 12,
+      seedsMax: 60,
+      violation: /^sync of .* succeeded without their/,
+    },
+  },
   /** With `--folders --sync`: a member that has a file's entry counts as having its content. */
   "entries-as-contents": {
     file: "src/features/folders/audit/folder-data.ts",
     from: "await audit.compareGaps();",
     to: "",
+    found: {
+      mode: ["--folders", "--sync"],
+      seed: 2,
+      seedsMax: 20,
+      violation: /^sync: only .* after a success$/,
+    },
   },
-  /** Reconciliation takes the last range of a message for equal; not found yet, the states of a run are too small. */
+  /** Reconciliation takes the last range of a message for equal. */
   "range-short": {
     file: "src/sync/reconcile.ts",
     from: "for (const range of open) {",
     to: "for (const range of open.slice(0, -1)) {",
+    found: { mode: [], seed: 137, seedsMax: 1000, violation: divergence, needs: "keys" },
   },
 };
 
@@ -193,7 +291,7 @@ export const plantNames = Object.keys(plants);
 /** From now on the module is loaded with the bug in it; throws when the text to change is not there. */
 export function plantSource(name: string): void {
   const plant = plants[name];
-  if (plant === undefined) return;
+  if (plant?.file === undefined) return;
   registerHooks({
     load(url, context, nextLoad) {
       const loaded = nextLoad(url, context);
