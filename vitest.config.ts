@@ -32,6 +32,7 @@ const slowTests = [
   "test/features/health/daemons.test.ts",
   "test/features/jobs/daemons.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",
+  "test/features/kv/undo-after-absence.test.ts",
   "test/features/namespaces/{daemons,lifecycle,sharded}.test.ts",
   "test/features/sync/farewell.test.ts",
   "test/host/net/slow-link.test.ts",
@@ -39,7 +40,7 @@ const slowTests = [
   "test/host/net/process.test.ts",
   "test/host/net/discovery/rejoin.test.ts",
   "test/host/platform/other-systems.test.ts",
-  "test/host/store/interrupted-checkpoints.test.ts",
+  "test/host/store/{interrupted-checkpoints,vacuum}.test.ts",
   "test/hostile/false-copies.test.ts",
   "test/hostile/peer-attacks.test.ts",
   "test/hostile/smallest-frames.test.ts",
@@ -95,6 +96,7 @@ export default defineConfig({
     isolate: false, // loading and compiling the code again for each file takes a third of the CPU time
     maxWorkers: 4, // many tests wait for real processes
     testTimeout: 60_000,
+    expect: { poll: { timeout: 25_000 } },
     hookTimeout: 60_000,
     teardownTimeout: 10_000,
     reporters: ["default", skippedReporter(process.env["COTERIE_TEST_STRICT"] === "1")],

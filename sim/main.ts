@@ -140,7 +140,7 @@ async function runAll(): Promise<Report> {
       return new Promise((resolve) => worker.on("exit", resolve));
     }),
   );
-  if (sum.seeds < seeds && !values["stop-at-first"]) {
+  if (sum.seeds < seeds && !(values["stop-at-first"] && broken.length > 0)) {
     broken.push({ seed: 0, violations: [`only ${sum.seeds} of ${seeds} seeds were run`] });
   }
   console.error(`${sum.seeds} seeds, ${broken.length} broken, ${perHour()} an hour`);

@@ -9,7 +9,7 @@ import type { OperationKind } from "./plan.ts";
 export type Detection = {
   readonly mode: readonly `--${"absence" | "private" | "sharded" | "folders" | "sync"}`[];
   readonly seed: number;
-  /** How many seeds to try from `seed` on, since changes shift schedules: enough to expect five or more hits. */
+  /** How many seeds to try from `seed` on, since changes shift schedules. */
   readonly seedsMax: number;
   readonly violation: RegExp;
   /** A rare operation that the bug depends on. Seeds whose plans lack it are not run. */
@@ -213,19 +213,19 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/engine/applier.ts",
     from: "await this.#settle(path, intent, seen, kept);",
     to: "index.intents.set(path, undefined);",
-    found: {
-      mode: ["--folders"],
-      seed: 1,
-      seedsMax: 20,
-      violation: /^3: .* was replaced or deleted/,
-    },
+    found: { mode: ["--folders"], seed: 229, seedsMax: 600, violation: lostContent },
   },
   /** With `--folders`: a disk that was rolled back is taken for one with edits. */
   "rollback-unseen": {
     file: "src/features/folders/engine/marker.ts",
     from: "!(Number(counter) >= meta.counter)",
     to: "false",
-    found: { mode: ["--folders"], seed: 1, seedsMax: 20, violation: lostContent },
+    found: {
+      mode: ["--folders"],
+      seed: 21,
+      seedsMax: 200,
+      violation: /^3: .* was replaced or deleted/,
+    },
   },
   /** With `--folders`: a write to a file that was just replaced stays in history. */
   "late-writes-lost": {

@@ -1,12 +1,13 @@
 /** A machine forgets what it had: it leaves and joins again, or gets an earlier copy of its data directory back. */
 import type { Prng } from "../prng.ts";
 import type { Machine } from "./machine.ts";
+import type { Loss } from "./removals.ts";
 import type { World } from "./world.ts";
 
 type AbsenceDeps = {
   readonly world: World;
   readonly prng: Prng;
-  onForgotten(machine: Machine): void;
+  onForgotten(machine: Machine, loss: Loss): void;
   note(machine: Machine, what: string): void;
 };
 
@@ -33,7 +34,7 @@ export function planAbsence(
     note(machine, copy === undefined ? "LEFT" : "STORE ROLLBACK");
     machine.store.faults.full = false;
     if (copy !== undefined) machine.replaceStore(copy);
-    onForgotten(machine);
+    onForgotten(machine, copy === undefined ? "index" : "store");
     world.time.after(prng.between(500, 15_000), comeBack);
   };
   world.time.after(atMs, () => void go());

@@ -1,6 +1,11 @@
 /** The synchronized versions that users have replaced or deleted. None may be back at the end (invariant 3), unless it is exempt. */
 import type { EngineDeps } from "../../src/features/folders/engine/parts.ts";
-import { buildHashLists, bytesId, hashOf } from "../../src/features/folders/model/content.ts";
+import {
+  absent,
+  buildHashLists,
+  bytesId,
+  hashOf,
+} from "../../src/features/folders/model/content.ts";
 import { ignoreFile, parentOf } from "../../src/features/folders/model/paths.ts";
 import { contendersOf } from "../../src/features/folders/model/planner.ts";
 import { covers, type Vector } from "../../src/features/folders/model/vector.ts";
@@ -19,6 +24,9 @@ type Exemption =
   | "kept"
   | "not recorded"
   | "not sent before joining";
+
+/** `index`: it has left. The others are replaced by an earlier copy. */
+export type Loss = "index" | "store" | "directory";
 
 type Removal = {
   readonly machine: Machine;
@@ -53,7 +61,7 @@ export class Removals {
   /** The vectors with which machines have had a version. */
   readonly #vectors = new Map<string, Vector[]>();
   /** From the loss of their index or directory until they have joined again. */
-  readonly #away = new Set<Machine>();
+  readonly #away = new Map<Machine, Loss>();
   /** Removals of received files that the index does not have yet. If it never gets them, they are exempt. */
   readonly #justArrived = new Map<string, Omit<Removal, "base">>();
   readonly #unjournalled = new Set<string>();
@@ -85,12 +93,14 @@ export class Removals {
       if (after[spelled] === data) continue;
       const [path, id] = [spelled.normalize(), idOf(data)];
       const key = keyOf(path, id);
+      const earlier = this.#removals.get(key);
+      if (earlier !== undefined && earlier.exemption === undefined) continue;
       const base = this.#bases.get(`${machine.name} ${key}`);
       if (base !== undefined) this.#removals.set(key, { machine, path, data, id, base });
       else if (this.#vectors.has(key) && !this.#placers.get(key)?.includes(machine))
         this.#justArrived.set(key, { machine, path, data, id });
     }
-    if (this.#isAway(machine)) this.#exemptUnsent(machine, (removal) => !isEdited(removal));
+    if (this.#isAway(machine)) this.#exemptUnsent(machine);
     for (const [path, data] of Object.entries(after)) {
       if (before[path] === data) continue;
       const key = keyOf(path, idOf(data));
@@ -109,10 +119,10 @@ export class Removals {
       if (removal.path === path) removal.exemption ??= "kept";
   }
 
-  /** The machine loses its index or its directory. */
-  onForgetting(machine: Machine): void {
-    this.#away.add(machine);
-    this.#exemptUnsent(machine, () => true);
+  /** Call it after the loss. */
+  onForgetting(machine: Machine, loss: Loss): void {
+    this.#away.set(machine, loss);
+    this.#exemptUnsent(machine);
   }
 
   /** The machine loses its index after a fault that may have kept it from writing its journal. */
@@ -135,7 +145,9 @@ export class Removals {
         (path) =>
           parentOf(path) === within && (shelf.get(path) ?? machine.running!.index.base(path)),
       );
-      if (cause === undefined || isPartial || paths.includes(removal.path)) continue;
+      if (cause === undefined || cause === "rollback" || isPartial || paths.includes(removal.path))
+        continue;
+      if (this.#machines.some((each) => knows(each, removal))) continue;
       removal.exemption ??= cause === "ignored" ? "ignored" : "not sent before joining";
     }
   }
@@ -164,11 +176,12 @@ export class Removals {
     return counts;
   }
 
-  #exemptUnsent(machine: Machine, mayReturn: (removal: Removal) => boolean): void {
-    const others = this.#machines.filter((other) => other !== machine);
+  #exemptUnsent(machine: Machine): void {
+    const loss = this.#away.get(machine);
     for (const removal of this.#removals.values()) {
-      if (removal.machine !== machine || others.some((other) => knows(other, removal))) continue;
-      if (mayReturn(removal)) removal.exemption ??= "not sent before joining";
+      if (removal.machine !== machine || this.#machines.some((each) => knows(each, removal)))
+        continue;
+      if (!showsOnDisk(removal, loss === "store")) removal.exemption ??= "not sent before joining";
     }
   }
 
@@ -204,17 +217,22 @@ export class Removals {
 
 function isInJournal({ files }: Machine, path: string, id: string, root = files.root): boolean {
   const [, journal] = files.walk("", root).find(([at]) => at.startsWith(".coterie/journal")) ?? [];
-  return decodeLines(Buffer.from(journal?.data ?? "", "latin1")).some(
-    (line) =>
-      "base" in line && line.path === path && line.base && bytesId(line.base.content) === id,
-  );
+  const last = decodeLines(Buffer.from(journal?.data ?? "", "latin1"))
+    .filter((line) => "base" in line)
+    .findLast((line) => line.path === path)?.base;
+  return bytesId(last?.content ?? absent) === id;
 }
 
-/** True if a later file is at its path, and the directory was not copied just before it recorded the version. */
-function isEdited({ machine, path, id, base }: Removal): boolean {
-  const { kind, mtimeMs = 0 } = new Map(machine.files.walk()).get(path) ?? {};
-  const isLater = kind === "file" && mtimeMs >= (base.stat?.mtimeMs ?? 0);
-  return isLater && path !== ignoreFile && isInJournal(machine, path, id);
+/** True if the journal still has the version, and a later file is at its path. */
+function showsOnDisk({ machine, path, id, base }: Removal, mayBeMissing: boolean): boolean {
+  const [, inode] = machine.files.walk().find(([at]) => at.normalize() === path) ?? [];
+  const isReplaced =
+    inode === undefined
+      ? mayBeMissing
+      : inode.kind === "file" &&
+        idOf(inode.data) !== id &&
+        inode.mtimeMs >= (base.stat?.mtimeMs ?? 0);
+  return isReplaced && path !== ignoreFile && isInJournal(machine, path, id);
 }
 
 /** True if the machine has an entry that supersedes the version. */

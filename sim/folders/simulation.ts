@@ -13,7 +13,7 @@ import { Trace } from "../trace.ts";
 import { planAbsence } from "./absences.ts";
 import { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
-import { idOf } from "./removals.ts";
+import { idOf, type Loss } from "./removals.ts";
 import { fail, type Platform, type SimInode } from "./sim-files.ts";
 import { SyncCheck } from "./sync-check.ts";
 import { save, treeOf } from "./user.ts";
@@ -101,8 +101,8 @@ class FolderSimulation {
     }
     if (this.#hasAbsence) {
       const note = (machine: Machine, what: string): void => this.#note(machine, what);
-      const onForgotten = (machine: Machine): void => {
-        ledger.removals.onForgetting(machine);
+      const onForgotten = (machine: Machine, loss: Loss): void => {
+        ledger.removals.onForgetting(machine, loss);
         const root = this.#unmounted.get(machine) ?? machine.files.root;
         if (this.#faulted.has(machine)) ledger.removals.onUncleanExit(machine, root);
       };
@@ -239,9 +239,9 @@ class FolderSimulation {
       if (!trees.some((tree) => tree[path] === data)) this.#ledger.giveUp(data);
     }
     this.#note(machine, "ROLLBACK");
-    this.#ledger.removals.onForgetting(machine);
     machine.files.flushDirectories();
     machine.files.root = backup;
+    this.#ledger.removals.onForgetting(machine, "directory");
     this.#world.time.after(this.#prng.between(1_000, 8_000), () => {
       // on a disk that comes and goes, nobody would agree
       if (this.#chances.unmount > 0) return;

@@ -135,6 +135,20 @@ describe("after the data directory is put back", () => {
     expect(await fromHistory(all, all.bob, "e1")).toBe("e1");
   });
 
+  test("what the user deleted meanwhile stays deleted, unless it was ignored", async () => {
+    const all = await group({ x: "x", y: "y" });
+    const putBack = copyStore(all);
+    save(all.ann, ".coterieignore", "y");
+    await all.settle();
+    putBack();
+    for (const path of ["x", "y"]) remove(all.bob, path);
+    save(all.ann, ".coterieignore", "other");
+    await all.settle();
+    await comeBack(all);
+    const tree = { ".coterieignore": "other", y: "y" };
+    expect(all.trees()).toEqual([tree, tree]);
+  });
+
   test("the folder waits for another writer", async () => {
     const all = await group(files);
     const putBack = copyStore(all);
@@ -243,4 +257,15 @@ test("a journal of format 1 is read", async () => {
   await comeBack(all);
   expect(all.bob.running!.index.history("a.md")).toHaveLength(2);
   expect(await fromHistory(all, all.bob, "first")).toBe("first");
+});
+
+test("a passing error at the start does not cost received files their executable bit", async () => {
+  const all = await group({});
+  all.bob.crash("kill");
+  save(all.ann, "x", "x");
+  all.ann.files.chmod("x", 0o755);
+  let chmods = 0;
+  all.bob.beforeCall = (name) => void (name === "chmod" && chmods++ === 0 && fail("EIO"));
+  await comeBack(all);
+  expect(all.bob.files.find("x")!.mode).toBe(0o755);
 });

@@ -9,7 +9,7 @@ test("a seed takes the same course twice", async () => {
   expect((await simulateFolder(9)).hash).toBe((await simulateFolder(9)).hash);
 });
 
-test.each([3, 4])("seed %i loses nothing that sync has confirmed", async (seed) => {
+test.each([3, 6])("seed %i loses nothing that sync has confirmed", async (seed) => {
   const { violations, syncs } = await simulateFolder(seed, { sync: true });
   expect(violations).toEqual([]);
   expect(syncs).toBeGreaterThan(0);

@@ -1,5 +1,5 @@
 /** Work on a folder's directory, in batches. Arguments and results are plain data, since they cross threads. */
-import { fileProblem } from "../../../host/files.ts";
+import { fileProblem, unlessFailing } from "../../../host/files.ts";
 import { type Block, hashOf } from "../model/content.ts";
 import { type Noise, noiseOf } from "../model/noise.ts";
 import { childOf, ownDirectory } from "../model/paths.ts";
@@ -13,6 +13,7 @@ export { tempDirectory };
 export const historyDirectory = `${ownDirectory}/history`;
 /** Or `git add` would take the history. */
 const gitIgnoreFile = `${ownDirectory}/.gitignore`;
+const modeProbes = 4;
 const markerPrefix = "id-";
 
 /** `FolderDisk` as the engine calls it. `flush` takes paths as the disk spells them. */
@@ -109,15 +110,19 @@ export class FolderDisk {
   /** False if the file system does not keep the executable bit, as FAT and Windows do not. */
   hasModes(marker: string): boolean {
     const path = markerPath(marker);
+    const vanished = (): never => {
+      throw new Error(`${path} has vanished`);
+    };
     const keeps = (mode: number): boolean => {
       this.#fs.chmod(path, mode);
-      return (this.#fs.stat(path)!.mode & 0o100) === (mode & 0o100);
+      return ((this.#fs.stat(path) ?? vanished()).mode & 0o100) === (mode & 0o100);
     };
-    try {
-      return keeps(0o700) && keeps(0o600);
-    } catch {
-      return false;
+    // after a passing error, files would arrive without the bit, and look edited at the next start
+    for (let left = modeProbes; left > 0; left--) {
+      const hasModes = unlessFailing(() => keeps(0o700) && keeps(0o600));
+      if (hasModes !== undefined) return hasModes;
     }
+    return this.#fs.stat(path) === undefined ? vanished() : false;
   }
 
   names(path: string): string[] {

@@ -25,7 +25,7 @@ import { Observer } from "./observer.ts";
 import { baseFor } from "./operations.ts";
 import { type EngineDeps, type Problem, retryDelayMs } from "./parts.ts";
 import { Publisher } from "./publisher.ts";
-import { replayJournal } from "./replay.ts";
+import { type JoinCause, replayJournal } from "./replay.ts";
 import { Restores } from "./restores.ts";
 import { RuleFiles } from "./rule-files.ts";
 import { Rules } from "./rules.ts";
@@ -61,7 +61,7 @@ export class Engine {
   readonly #requests: (() => Promise<void>)[] = [];
   #isOpen = false;
   /** Set until a join has succeeded. */
-  #joins: boolean;
+  #joinCause: JoinCause | undefined;
   #isWoken = false;
   #isWorking = true;
   #awaitsRules = false;
@@ -107,7 +107,7 @@ export class Engine {
     this.#feed = new Feed(deps, backlog);
     this.#scannedBy = rules.current;
     this.#tick();
-    this.#joins = joins;
+    this.#joinCause = joins ? "joined" : undefined;
     this.#running = this.#run();
   }
 
@@ -347,7 +347,7 @@ export class Engine {
       [this.#isWoken, this.#isWorking] = [false, true];
       try {
         for (const request of this.#requests.splice(0)) await request();
-        if (this.#joins) await this.#join();
+        if (this.#joinCause !== undefined) await this.#join();
         await this.#pass();
         [this.failure, failures] = [undefined, 0];
       } catch (error) {
@@ -394,10 +394,10 @@ export class Engine {
 
   async #join(): Promise<void> {
     const { marker, rules } = this.#parts;
-    await marker.join(() => replayJournal(this.#parts));
+    await marker.join(() => replayJournal({ ...this.#parts, cause: this.#joinCause ?? "joined" }));
     this.#deps.onJoined();
     rules.reload();
-    [this.failure, this.#isOpen, this.#joins] = [undefined, false, false];
+    [this.failure, this.#isOpen, this.#joinCause] = [undefined, false, undefined];
   }
 
   async #open(): Promise<void> {
@@ -417,7 +417,7 @@ export class Engine {
     marker.verify(await disk.markers());
     if (!(await journal.open())) {
       log.warn("this node's data is older than the folder's directory; joining it again");
-      this.#joins = true;
+      this.#joinCause = "rollback";
       await this.#join();
     }
     if (index.meta!.isJoining) await shelf.awaitEntries(this.#stopped.signal);

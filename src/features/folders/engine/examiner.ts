@@ -154,12 +154,11 @@ export class Examiner {
       this.#deps.awaited.dismiss(path);
       deletions.forget(path);
       downloads.keepOnly(path);
-      if (base !== undefined) shelf.put(path, base);
+      shelf.put(path, base);
       if (base !== undefined) backlog.addParentOf(path);
       return false;
     }
-    const isNew =
-      base === undefined && (found.kind !== "absent" || shelf.get(path)?.within !== undefined);
+    const isNew = base === undefined && (found.kind !== "absent" || shelf.takesForDeleted(path));
     if (!isNew || !rules.wasIgnored(path, found.kind === "directory")) return true;
     backlog.report(path, "unconfirmed", noLongerIgnored);
     return false;

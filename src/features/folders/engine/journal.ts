@@ -177,7 +177,9 @@ export class Journal {
         const past = index.pastVersion(path, id);
         if (past !== undefined) yield { path, past };
       }
-      yield { path, base: index.base(path) ?? index.shelf.get(path)?.base ?? null };
+      const base = index.base(path) ?? null;
+      const shelved = base === null ? index.shelf.get(path) : undefined;
+      yield shelved ? { path, base: shelved.base, isShelved: true } : { path, base };
     }
   }
 
@@ -189,7 +191,7 @@ export class Journal {
       return bytes && Buffer.from(bytes).toString("base64");
     };
     for (const [path, past] of index.allHistory()) yield { path, past, text: textOf(path, past) };
-    for (const [path, { base }] of index.shelf.entries()) yield { path, base };
+    for (const [path, { base }] of index.shelf.entries()) yield { path, base, isShelved: true };
     for (const parent of index.parents())
       for (const [path, base] of index.children(parent))
         yield { path, base, text: textOf(path, base) };

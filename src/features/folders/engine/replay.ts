@@ -2,13 +2,19 @@
 import { historyDirectory } from "../disk/folder-disk.ts";
 import { hasSameBytes, hashOf, type HeldBlock } from "../model/content.ts";
 import { parentOf, pathProblem } from "../model/paths.ts";
-import type { PastVersion } from "../store/folder-index.ts";
+import type { PastVersion, Shelved } from "../store/folder-index.ts";
 import type { PathLine } from "../store/journal-lines.ts";
 import type { Journal } from "./journal.ts";
 import type { Observer } from "./observer.ts";
 import type { EngineDeps } from "./parts.ts";
 
-type ReplayDeps = EngineDeps & { readonly journal: Journal; readonly observer: Observer };
+export type JoinCause = Exclude<Shelved["cause"], "ignored">;
+
+type ReplayDeps = EngineDeps & {
+  readonly journal: Journal;
+  readonly observer: Observer;
+  readonly cause: JoinCause;
+};
 
 /** Shelves its bases and restores its history. Resolves with its counter. */
 export async function replayJournal(deps: ReplayDeps): Promise<number> {
@@ -29,7 +35,7 @@ export async function replayJournal(deps: ReplayDeps): Promise<number> {
   return counter;
 }
 
-function replayLine({ clock, index }: ReplayDeps, line: PathLine): void {
+function replayLine({ cause, clock, index }: ReplayDeps, line: PathLine): void {
   const { path, text } = line;
   const bytes = text === undefined ? undefined : Buffer.from(text, "base64");
   const blocks: HeldBlock[] = bytes
@@ -39,7 +45,10 @@ function replayLine({ clock, index }: ReplayDeps, line: PathLine): void {
     if (index.pastVersion(path, past.id) === undefined) index.addPast(path, past, blocks);
   };
   if ("past" in line) return restore(line.past);
-  index.shelf.set(path, line.base === null ? undefined : { base: line.base, cause: "joined" });
+  index.shelf.set(
+    path,
+    line.base === null ? undefined : { base: line.base, cause: line.isShelved ? "joined" : cause },
+  );
   // the ancestor for merging an edit that was made meanwhile
   if (line.base !== null && bytes) restore({ ...line.base, untilMs: Math.floor(clock.wallMs()) });
 }

@@ -53,9 +53,18 @@ export class Shelf {
     return shelved && versionOf(shelved.base);
   }
 
-  /** For a path that has become ignored. */
-  put(path: string, base: Base): void {
+  /** True if a missing file counts as deleted. Otherwise it is fetched again: a join that the user asked for deletes nothing. */
+  takesForDeleted(path: string): boolean {
+    const { cause, within } = this.get(path) ?? {};
+    return within !== undefined || (cause === "rollback" && path !== ignoreFile);
+  }
+
+  /** For a path that is ignored. */
+  put(path: string, base: Base | undefined): void {
     const { index, rules } = this.#deps;
+    const shelved = this.get(path);
+    if (shelved?.cause === "rollback") index.shelf.set(path, { ...shelved, cause: "joined" });
+    if (base === undefined) return;
     let within: string | undefined;
     for (let above = parentOf(path); above !== ""; above = parentOf(above))
       if (rules.current.ignores(childOf(above, anyName), false)) within = above;
@@ -90,12 +99,7 @@ export class Shelf {
   recall(path: string, seen: Seen, isJoining: boolean): Base | undefined {
     const { index, journal } = this.#deps;
     const shelved = this.get(path);
-    const base =
-      shelved?.cause === "ignored"
-        ? afterIgnoring(shelved, seen)
-        : shelved || isJoining
-          ? this.#afterJoining(path, shelved?.base, seen)
-          : undefined;
+    const base = shelved || isJoining ? this.#baseOf(path, shelved, seen) : undefined;
     if (shelved === undefined && base === undefined) return undefined;
     index.store.transaction(() => {
       index.shelf.set(path, undefined);
@@ -128,14 +132,16 @@ export class Shelf {
     return false;
   }
 
-  /** The files may come from a backup, so a missing one is no deletion, and an earlier version is no edit. */
-  #afterJoining(
+  #baseOf(
     path: string,
-    last: Base | undefined,
+    shelved: Shelved | undefined,
     { content, stat }: Seen,
   ): NewBase | undefined {
     const { index, mayWrite } = this.#deps;
-    if (stat === undefined) return undefined;
+    if (stat === undefined) return this.takesForDeleted(path) ? this.versionAt(path) : undefined;
+    if (shelved?.cause === "ignored") return versionOf(shelved.base);
+    // the files may come from a backup, so an earlier version is no edit
+    const last = shelved?.base;
     const earlier = content.kind === "file" ? index.history(path) : [];
     const known = [...earlier, last].findLast(
       (each) => each && hasSameBytes(each.content, content),
@@ -153,10 +159,6 @@ export class Shelf {
     const live = liveVersions(this.#deps.state, path);
     return covers(joinVectors(live.map(({ vector }) => vector)), base.vector);
   }
-}
-
-function afterIgnoring({ base, within }: Shelved, { content }: Seen): NewBase | undefined {
-  return content.kind === "deleted" && within === undefined ? undefined : versionOf(base);
 }
 
 /** Without what says where its bytes are. The publisher takes a merge without stat data for one that it has yet to send. */

@@ -29,7 +29,7 @@ export type PastVersion = Base & { readonly untilMs: number; readonly file?: str
 /** The base that a path had when it went out of sight. `within` is the directory that was ignored as a whole. */
 export type Shelved = {
   readonly base: Base;
-  readonly cause: "ignored" | "joined";
+  readonly cause: "ignored" | "joined" | "rollback";
   readonly within?: string | undefined;
 };
 

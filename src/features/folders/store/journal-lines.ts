@@ -14,7 +14,7 @@ export type Checkpoint = {
 
 /** `text` has the bytes of mergeable text, in base64. */
 export type PathLine = { readonly path: string; readonly text?: string | undefined } & (
-  | { readonly base: Base | null }
+  | { readonly base: Base | null; readonly isShelved?: true }
   | { readonly past: PastVersion }
 );
 
