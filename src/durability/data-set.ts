@@ -29,6 +29,8 @@ export interface DataSet {
   withheld?(): Lack;
   /** What this node knows of and has yet to fetch. */
   incoming?(): Amount;
+  /** True while an audit would compete with a large transfer, and be outdated at once. Audits in the background then wait. */
+  isBusy?(): boolean;
   /** Before a verdict: takes in changes that are being noticed just now. The verdict waits only a moment for it. */
   catchUp?(): Promise<void>;
   /** With `scan`, it first looks for changes that it has not noticed. Rejects with an `Obstacle`. */

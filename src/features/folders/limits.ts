@@ -65,6 +65,9 @@ export const folderLimits = {
   /** Paths that are counted one by one; totals stand for the rest. */
   countedPathsMax: 128,
   answerMsMax: 2_000,
+  /** A transfer is over after this long without a request for blocks. Audits in the background wait for a large one, but not for ever. */
+  servingMs: 3_000,
+  busyMsMax: 60_000,
   /** The system has written a file back by this age; Linux and macOS take about 30 s. Younger ones are flushed, so many at a time. */
   writeBackMs: 300_000,
   flushedPaths: 128,

@@ -32,6 +32,8 @@ export class FolderData {
   #scanned: { readonly stuck: Differences; readonly atMs: number } | undefined;
   /** Work for an answer that did not end in time. */
   #overdue: Promise<unknown> | undefined;
+  #servedMs = -Infinity;
+  #busySinceMs: number | undefined;
 
   constructor(deps: AuditDeps) {
     this.#deps = deps;
@@ -50,6 +52,7 @@ export class FolderData {
       includes: entries.id,
       changesSince: (version) => this.#changes.since(version),
       withheld: () => sumOf([entries.withheld?.() ?? nothing, this.#withheld()]),
+      isBusy: () => this.#isBusy(),
       incoming: () => {
         const { downloads = 0, downloadBytes = 0 } = this.#deps.engine()?.progress ?? {};
         return { items: downloads, bytes: downloadBytes };
@@ -68,6 +71,19 @@ export class FolderData {
   /** Call it when an engine starts or stops. */
   forgetScan(): void {
     this.#scanned = undefined;
+  }
+
+  onServed(): void {
+    this.#servedMs = this.#deps.clock.monotonicMs();
+  }
+
+  #isBusy(): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const { phase = "idle" } = this.#deps.engine()?.progress ?? {};
+    const isActive = phase !== "idle" || nowMs - this.#servedMs < folderLimits.servingMs;
+    this.#busySinceMs =
+      isActive && this.#gaps.isFarBehind ? (this.#busySinceMs ?? nowMs) : undefined;
+    return nowMs - (this.#busySinceMs ?? -Infinity) < folderLimits.busyMsMax;
   }
 
   async #snapshot(

@@ -60,6 +60,15 @@ export class Gaps implements Answerer {
     return [all.reduce((a, b) => (a < b ? a : b)), all.reduce((a, b) => (a > b ? a : b))];
   }
 
+  /** True if an update would have more than a batch of paths to judge. */
+  get isFarBehind(): boolean {
+    const { batchPaths } = folderLimits;
+    return (
+      this.#outdated.size >= batchPaths ||
+      this.#deps.state.changesAfter(this.#revision, batchPaths).length === batchPaths
+    );
+  }
+
   /** Takes in all that has changed before the call. */
   update(): Promise<void> {
     return this.#turns.run(() => this.#update());

@@ -456,7 +456,7 @@ export class Engine {
     const { backlog, deletions, downloads, examiner, history, observer, scanner } = this.#parts;
     if (!this.#isOpen) await this.#open();
     this.#awaitsRules = !(await this.#settleRules());
-    if (this.#awaitsRules) return;
+    if (this.#awaitsRules) return this.#parts.journal.save(() => this.#wake());
     this.#feed.step();
     await scanner.step();
     const paths = backlog.next(folderLimits.batchPaths).filter((path) => path !== ignoreFile);

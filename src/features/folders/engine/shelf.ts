@@ -35,8 +35,9 @@ export class EntriesMissing extends UnknownDirectory {
 
 export class Shelf {
   readonly #deps: ShelfDeps;
-  /** Saves a first sync its queries for each file. */
+  /** These save a first sync its queries for each file. */
   #isEmpty = false;
+  #hasHistory = true;
   #awaitsEntries = true;
 
   constructor(deps: ShelfDeps) {
@@ -82,6 +83,7 @@ export class Shelf {
   async begin(missing: readonly string[]): Promise<void> {
     const { clock, disk, index, marker } = this.#deps;
     this.#isEmpty = index.shelf.seek("") === undefined;
+    this.#hasHistory = index.allHistory().some(() => true);
     const breathe = createYielder(clock);
     for (const directory of new Set(missing.flatMap((path) => this.get(path)?.within ?? []))) {
       const { children, problem } = (await disk.scan([directory]))[0]!;
@@ -99,7 +101,8 @@ export class Shelf {
   recall(path: string, seen: Seen, isJoining: boolean): Base | undefined {
     const { index, journal } = this.#deps;
     const shelved = this.get(path);
-    const base = shelved || isJoining ? this.#baseOf(path, shelved, seen) : undefined;
+    const base =
+      shelved || (isJoining && this.#hasHistory) ? this.#baseOf(path, shelved, seen) : undefined;
     if (shelved === undefined && base === undefined) return undefined;
     index.store.transaction(() => {
       index.shelf.set(path, undefined);
