@@ -7,18 +7,21 @@ import { isWindows } from "./os.ts";
 
 const flags = isWindows ? "r+" : "r";
 
-export async function syncFile(path: string): Promise<void> {
+/** Runs the flush itself, the only slow step. */
+type Turns = { run(flush: () => Promise<void>): Promise<void> };
+
+export async function syncFile(path: string, turns?: Turns): Promise<void> {
   const file = await fs.promises.open(path, flags);
   try {
-    await file.sync();
+    await (turns?.run(() => file.sync()) ?? file.sync());
   } finally {
     await file.close();
   }
 }
 
 /** Makes new and renamed files survive a power failure. */
-export async function syncFolder(folder: string): Promise<void> {
-  if (!isWindows) await syncFile(folder);
+export async function syncFolder(folder: string, turns?: Turns): Promise<void> {
+  if (!isWindows) await syncFile(folder, turns);
 }
 
 /** Blocks meanwhile. */

@@ -14,6 +14,8 @@ import { type BlockWrite, type Disk, remoteDisk } from "./folder-disk.ts";
 const idleMs = 20_000;
 /** Concurrent flushes share commits of the file system's journal. One of Node's four threads stays free for the stores. */
 const flushesMax = 3;
+/** Files are opened ahead of their flush, since each call takes a turn of a busy event loop. */
+const openFilesMax = 16;
 /** Of a directory that is gone, or on a file system that cannot flush directories. */
 const harmlessErrors = ["ENOENT", "ENOTDIR", "EINVAL", "ENOTSUP"];
 
@@ -24,6 +26,7 @@ const directBytesMin = 256 * 1024;
 export class DiskThread {
   readonly #clock: Clock;
   readonly #flushes = new Semaphore(flushesMax);
+  readonly #openFiles = new Semaphore(openFilesMax);
   #thread: WorkerThread | undefined;
   #requests = 0;
   #cancelIdle: (() => void) | undefined;
@@ -35,8 +38,8 @@ export class DiskThread {
   diskOf(root: string): Disk {
     const flushOne = (path: string, kind: "file" | "directory"): Promise<void> =>
       kind === "file"
-        ? syncFile(join(root, path))
-        : syncFolder(join(root, path)).catch((error: unknown) => {
+        ? syncFile(join(root, path), this.#flushes)
+        : syncFolder(join(root, path), this.#flushes).catch((error: unknown) => {
             if (!harmlessErrors.includes(errnoOf(error) ?? "")) throw error;
           });
     // calls take effect in order, so a cancelled download never writes after its successor has begun
@@ -51,7 +54,7 @@ export class DiskThread {
     return remoteDisk(call, {
       isWindows,
       flush: async (paths, kind) => {
-        await Promise.all(paths.map((path) => this.#flushes.run(() => flushOne(path, kind))));
+        await Promise.all(paths.map((path) => this.#openFiles.run(() => flushOne(path, kind))));
       },
     });
   }
