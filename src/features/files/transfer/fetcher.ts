@@ -184,13 +184,19 @@ class FetchRun {
     this.#session.fail(new CoterieError("NOT_FOUND", `no member has block ${cid.toString()}`));
   }
 
-  /** Asks each source once, at most `fetchSourcesMax` at the same time. */
+  /** Sources stay until the end, so one more is needed if all of them lack a block. */
+  get #hasEnoughSources(): boolean {
+    const peers = [...this.#active.keys()];
+    return peers.length >= fileLimits.fetchSourcesMax && !this.#session.unavailableCid(peers);
+  }
+
+  /** Asks each source once. */
   async #askSources(sources: FetchOptions["sources"]): Promise<void> {
     const { signal } = this.#session;
     try {
       for await (const peer of sources) {
         if (this.#reports.has(peer)) continue;
-        while (this.#active.size >= fileLimits.fetchSourcesMax && !signal.aborted) {
+        while (this.#hasEnoughSources && !signal.aborted) {
           await this.#session.changed();
         }
         if (signal.aborted) return;

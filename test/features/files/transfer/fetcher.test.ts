@@ -50,6 +50,15 @@ test.each([undefined, "libp2p"] as const)(
   },
 );
 
+test("a further source is asked if all that are in use lack a block", async () => {
+  const { others, here, get } = await group("many", fileLimits.fetchSourcesMax + 1);
+  const there = new MemoryBlocks();
+  const root = there.file(3, 100);
+  for (const other of others) serve(other, other === others.at(-1) ? there : new MemoryBlocks());
+  await get(root, others, { transport: "libp2p" });
+  stored(here, there);
+});
+
 test("what is here is not asked for again, wherever it ends", async () => {
   const { others, here, get } = await group("resume", 1);
   const there = new MemoryBlocks();
