@@ -42,9 +42,11 @@ async function requestGroup(
   { client, options: { timeout } }: CommandContext,
   member: string | undefined,
 ): Promise<GroupHealth> {
-  const { askMs, askMsMax } = healthLimits;
-  const timeoutMs =
-    timeout === undefined ? askMs : Math.min(askMsMax, Math.floor(timeout * timeoutShare));
-  const query = { timeoutMs, ...(member !== undefined && { member }) };
+  const query = {
+    ...(timeout !== undefined && {
+      timeoutMs: Math.min(healthLimits.askMsMax, Math.floor(timeout * timeoutShare)),
+    }),
+    ...(member !== undefined && { member }),
+  };
   return client.request("GET /v1/health/members", { query });
 }

@@ -5,6 +5,7 @@ import { toCoterieError } from "../../core/errors.ts";
 import type { MemberCalls } from "../../core/ports.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import type { MemberView } from "../../membership/members.ts";
+import { dialTimeMs } from "../../membership/dial-time.ts";
 import type { FeatureContext } from "../feature.ts";
 import { namesText } from "../sync/text.ts";
 import { healthLimits } from "./limits.ts";
@@ -17,7 +18,7 @@ type Answer = Pick<MemberHealth, "contact" | "report">;
 export async function groupHealth(
   context: FeatureContext,
   calls: Pick<MemberCalls, "call">,
-  { member: wanted, timeoutMs = healthLimits.askMs }: GroupQuery,
+  { member: wanted, timeoutMs }: GroupQuery,
   given: AbortSignal,
 ): Promise<GroupHealth> {
   const { clock, log, members } = context;
@@ -42,7 +43,9 @@ export async function groupHealth(
       return { contact: code === "NO_ROUTE" ? "tooOld" : "silent", report: null };
     }
   };
-  const all = await withDeadline(clock, timeoutMs, given, (signal) =>
+  const others = asked.flatMap(({ peer, self }) => (self ? [] : peer));
+  const withinMs = timeoutMs ?? healthLimits.askMs + dialTimeMs(members, others);
+  const all = await withDeadline(clock, withinMs, given, (signal) =>
     Promise.all(
       asked.map(async (member) => {
         const answer = await ask(member, signal);

@@ -52,7 +52,8 @@ export const jobLimits = {
   connectedMs: minuteMs,
   /** Before the first job is placed, so that all members can say what they offer. */
   offersMs: 300,
-  connectMs: 3_000,
+  /** Includes finding and dialling a worker that is no neighbour. */
+  connectMs: 8_000,
   checkMs: 1_000,
   /** Of files that jobs get, unpacked on the disk of the member that runs them. */
   inputCacheBytesMax: 4_096 * MiB,

@@ -1,6 +1,7 @@
 /** Asks the other members about a batch, and compares their clocks with this node's in the same exchange, as NTP does. */
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { BulkChannel, PeerId } from "../../core/ports.ts";
+import { dialTimeMs } from "../../membership/dial-time.ts";
 import type { FeatureContext } from "../feature.ts";
 import { traceLimits } from "./limits.ts";
 import type { Exchange, Reply } from "./merge.ts";
@@ -14,7 +15,7 @@ import {
 
 type AskContext = Pick<FeatureContext, "clock" | "members" | "net">;
 
-/** Resolves within `traceLimits.answersMs`. Members that are not connected are dialled, unless they have failed. */
+/** Resolves within `traceLimits.answersMs`, plus the time to dial members that are not connected and have not failed. */
 export async function askMembers(
   context: AskContext,
   question: Uint8Array,
@@ -27,7 +28,7 @@ export async function askMembers(
     .filter((peer) => peer !== net.self)
     .toSorted((a, b) => Number(connected.has(b)) - Number(connected.has(a)));
   const late = new AbortController();
-  const cancel = clock.after(traceLimits.answersMs, () => {
+  const cancel = clock.after(traceLimits.answersMs + dialTimeMs(members, peers), () => {
     late.abort(new CoterieError("TIMEOUT", "did not answer in time"));
   });
   const inTime = AbortSignal.any([signal, late.signal]);

@@ -4,6 +4,7 @@ import { CoterieError } from "../../../core/errors.ts";
 import { parsePrivateName } from "../../../core/ids.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import type { Policy } from "../../../scopes/policy.ts";
+import { dialTimeMs } from "../../../membership/dial-time.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { memberName, noHolder, refusal } from "../../namespace-errors.ts";
 import { answersHere, findBound } from "../../namespace-resolver.ts";
@@ -103,11 +104,12 @@ export class Forwarder {
   }
 
   #agentOf(peer: PeerId): ProviderAgent {
-    const { clock, net } = this.#context;
+    const { clock, members, net } = this.#context;
     const open = async (): Promise<TunnelSocket> => {
       const late = new AbortController();
       const reason = new CoterieError("TIMEOUT", "it does not answer");
-      const cancel = clock.after(connectMs + 3 * net.roundTripMs(peer), () => late.abort(reason));
+      const withinMs = connectMs + 3 * net.roundTripMs(peer) + dialTimeMs(members, [peer]);
+      const cancel = clock.after(withinMs, () => late.abort(reason));
       return new TunnelSocket(
         await net.bulk.open(peer, forwardPurpose, late.signal, "libp2p").finally(cancel),
       );
