@@ -12,6 +12,8 @@ import { isMajority, type Voter, type VoterSet, votersOf } from "./voters.ts";
 type CouncilDeps = Omit<ProposerDeps, "voters" | "ask"> &
   VoterLinks & {
     readonly self: PeerId;
+    /** True for a voter that is not connected only because nothing has needed it. */
+    isDialable?(voter: Voter): boolean;
     /** Lets all members know the set. */
     publish(voters: VoterSet): Promise<void>;
   };
@@ -44,17 +46,24 @@ export class Council {
     if (voters.epoch > this.#voters.epoch) this.#voters = voters;
   }
 
-  /** Why it can decide nothing now, as far as the connections show, or why this node does not vote. */
+  /** Why it can decide nothing now, as far as is known without asking, or why this node does not vote. */
   get problem(): string | undefined {
-    const { isConnected, nameOf, self } = this.#deps;
+    const { isConnected, isDialable, nameOf, self } = this.#deps;
     const own = this.#voters.voters.find(({ peer }) => peer === self);
     if (own !== undefined && !isConnected(own)) {
       const names = this.#voters.voters.map(nameOf).join(",");
       return `this node was restored and does not vote in the council ${this.name}; run: coterie council voters ${this.name} ${quote(names)}`;
     }
-    if (isMajority(this.#voters, isConnected)) return undefined;
-    const missing = votersOf(this.#voters).filter((voter) => !isConnected(voter));
+    const isThere = (voter: Voter): boolean => isConnected(voter) || isDialable?.(voter) === true;
+    if (isMajority(this.#voters, isThere)) return undefined;
+    const missing = votersOf(this.#voters).filter((voter) => !isThere(voter));
     return `the council ${this.name} has no majority; missing: ${missing.map(nameOf).join(", ")}`;
+  }
+
+  /** Dials the voters if `problem` would otherwise take a majority on trust. */
+  async verify(): Promise<void> {
+    if (this.problem === undefined && !isMajority(this.#voters, this.#deps.isConnected))
+      await this.status();
   }
 
   /** See `VoterChange.run`. */

@@ -135,13 +135,15 @@ export class Councils {
       known.learn(voters);
       return known;
     }
-    const { identity, localVoters, members, net } = this.#deps;
+    const { identity, links, localVoters, members, net } = this.#deps;
     const council = new Council(name, id, voters, {
       ...this.#deps,
       ask: this.#askIn(id),
       self: identity.peer,
       publish: (next) => this.#publish(name, { id, voters: next }),
-      roundTripMs: ({ peer }) => net.roundTripMs(peer),
+      roundTripMs: ({ peer }) =>
+        links.isDialable(peer) ? councilLimits.unknownRoundTripMs : net.roundTripMs(peer),
+      isDialable: ({ peer }) => links.isDialable(peer),
       isConnected: ({ peer, store }) =>
         peer === identity.peer ? localVoters.isVoter(id, store) : net.connected().includes(peer),
       nameOf: ({ peer }) => members.name(peer) ?? peer,

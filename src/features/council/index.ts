@@ -44,7 +44,7 @@ export const feature: Feature<CouncilApi> = {
       routes: councilRoutes(context, councils, leases),
       status: () => ({ count: councils.all().length, problems: councils.problems() }),
       problems: () => problemsOf(councils),
-      checks: async () => checkMajorities(councils),
+      checks: () => checkMajorities(councils),
       holdings: () =>
         councils.all().map(({ name, voters }) => ({
           kind: "council",
@@ -67,7 +67,8 @@ function problemsOf(councils: Councils): Problem[] {
     .map((message) => published(warning("COUNCIL_LACKS_VOTERS", message, fix)));
 }
 
-function checkMajorities(councils: Councils): DoctorCheckResult[] {
+async function checkMajorities(councils: Councils): Promise<DoctorCheckResult[]> {
+  await Promise.all(councils.all().map((council) => council.verify()));
   const count = councils.all().length;
   const fine = count === 0 ? "there is none" : `${plural(count, "council")} can decide`;
   return checksOf("councils", problemsOf(councils), fine);

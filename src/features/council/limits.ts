@@ -28,6 +28,12 @@ export const councilLimits = {
   channelsMax: 1_000,
   channelsPerPeerMax: 2,
   connectMs: 2_000,
+  /** A channel to a voter is closed after this time without a question. */
+  idleMs: 60_000,
+  /** How long a voter counts as missing after a failed dial, although it is alive. */
+  unreachableMs: 60_000,
+  /** Assumed for a voter that has to be dialled. */
+  unknownRoundTripMs: 1_000,
   /** From one member. */
   questionsAtOnceMax: 64,
   /** Time of the event loop that the questions of one member may take. What is over it waits. */

@@ -5,6 +5,7 @@ import { encodeJsonLine, readJsonLines } from "../../api/json-lines.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { BulkChannel, BulkHandler, PeerId } from "../../core/ports.ts";
 import { TokenBuckets } from "../../core/token-bucket.ts";
+import { dialTimeMs, needsDial } from "../../membership/dial-time.ts";
 import type { FeatureContext } from "../feature.ts";
 import { councilLimits } from "./limits.ts";
 import { type LocalVoters, OtherVotersError } from "./local-voters.ts";
@@ -20,13 +21,14 @@ import {
 
 const { lineBytesMax } = councilLimits;
 
-type LinksDeps = Pick<FeatureContext, "clock" | "log" | "net" | "node"> & {
+type LinksDeps = Pick<FeatureContext, "clock" | "log" | "members" | "net" | "node"> & {
   readonly voters: LocalVoters;
 };
 
 type Link = {
   readonly channel: BulkChannel;
   readonly waiting: Map<number, (line: AnswerLine | { readonly lost: true }) => void>;
+  usedMs: number;
 };
 
 export class Links implements BulkHandler {
@@ -34,6 +36,8 @@ export class Links implements BulkHandler {
   readonly channelsPerPeerMax = councilLimits.channelsPerPeerMax;
   readonly #deps: LinksDeps;
   readonly #links = new Map<PeerId, Promise<Link>>();
+  /** When a voter could last not be dialled, unless it has been since. */
+  readonly #unreachableMs = new Map<PeerId, number>();
   #questions = 0;
   /** In milliseconds of work, since each change is written to the store in one go. */
   readonly #work = new TokenBuckets({
@@ -43,6 +47,14 @@ export class Links implements BulkHandler {
 
   constructor(deps: LinksDeps) {
     this.#deps = deps;
+  }
+
+  /** True if the member is not connected, but there is no reason to doubt that a dial would reach it. */
+  isDialable(peer: PeerId): boolean {
+    const { clock, members, net } = this.#deps;
+    const failedAgoMs = clock.monotonicMs() - (this.#unreachableMs.get(peer) ?? -Infinity);
+    const isCutOff = net.connected().length === 0 || failedAgoMs < councilLimits.unreachableMs;
+    return peer !== net.self && needsDial(members, peer) && !isCutOff;
   }
 
   /** Rejects with `REFUSED` and the voter's message, or with `OtherVotersError`, `UNREACHABLE`, `TIMEOUT` or `OVERLOADED`. */
@@ -57,7 +69,9 @@ export class Links implements BulkHandler {
       await clock.sleep(0); // others get their questions before a write to the store blocks this process
       return (await voters.answer(peer, council, kind, question)) as Answer<Kind>;
     }
-    const { channel, waiting } = await this.#link(peer);
+    const link = await this.#link(peer);
+    const { channel, waiting } = link;
+    link.usedMs = clock.monotonicMs();
     if (waiting.size >= councilLimits.questionsWaitingMax) {
       throw new CoterieError("OVERLOADED", "the voter is too slow");
     }
@@ -141,15 +155,33 @@ export class Links implements BulkHandler {
   }
 
   async #open(peer: PeerId): Promise<Link> {
-    const { clock, net } = this.#deps;
+    const { clock, members, net } = this.#deps;
     const late = new AbortController();
     const reason = new CoterieError("TIMEOUT", "the voter does not answer");
-    const cancel = clock.after(councilLimits.connectMs, () => late.abort(reason));
+    const withinMs = councilLimits.connectMs + dialTimeMs(members, [peer]);
+    const cancel = clock.after(withinMs, () => late.abort(reason));
     const opening = net.bulk.open(peer, councilPurpose, late.signal, "libp2p");
-    const channel = await opening.finally(cancel);
-    const waiting: Link["waiting"] = new Map();
-    void this.#receive({ channel, waiting });
-    return { channel, waiting };
+    const channel = await opening.finally(cancel).catch((error: unknown) => {
+      this.#unreachableMs.set(peer, clock.monotonicMs());
+      throw error;
+    });
+    this.#unreachableMs.delete(peer);
+    const link: Link = { channel, waiting: new Map(), usedMs: clock.monotonicMs() };
+    this.#closeWhenIdle(link);
+    void this.#receive(link);
+    return link;
+  }
+
+  /** An open channel keeps its connection, so voters would end up connected to every member that ever asked. */
+  #closeWhenIdle(link: Link): void {
+    const { clock } = this.#deps;
+    const check = (): void => {
+      const leftMs = link.usedMs + councilLimits.idleMs - clock.monotonicMs();
+      if (leftMs > 0) cancel = clock.after(leftMs, check);
+      else link.channel.abort(new CoterieError("ABORTED", "the channel is idle"));
+    };
+    let cancel = clock.after(councilLimits.idleMs, check);
+    link.channel.onClose(() => cancel());
   }
 
   async #receive({ channel, waiting }: Link): Promise<void> {

@@ -40,6 +40,7 @@ async function startCouncils(before: readonly string[] = [], net: Partial<Runnin
     view: async (): Promise<CouncilView[]> => (await call("GET /v1/councils")).councils,
     peer: context.identity.peer,
     put,
+    checks: () => running.get("council")?.checks?.(),
     status: () => running.get("council")?.status?.(),
   };
 }
@@ -66,6 +67,21 @@ test("a voter that is away has its status as a member, not an error of the netwo
   members.setMetadata(otherMember, { name: "bob", version: "", offline: false });
   members.setStatus(otherMember, "failed");
   expect(await problems()).toEqual(["failed"]);
+});
+
+test("a live voter that is no neighbour is missing only once a dial has failed", async () => {
+  const neighbours: string[] = [];
+  const { checks, context, put, status } = await startCouncils([], { connected: () => neighbours });
+  context.admission.roster.add([grantTo(otherMember)]);
+  const voters = { epoch: 1, voters: [{ peer: otherMember, store: "0".repeat(32) }] };
+  await put(JSON.stringify({ id: "1".repeat(32), voters }));
+  context.members.setStatus(otherMember, "alive");
+  const missing = { problems: [expect.stringContaining("has no majority")] };
+  expect(status()).toMatchObject(missing); // this node is cut off
+  neighbours.push("another");
+  expect(status()).toMatchObject({ problems: [] });
+  expect(await checks()).toMatchObject([{ verdict: "warn" }]);
+  expect(status()).toMatchObject(missing);
 });
 
 test("a member that is named twice has one vote", async () => {

@@ -1,7 +1,36 @@
+import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
+import { Prng } from "../../../sim/prng.ts";
+import { ProcessClock, VirtualTime } from "../../../sim/virtual-clock.ts";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
 import type { BulkChannel } from "../../../src/core/ports.ts";
 import { Links } from "../../../src/features/council/links.ts";
+
+test("a voter gets time to be dialled, and its channel stays open only while it is used", async () => {
+  const time = new VirtualTime(new Prng(1));
+  const clock = new ProcessClock(time, () => time.nowMs);
+  let isOpen = false;
+  const open = async (_peer: string, _purpose: string, signal: AbortSignal) => {
+    await clock.sleep(5_000, signal);
+    isOpen = true;
+    return {
+      chunks: new PassThrough(),
+      async write() {},
+      onClose() {},
+      abort: () => (isOpen = false),
+    };
+  };
+  const members = { isConnected: () => false, status: () => "alive" };
+  const deps = { clock, members, net: { bulk: { open }, roundTripMs: () => 0 } };
+  const links = new Links(deps as unknown as ConstructorParameters<typeof Links>[0]);
+  for (let count = 0; count < 3; count++) {
+    const asked = links.ask("bob", "main", "list", { epoch: 1, voter: "", prefix: "", after: "" });
+    await Promise.allSettled([asked, time.runUntil(time.nowMs + 50_000)]);
+    expect(isOpen).toBe(true);
+  }
+  await time.runUntil(time.nowMs + 50_000);
+  expect(isOpen).toBe(false);
+});
 
 test("a member that floods a voter gets half of its time at most", async () => {
   let nowMs = 0;
