@@ -10,7 +10,8 @@ import { BlockServer } from "../files/transfer/server.ts";
 import type { RateLimiters } from "../files/transfer/transfer.ts";
 import { memberName } from "../namespace-errors.ts";
 import { readLocalBlocks } from "./engine/local-blocks.ts";
-import type { BlockSource, EngineDeps } from "./engine/parts.ts";
+import type { BlockSource, EngineDeps, FetchedBlock } from "./engine/parts.ts";
+import { SourceSearch } from "./source-search.ts";
 
 export type TransferContext = FeatureContext & {
   readonly hasher: Hasher;
@@ -35,44 +36,73 @@ export function sourcesOf({ node, members }: FeatureContext, held: HeldScope): P
 }
 
 export function blockSource(context: TransferContext, held: HeldScope): BlockSource {
-  const { machine, net, rateLimiters } = context;
+  const { clock, machine, members } = context;
+  const holders = (): PeerId[] => sourcesOf(context, held);
+  const search = new SourceSearch({
+    clock,
+    holders,
+    isConnected: (peer) => members.isConnected(peer),
+  });
   return {
     problem: () => {
       if (machine.isMetered) return "downloads wait while the network is metered";
-      return sourcesOf(context, held).length === 0 ? "no member that has it is online" : undefined;
+      return holders().length === 0 ? "no member that has it is online" : undefined;
     },
-    async fetch(wanted, take, signal) {
-      const fetcher = new Fetcher({
-        ...context,
-        bulk: {
-          open: (peer, _purpose, ...rest) => net.bulk.open(peer, purposeOf(held), ...rest),
-          on: (...handler) => net.bulk.on(...handler),
-        },
-        blocks: {
-          ...discardingBlocks,
-          putMany: (blocks) => take(blocks.map(({ cid, bytes }) => ({ hash: hashOf(cid), bytes }))),
-        },
-        rateLimiter: rateLimiters.download,
-        // the source is dropped, but not banned: a file can change without its stat data
-        penalize: (peer, reason) =>
-          context.log.warn("a member sent a wrong block", { peer, reason }),
+    async fetch(wanted, take, given, authors = () => []) {
+      const missing = new Set(wanted.map(({ hash }) => hash));
+      const refused = new AbortController();
+      const signal = AbortSignal.any([given, refused.signal]);
+      const fetcher = fetcherOf(context, held, async (blocks) => {
+        await take(blocks).catch((error: unknown) => refused.abort(error));
+        signal.throwIfAborted();
+        for (const { hash } of blocks) missing.delete(hash);
       });
       const isSmall = wanted.reduce((sum, { length }) => sum + length, 0) < socketBytesMin;
-      const options = { sources: sourcesOf(context, held), signal, skipsUnavailable: true };
-      const cids = wanted.map(({ hash }) => cidOf(hash));
-      await fetcher
-        .fetch(cids, { ...options, ...(isSmall && { transport: "libp2p" }) })
-        .catch((error: unknown) => {
-          const source =
-            error instanceof FetchError && error.sources.find(({ failure }) => failure);
-          if (!source) throw error;
-          throw new CoterieError(
-            error.code,
-            `${memberName(context, source.peer)}: ${problemOf(source)}`,
-          );
-        });
+      const options = {
+        signal,
+        skipsUnavailable: true,
+        ...(isSmall && { transport: "libp2p" as const }),
+      };
+      let failure: unknown;
+      const ask = async (sources: readonly PeerId[]): Promise<PeerId[]> => {
+        const report = await fetcher
+          .fetch(Array.from(missing, cidOf), { ...options, sources })
+          .catch((error: unknown) => void (failure = error));
+        signal.throwIfAborted();
+        return report?.sources.flatMap(({ peer, blocks }) => (blocks > 0 ? peer : [])) ?? [];
+      };
+      await search.run({ missing, signal, authors, ask });
+      if (missing.size > 0 && failure !== undefined) throw withSourceName(context, failure);
     },
   };
+}
+
+function fetcherOf(
+  context: TransferContext,
+  held: HeldScope,
+  take: (blocks: readonly FetchedBlock[]) => Promise<void>,
+): Fetcher {
+  const { log, net, rateLimiters } = context;
+  return new Fetcher({
+    ...context,
+    bulk: {
+      open: (peer, _purpose, ...rest) => net.bulk.open(peer, purposeOf(held), ...rest),
+      on: (...handler) => net.bulk.on(...handler),
+    },
+    blocks: {
+      ...discardingBlocks,
+      putMany: (blocks) => take(blocks.map(({ cid, bytes }) => ({ hash: hashOf(cid), bytes }))),
+    },
+    rateLimiter: rateLimiters.download,
+    // the source is dropped, but not banned: a file can change without its stat data
+    penalize: (peer, reason) => log.warn("a member sent a wrong block", { peer, reason }),
+  });
+}
+
+function withSourceName(context: TransferContext, error: unknown): unknown {
+  const source = error instanceof FetchError && error.sources.find(({ failure }) => failure);
+  if (!source) return error;
+  return new CoterieError(error.code, `${memberName(context, source.peer)}: ${problemOf(source)}`);
 }
 
 /** Returns a function that stops it. */

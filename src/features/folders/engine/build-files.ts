@@ -11,10 +11,12 @@ import {
   levelSizes,
   parseHashList,
 } from "../model/content.ts";
+import { liveVersions } from "../store/versions.ts";
 import { locateBlock, readLocalBlocks } from "./local-blocks.ts";
 import type { BlockSource, EngineDeps, FetchedBlock, Problem } from "./parts.ts";
 
 export type Build = {
+  readonly path: string;
   readonly content: FileContent;
   readonly temp: string;
   /** Set by others. From then on nothing is written, since another build may own the file. */
@@ -180,12 +182,14 @@ export class FileBuilder {
   }
 
   async #fetch(wanted: readonly Block[], take: Parameters<BlockSource["fetch"]>[1]): Promise<void> {
-    const { source } = this.#deps;
+    const { source, state } = this.#deps;
     if (wanted.length === 0) return;
     const problem = source.problem();
     if (problem !== undefined)
       return void (this.#unreachable = { kind: "waiting", reason: problem });
-    await source.fetch(wanted, take, this.#signal).catch((error: unknown) => {
+    const authors = (): string[] =>
+      this.#open().flatMap(({ path }) => liveVersions(state, path).map(({ author }) => author));
+    await source.fetch(wanted, take, this.#signal, authors).catch((error: unknown) => {
       const reason = `cannot download it: ${toCoterieError(error).message}`;
       this.#unreachable = { kind: "waiting", reason };
     });

@@ -8,7 +8,7 @@ import { type Build, FileBuilder } from "./build-files.ts";
 import { type EngineDeps, type Problem, retryDelayMs } from "./parts.ts";
 import { Timetable } from "./timetable.ts";
 
-type Download = Build & { readonly path: string; isBuilt: boolean; failures: number };
+type Download = Build & { isBuilt: boolean; failures: number };
 
 type Lane = {
   /** The largest file and the largest batch, in chunks. */

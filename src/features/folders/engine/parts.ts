@@ -21,6 +21,7 @@ export type BlockSource = {
     wanted: readonly { readonly hash: string; readonly length: number }[],
     take: (blocks: readonly FetchedBlock[]) => Promise<void>,
     signal: AbortSignal,
+    authors?: () => readonly PeerId[],
   ): Promise<void>;
 };
 
