@@ -25,6 +25,8 @@ export type DurabilityHost = {
   /** For asking a member to audit this node. These wait for questions, so they must not share a queue with them. */
   readonly reverseAudits: MemberCalls;
   dataSets(): readonly DataSet[];
+  /** By the version that the member has announced. */
+  isTooOld?(peer: PeerId): boolean;
   /** Those of an earlier run. */
   readonly receipts?: readonly Receipt[];
   onReceipt?(): void;
@@ -33,7 +35,12 @@ export type DurabilityHost = {
 /** `silent`: it seems to be online, but the last request got no answer. */
 export type Contact = "online" | "offline" | "silent" | "tooOld";
 
-export type HolderReport = Standing & { readonly peer: PeerId; readonly contact: Contact };
+export type HolderReport = Standing & {
+  readonly peer: PeerId;
+  readonly contact: Contact;
+  /** True if it is reached through others. It then gets changes without confirming them. */
+  readonly isIndirect: boolean;
+};
 
 export type DataReport = Pick<DataSet, "id" | "kind" | "name"> & {
   /** What no other member is known to have. */
@@ -42,11 +49,13 @@ export type DataReport = Pick<DataSet, "id" | "kind" | "name"> & {
   readonly holders: readonly HolderReport[];
 };
 
+type Failure = { readonly contact: Contact; readonly atMs: number };
+
 export class Auditor {
   readonly receipts = new Receipts();
   readonly #deps: DurabilityDeps;
   readonly #host: DurabilityHost;
-  readonly #failures = new QuickLRU<PeerId, Contact>({ maxSize: durabilityLimits.rememberedMax });
+  readonly #failures = new QuickLRU<PeerId, Failure>({ maxSize: durabilityLimits.rememberedMax });
 
   constructor(deps: DurabilityDeps, host: DurabilityHost) {
     this.#deps = deps;
@@ -66,9 +75,13 @@ export class Auditor {
   }
 
   contactOf(peer: PeerId): Contact {
-    const { members } = this.#deps;
-    if (members.isDown(peer) && !members.isConnected(peer)) return "offline";
-    return this.#failures.get(peer) ?? "online";
+    const { clock, members } = this.#deps;
+    const { contact = "online", atMs = 0 } = this.#failures.get(peer) ?? {};
+    if (members.isConnected(peer)) return contact;
+    if (members.isDown(peer)) return "offline";
+    if (this.#host.isTooOld?.(peer)) return "tooOld";
+    // it may never be asked again
+    return clock.monotonicMs() - atMs < durabilityLimits.failureMs ? contact : "online";
   }
 
   onConnected(peer: PeerId): void {
@@ -77,10 +90,12 @@ export class Auditor {
 
   report(data: DataSet): DataReport {
     const { id, kind, name } = data;
+    const { members } = this.#deps;
     const judged = this.receipts.judge(data);
     const holders = Array.from(judged.holders, ([peer, standing]) => ({
       peer,
       contact: this.contactOf(peer),
+      isIndirect: !members.isConnected(peer) && !members.isDown(peer),
       ...standing,
     }));
     return {
@@ -174,8 +189,9 @@ export class Auditor {
   ): Promise<Uint8Array> {
     const response = await calls.call(peer, request, signal).catch((error: unknown) => {
       const { code } = toCoterieError(error);
+      const contact = code === "NO_ROUTE" ? "tooOld" : "silent";
       if (!signal.aborted && code !== "OVERLOADED")
-        this.#failures.set(peer, code === "NO_ROUTE" ? "tooOld" : "silent");
+        this.#failures.set(peer, { contact, atMs: this.#deps.clock.monotonicMs() });
       throw error;
     });
     this.#failures.delete(peer);

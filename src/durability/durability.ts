@@ -2,6 +2,7 @@
 import { settledWithin, withDeadline } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
+import { isNothing } from "./amount.ts";
 import { Auditor, type DataReport, type DurabilityDeps, type DurabilityHost } from "./auditor.ts";
 import type { DataSet } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
@@ -14,6 +15,8 @@ type Selection = (data: DataSet) => boolean;
 
 export type CheckRequest = {
   readonly select?: Selection | undefined;
+  /** Also dials holders when another one has confirmed everything. */
+  readonly asksAll?: boolean;
   readonly withinMs: number;
   readonly signal: AbortSignal;
 };
@@ -96,27 +99,33 @@ export class Durability {
   }
 
   /**
-   * For farewells: scans, and audits every holder that is online once. One that does not answer in time is `silent`, and is reported by its
-   * earlier receipt. If a scan fails or does not end, `onlyHere` has the reason.
+   * For farewells: scans, and audits the connected holders once, then others until one has everything. One that does not answer in time is
+   * `silent`, and is reported by its earlier receipt. If a scan fails or does not end, `onlyHere` has the reason.
    */
-  async check({ select, withinMs, signal: given }: CheckRequest): Promise<DataReport[]> {
+  async check({ select, asksAll, withinMs, signal: given }: CheckRequest): Promise<DataReport[]> {
+    const { clock, members } = this.#deps;
     const unscanned = new Map<string, string>();
-    const answered = new Set<string>();
-    await withDeadline(this.#deps.clock, withinMs, given, async (signal) => {
+    const [answered, skipped] = [new Set<string>(), new Set<string>()];
+    await withDeadline(clock, withinMs, given, async (signal) => {
       const inTurn = memberTurns(signal);
       const checkOne = async (data: DataSet): Promise<void> => {
         const snapshot = await this.#auditor.scan(data, signal);
+        const isDue = (peer: PeerId): boolean => asksAll === true || members.isConnected(peer);
+        let isConfirmed = false;
         const audit = async (peer: PeerId): Promise<void> => {
           if (this.#auditor.contactOf(peer) === "offline") return;
-          if (await this.#auditor.audit(data, snapshot, peer, signal))
-            answered.add(pairKey(data.id, peer));
+          if (isConfirmed && !isDue(peer)) return void skipped.add(pairKey(data.id, peer));
+          const lack = await this.#auditor.audit(data, snapshot, peer, signal);
+          if (lack === undefined) return;
+          answered.add(pairKey(data.id, peer));
+          isConfirmed ||= isNothing(lack);
         };
-        await Promise.allSettled(
-          data
-            .holders()
-            .keys()
-            .map((peer) => inTurn(peer, () => audit(peer))),
-        );
+        const auditAll = (peers: readonly PeerId[] = []): Promise<unknown> =>
+          Promise.allSettled(peers.map((peer) => inTurn(peer, () => audit(peer))));
+        const holders = Map.groupBy(data.holders().keys(), isDue);
+        const first = auditAll(holders.get(true));
+        await settledWithin(clock, durabilityLimits.neighboursFirstMs, first);
+        await Promise.all([first, auditAll(holders.get(false))]);
         snapshot.release();
       };
       const reasonOf = (error: unknown): string =>
@@ -132,10 +141,9 @@ export class Durability {
       ...data,
       onlyHere: { ...onlyHere, reason: onlyHere.reason ?? unscanned.get(data.id) },
       holders: holders.map((holder) => {
-        const isAsked = holder.contact === "online" && !unscanned.has(data.id);
-        return isAsked && !answered.has(pairKey(data.id, holder.peer))
-          ? { ...holder, contact: "silent" }
-          : holder;
+        const key = pairKey(data.id, holder.peer);
+        const isAsked = holder.contact === "online" && !unscanned.has(data.id) && !skipped.has(key);
+        return isAsked && !answered.has(key) ? { ...holder, contact: "silent" } : holder;
       }),
     }));
   }

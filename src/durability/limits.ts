@@ -37,6 +37,12 @@ export const durabilityLimits = {
   stalledMs: 30_000,
   /** Audits in the background end once this many members have everything. */
   backgroundCopies: 3,
+  /** Holders of a data set that are dialled for a receipt, if no neighbour gives one. */
+  dialledHoldersMax: 3,
+  /** How long a failed request counts against a member that is not connected. */
+  failureMs: 60_000,
+  /** How long a farewell waits for a neighbour's confirmation before it dials other holders. */
+  neighboursFirstMs: 500,
   /** Members that `sync` asks besides those that it needs. */
   spareMembersMax: 7,
   /** Snapshots of a data set that are kept for one member's `sync`, and for how long after its last request. */

@@ -1,6 +1,7 @@
 /**
  * Keeps receipts current: with a few neighbours soon after a change, so that a node that goes offline knows what it has passed on, and
- * with all neighbours when a user looks. While nothing changes, it has no timer and sends nothing.
+ * with all neighbours when a user looks. It dials only for data that no neighbour confirms. While nothing changes, it has no timer and
+ * sends nothing.
  */
 import QuickLRU from "quick-lru";
 import { settledWithin, withDeadline } from "../core/concurrency.ts";
@@ -132,12 +133,21 @@ export class Refresher {
     }
   }
 
-  #outdated({ id, holders }: DataReport): HolderReport[] {
-    return holders.filter(({ peer, contact, lacks }) => {
-      if (contact === "tooOld" || !this.#deps.members.isConnected(peer)) return false;
+  #outdated({ id, holders, onlyHere }: DataReport): HolderReport[] {
+    const able = holders.filter(({ contact }) => contact === "online" || contact === "silent");
+    const neighbours = able.filter(({ peer, isIndirect, lacks }) => {
+      if (isIndirect) return false;
       const last = this.#last(id, peer);
       return !isSettled(lacks) || last?.tookMs === undefined || last.misses > 0;
     });
+    const mayConfirm = ({ peer }: HolderReport): boolean => !this.#last(id, peer)?.misses;
+    if (onlyHere.items === 0 || neighbours.some(mayConfirm)) return neighbours;
+    if (able.some(({ lacks }) => isNothing(lacks))) return neighbours; // the rest is withheld
+    // always the same few, or data that nobody takes would connect this node to all
+    const dialled = able
+      .slice(0, durabilityLimits.dialledHoldersMax)
+      .filter(({ isIndirect, lacks }) => isIndirect && !isSettled(lacks));
+    return [...neighbours, ...dialled];
   }
 
   #last(dataSet: string, peer: PeerId): Attempt | undefined {

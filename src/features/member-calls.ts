@@ -60,6 +60,15 @@ export function memberCalls(context: CallContext, protocol: CallProtocol): Membe
   };
 }
 
+export function runsVersionBefore(
+  members: CallContext["members"],
+  peer: PeerId,
+  since: string,
+): boolean {
+  const version = members.metadata(peer)?.version ?? since;
+  return version !== since && version.localeCompare(since, "en", { numeric: true }) < 0;
+}
+
 async function exchange(
   { members, net }: CallContext,
   { purpose, since }: CallProtocol,
@@ -74,9 +83,7 @@ async function exchange(
     const error = toCoterieError(thrown);
     channel.abort(error);
     // a current version refuses too, while it starts or stops
-    const version = members.metadata(peer)?.version ?? since;
-    const isOlder = version.localeCompare(since, "en", { numeric: true }) < 0;
-    if (error.code !== "REFUSED" || !isOlder) throw error;
+    if (error.code !== "REFUSED" || !runsVersionBefore(members, peer, since)) throw error;
     throw new CoterieError("NO_ROUTE", `it runs a version before ${since}`);
   }
 }

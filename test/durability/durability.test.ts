@@ -8,6 +8,60 @@ function trio() {
   return { group, ann: ann!, bob: bob!, cat: cat! };
 }
 
+describe("holders that are no neighbours", () => {
+  const check = { withinMs: 5_000, signal: new AbortController().signal };
+
+  function sparse(neighbours: number) {
+    const group = new Group(12);
+    const [ann, ...others] = group.members;
+    for (const member of others.slice(neighbours)) member.isNeighbour = false;
+    ann!.put("a");
+    return { group, ann: ann!, others };
+  }
+
+  test("are not dialled, nor called silent, if a neighbour confirms", async () => {
+    const { group, ann, others } = sparse(1);
+    ann.sendTo(...others);
+    await group.run(100_000);
+    await group.finish(ann.durability.refresh());
+    const [report] = await group.finish(ann.durability.check(check));
+    expect(report!.holders.filter(({ contact }) => contact !== "online")).toEqual([]);
+    expect(ann.called.size).toBe(1);
+    await group.finish(ann.durability.check({ ...check, asksAll: true }));
+    expect(ann.called.size).toBe(others.length);
+  });
+
+  test.each([0, 1])(
+    "confirm what %i neighbours do not, and few are dialled",
+    async (neighbours) => {
+      const { group, ann, others } = sparse(neighbours);
+      await group.run(100_000);
+      ann.sendTo(others[2]!);
+      await group.run(200_000);
+      expect(ann.report.onlyHere.items).toBe(0);
+      expect(ann.called.size).toBe(3);
+    },
+  );
+
+  test("are all asked before a farewell reports a loss, even while a neighbour hangs", async () => {
+    const { group, ann, others } = sparse(1);
+    others[0]!.link = "cut";
+    ann.sendTo(others.at(-1)!);
+    expect(await group.finish(ann.durability.check(check))).toMatchObject([
+      { onlyHere: { items: 0 } },
+    ]);
+  });
+
+  test("do not stay silent for ever after one failed request", async () => {
+    const { group, ann, others } = sparse(1);
+    others.at(-1)!.link = "cut";
+    await group.finish(ann.durability.check({ ...check, withinMs: 30_000 }));
+    expect(ann.report.holders.at(-1)!.contact).toBe("silent");
+    await group.run(100_000);
+    expect(ann.report.holders.at(-1)!.contact).toBe("online");
+  });
+});
+
 describe("sync", () => {
   test("waits for as many members as asked, and says who lacks what", async () => {
     const { ann, bob, cat } = trio();

@@ -46,6 +46,10 @@ export class Member {
   durability!: Durability;
   link: "up" | "cut" | "offline" | "old" = "up";
   copy = "";
+  /** False if the others have to dial it. */
+  isNeighbour = true;
+  /** Those that it has sent a request. */
+  readonly called = new Set<string>();
 
   constructor(group: Group, name: string) {
     const writer = testWriter(name);
@@ -78,6 +82,7 @@ export class Member {
       call: async (peer, request, signal) => {
         const { link, handlers } = memberOf(peer);
         group.calls++;
+        this.called.add(peer);
         await clock.sleep(link === "cut" ? 20_000 : 5, signal);
         if (link !== "up") throw new CoterieError(link === "old" ? "NO_ROUTE" : "TIMEOUT", link);
         return handlers.get(purpose)!(this.peer, request, signal);
@@ -85,7 +90,10 @@ export class Member {
       serve: (handler) => (this.handlers.set(purpose, handler), () => undefined),
     });
     const isDown = (peer: string) => memberOf(peer).link === "offline";
-    const members = { isDown, isConnected: (peer: string) => !isDown(peer) };
+    const members = {
+      isDown,
+      isConnected: (peer: string) => !isDown(peer) && memberOf(peer).isNeighbour,
+    };
     this.durability?.stop();
     this.durability = new Durability({
       clock,

@@ -18,20 +18,28 @@ export function activityText(folder: JoinedFolder): string {
   return copies === undefined ? "up to date here" : copiesText(copies);
 }
 
+const hasConfirmed = ({ lacks, checkedAt }: Member): boolean =>
+  isSettled(lacks) && checkedAt !== null;
+
+/** It gets files through others, and is not asked whether it has them. */
+export const isUnasked = (member: Member): boolean =>
+  member.isIndirect === true && member.contact === "online" && !hasConfirmed(member);
+
 function copiesText(copies: DataCopies): string {
   const { onlyHere, members } = copies;
-  const behind = members.filter(({ lacks, checkedAt }) => !isSettled(lacks) || checkedAt === null);
+  const asked = members.filter((member) => !isUnasked(member));
+  const behind = asked.filter((member) => !hasConfirmed(member));
   const names = namesText(behind.map(({ name }) => name));
   if (behind.some(({ contact }) => contact === "tooOld")) return `not confirmed by ${names}`;
   if (onlyHere.items > 0) return `${amountText(copies, onlyHere)} only here`;
-  return behind.length === 0 ? "up to date" : `waiting for ${names}`;
+  if (behind.length > 0) return `waiting for ${names}`;
+  return asked.length === members.length ? "up to date" : "up to date with neighbours";
 }
 
 /** The percentage of this node's files that a member has, by size. It is 100 only if nothing is missing, and null if it cannot say. */
-export function completionOf(
-  { files, bytes }: JoinedFolder,
-  { lacks, checkedAt, contact }: Member,
-): number | null {
+export function completionOf({ files, bytes }: JoinedFolder, member: Member): number | null {
+  const { lacks, checkedAt, contact } = member;
+  if (isUnasked(member)) return null;
   if (checkedAt === null || contact === "tooOld" || lacks.reason !== undefined) return null;
   if (isNothing(lacks)) return 100;
   const byCount = lacks.items / Math.max(1, files);
@@ -46,6 +54,7 @@ export function completionOf(
 export function memberText(folder: JoinedFolder, member: Member): string {
   const { contact, lacks } = member;
   if (contact === "tooOld") return "unconfirmed: its version is too old to answer";
+  if (isUnasked(member)) return "not asked: reached through others";
   const percent = completionOf(folder, member);
   const verb = isSettled(lacks) ? "does not take" : "lacks";
   const missing = lacks.items === 0 ? "" : `, ${verb} ${amountText({ kind: "folder" }, lacks)}`;

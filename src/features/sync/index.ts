@@ -1,6 +1,6 @@
 /** `coterie sync`. It also starts the node's audits (durability/) over the data sets of all features, and answers for the public state. */
 import type { Feature } from "../feature.ts";
-import { memberCalls } from "../member-calls.ts";
+import { memberCalls, runsVersionBefore } from "../member-calls.ts";
 import { ReceiptsFile } from "./receipts-file.ts";
 import { syncRoutes } from "./routes.ts";
 import { answerVersions } from "./version-questions.ts";
@@ -16,6 +16,7 @@ export const feature: Feature = {
       questions: memberCalls(context, { purpose: "/coterie/audit/1.0.0", since }),
       reverseAudits: memberCalls(context, { purpose: "/coterie/reverse-audit/1.0.0", since }),
       dataSets: () => [...daemon.features().values()].flatMap((each) => each.dataSets?.() ?? []),
+      isTooOld: (peer) => runsVersionBefore(context.members, peer, since),
       receipts: await file.read(),
       onReceipt: () => file.saveSoon(),
     });

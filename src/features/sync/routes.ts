@@ -21,7 +21,7 @@ export function syncRoutes(context: FeatureContext) {
       handle: async ({ query, signal }) => {
         const select = selectionOf(context, query);
         const reports = await (query.check
-          ? durability.check({ select, withinMs: durabilityLimits.checkMs, signal })
+          ? durability.check({ select, asksAll: true, withinMs: durabilityLimits.checkMs, signal })
           : durability.refresh(select));
         return jsonReply({ data: reports.map((report) => copiesView(context, report)) });
       },

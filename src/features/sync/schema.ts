@@ -40,6 +40,11 @@ export const DataCopies = Type.Object(
         checkedAt: Type.Union([Type.Number(), Type.Null()], {
           description: "its last answer, Unix ms; later changes count as lacking",
         }),
+        isIndirect: Type.Optional(
+          Type.Boolean({
+            description: "true if it is reached through others, so `lacks` may be outdated",
+          }),
+        ),
       }),
       { description: "the others that should keep it" },
     ),

@@ -15,12 +15,13 @@ export function lackView({ items, bytes, ...rest }: Lack): schema.Lack {
 
 export function copiesView(context: ViewContext, report: DataReport): schema.DataCopies {
   const { kind, name, onlyHere, incoming, holders } = report;
-  const members = holders.map(({ peer, contact, lacks, checkedAt = null }) => ({
+  const members = holders.map(({ peer, contact, isIndirect, lacks, checkedAt = null }) => ({
     peerId: peer,
     name: memberName(context, peer),
     contact,
     lacks: lackView(lacks),
     checkedAt,
+    ...(isIndirect && { isIndirect }),
   }));
   return { kind, name, onlyHere: lackView(onlyHere), incoming: lackView(incoming), members };
 }

@@ -201,7 +201,14 @@ test.each<[string, Partial<DataReport>, Partial<HolderReport>, string, string]>(
   ],
 ])("equal public states, and a folder that %s", (_name, data, holder, summary, standing) => {
   const holders = [
-    { peer: lena.peer, contact: "online", lacks: nothing, checkedAt: 1, ...holder } as const,
+    {
+      peer: lena.peer,
+      contact: "online",
+      lacks: nothing,
+      checkedAt: 1,
+      isIndirect: false,
+      ...holder,
+    } as const,
   ];
   const folder = { id: "f", kind: "folder", name: "notes", onlyHere: nothing, incoming: nothing };
   const member = { ...lena, isNeighbour: true, isDown: false, mayDiffer: false };

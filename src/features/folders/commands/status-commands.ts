@@ -5,7 +5,7 @@ import { type Column, truncate } from "../../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../../core/errors.ts";
 import { lackText } from "../../sync/text.ts";
 import type { FolderDetails } from "../schema.ts";
-import { activityText, memberText, summaryText } from "../summary-text.ts";
+import { activityText, isUnasked, memberText, summaryText } from "../summary-text.ts";
 import { findFolders } from "./find-folder.ts";
 
 const pollMs = 100;
@@ -91,7 +91,11 @@ function* copiesRows(folder: FolderDetails, membersMax: number): Generator<[stri
   const isUnsure =
     members.some(({ contact }) => contact === "tooOld") && onlyHere.reason === undefined;
   if (onlyHere.items > 0 && !isUnsure) yield ["only here", lackText(copies, onlyHere)];
-  const shown = members.toSorted((a, b) => b.lacks.items - a.lacks.items).slice(0, membersMax);
+  const shown = members
+    .toSorted(
+      (a, b) => Number(isUnasked(a)) - Number(isUnasked(b)) || b.lacks.items - a.lacks.items,
+    )
+    .slice(0, membersMax);
   for (const [at, member] of shown.entries())
     yield [at === 0 ? "members" : "", `${member.name}: ${memberText(folder, member)}`];
   if (shown.length < members.length) yield ["", `and ${members.length - shown.length} more`];

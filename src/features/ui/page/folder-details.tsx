@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { nameOf, timeAgo } from "../../../pages/shared/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
 import type { JoinedFolder } from "../../folders/schema.ts";
-import { completionOf, memberText } from "../../folders/summary-text.ts";
+import { completionOf, isUnasked, memberText } from "../../folders/summary-text.ts";
 import { replaceAddress, type ViewProps } from "./address.ts";
 import { client } from "./client.ts";
 import { compareConflict } from "./conflict-form.tsx";
@@ -97,7 +97,12 @@ function Completion({ folder, members }: Props): JSX.Element {
       name: nameOf(member.peerId, members),
       percent: completionOf(folder, member),
     }))
-    .toSorted((a, b) => (a.percent ?? -1) - (b.percent ?? -1) || byName(a, b));
+    .toSorted(
+      (a, b) =>
+        Number(isUnasked(a.member)) - Number(isUnasked(b.member)) ||
+        (a.percent ?? -1) - (b.percent ?? -1) ||
+        byName(a, b),
+    );
   return (
     <Section title="On other members">
       <ShortList empty="No other member is known to have this folder.">

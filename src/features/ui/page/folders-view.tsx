@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { humanBytes, plural } from "../../../cli/format.ts";
 import { isNothing, isSettled } from "../../../durability/amount.ts";
 import type { JoinedFolder } from "../../folders/schema.ts";
-import { activityText } from "../../folders/summary-text.ts";
+import { activityText, isUnasked } from "../../folders/summary-text.ts";
 import { linkTo, type ViewProps } from "./address.ts";
 import { FolderDetails } from "./folder-details.tsx";
 import { addFolder, joinFolder, leaveFolder, setPaused } from "./folder-forms.tsx";
@@ -103,5 +103,6 @@ function toneOf({ state, downloads, warnings, connected, copies }: JoinedFolder)
   if (state === "stopped") return "failed";
   if (state !== "idle") return "alive";
   if (downloads + warnings.length > 0 || (copies && !isNothing(copies.onlyHere))) return "suspect";
-  return connected > 0 && copies?.members.every(({ lacks }) => isSettled(lacks)) ? "alive" : "left";
+  const isCopied = copies?.members.every((member) => isSettled(member.lacks) || isUnasked(member));
+  return connected > 0 && isCopied ? "alive" : "left";
 }
