@@ -112,6 +112,7 @@ export class Refresher {
   }
 
   #confirm(data: DataSet, nowMs: number): void {
+    if (data.isBusy?.() === true) return this.#schedule(nowMs + roundIntervalMs);
     const report = this.#auditor.report(data);
     const outdated = this.#outdated(report);
     const current = report.holders.filter(

@@ -266,7 +266,7 @@ export class Folder {
       copy: held.current,
       mayWrite,
       ended,
-      stopServing: serveBlocks(context, held, parts),
+      stopServing: serveBlocks(context, held, parts, () => this.#opened?.data.onServed()),
     };
   }
 }

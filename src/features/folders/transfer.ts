@@ -110,12 +110,14 @@ export function serveBlocks(
   context: TransferContext,
   held: HeldScope,
   folder: Pick<EngineDeps, "disk" | "index">,
+  onServed: () => void,
 ): () => void {
   const channels = new Set<BulkChannel>();
   const serverFor = (isWriter: boolean): BlockServer => {
-    const get = batched((hashes: string[]) =>
-      readLocalBlocks(folder, hashes, isWriter ? "writer" : "reader"),
-    );
+    const get = batched((hashes: string[]) => {
+      onServed();
+      return readLocalBlocks(folder, hashes, isWriter ? "writer" : "reader");
+    });
     const blocks = { ...discardingBlocks, get: (cid: CID) => get(hashOf(cid)) };
     const rateLimiter: RateLimiters["upload"] = {
       // every group of blocks passes here, so a transfer ends with the access
