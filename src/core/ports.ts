@@ -69,6 +69,8 @@ export interface Store extends StoreReader {
    * transaction. Throws `STORE_FULL`, `STORE_READ_ONLY` or `STORE_FAILED`.
    */
   transaction<T>(work: (tx: StoreWriter) => T): T;
+  /** Adds a row to the next transaction that commits. Unlike a transaction, it works on a full disk. */
+  putWithNext?(key: Uint8Array, value: Uint8Array): void;
   /**
    * Resolves when everything committed before the call is on disk. Rejects with a `CoterieError`. If it is not urgent, this
    * waits for the next flush instead of causing one, for a few seconds at most.

@@ -15,8 +15,9 @@ export function openState(
   {
     roster = new Roster(network.id),
     quotaBytes,
+    keepsSchema = false,
     ...storeOptions
-  }: Pick<StateDeps, "roster" | "quotaBytes"> & StoreOptions = {},
+  }: Pick<StateDeps, "roster" | "quotaBytes" | "keepsSchema"> & StoreOptions = {},
 ): {
   store: Store;
   state: State;
@@ -24,7 +25,15 @@ export function openState(
   const store = openStore(paths.store, storeOptions);
   try {
     const origin = JSON.stringify(storeOrigin(paths.root));
-    const deps = { store, identity, network: network.id, random: systemRandom, origin, roster };
+    const deps = {
+      store,
+      identity,
+      network: network.id,
+      random: systemRandom,
+      origin,
+      roster,
+      keepsSchema,
+    };
     return { store, state: new State(quotaBytes === undefined ? deps : { ...deps, quotaBytes }) };
   } catch (error) {
     void store.close();

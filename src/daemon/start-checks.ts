@@ -69,7 +69,7 @@ async function checkStore(dataDir: string): Promise<string> {
   const lock = await acquireLock(dataDir);
   try {
     prepareControlSocket(dataDir);
-    await openState(node).store.close();
+    await openState(node, { keepsSchema: true }).store.close();
     return "can be opened";
   } finally {
     lock.release();

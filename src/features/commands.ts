@@ -78,6 +78,11 @@ export const commands: CommandList = {
           load: async () => (await import("./admin/commands.ts")).repairCommand,
         },
         {
+          name: "downgrade",
+          summary: "convert the stores for the previous release",
+          load: async () => (await import("./admin/downgrade-command.ts")).downgradeCommand,
+        },
+        {
           name: "backup",
           summary: "back up the node's keys and state to a file",
           load: async () => (await import("./backup/commands.ts")).backupCommand,

@@ -1,7 +1,7 @@
-/** Schema 5 has the rows of schema 4 in SQLite instead of lmdb, so they are copied as they are: cursors and councils keep working. */
+/** Later schemas have the rows of schema 4 in SQLite instead of lmdb, so they are copied as they are: cursors and councils keep working. */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { BinaryWriter, encodeUtf8 } from "../core/codec.ts";
+import { encodeUtf8 } from "../core/codec.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { isDamaged } from "../host/store/checksum.ts";
 import { lmdbDataFile } from "../host/store/lmdb-file.ts";
@@ -14,7 +14,7 @@ import {
 } from "../host/store/store-folder.ts";
 import { storeOrigin } from "../host/store/store-origin.ts";
 import { addCopies } from "../state/entry-copies.ts";
-import { metaKeys } from "../state/metadata.ts";
+import { encodeSchema, metaKeys } from "../state/metadata.ts";
 import { batchNumberOf, schemaVersion, tables } from "../state/tables.ts";
 import { keepStore, migrationError } from "./directory.ts";
 
@@ -45,7 +45,7 @@ export async function migrateSchema4(
 
 /** A store that is no copy keeps its writer, and with it its votes. */
 function migrated({ root }: DataDirPaths, key: Buffer, value: Buffer): Uint8Array {
-  if (key.equals(metaKeys.schema)) return new BinaryWriter().u16(schemaVersion).finish();
+  if (key.equals(metaKeys.schema)) return encodeSchema(schemaVersion);
   if (!key.equals(metaKeys.origin)) return value;
   const originOf = (file: string): Uint8Array =>
     encodeUtf8(JSON.stringify(storeOrigin(root, file)));

@@ -37,7 +37,7 @@ export function versionOf({
 }
 
 /** Rows of version 0.2.0 have an offset in its place, and so sort first. */
-const byStamp = 0xff;
+export const byStamp = 0xff;
 
 export const versionsPrefix = ({ namespace, key }: RegisterName): BinaryWriter =>
   new BinaryWriter().u8(tables.history).text(namespace).u8(0).text(key).u8(0);

@@ -41,9 +41,8 @@ type StoreMetadata = {
   readonly highestStamp: bigint;
 };
 
-/** Reads the metadata, or creates it in a new store. Throws `STORE_VERSION`. */
+/** Reads the metadata, or creates it in a new store. */
 export function openStoreMetadata(store: Store, random: Random, origin: string): StoreMetadata {
-  checkSchema(store);
   const salt = randomBytesOnce(store, random, metaKeys.salt, 16);
   const isNew = store.get(metaKeys.store) === undefined;
   randomBytesOnce(store, random, metaKeys.store, storeIdBytes);
@@ -65,18 +64,27 @@ export function unlessReadOnly(write: () => void): void {
   }
 }
 
-/** Writes the schema version to a new store. Throws `STORE_VERSION` if the store has another one. */
-function checkSchema(store: Store): void {
+/** Its rows are all valid in the current schema, so its migration changes only the number. */
+export const previousSchema = 5;
+
+export const encodeSchema = (schema: number): Uint8Array => new BinaryWriter().u16(schema).finish();
+
+/** Undefined for a new store. Throws `STORE_VERSION` unless it is the current or the previous one. */
+export function readSchema(store: StoreReader): number | undefined {
   const row = store.get(metaKeys.schema);
-  if (row === undefined) {
-    store.transaction((tx) =>
-      tx.put(metaKeys.schema, new BinaryWriter().u16(schemaVersion).finish()),
-    );
-    return;
-  }
+  if (row === undefined) return undefined;
   const found = new BinaryReader(row).u16();
-  if (found === schemaVersion) return;
-  throw schemaError(found);
+  if (found !== schemaVersion && found !== previousSchema) throw schemaError(found);
+  return found;
+}
+
+/** A store on a full disk still opens, and no row of the current schema reaches it before the number does. Throws `STORE_VERSION`. */
+export function migrateSchema(store: Store, keepsSchema = false): void {
+  const found = readSchema(store);
+  if (found === schemaVersion || (found === previousSchema && keepsSchema)) return;
+  const row = encodeSchema(schemaVersion);
+  if (store.putWithNext) store.putWithNext(metaKeys.schema, row);
+  else store.transaction((tx) => tx.put(metaKeys.schema, row));
 }
 
 export function schemaError(found: number): CoterieError {

@@ -48,6 +48,7 @@ import {
 import { type ApplyResult, LiveEntriesWriter } from "./live-entries-writer.ts";
 import {
   metaKeys,
+  migrateSchema,
   openStoreMetadata,
   readStoreId,
   renewStoreId,
@@ -85,6 +86,8 @@ export type StateDeps = {
   readonly isQuotaShared?: boolean;
   /** Also asked when a batch leaves the quarantine. */
   readonly accepts?: AcceptanceRule;
+  /** For a check, after which the previous release must still open its store. */
+  readonly keepsSchema?: boolean;
 };
 
 /** A committed batch of this node that is not published yet. */
@@ -132,13 +135,14 @@ export class State {
   #forks: number;
   #events: StateEvents | undefined;
 
-  /** Throws `STORE_VERSION` if the store has another schema version. */
+  /** Throws `STORE_VERSION` if the store has a schema that it cannot read. */
   constructor(options: StateDeps) {
     this.#options = options;
     this.#store = options.store;
     const { quotaBytes = () => Number.POSITIVE_INFINITY } = options;
     this.quota = new Quota(options.store, quotaBytes, options.isQuotaShared);
     this.history = new History(options.store, options.identity.publicKey);
+    migrateSchema(options.store, options.keepsSchema);
     const meta = openStoreMetadata(options.store, options.random, options.origin);
     this.#skipped = meta.skipped;
     this.#boundaries = new BoundaryHasher(meta.salt);

@@ -24,7 +24,7 @@ export const tables = {
   historyQueue: 21,
 } as const;
 
-export const schemaVersion = 5;
+export const schemaVersion = 6;
 
 /** 2^64 - 2. Reconciliation subtracts timestamps from it, so that the newest entry sorts first. */
 const descendingBase = 2n ** 64n - 2n;

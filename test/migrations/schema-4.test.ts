@@ -4,11 +4,11 @@ import { expect, test } from "vitest";
 import { openRepairedState, repairNode } from "../../src/daemon/repair-state.ts";
 import { loadNode } from "../../src/daemon/setup.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
-import { scanStore } from "../../src/host/store/store-folder.ts";
 import { migrateNode, otherSchemaOf } from "../../src/migrations/index.ts";
 import { unpack } from "../releases/fixture.ts";
 import { codedError } from "../support/coded-error.ts";
 import { silentLog } from "../support/silent-log.ts";
+import { rowsOf } from "./stored-rows.ts";
 
 function oldNode() {
   const paths = dataDirPaths(join(unpack("94175fe", "network"), "ann"));
@@ -23,18 +23,12 @@ function oldNode() {
   return { paths, migrate, start, file: join(paths.store, "data.mdb") };
 }
 
-function rowsOf(folder: string): Map<string, string> {
-  const rows = new Map<string, string>();
-  scanStore(folder, (key, value) => rows.set(key.toString("latin1"), value.toString("hex")));
-  return rows;
-}
-
 test("every row is copied, and the original is kept", async () => {
   const { paths, migrate } = oldNode();
   const before = rowsOf(paths.store);
   await migrate();
   expect(rowsOf(join(paths.originals, "schema-4/store"))).toEqual(before);
-  expect(rowsOf(paths.store)).toEqual(before.set("\x08schema", "0005"));
+  expect(rowsOf(paths.store)).toEqual(before.set("\x08schema", "0006"));
   expect(otherSchemaOf(paths)).toBeUndefined();
 });
 

@@ -3,6 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { restoreBackup, verifyBackup } from "../../src/features/backup/restore.ts";
+import { runPiped } from "../support/cli-terminal.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import type { DaemonProcess } from "../support/daemon-process.ts";
@@ -18,6 +19,31 @@ async function expectRecorded(
 ): Promise<void> {
   const found = await Promise.all(daemons.map(({ client }) => privateData[part](client)));
   expect(found).toMatchObject(expectedIn(folder, `${part}.json`));
+}
+
+/** Before the upgrade, Ann wrote "first" and then "second". */
+async function expectUndo(ann: DaemonProcess, ben: DaemonProcess): Promise<void> {
+  const kv = ({ info }: DaemonProcess, line: string) =>
+    runPiped(["kv", ...line.split(" ")], info.dataDir);
+  const history = async (ns: string) =>
+    (await ben.client.request("GET /v1/history/{ns}/{key}", { ns, key: "edited" })).versions;
+  expect((await kv(ben, "undo edited")).err).toMatch(/run it on ann.*--to/);
+  const { stamp } = (await history("default"))[1]!;
+  expect((await kv(ben, `undo edited --dry-run --to ${stamp}`)).out).toBe(
+    "would restore edited: first\n",
+  );
+  for (const ns of ["default", "@pay", "@metrics"]) {
+    const values = ["second", "first"];
+    for (const value of ["first", "second"]) {
+      expect(await kv(ann, `undo -n ${ns} edited`)).toMatchObject({
+        out: `restored edited: ${value}\n`,
+      });
+      values.unshift(value);
+      await expect
+        .poll(() => history(ns), { timeout: 30_000 })
+        .toMatchObject(values.map((each) => ({ value: each })));
+    }
+  }
 }
 
 describe.each(recordedReleases())("a network of %s", { timeout: 120_000 }, (release) => {
@@ -56,6 +82,7 @@ describe.each(recordedReleases())("a network of %s", { timeout: 120_000 }, (rele
     if (!hasPrivateData(surfaceOf(release))) return;
     await expectRecorded(daemons, folder, "namespaces");
     await expectRecorded(daemons, folder, "history");
+    await expectUndo(ann!, ben!);
     // unpacking has moved the folder's directories
     for (const { info } of [ann!, ben!])
       await coterieJson(["folder", "join", "notes", notesOf(folder, info.name)], info);

@@ -1,8 +1,10 @@
 /** Sharded namespaces and folders that are shared with the real 4a53f3e, which also chooses absent members as holders. */
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { byRendezvous } from "../../src/scopes/placement.ts";
+import { coterie } from "../support/coterie-command.ts";
+import { root } from "../support/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
 import { buildRelease } from "./build.ts";
 import { untilFileHas } from "./private-data.ts";
@@ -83,4 +85,65 @@ test("an admin restores the sharding that 4a53f3e dropped with a voided creator"
   await run("ann", "namespace copies @r 2");
   expect((await details("ann", "@r")).placement).toMatchObject({ copies: 2, needsJoin: false });
   await untilPrints("old", "namespace show @r", "2 of 2");
+});
+
+test("a node goes back to 4a53f3e with all that it wrote since, and is upgraded again", async () => {
+  const old = buildRelease("4a53f3e");
+  const builds = { ann: old };
+  const { folder, start, stop, run, output, untilPrints } = await namedDaemons(
+    ["ann", "bob"],
+    builds,
+  );
+  const [here, there] = [join(folder, "here"), join(folder, "there")];
+  mkdirSync(here);
+  writeFileSync(join(here, "gone"), "gone");
+  await run("ann", "folder add --write bob --name notes", here);
+  await run("ann", "namespace create @pay");
+  await run("ann", "namespace create @metrics --write all --copies 2");
+  await run("ann", "council create main --voters ann");
+  await untilPrints("bob", "namespace show @metrics", "2 of 2");
+  await run("bob", "folder join notes", there);
+  await untilFileHas(join(there, "gone"), "gone");
+
+  const namespaces = ["default", "@pay", "@metrics"];
+  const written: { value: string }[] = [];
+  const write = async (value: string): Promise<void> => {
+    written.unshift({ value });
+    for (const ns of namespaces) {
+      await run("ann", `kv put -n ${ns} k ${value}`);
+      expect(JSON.parse(await run("ann", `--json kv history -n ${ns} k`))).toMatchObject({
+        versions: written,
+      });
+    }
+    writeFileSync(join(here, "plan"), value);
+    await untilFileHas(join(there, "plan"), value);
+  };
+  const startAs = (build: string): Promise<void> => {
+    builds.ann = build;
+    return start("ann");
+  };
+  for (const value of ["first", "second"]) await write(value);
+  await stop("ann");
+  await startAs(root);
+  await write("upgraded");
+  await run("ann", "cas put leader ann");
+  expect(await output("ann", "downgrade 0.2.0")).toContain("already");
+  await stop("ann");
+  const refused = await coterie(["up", "--no-mdns"], { build: old, dataDir: join(folder, "ann") });
+  expect(refused.err).toContain("the store has schema version 6");
+
+  expect(await run("ann", "downgrade 0.2.0")).toContain("converted 4 stores");
+  rmSync(join(there, "gone"));
+  await startAs(old);
+  await write("back");
+  expect(await run("ann", "cas get leader")).toMatch(/^ann/);
+  await expect.poll(() => existsSync(join(here, "gone")), soon).toBe(false);
+
+  await stop("ann");
+  await startAs(root);
+  await write("again");
+  for (const ns of namespaces)
+    expect(await run("ann", `kv undo -n ${ns} k`)).toBe("restored k: back\n");
+  for (const each of [here, there])
+    expect(readdirSync(each).toSorted()).toEqual([".coterie", "plan"]);
 });

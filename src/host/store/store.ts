@@ -86,6 +86,7 @@ class DiskStore implements Store {
   /** While it is set, only `#shrink` uses the thread. */
   #shrinkStep: "checkpoint" | "vacuum" | undefined;
   #inTransaction = false;
+  readonly #pendingRows: Row[] = [];
   #writableUntilMs = 0;
   /** Also set once the store is closed. */
   #failure: CoterieError | undefined;
@@ -158,8 +159,10 @@ class DiskStore implements Store {
       this.#limitMemtables();
       this.#rotateIfFull();
       const { removedBytes } = this.#active;
+      for (const { key, value } of this.#pendingRows) this.#writer.put(key, value);
       const result = work(this.#writer);
       this.#active.commit((changes) => this.#append(changes));
+      this.#pendingRows.length = 0;
       if (this.#active.removedBytes > removedBytes) this.#vacuums.schedule();
       return result;
     } catch (error) {
@@ -168,6 +171,10 @@ class DiskStore implements Store {
     } finally {
       this.#inTransaction = false;
     }
+  }
+
+  putWithNext(key: Uint8Array, value: Uint8Array): void {
+    this.#pendingRows.push({ key, value });
   }
 
   flushed(isUrgent = true): Promise<void> {

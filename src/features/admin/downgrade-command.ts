@@ -1,0 +1,22 @@
+import type { Command } from "../../cli/command.ts";
+import type { CommandContext } from "../../cli/context.ts";
+import { plural } from "../../cli/format.ts";
+
+export function downgradeCommand(command: Command): void {
+  command
+    .description(
+      "The daemon must be stopped. Keeps the data, with private namespaces, folders and history. If it is interrupted, run it again. Starting this version migrates the stores again.\n\n0.2.0 reads only the .coterieignore at the top of a folder, so copy other ignore patterns there first.",
+    )
+    .argument("<release>", "the release to return to: 0.2.0")
+    .examples("coterie downgrade 0.2.0")
+    .run(downgrade);
+}
+
+async function downgrade({ dataDir, out }: CommandContext, release: string): Promise<void> {
+  const { downgradeNode } = await import("../../migrations/downgrade.ts");
+  const converted = await downgradeNode(dataDir, release);
+  if (out.json) return out.printJson({ release, converted });
+  await out.printLine(
+    `converted ${plural(converted, "store")}; install ${release}, then run: coterie up`,
+  );
+}
