@@ -35,7 +35,7 @@ import {
   pushPullFrames,
   verifyRecord,
 } from "./messages.ts";
-import { indirectProbePeers, Prober, probeTargetsOf } from "./probe.ts";
+import { indirectProbePeers, Prober } from "./probe.ts";
 import { Refutations } from "./refutations.ts";
 import { PushPull, RebroadcastQueue, suspectsAmong } from "./rebroadcast.ts";
 
@@ -46,7 +46,6 @@ export class FailureDetector {
   /** Members that this node probes regularly. */
   probeTargets: readonly PeerId[] = [];
   readonly #self: PeerId;
-  readonly #publicKey: Uint8Array;
   readonly #network: Uint8Array;
   readonly #random: Random;
   readonly #awareness = new LocalAwareness();
@@ -75,18 +74,18 @@ export class FailureDetector {
 
   constructor({ identity, network, incarnation, random, ...timing }: FailureDetectorDeps) {
     this.#self = identity.peer;
-    this.#publicKey = identity.publicKey;
     this.#network = network;
     this.#random = random;
     this.#local = new LocalMember(identity, network, incarnation);
     this.#pushPull = new PushPull(identity.peer);
     this.#rebroadcasts = new RebroadcastQueue(random);
-    this.#members = new MemberTable((member) => this.#onStatus(member));
+    this.#members = new MemberTable(identity.publicKey, (member) => this.#onStatus(member));
     this.#prober = new Prober({
       awareness: this.#awareness,
       firstSequenceNumber: Math.floor(random.float() * 2 ** 32),
       isConnected: (peer) => this.#pushPull.isConnected(peer),
       ...timing,
+      dialEndMs: (peer) => this.#dialEndMs(peer),
       publicKeyOf: (peer) => this.#members.get(peer)?.publicKey,
       indirectProbePeers: (peer) => this.#indirectProbePeers(peer),
       send: (peer, frame) => this.#effects.send(peer, frame),
@@ -118,11 +117,11 @@ export class FailureDetector {
         return;
       case "peer":
         if (input.up) this.#onConnected(input.peer);
-        else this.#onDisconnected(input.peer);
+        else this.#onDisconnected(input.peer, input.isAgreed === true);
         return;
       case "members": {
         const others = input.peers.filter((peer) => peer !== this.#self);
-        this.#members.setMembers(others, this.#nowMs);
+        this.#members.changeMembers(others, input.absent ?? [], this.#nowMs);
         this.#scheduleChooseTargets();
         return;
       }
@@ -197,12 +196,11 @@ export class FailureDetector {
     this.#pushPull.connected(peer, this.#nowMs);
     this.#prober.heardFrom(peer, this.#nowMs);
     this.#scheduleNotifySuspects();
-    this.#requestConnections();
   }
 
-  #onDisconnected(peer: PeerId): void {
+  #onDisconnected(peer: PeerId, isAgreed: boolean): void {
     this.#pushPull.disconnected(peer);
-    this.#requestConnections();
+    if (isAgreed) return this.#prober.parted(peer, this.#nowMs);
     if (this.#members.get(peer)?.status !== "alive" || !this.#members.isMember(peer)) return;
     const reconnectMs = this.#prober.isTarget(peer)
       ? membershipLimits.lostProbedMs
@@ -284,7 +282,7 @@ export class FailureDetector {
       if (known !== undefined && member?.status === "suspect" && !isSuspected) {
         this.#refutations.add(record.peer, this.#nowMs);
       }
-      this.#members.put(record, isSuspected ? this.#suspicionEndMs() : undefined);
+      this.#members.put(record, isSuspected ? this.#suspicionEndMs() : undefined, this.#nowMs);
       return "accept";
     }
     const isCurrent = record.incarnation === known.incarnation && record.offline === known.offline;
@@ -315,6 +313,13 @@ export class FailureDetector {
     return Math.max(endMs, this.#reconnectingUntilMs);
   }
 
+  #dialEndMs(peer: PeerId): number {
+    const { probeDialMs, probeFirstDialMs } = membershipLimits;
+    const learnedMs = this.#members.get(peer)?.learnedMs ?? this.#nowMs;
+    const endMs = this.#nowMs + probeDialMs * this.#awareness.suspicionMultiplier;
+    return Math.max(endMs, learnedMs + probeFirstDialMs, this.#reconnectingUntilMs);
+  }
+
   #onUnreachable(peer: PeerId): void {
     const member = this.#members.get(peer);
     if (member?.status !== "alive" || member.record === undefined) return;
@@ -335,15 +340,14 @@ export class FailureDetector {
 
   #chooseTargets(): void {
     this.#chooseTargetsMs = never;
-    const targets = probeTargetsOf(this.#publicKey, this.#members.live());
-    this.probeTargets = targets.map(({ peer }) => peer);
+    const { live } = this.#members;
+    this.probeTargets = live.targets().map(({ peer }) => peer);
     this.#prober.setTargets(new Set(this.probeTargets), this.#nowMs, this.#random);
-    this.#requestConnections();
+    this.#keepConnected([...this.probeTargets, ...live.probers().map(({ peer }) => peer)]);
   }
 
-  /** Asks for connections to all probe targets. */
-  #requestConnections(): void {
-    const peers = this.probeTargets.filter((peer) => !this.#pushPull.isConnected(peer));
+  #keepConnected(partners: readonly PeerId[]): void {
+    const peers = [...new Set(partners)].toSorted();
     const wanted = peers.join(" ");
     if (wanted === this.#wantedConnections) return;
     this.#wantedConnections = wanted;
@@ -374,7 +378,7 @@ export class FailureDetector {
   /** Notifies connected suspects, and asks a few neighbours about the others. */
   #notifySuspects(): void {
     this.#notifySuspectsMs = never;
-    const suspects = suspectsAmong(this.#members.all(), this.#pushPull, this.#nowMs);
+    const suspects = suspectsAmong(this.#members.suspectedOrFailed(), this.#pushPull, this.#nowMs);
     const { connected, unreachable, hasUnknown, isOpen } = suspects;
     if (isOpen) this.#scheduleNotifySuspects();
     for (const update of connected) this.#sendUpdates(update.record.peer, [update], false);

@@ -29,10 +29,19 @@ export type MemberStatus = "alive" | "suspect" | "failed" | "offline";
 export type DetectorInput =
   /** Comes once, before all others. */
   | { readonly kind: "start" }
-  /** The first connection to a peer opened, or the last one closed. */
-  | { readonly kind: "peer"; readonly peer: PeerId; readonly up: boolean }
-  /** All members that are not offline; replaces the previous list. */
-  | { readonly kind: "members"; readonly peers: readonly PeerId[] }
+  /** The first connection to a peer opened, or the last one closed; with `isAgreed`, because neither end needed it. */
+  | {
+      readonly kind: "peer";
+      readonly peer: PeerId;
+      readonly up: boolean;
+      readonly isAgreed?: boolean;
+    }
+  /** `peers` are members and not offline; `absent` are not, or no longer. Others stay as they were. */
+  | {
+      readonly kind: "members";
+      readonly peers: readonly PeerId[];
+      readonly absent?: readonly PeerId[];
+    }
   /** A frame from a probe stream. */
   | { readonly kind: "frame"; readonly peer: PeerId; readonly bytes: Uint8Array }
   /** A gossip message about a member; answered with a `validated` effect. */

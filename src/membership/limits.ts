@@ -14,8 +14,13 @@ export const membershipLimits = {
   probeAnswerMs: 1_000,
   /** An overdue probe is extended by this time whenever other bytes have arrived from the member. */
   probeSilenceMs: 2_000,
-  /** Timeout of the connection to a new probe target, and the longest back-off if it fails. */
+  /** Pause in probing after this machine slept or changed networks. */
   probeConnectMs: 5_000,
+  /** Time to find and dial a new probe target. */
+  probeDialMs: 10_000,
+  /** The same, from when it was listed or its record arrived: one of the two nodes has then just started, and is busy. */
+  probeFirstDialMs: 30_000,
+  /** Longest interval between probes of a target that cannot be dialled. */
   probeBackoffMsMax: 64_000,
   indirectPingMs: 800,
   indirectProbeMs: 1_100,

@@ -7,6 +7,7 @@ import { publicKeyOf } from "../core/ids.ts";
 import type { PeerId, Random } from "../core/ports.ts";
 import type { MemberStatus } from "./effects.ts";
 import { membershipLimits } from "./limits.ts";
+import { LiveMembers } from "./live-members.ts";
 import type { MemberRecord, MemberUpdate } from "./messages.ts";
 
 export type MemberState = {
@@ -14,6 +15,8 @@ export type MemberState = {
   readonly publicKey: Uint8Array;
   /** Undefined while this process has not received one. */
   record: MemberRecord | undefined;
+  /** When that record arrived, or else when the member was listed. */
+  learnedMs: number;
   status: MemberStatus;
   /** When the suspicion turns into `failed`. */
   suspicionEndMs: number | undefined;
@@ -25,13 +28,20 @@ export type MemberState = {
 const noRecheck = { recheckMs: Number.POSITIVE_INFINITY, recheckIntervalMs: 0 } as const;
 
 export class MemberTable {
+  /** Members that are alive or suspected: they probe and are probed. */
+  readonly live: LiveMembers<MemberState>;
   readonly #states = new Map<PeerId, MemberState>();
   /** Those with a `suspicionEndMs`. */
   readonly #suspects = new Set<MemberState>();
-  #members: ReadonlySet<PeerId> = new Set();
+  /** No suspicion ends before this time. */
+  #expiryMs = Number.POSITIVE_INFINITY;
+  readonly #failed = new Set<MemberState>();
+  /** Those that are not members, oldest first. */
+  readonly #unlisted = new Set<MemberState>();
   readonly #onStatus: (state: MemberState) => void;
 
-  constructor(onStatus: (state: MemberState) => void) {
+  constructor(self: Uint8Array, onStatus: (state: MemberState) => void) {
+    this.live = new LiveMembers(self);
     this.#onStatus = onStatus;
   }
 
@@ -39,8 +49,8 @@ export class MemberTable {
     return this.#states.get(peer);
   }
 
-  all(): Iterable<MemberState> {
-    return this.#states.values();
+  suspectedOrFailed(): MemberState[] {
+    return [...this.#suspects, ...this.#failed];
   }
 
   /** What to send about a member; undefined without a record. Others hear that a member is suspected, never that it failed. */
@@ -66,25 +76,27 @@ export class MemberTable {
   }
 
   isMember(peer: PeerId): boolean {
-    return this.#members.has(peer);
+    const state = this.#states.get(peer);
+    return state !== undefined && !this.#unlisted.has(state);
   }
 
-  /** Members that are alive or suspected: they probe and are probed. */
-  live(): MemberState[] {
-    return [...this.#states.values()].filter(
-      ({ peer, status }) => this.#members.has(peer) && (status === "alive" || status === "suspect"),
-    );
-  }
-
-  /** Replaces the list of members. New ones start as suspects and have a while to be heard from. */
-  setMembers(peers: readonly PeerId[], nowMs: number): void {
-    this.#members = new Set(peers);
-    for (const peer of peers) {
-      if (this.#states.has(peer)) continue;
+  /** Adds and removes members. New ones start as suspects and have a while to be heard from. */
+  changeMembers(present: readonly PeerId[], absent: readonly PeerId[], nowMs: number): void {
+    for (const state of absent.flatMap((peer) => this.#states.get(peer) ?? [])) {
+      this.#unlisted.add(state);
+      this.#index(state);
+    }
+    for (const peer of present) {
+      const state = this.#states.get(peer);
+      if (state !== undefined) {
+        if (this.#unlisted.delete(state)) this.#index(state);
+        continue;
+      }
       this.#add({
         peer,
         publicKey: publicKeyOf(peer),
         record: undefined,
+        learnedMs: nowMs,
         status: "suspect",
         suspicionEndMs: nowMs + membershipLimits.unheardMs,
         ...noRecheck,
@@ -97,16 +109,27 @@ export class MemberTable {
    * Stores a verified record that is newer than the known one. `suspicionEndMs` is set if the member is already suspected
    * under it: stored in one step, such a member is never shown as alive in between.
    */
-  put(record: MemberRecord, suspicionEndMs: number | undefined): void {
+  put(record: MemberRecord, suspicionEndMs: number | undefined, nowMs: number): void {
     const { peer, publicKey, offline } = record;
     const status = offline ? "offline" : suspicionEndMs === undefined ? "alive" : "suspect";
     const state = this.#states.get(peer);
     if (state === undefined) {
-      this.#add({ peer, publicKey, record, status, suspicionEndMs, ...noRecheck });
+      const added: MemberState = {
+        peer,
+        publicKey,
+        record,
+        learnedMs: nowMs,
+        status,
+        suspicionEndMs,
+        ...noRecheck,
+      };
+      this.#unlisted.add(added);
+      this.#add(added);
       this.#evictNonMembers();
       return;
     }
     state.record = record;
+    state.learnedMs = nowMs;
     this.#setStatus(state, status, suspicionEndMs);
   }
 
@@ -116,8 +139,13 @@ export class MemberTable {
 
   /** Marks members as failed whose suspicion was not refuted in time. */
   expire(nowMs: number): void {
+    if (nowMs < this.#expiryMs) return;
+    this.#expiryMs = Number.POSITIVE_INFINITY;
     for (const state of this.#suspects) {
-      if (nowMs < (state.suspicionEndMs ?? Number.POSITIVE_INFINITY)) continue;
+      if (nowMs < state.suspicionEndMs!) {
+        this.#expiryMs = Math.min(this.#expiryMs, state.suspicionEndMs!);
+        continue;
+      }
       state.recheckIntervalMs = membershipLimits.suspectNotifyMs;
       state.recheckMs = nowMs + state.recheckIntervalMs;
       this.#setStatus(state, "failed", undefined);
@@ -126,11 +154,7 @@ export class MemberTable {
 
   /** When to call `expire`. */
   nextMs(): number {
-    let nextMs = Number.POSITIVE_INFINITY;
-    for (const { suspicionEndMs } of this.#suspects) {
-      if (suspicionEndMs !== undefined) nextMs = Math.min(nextMs, suspicionEndMs);
-    }
-    return nextMs;
+    return this.#suspects.size === 0 ? Number.POSITIVE_INFINITY : this.#expiryMs;
   }
 
   /** Extends all suspicions after this process was paused: no refutation could arrive meanwhile. */
@@ -151,28 +175,37 @@ export class MemberTable {
 
   #add(state: MemberState): void {
     this.#states.set(state.peer, state);
-    if (state.suspicionEndMs !== undefined) this.#suspects.add(state);
+    this.#index(state);
     this.#onStatus(state);
   }
 
   #setStatus(state: MemberState, status: MemberStatus, suspicionEndMs: number | undefined): void {
     state.suspicionEndMs = suspicionEndMs;
+    const isChanged = state.status !== status;
+    state.status = status;
+    this.#index(state);
+    if (isChanged) this.#onStatus(state);
+  }
+
+  /** Call this after each change to a state. */
+  #index(state: MemberState): void {
+    const { status, suspicionEndMs } = state;
     if (suspicionEndMs === undefined) this.#suspects.delete(state);
     else this.#suspects.add(state);
-    if (state.status === status) return;
-    state.status = status;
-    this.#onStatus(state);
+    this.#expiryMs = Math.min(this.#expiryMs, suspicionEndMs ?? Number.POSITIVE_INFINITY);
+    if (status === "failed") this.#failed.add(state);
+    else this.#failed.delete(state);
+    const isLive = status === "alive" || status === "suspect";
+    if (isLive && !this.#unlisted.has(state)) this.live.add(state);
+    else this.live.delete(state);
   }
 
   /** Anyone can sign records under new keys, so only a limited number of non-members is kept. */
   #evictNonMembers(): void {
-    let excess = this.#states.size - this.#members.size - membershipLimits.unlistedMembersMax;
-    for (const [peer, state] of this.#states) {
-      if (excess <= 0) return;
-      if (this.#members.has(peer)) continue;
-      this.#states.delete(peer);
-      this.#suspects.delete(state);
-      excess--;
+    for (const state of this.#unlisted) {
+      if (this.#unlisted.size <= membershipLimits.unlistedMembersMax) return;
+      this.#states.delete(state.peer);
+      for (const set of [this.#unlisted, this.#suspects, this.#failed]) set.delete(state);
     }
   }
 }

@@ -68,7 +68,14 @@ export class Membership {
 
   #onRosterChange(changed: readonly PeerId[]): void {
     this.members.notifyChanged(changed);
-    this.#detector.feed({ kind: "members", peers: this.members.present() });
+    this.#feedPresence(changed);
+  }
+
+  #feedPresence(changed: readonly PeerId[]): void {
+    const { peers = [], absent = [] } = Object.groupBy(changed, (peer) =>
+      this.members.isPresent(peer) ? "peers" : "absent",
+    );
+    this.#detector.feed({ kind: "members", peers, absent });
   }
 
   stop(): void {
@@ -123,9 +130,9 @@ export class Membership {
     this.#hidden.add(peer);
   }
 
-  onPeer(peer: PeerId, up: boolean): void {
+  onPeer(peer: PeerId, up: boolean, isAgreed = false): void {
     this.members.setConnected(peer, up, this.#deps.clock.wallMs());
-    this.#detector.feed({ kind: "peer", peer, up });
+    this.#detector.feed({ kind: "peer", peer, up, isAgreed });
   }
 
   /** Handles a gossip message on the members topic. */
@@ -175,7 +182,7 @@ export class Membership {
     if (wasPresent.has(this.#deps.identity.peer)) void this.#metadata.onChanged();
     members.notifyChanged([...wasPresent.keys()]);
     const isSame = [...wasPresent].every(([peer, was]) => members.isPresent(peer) === was);
-    if (!isSame) this.#detector.feed({ kind: "members", peers: members.present() });
+    if (!isSame) this.#feedPresence([...wasPresent.keys()]);
   }
 
   #setForkKey(peer: PeerId, key: string, exists: boolean): void {

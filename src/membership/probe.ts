@@ -3,12 +3,12 @@
  * members. Unlike SWIM, which picks targets at random, each member is probed by the few live members whose keys are closest
  * to its own by XOR distance. So every member is always watched, and the traffic of a node does not grow with the network.
  */
-import { compareBytes } from "../core/codec.ts";
 import { limits } from "../core/limits.ts";
 import type { PeerId, Random } from "../core/ports.ts";
 import { randomSample } from "../core/random-sample.ts";
 import type { LocalAwareness } from "./awareness.ts";
 import { membershipLimits } from "./limits.ts";
+import { LiveMembers, sortedByDistance, type WithPublicKey } from "./live-members.ts";
 import type { ProbeFrame } from "./messages.ts";
 
 export type ProberDeps = {
@@ -20,6 +20,8 @@ export type ProberDeps = {
   bytesArrived?(peer: PeerId): number;
   /** Between two probes of a connected member. */
   probeIntervalMs(): number;
+  /** When a dial of the member that begins now has had enough time. */
+  dialEndMs(peer: PeerId): number;
   publicKeyOf(peer: PeerId): Uint8Array | undefined;
   /** Connected members to send indirect pings through, best first. */
   indirectProbePeers(peer: PeerId): readonly PeerId[];
@@ -74,8 +76,8 @@ export class Prober {
       const probe = this.#probes.get(peer);
       if (probe !== undefined) probe.isOneShot = false;
       else {
-        const connectMs = this.#deps.isConnected(peer) ? 0 : membershipLimits.probeConnectMs;
-        this.#add(peer, false, nowMs + connectMs + random.float() * limits.probeIntervalMs);
+        const fromMs = this.#deps.isConnected(peer) ? nowMs : this.#deps.dialEndMs(peer);
+        this.#add(peer, false, fromMs + random.float() * limits.probeIntervalMs);
       }
     }
   }
@@ -106,6 +108,15 @@ export class Prober {
     if (probe === undefined) return;
     this.#succeeded(probe, nowMs);
     probe.dueMs = nowMs + probe.intervalMs;
+  }
+
+  /** The connection was closed by agreement, so answers that the member still owes mean nothing. */
+  parted(peer: PeerId, nowMs: number): void {
+    if (this.isTarget(peer)) this.probeAt(peer, this.#deps.dialEndMs(peer));
+    else this.#probes.delete(peer);
+    for (const probe of this.#probes.values()) {
+      if (probe.phase === "indirect" && probe.helpers.has(peer)) this.probeAt(probe.peer, nowMs);
+    }
   }
 
   receive(
@@ -289,25 +300,15 @@ export class Prober {
   }
 }
 
-type WithPublicKey = { readonly publicKey: Uint8Array };
-
-/**
- * The members that `self` probes: those to which it is among the `membershipLimits.probersPerMember` closest live members. `live`
- * does not contain `self`. Makes about 25 comparisons per member.
- */
+/** The members that `self` probes, in their order in `live`, which does not contain `self`. */
 export function probeTargetsOf<Member extends WithPublicKey>(
   self: Uint8Array,
   live: readonly Member[],
 ): Member[] {
-  return live.filter((target) => {
-    let closer = 0;
-    for (const other of live) {
-      if (other === target) continue;
-      if (compareDistance(other.publicKey, self, target.publicKey) > 0) continue;
-      if (++closer === membershipLimits.probersPerMember) return false;
-    }
-    return true;
-  });
+  const members = new LiveMembers<Member>(self);
+  for (const member of live) members.add(member);
+  const targets = new Set(members.targets());
+  return live.filter((member) => targets.has(member));
 }
 
 /** The candidate closest to the target, which keeps a connection to it, and a random one, which no attacker can predict. */
@@ -316,15 +317,6 @@ export function indirectProbePeers<Member extends WithPublicKey>(
   candidates: readonly Member[],
   random: Random,
 ): Member[] {
-  const sorted = candidates.toSorted((a, b) => compareDistance(a.publicKey, b.publicKey, target));
+  const sorted = sortedByDistance(candidates, target);
   return [...sorted.slice(0, 1), ...randomSample(sorted.slice(1), 1, random)];
-}
-
-/** Negative if `a` is closer to `target` than `b` by XOR distance. */
-function compareDistance(a: Uint8Array, b: Uint8Array, target: Uint8Array): number {
-  for (let index = 0; index < target.length; index++) {
-    const difference = (a[index]! ^ target[index]!) - (b[index]! ^ target[index]!);
-    if (difference !== 0) return difference;
-  }
-  return compareBytes(a, b);
 }

@@ -108,7 +108,7 @@ export type Suspects = {
   readonly isOpen: boolean;
 };
 
-/** Suspected and failed members to notify or ask about now. Failed ones are asked about a few times, less and less often. */
+/** Which of these suspected and failed members to notify or ask about now. Failed ones are asked about less and less often. */
 export function suspectsAmong(
   members: Iterable<MemberState>,
   pushPull: PushPull,
@@ -120,7 +120,6 @@ export function suspectsAmong(
   let isOpen = false;
   for (const member of members) {
     const { peer, record, status } = member;
-    if (status !== "suspect" && status !== "failed") continue;
     if (record !== undefined && pushPull.isConnected(peer)) {
       isOpen = true;
       connected.push({ record, suspected: true });

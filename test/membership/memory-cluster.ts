@@ -21,6 +21,8 @@ export class ClusterNode {
   readonly penalties: string[] = [];
   readonly links = new Set<ClusterNode>();
   readonly seen = new Set<string>();
+  /** Its latest `keepConnected` list. */
+  kept: readonly string[] = [];
   frames = 0;
   published = 0;
   incarnation = 0;
@@ -97,11 +99,11 @@ export class Cluster {
     this.#deliver(other, { kind: "peer", peer: one.identity.peer, up: true });
   }
 
-  cut(one: ClusterNode, other: ClusterNode): void {
+  cut(one: ClusterNode, other: ClusterNode, isAgreed = false): void {
     if (!one.links.delete(other)) return;
     other.links.delete(one);
-    this.#deliver(one, { kind: "peer", peer: other.identity.peer, up: false });
-    this.#deliver(other, { kind: "peer", peer: one.identity.peer, up: false });
+    this.#deliver(one, { kind: "peer", peer: other.identity.peer, up: false, isAgreed });
+    this.#deliver(other, { kind: "peer", peer: one.identity.peer, up: false, isAgreed });
   }
 
   kill(node: ClusterNode): void {
@@ -214,6 +216,7 @@ export class Cluster {
         node.penalties.push(effect.code);
         return;
       case "keepConnected":
+        node.kept = effect.peers;
         for (const peer of effect.peers) this.#dial(node, peer);
     }
   }
@@ -270,3 +273,16 @@ export class Cluster {
 export function sees(node: ClusterNode, other: ClusterNode): MemberStatus | undefined {
   return node.statuses.get(other.identity.peer);
 }
+
+/** Each node is connected to four others, so few probers are connected to their targets. */
+export function sparse(count: number, dialMs: number | undefined): Cluster {
+  const cluster = new Cluster(count, { areConnected: false });
+  cluster.dialMs = dialMs;
+  for (const [index, one] of cluster.all.entries()) {
+    for (const step of [1, 5]) cluster.connect(one, cluster.at((index + step) % count));
+  }
+  return cluster;
+}
+
+export const suspicions = (cluster: Cluster): number =>
+  cluster.all.reduce((sum, { counts }) => sum + (counts.get("membership.suspected") ?? 0), 0);

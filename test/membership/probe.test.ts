@@ -9,7 +9,7 @@ import {
   signRecord,
 } from "../../src/membership/messages.ts";
 import { probeTargetsOf } from "../../src/membership/probe.ts";
-import { network, sees, Cluster, type ClusterNode } from "./memory-cluster.ts";
+import { network, sees, sparse, suspicions, Cluster, type ClusterNode } from "./memory-cluster.ts";
 
 const suspicionOf = (who: ClusterNode): Uint8Array =>
   encodeMemberUpdate({
@@ -64,19 +64,6 @@ test("a member that only its prober cannot reach is not suspected", () => {
   expect(prober.counts.get("membership.suspected")).toBeUndefined();
   expect(prober.detector.awarenessScore).toBe(0);
 });
-
-/** Each node is connected to four others, so few probers are connected to their targets. */
-function sparse(count: number, dialMs: number | undefined): Cluster {
-  const cluster = new Cluster(count, { areConnected: false });
-  cluster.dialMs = dialMs;
-  for (const [index, one] of cluster.all.entries()) {
-    for (const step of [1, 5]) cluster.connect(one, cluster.at((index + step) % count));
-  }
-  return cluster;
-}
-
-const suspicions = (cluster: Cluster): number =>
-  cluster.all.reduce((sum, { counts }) => sum + (counts.get("membership.suspected") ?? 0), 0);
 
 test("probers connect to their targets before they suspect them", () => {
   const cluster = sparse(20, 4_000);
