@@ -6,7 +6,7 @@
  *    prober publishes its latest record marked as suspected.
  * 2. Only the member itself can refute a suspicion, by a record with a higher incarnation.
  * 3. A suspicion that is not refuted in time becomes `failed`, on each node by its own timer and never for others.
- * 4. Nodes exchange all they know when they connect (push/pull).
+ * 4. Nodes exchange what they disagree on when they connect (push/pull).
  * 5. A process that was paused distrusts itself first: it restarts its probes and extends all suspicions by the pause.
  *    After its machine slept or changed networks, it probes members without a connection only after there was time to connect.
  */
@@ -28,16 +28,17 @@ import { type MemberState, MemberTable } from "./member-table.ts";
 import {
   decodeMemberUpdate,
   decodeProbeFrame,
+  helloNumber,
   isMemberUpdate,
   type MemberRecord,
   type MemberUpdate,
   type ProbeFrame,
-  pushPullFrames,
   verifyRecord,
 } from "./messages.ts";
 import { indirectProbePeers, Prober } from "./probe.ts";
+import { PushPull } from "./push-pull.ts";
 import { Refutations } from "./refutations.ts";
-import { PushPull, RebroadcastQueue, suspectsAmong } from "./rebroadcast.ts";
+import { RebroadcastQueue, suspectsAmong } from "./rebroadcast.ts";
 
 const chooseTargetsDelayMs = 100;
 const never = Number.POSITIVE_INFINITY;
@@ -77,9 +78,14 @@ export class FailureDetector {
     this.#network = network;
     this.#random = random;
     this.#local = new LocalMember(identity, network, incarnation);
-    this.#pushPull = new PushPull(identity.peer);
     this.#rebroadcasts = new RebroadcastQueue(random);
     this.#members = new MemberTable(identity.publicKey, (member) => this.#onStatus(member));
+    this.#pushPull = new PushPull({
+      local: this.#local,
+      members: this.#members,
+      effects: this.#effects,
+      random,
+    });
     this.#prober = new Prober({
       awareness: this.#awareness,
       firstSequenceNumber: Math.floor(random.float() * 2 ** 32),
@@ -113,7 +119,7 @@ export class FailureDetector {
   #handleInput(input: DetectorInput): void {
     switch (input.kind) {
       case "start":
-        this.#persistIncarnation();
+        this.#saveLocal();
         return;
       case "peer":
         if (input.up) this.#onConnected(input.peer);
@@ -164,7 +170,7 @@ export class FailureDetector {
 
   #runTimers(): void {
     const nowMs = this.#nowMs;
-    for (const peer of this.#pushPull.takeDue(nowMs)) this.#sendPushPull(peer, true);
+    this.#pushPull.tick(nowMs);
     for (const peer of this.#rebroadcasts.takeDue(nowMs)) {
       const update = this.#members.updateOf(peer);
       if (update !== undefined) this.#effects.publish(update);
@@ -222,7 +228,13 @@ export class FailureDetector {
       this.#onPushPull(from, frame.isRequest, frame.updates);
     } else if (frame.kind === "indirectPing") {
       this.#prober.pingFor(from, frame.number, peerIdOf(frame.target), this.#nowMs);
+    } else if (frame.kind === "hello") {
+      this.#pushPull.onHello(from, frame.digest);
+    } else if (frame.kind === "digests") {
+      this.#pushPull.onDigests(from, frame.digests);
     } else {
+      if (frame.kind === "nack" && frame.number === helloNumber)
+        this.#pushPull.onHelloRefused(from);
       this.#prober.receive(from, frame, this.#nowMs);
     }
   }
@@ -231,24 +243,21 @@ export class FailureDetector {
   #onPushPull(from: PeerId, isRequest: boolean, updates: readonly MemberUpdate[]): void {
     for (const update of updates) this.#onPushPullUpdate(from, update);
     if (!this.#pushPull.isConnected(from)) return;
-    if (isRequest) {
-      this.#sendPushPull(from, false);
-      return;
-    }
+    if (isRequest) return this.#pushPull.onRequest(from);
     this.#refute();
     const newer = updates.flatMap(({ record }) => this.#newerThan(record) ?? []);
-    this.#sendUpdates(from, newer, false);
+    this.#pushPull.sendUpdates(from, newer);
   }
 
   #newerThan({ peer, incarnation }: MemberRecord): MemberUpdate | undefined {
-    const known = peer === this.#self ? this.#local.update : this.#members.updateOf(peer);
+    const known = this.#pushPull.updateOf(peer);
     return (known?.record.incarnation ?? 0) > incarnation ? known : undefined;
   }
 
   /** Rebroadcasts what was new here, unless this node just joined and learns of all members for the first time. */
   #onPushPullUpdate(from: PeerId, update: MemberUpdate): void {
     const { peer } = update.record;
-    if (peer === from) this.#pushPull.completed(from);
+    if (peer === from) this.#pushPull.onOwnRecord(from);
     const wasKnown = this.#members.get(peer)?.record !== undefined;
     const isNew = this.#apply(from, update) === "accept";
     if (isNew && (wasKnown || peer === from)) this.#rebroadcasts.add(peer, this.#nowMs);
@@ -381,7 +390,7 @@ export class FailureDetector {
     const suspects = suspectsAmong(this.#members.suspectedOrFailed(), this.#pushPull, this.#nowMs);
     const { connected, unreachable, hasUnknown, isOpen } = suspects;
     if (isOpen) this.#scheduleNotifySuspects();
-    for (const update of connected) this.#sendUpdates(update.record.peer, [update], false);
+    for (const update of connected) this.#pushPull.sendUpdates(update.record.peer, [update]);
     if (unreachable.length === 0 && !hasUnknown) return;
     const asked = randomSample(
       this.#aliveNeighbours(),
@@ -389,25 +398,19 @@ export class FailureDetector {
       this.#random,
     );
     for (const [index, { peer }] of asked.entries()) {
-      this.#sendUpdates(peer, unreachable, hasUnknown && index === 0);
+      this.#pushPull.sendUpdates(peer, unreachable);
+      if (hasUnknown && index === 0) this.#pushPull.sendHello(peer);
     }
   }
 
-  #sendPushPull(peer: PeerId, isRequest: boolean): void {
-    const others = this.#members.updates(membershipLimits.pushPullUpdatesMax - 1, this.#random);
-    this.#sendUpdates(peer, [this.#local.update, ...others], isRequest);
-  }
-
-  #sendUpdates(peer: PeerId, updates: readonly MemberUpdate[], isRequest: boolean): void {
-    for (const frame of pushPullFrames(updates, isRequest)) this.#effects.send(peer, frame);
-  }
-
   #publishLocal(): void {
-    this.#persistIncarnation();
+    this.#saveLocal();
     this.#effects.publish(this.#local.update);
   }
 
-  #persistIncarnation(): void {
-    this.#effects.add({ kind: "persist", incarnation: this.#local.update.record.incarnation });
+  #saveLocal(): void {
+    const { update } = this.#local;
+    this.#members.digests.set(update.record, update);
+    this.#effects.add({ kind: "persist", incarnation: update.record.incarnation });
   }
 }

@@ -44,6 +44,10 @@ export const membershipLimits = {
   /** Updates in one frame. Each new one needs a signature check: about 0.1 ms. */
   memberUpdatesPerFrameMax: 128,
   pushPullUpdatesMax: 16_384,
+  /** A differing bucket of the member table with no more updates is sent, not split. */
+  unsplitUpdatesMax: 4,
+  /** Per connection. Tables may never become equal, since nodes keep different records of non-members. */
+  tableComparisonsMax: 3,
   /** Records of nodes without metadata. */
   unlistedMembersMax: 1_024,
   /** Frames of one peer: burst, then per second. The same for updates that need a signature check or change a status. */

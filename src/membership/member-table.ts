@@ -9,6 +9,7 @@ import type { MemberStatus } from "./effects.ts";
 import { membershipLimits } from "./limits.ts";
 import { LiveMembers } from "./live-members.ts";
 import type { MemberRecord, MemberUpdate } from "./messages.ts";
+import { TableDigests } from "./table-digests.ts";
 
 export type MemberState = {
   readonly peer: PeerId;
@@ -30,6 +31,8 @@ const noRecheck = { recheckMs: Number.POSITIVE_INFINITY, recheckIntervalMs: 0 } 
 export class MemberTable {
   /** Members that are alive or suspected: they probe and are probed. */
   readonly live: LiveMembers<MemberState>;
+  /** Of all updates. The detector adds that of this node. */
+  readonly digests: TableDigests = new TableDigests();
   readonly #states = new Map<PeerId, MemberState>();
   /** Those with a `suspicionEndMs`. */
   readonly #suspects = new Set<MemberState>();
@@ -198,6 +201,7 @@ export class MemberTable {
     const isLive = status === "alive" || status === "suspect";
     if (isLive && !this.#unlisted.has(state)) this.live.add(state);
     else this.live.delete(state);
+    this.digests.set(state, this.updateOf(state.peer));
   }
 
   /** Anyone can sign records under new keys, so only a limited number of non-members is kept. */
@@ -205,6 +209,7 @@ export class MemberTable {
     for (const state of this.#unlisted) {
       if (this.#unlisted.size <= membershipLimits.unlistedMembersMax) return;
       this.#states.delete(state.peer);
+      this.digests.set(state, undefined);
       for (const set of [this.#unlisted, this.#suspects, this.#failed]) set.delete(state);
     }
   }

@@ -6,7 +6,8 @@
  * - A member update is a record, and whether the member is suspected under it. It travels by gossip and in push/pull frames.
  * - Probe frames travel on streams between two nodes: pings, indirect pings and push/pull state exchange.
  */
-import { badFormat, BinaryReader, BinaryWriter } from "../core/codec.ts";
+import { equals } from "uint8arrays/equals";
+import { badFormat, BinaryReader, BinaryWriter, encodeUtf8 } from "../core/codec.ts";
 import { domainTag, type Identity, verifySignature } from "../core/identity.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
@@ -112,7 +113,15 @@ function readMemberUpdate(reader: BinaryReader): MemberUpdate {
   return { record, suspected };
 }
 
+/** Buckets of the member table; see table-digests.ts. */
+export const bucketCount: number = 1 + 16 + 16 ** 2 + 16 ** 3;
+export type BucketDigest = readonly [bucket: number, digest: bigint];
+
 export type ProbeFrame =
+  /** The digest of the sender's member table; answered with `digests`. */
+  | { readonly kind: "hello"; readonly digest: bigint }
+  /** In ascending order of buckets. */
+  | { readonly kind: "digests"; readonly digests: readonly BucketDigest[] }
   /** The receiver answers with `ack` at once. */
   | { readonly kind: "ping" | "ack"; readonly number: number }
   /** Asks the receiver to ping another member, given by its public key; answered with `ack` or `nack`. */
@@ -126,14 +135,23 @@ export type ProbeFrame =
       readonly updates: readonly MemberUpdate[];
     };
 
-const frameKinds = { ping: 1, ack: 2, indirectPing: 3, nack: 4, pushPull: 5 } as const;
+const frameKinds = { ping: 1, ack: 2, indirectPing: 3, nack: 4, pushPull: 5, digests: 6 } as const;
+/** Earlier releases ban senders of unknown kinds. A hello is therefore an indirect ping of a key that nobody has, which they nack. */
+export const helloNumber = 0;
+const helloPrefix = encodeUtf8("coterie/probe/hello/v1.0");
 const sequenceNumberMax = 2 ** 32 - 1;
 
 export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
+  if (frame.kind === "hello") {
+    const target = new BinaryWriter().bytes(helloPrefix).u64(frame.digest).finish();
+    return encodeProbeFrame({ kind: "indirectPing", number: helloNumber, target });
+  }
   const out = new BinaryWriter().u8(frameKinds[frame.kind]);
   if (frame.kind === "pushPull") {
     out.u8(Number(frame.isRequest));
     for (const update of frame.updates) writeMemberUpdate(out, update);
+  } else if (frame.kind === "digests") {
+    for (const [bucket, digest] of frame.digests) out.varint(bucket).u64(digest);
   } else {
     out.varint(frame.number);
     if (frame.kind === "indirectPing") out.bytes(frame.target);
@@ -168,15 +186,36 @@ function readProbeFrame(reader: BinaryReader): ProbeFrame {
       return { kind: "ack", number: readSequenceNumber(reader) };
     case frameKinds.nack:
       return { kind: "nack", number: readSequenceNumber(reader) };
-    case frameKinds.indirectPing: {
-      const number = readSequenceNumber(reader);
-      return { kind: "indirectPing", number, target: reader.bytes(authorBytes).slice() };
-    }
+    case frameKinds.indirectPing:
+      return readIndirectPing(reader);
+    case frameKinds.digests:
+      return readDigests(reader);
     case frameKinds.pushPull:
       return readPushPull(reader);
     default:
       return badFormat("unknown frame kind");
   }
+}
+
+function readIndirectPing(reader: BinaryReader): ProbeFrame {
+  const number = readSequenceNumber(reader);
+  const target = reader.bytes(authorBytes).slice();
+  const hello = new BinaryReader(target);
+  const isHello = number === helloNumber && equals(hello.bytes(helloPrefix.length), helloPrefix);
+  return isHello
+    ? { kind: "hello", digest: hello.u64() }
+    : { kind: "indirectPing", number, target };
+}
+
+function readDigests(reader: BinaryReader): ProbeFrame {
+  const digests: BucketDigest[] = [];
+  while (reader.remaining > 0) {
+    const bucket = reader.varint();
+    if (bucket >= bucketCount) badFormat("unknown bucket");
+    if (bucket <= (digests.at(-1)?.[0] ?? -1)) badFormat("buckets out of order");
+    digests.push([bucket, reader.u64()]);
+  }
+  return { kind: "digests", digests };
 }
 
 function readPushPull(reader: BinaryReader): ProbeFrame {

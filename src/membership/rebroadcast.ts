@@ -1,8 +1,7 @@
 /**
  * How member updates spread when plain gossip is not enough:
  *
- * - `PushPull`: two nodes exchange all they know when they connect, and repeat it until the other side has answered.
- * - `RebroadcastQueue`: updates that were new in such an exchange go on as gossip, each after a random delay. Neighbours of
+ * - `RebroadcastQueue`: updates that were new in a push/pull go on as gossip, each after a random delay. Neighbours of
  *   a new node learn the same updates at the same time; a node that hears one by gossip first does not send it again.
  * - `suspectsAmong`: suspects are told that they are suspected, and others are asked about those out of reach, in case this
  *   node missed the refutation.
@@ -12,58 +11,8 @@ import { membershipLimits } from "./limits.ts";
 import type { MemberState } from "./member-table.ts";
 import type { MemberUpdate } from "./messages.ts";
 
-/** The peer with the larger id leaves the first push/pull to the other for this long; also the first retry interval. */
-const pushPullRetryMsMin = 2_000;
-const pushPullRetryMsMax = 64_000;
-
-export class PushPull {
-  readonly #self: PeerId;
-  readonly #neighbours = new Map<PeerId, { dueMs: number; intervalMs: number }>();
-
-  constructor(self: PeerId) {
-    this.#self = self;
-  }
-
-  connected(peer: PeerId, nowMs: number): void {
-    const dueMs = nowMs + (this.#self < peer ? 0 : pushPullRetryMsMin);
-    this.#neighbours.set(peer, { dueMs, intervalMs: pushPullRetryMsMin });
-  }
-
-  disconnected(peer: PeerId): void {
-    this.#neighbours.delete(peer);
-  }
-
-  isConnected(peer: PeerId): boolean {
-    return this.#neighbours.has(peer);
-  }
-
-  neighbours(): Iterable<PeerId> {
-    return this.#neighbours.keys();
-  }
-
-  /** The neighbour's own record arrived, so the exchange is complete. */
-  completed(peer: PeerId): void {
-    const neighbour = this.#neighbours.get(peer);
-    if (neighbour !== undefined) neighbour.dueMs = Number.POSITIVE_INFINITY;
-  }
-
-  /** Neighbours to exchange state with now. Those that do not answer are returned again later. */
-  takeDue(nowMs: number): PeerId[] {
-    const due = [...this.#neighbours].filter(([, { dueMs }]) => nowMs >= dueMs);
-    for (const [, neighbour] of due) {
-      neighbour.dueMs = nowMs + neighbour.intervalMs;
-      neighbour.intervalMs = Math.min(pushPullRetryMsMax, 2 * neighbour.intervalMs);
-    }
-    return due.map(([peer]) => peer);
-  }
-
-  nextMs(): number {
-    return earliest(Array.from(this.#neighbours.values(), ({ dueMs }) => dueMs));
-  }
-}
-
 /** Infinite for none. */
-function earliest(timesMs: readonly number[]): number {
+export function earliest(timesMs: readonly number[]): number {
   return timesMs.reduce((first, ms) => Math.min(first, ms), Number.POSITIVE_INFINITY);
 }
 
@@ -111,7 +60,7 @@ export type Suspects = {
 /** Which of these suspected and failed members to notify or ask about now. Failed ones are asked about less and less often. */
 export function suspectsAmong(
   members: Iterable<MemberState>,
-  pushPull: PushPull,
+  pushPull: { isConnected(peer: PeerId): boolean },
   nowMs: number,
 ): Suspects {
   const connected: MemberUpdate[] = [];

@@ -7,7 +7,7 @@ import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
 import { membershipLimits } from "./limits.ts";
 import type { Prober } from "./probe.ts";
-import type { PushPull } from "./rebroadcast.ts";
+import type { PushPull } from "./push-pull.ts";
 
 type Refutation = { readonly atMs: number; probedMs: number };
 

@@ -4,6 +4,7 @@ import { CoterieError } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
 import { membershipLimits } from "../../src/membership/limits.ts";
 import {
+  bucketCount,
   decodeMemberUpdate,
   decodeProbeFrame,
   encodeMemberUpdate,
@@ -25,7 +26,13 @@ const updates: fc.Arbitrary<MemberUpdate> = fc
   }));
 const number = fc.integer({ min: 0, max: 2 ** 32 - 1 });
 const key = fc.uint8Array({ minLength: 32, maxLength: 32 });
+const digest = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
+const digests = fc
+  .uniqueArray(fc.tuple(fc.nat(bucketCount - 1), digest), { selector: ([bucket]) => bucket })
+  .map((all) => all.toSorted(([a], [b]) => a - b));
 const frame: fc.Arbitrary<ProbeFrame> = fc.oneof(
+  fc.record({ kind: fc.constant("hello" as const), digest }),
+  fc.record({ kind: fc.constant("digests" as const), digests }),
   fc.record({ kind: fc.constantFrom("ping" as const, "ack" as const, "nack" as const), number }),
   fc.record({ kind: fc.constant("indirectPing" as const), number, target: key }),
   fc.record({
@@ -92,6 +99,15 @@ describe("member updates and probe frames", () => {
     const record = signRecord({ incarnation: 3, offline: false }, signer, network);
     expect(verifyRecord({ ...record, offline: true }, network)).toBe(false);
     expect(verifyRecord({ ...record, incarnation: 4 }, network)).toBe(false);
+  });
+
+  test("the digests of all buckets fit in a frame; repeated and unknown buckets are refused", () => {
+    const encoded = (buckets: readonly number[]): Uint8Array =>
+      encodeProbeFrame({ kind: "digests", digests: buckets.map((bucket) => [bucket, 1n]) });
+    const all = Array.from({ length: bucketCount }, (_, bucket) => bucket);
+    expect(encoded(all).length).toBeLessThanOrEqual(limits.syncFrameBytesMax);
+    expect(() => decodeProbeFrame(encoded([0, 0]))).toThrow("out of order");
+    expect(() => decodeProbeFrame(encoded([bucketCount]))).toThrow("unknown bucket");
   });
 
   test("the largest push/pull frame fits, and one with another update is refused", () => {

@@ -93,6 +93,8 @@ export class Lives {
       for (const other of world.neighbours(node)) {
         this.#feed(node, { kind: "peer", peer: members.peer(other), up: true });
         this.#tell(node, other, [statements[other]!]);
+        const bytes = encodeProbeFrame({ kind: "digests", digests: [] }); // the tables are equal
+        this.#feed(node, { kind: "frame", peer: members.peer(other), bytes });
       }
       const [teller = node] = world.neighbours(node);
       for (let at = 0; at < others.length; at += membershipLimits.memberUpdatesPerFrameMax) {

@@ -1,0 +1,122 @@
+/** What two nodes exchange about members when they connect. */
+import { expect, test } from "vitest";
+import { encodeUtf8 } from "../../src/core/codec.ts";
+import { sha256 } from "../../src/core/identity.ts";
+import {
+  decodeProbeFrame,
+  encodeMemberUpdate,
+  encodeProbeFrame,
+  type ProbeFrame,
+  signRecord,
+} from "../../src/membership/messages.ts";
+import { TableDigests } from "../../src/membership/table-digests.ts";
+import { Cluster, type ClusterNode, identityOf, network, sees } from "./memory-cluster.ts";
+
+const records = Array.from({ length: 60 }, (_, index) =>
+  signRecord({ incarnation: 1, offline: false }, identityOf(`other ${index}`), network),
+);
+
+/** Two unconnected nodes that know these records. The first one sends the hello. */
+function pair(...known: (typeof records)[]): [Cluster, ClusterNode, ClusterNode] {
+  const cluster = new Cluster(2, { areConnected: false });
+  const nodes = cluster.all.toSorted((a, b) => (a.identity.peer < b.identity.peer ? -1 : 1));
+  for (const [index, node] of nodes.entries()) {
+    for (const record of known[index] ?? []) {
+      const bytes = encodeMemberUpdate({ record, suspected: false });
+      cluster.feed(node, { kind: "gossip", peer: record.peer, bytes });
+    }
+  }
+  return [cluster, nodes[0]!, nodes[1]!];
+}
+
+test("nodes learn what only the other knows, and next time send only their own records", () => {
+  const [cluster, a, b] = pair(records.slice(0, 40), records.slice(20));
+  cluster.connect(a, b);
+  cluster.run(100);
+  expect([a.statuses.size, b.statuses.size]).toEqual([61, 61]);
+  cluster.cut(a, b, true);
+  let bytes = 0;
+  cluster.drops = (_from, _to, frame) => {
+    bytes += frame.length;
+    return false;
+  };
+  cluster.connect(a, b);
+  cluster.run(10_000);
+  expect(bytes).toBeLessThan(400); // with the probes
+});
+
+test.each([0, 1, 2, 3, 4, 5, 6])("tables become equal although frame %i is lost", (lost) => {
+  const [cluster, a, b] = pair(records.slice(0, 8), records.slice(4, 12));
+  let frames = 0;
+  cluster.drops = () => frames++ === lost;
+  cluster.connect(a, b);
+  cluster.run(3_000);
+  expect([a.statuses.size, b.statuses.size]).toEqual([13, 13]);
+});
+
+test("a hello that overtakes the report of its connection causes no delay", () => {
+  const [cluster, a, b] = pair();
+  a.links.add(b);
+  b.links.add(a);
+  for (const [one, other] of [
+    [a, b],
+    [b, a],
+  ] as const) {
+    cluster.feed(one, { kind: "peer", peer: other.identity.peer, up: true });
+    cluster.run(50);
+  }
+  expect([sees(a, b), sees(b, a)]).toEqual(["alive", "alive"]);
+});
+
+test.each(["asks", "answers"])(
+  "an earlier release that %s gets the table once, and only frames that it knows",
+  (role) => {
+    const [cluster, a, b] = pair(records, records);
+    const [current, earlier] = role === "asks" ? [b, a] : [a, b];
+    const record = signRecord({ incarnation: 1, offline: false }, earlier.identity, network);
+    const table = { kind: "pushPull", updates: [{ record, suspected: false }] } as const;
+    const replies: ProbeFrame[] = role === "asks" ? [{ ...table, isRequest: true }] : [];
+    let tables = 0;
+    earlier.state = "dead"; // played by this test
+    cluster.drops = (_from, _to, bytes) => {
+      expect(bytes[0]).toBeLessThanOrEqual(5);
+      const frame = decodeProbeFrame(bytes);
+      if (frame.kind === "hello") replies.push({ kind: "nack", number: 0 });
+      if (frame.kind === "ping") replies.push({ ...frame, kind: "ack" });
+      if (frame.kind === "pushPull" && frame.isRequest)
+        replies.push({ ...table, isRequest: false });
+      if (frame.kind === "pushPull" && frame.updates.length > records.length) tables++;
+      return true;
+    };
+    cluster.connect(a, b);
+    for (let step = 0; step < 200; step++) {
+      for (const reply of replies.splice(0)) {
+        cluster.feed(current, { kind: "frame", peer: record.peer, bytes: encodeProbeFrame(reply) });
+      }
+      cluster.run(100);
+    }
+    expect(tables).toBe(1);
+    expect(sees(current, earlier)).toBe("alive");
+  },
+);
+
+test("finding 10 differences among 10,000 members takes under 12 KiB", () => {
+  const tables = [new TableDigests(), new TableDigests()] as const;
+  for (let index = 0; index < 10_000; index++) {
+    const record = { ...records[0]!, peer: `${index}`, publicKey: sha256(encodeUtf8(`${index}`)) };
+    tables[0].set(record, { record, suspected: false });
+    tables[1].set(record, { record, suspected: index < 10 });
+  }
+  const sent: [string[], string[]] = [[], []];
+  let bytes = 0;
+  let next = tables[0].compare([[0, tables[1].digestOf(0)]]);
+  for (let turn = 0; turn < 6; turn++) {
+    const { digests, peers } = next;
+    sent[turn % 2]!.push(...peers);
+    bytes += encodeProbeFrame({ kind: "digests", digests }).length + 99 * peers.length;
+    next = tables[(turn + 1) % 2]!.compare(digests);
+  }
+  expect(next.digests).toEqual([]);
+  for (const peers of sent) expect(peers.filter((peer) => Number(peer) < 10)).toHaveLength(10);
+  expect(bytes).toBeLessThan(12 * 1024);
+});
