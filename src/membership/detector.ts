@@ -87,6 +87,8 @@ export class FailureDetector {
       random,
     });
     this.#prober = new Prober({
+      self: identity.peer,
+      knowsMutualPing: (peer) => this.#pushPull.knowsHello(peer),
       awareness: this.#awareness,
       firstSequenceNumber: Math.floor(random.float() * 2 ** 32),
       isConnected: (peer) => this.#pushPull.isConnected(peer),

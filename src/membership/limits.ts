@@ -12,6 +12,8 @@ export const membershipLimits = {
   probersPerMember: 3,
   /** Timeout of a direct ping. It and the next two timeouts add round trips. */
   probeAnswerMs: 1_000,
+  /** How late a mutual ping may be before this node pings itself. Counts towards `probeAnswerMs`. */
+  mutualPingSlackMs: 250,
   /** An overdue probe is extended by this time whenever other bytes have arrived from the member. */
   probeSilenceMs: 2_000,
   /** Pause in probing after this machine slept or changed networks. */

@@ -124,6 +124,8 @@ export type ProbeFrame =
   | { readonly kind: "digests"; readonly digests: readonly BucketDigest[] }
   /** The receiver answers with `ack` at once. */
   | { readonly kind: "ping" | "ack"; readonly number: number }
+  /** A ping that confirms the ack of the previous one, and so serves as the receiver's probe too. */
+  | { readonly kind: "mutualPing"; readonly number: number }
   /** Asks the receiver to ping another member, given by its public key; answered with `ack` or `nack`. */
   | { readonly kind: "indirectPing"; readonly number: number; readonly target: Uint8Array }
   /** The target of an indirect ping did not answer. */
@@ -135,7 +137,15 @@ export type ProbeFrame =
       readonly updates: readonly MemberUpdate[];
     };
 
-const frameKinds = { ping: 1, ack: 2, indirectPing: 3, nack: 4, pushPull: 5, digests: 6 } as const;
+const frameKinds = {
+  ping: 1,
+  ack: 2,
+  indirectPing: 3,
+  nack: 4,
+  pushPull: 5,
+  digests: 6,
+  mutualPing: 7,
+} as const;
 /** Earlier releases ban senders of unknown kinds. A hello is therefore an indirect ping of a key that nobody has, which they nack. */
 export const helloNumber = 0;
 const helloPrefix = encodeUtf8("coterie/probe/hello/v1.0");
@@ -182,6 +192,8 @@ function readProbeFrame(reader: BinaryReader): ProbeFrame {
   switch (reader.u8()) {
     case frameKinds.ping:
       return { kind: "ping", number: readSequenceNumber(reader) };
+    case frameKinds.mutualPing:
+      return { kind: "mutualPing", number: readSequenceNumber(reader) };
     case frameKinds.ack:
       return { kind: "ack", number: readSequenceNumber(reader) };
     case frameKinds.nack:

@@ -2,6 +2,8 @@
  * Probes members as SWIM does (Das, Gupta, Motivala, 2002): a ping, and if no ack comes, indirect pings through two other
  * members. Unlike SWIM, which picks targets at random, each member is probed by the few live members whose keys are closest
  * to its own by XOR distance. So every member is always watched, and the traffic of a node does not grow with the network.
+ *
+ * Most members probe their own probers. Of such a pair, the one that pings first goes on, and the other only expects its pings.
  */
 import { limits } from "../core/limits.ts";
 import type { PeerId, Random } from "../core/ports.ts";
@@ -12,9 +14,11 @@ import { LiveMembers, sortedByDistance, type WithPublicKey } from "./live-member
 import type { ProbeFrame } from "./messages.ts";
 
 export type ProberDeps = {
+  readonly self: PeerId;
   readonly awareness: LocalAwareness;
   readonly firstSequenceNumber: number;
   isConnected(peer: PeerId): boolean;
+  knowsMutualPing(peer: PeerId): boolean;
   /** As in `Net`. */
   roundTripMs(peer: PeerId): number;
   bytesArrived?(peer: PeerId): number;
@@ -39,6 +43,8 @@ type Probe = {
   /** Between two probes; grows while the member cannot be connected to. */
   intervalMs: number;
   phase: "idle" | "direct" | "indirect";
+  /** How the last probe showed that the link works in both directions, if it did. */
+  proof: "ack" | "mutualPing" | undefined;
   sentMs: number;
   /** When the current wait began. */
   bytesArrived: number;
@@ -93,6 +99,7 @@ export class Prober {
       this.#add(peer, true, atMs);
     } else {
       probe.phase = "idle";
+      probe.proof = undefined;
       probe.dueMs = atMs;
     }
   }
@@ -121,12 +128,13 @@ export class Prober {
 
   receive(
     from: PeerId,
-    { kind, number }: Extract<ProbeFrame, { kind: "ping" | "ack" | "nack" }>,
+    { kind, number }: Extract<ProbeFrame, { kind: "ping" | "mutualPing" | "ack" | "nack" }>,
     nowMs: number,
   ): void {
-    if (kind === "ping") this.#deps.send(from, { kind: "ack", number });
-    else if (kind === "ack") this.#onAck(from, number, nowMs);
-    else this.#onNack(from, number, nowMs);
+    if (kind === "ack") return this.#onAck(from, number, nowMs);
+    if (kind === "nack") return this.#onNack(from, number, nowMs);
+    this.#deps.send(from, { kind: "ack", number });
+    if (kind === "mutualPing") this.#onMutualPing(from, nowMs);
   }
 
   /** Pings `target` on behalf of `from`. */
@@ -176,6 +184,7 @@ export class Prober {
     for (const probe of this.#probes.values()) {
       const notBeforeMs = this.#deps.isConnected(probe.peer) ? fromMs : reconnectingUntilMs;
       probe.phase = "idle";
+      probe.proof = undefined;
       probe.dueMs = Math.max(probe.dueMs, fromMs, notBeforeMs);
     }
     this.#indirectPings.clear();
@@ -188,6 +197,7 @@ export class Prober {
       dueMs,
       intervalMs: this.#deps.probeIntervalMs(),
       phase: "idle",
+      proof: undefined,
       sentMs: 0,
       bytesArrived: 0,
       directNumber: 0,
@@ -202,7 +212,9 @@ export class Prober {
   }
 
   #probeDirectly(probe: Probe, nowMs: number): void {
-    const { awareness, isConnected, roundTripMs, send } = this.#deps;
+    const { awareness, isConnected, knowsMutualPing, roundTripMs, send } = this.#deps;
+    const { proof } = probe;
+    probe.proof = undefined;
     if (!isConnected(probe.peer)) {
       this.#probeIndirectly(probe, nowMs);
       return;
@@ -211,8 +223,20 @@ export class Prober {
     probe.sentMs = nowMs;
     probe.directNumber = this.#nextSequenceNumber();
     const answerMs = membershipLimits.probeAnswerMs * awareness.probeTimeoutMultiplier;
-    probe.dueMs = nowMs + answerMs + roundTripMs(probe.peer);
-    send(probe.peer, { kind: "ping", number: probe.directNumber });
+    const waitedMs = proof === "mutualPing" ? membershipLimits.mutualPingSlackMs : 0;
+    probe.dueMs = nowMs + answerMs - waitedMs + roundTripMs(probe.peer);
+    const kind = proof === "ack" && knowsMutualPing(probe.peer) ? "mutualPing" : "ping";
+    send(probe.peer, { kind, number: probe.directNumber });
+  }
+
+  /** If two pings cross, the smaller id goes on. So does a node in poor health, since only acks lower its score. */
+  #onMutualPing(from: PeerId, nowMs: number): void {
+    const { self, awareness, probeIntervalMs } = this.#deps;
+    const probe = this.#probes.get(from);
+    if (probe === undefined || probe.isOneShot || awareness.score > 0) return;
+    if (probe.phase !== "idle" && self < from) return;
+    probe.proof = "mutualPing";
+    this.#finish(probe, nowMs + probeIntervalMs() + membershipLimits.mutualPingSlackMs);
   }
 
   #probeIndirectly(probe: Probe, nowMs: number): void {
@@ -247,6 +271,7 @@ export class Prober {
     }
     const direct = this.#probes.get(from);
     if (direct !== undefined && direct.phase !== "idle" && direct.directNumber === number) {
+      direct.proof = "ack";
       this.#succeeded(direct, nowMs);
       return;
     }
@@ -272,7 +297,9 @@ export class Prober {
   #succeeded(probe: Probe, nowMs: number): void {
     if (probe.phase !== "idle") this.#deps.awareness.improve();
     if (this.#deps.isConnected(probe.peer)) probe.intervalMs = this.#deps.probeIntervalMs();
-    this.#finish(probe, Math.max(nowMs, probe.sentMs + probe.intervalMs));
+    // at a multiple of the interval, so that all probes share one wakeup
+    const nextMs = (Math.floor(probe.sentMs / probe.intervalMs) + 1) * probe.intervalMs;
+    this.#finish(probe, Math.max(nowMs, nextMs));
   }
 
   /**

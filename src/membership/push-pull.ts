@@ -64,6 +64,11 @@ export class PushPull {
     return this.#neighbours.has(peer);
   }
 
+  /** False for earlier releases, and until the neighbour has sent or answered a hello. */
+  knowsHello(peer: PeerId): boolean {
+    return this.#neighbours.get(peer)?.knowsHello === true;
+  }
+
   neighbours(): Iterable<PeerId> {
     return this.#neighbours.keys();
   }

@@ -23,6 +23,8 @@ export class ClusterNode {
   readonly seen = new Set<string>();
   /** Its latest `keepConnected` list. */
   kept: readonly string[] = [];
+  probeIntervalMs: number = limits.probeIntervalMs;
+  wakeups = 0;
   frames = 0;
   published = 0;
   incarnation = 0;
@@ -58,8 +60,9 @@ export class Cluster {
   #order = 0;
 
   /** All nodes are members, and connected by default. */
-  constructor(count: number, { areConnected = true } = {}) {
+  constructor(count: number, { areConnected = true, clocksApartMs = 0 } = {}) {
     this.all = Array.from({ length: count }, (_, index) => new ClusterNode(`n${index}`));
+    for (const [index, each] of this.all.entries()) each.sleptMs = -index * clocksApartMs;
     for (const each of this.all) this.start(each);
     for (const [index, one] of areConnected ? this.all.entries() : []) {
       for (const other of this.all.slice(index + 1)) this.connect(one, other);
@@ -77,7 +80,7 @@ export class Cluster {
     const { identity, incarnation } = node;
     const random = seededRandom(this.all.indexOf(node) + 1 + incarnation * 1_000);
     const roundTripMs = (): number => 2 * this.delayMs;
-    const probeIntervalMs = (): number => limits.probeIntervalMs;
+    const probeIntervalMs = (): number => node.probeIntervalMs;
     node.detector = new FailureDetector({
       identity,
       network,
@@ -238,6 +241,7 @@ export class Cluster {
         const isOld = node.wakeAtMs !== atMs || node.sleptMs !== sleptMs;
         if (isOld || node.detector !== detector) return;
         node.wakeAtMs = Number.POSITIVE_INFINITY;
+        node.wakeups++;
         this.feed(node, { kind: "wakeup" });
       });
     });

@@ -33,7 +33,10 @@ const digests = fc
 const frame: fc.Arbitrary<ProbeFrame> = fc.oneof(
   fc.record({ kind: fc.constant("hello" as const), digest }),
   fc.record({ kind: fc.constant("digests" as const), digests }),
-  fc.record({ kind: fc.constantFrom("ping" as const, "ack" as const, "nack" as const), number }),
+  fc.record({
+    kind: fc.constantFrom("ping" as const, "mutualPing" as const, "ack" as const, "nack" as const),
+    number,
+  }),
   fc.record({ kind: fc.constant("indirectPing" as const), number, target: key }),
   fc.record({
     kind: fc.constant("pushPull" as const),

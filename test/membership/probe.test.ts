@@ -120,7 +120,7 @@ test("a prober that gets no answers at all raises its awareness score", () => {
   const cluster = settled(4);
   const prober = cluster.at(0);
   for (const other of cluster.all.slice(1)) cluster.pause(other);
-  cluster.run(2_500);
+  cluster.run(4_200); // an interval and both timeouts
   expect(prober.detector.awarenessScore).toBeGreaterThan(0);
 });
 

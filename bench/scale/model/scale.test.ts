@@ -61,7 +61,7 @@ describe("membership", () => {
     }
     const ratio = large.idleBytesPerNodeAndSecond / small.idleBytesPerNodeAndSecond;
     expect(ratio).toBeLessThan(1.05);
-    expect(small.idleMessagesPerNodeAndSecond).toBeGreaterThan(2);
+    expect(small.idleMessagesPerNodeAndSecond).toBeGreaterThan(1.4);
   }, 120_000); // all of it is computing, in virtual time
 
   test("knows the same watchers from the near roster as from the full one", () => {
