@@ -39,6 +39,7 @@ import { indirectProbePeers, Prober } from "./probe.ts";
 import { PushPull } from "./push-pull.ts";
 import { Refutations } from "./refutations.ts";
 import { RebroadcastQueue, suspectsAmong } from "./rebroadcast.ts";
+import { Sweep } from "./sweep.ts";
 
 const chooseTargetsDelayMs = 100;
 const never = Number.POSITIVE_INFINITY;
@@ -64,6 +65,7 @@ export class FailureDetector {
   readonly #pushPull: PushPull;
   readonly #rebroadcasts: RebroadcastQueue;
   readonly #refutations: Refutations;
+  readonly #sweep: Sweep;
   readonly #effects = new EffectList();
   #nowMs = 0;
   #wakeupMs = never;
@@ -99,6 +101,7 @@ export class FailureDetector {
       send: (peer, frame) => this.#effects.send(peer, frame),
       onUnreachable: (peer) => this.#onUnreachable(peer),
     });
+    this.#sweep = new Sweep(this.#members, this.#pushPull);
     this.#refutations = new Refutations(this.#pushPull, this.#prober);
   }
 
@@ -178,7 +181,9 @@ export class FailureDetector {
       if (update !== undefined) this.#effects.publish(update);
     }
     this.#prober.tick(nowMs);
-    this.#members.expire(nowMs);
+    if (this.#members.expire(nowMs) && this.#pushPull.isAlone) {
+      this.#members.forgetAlive(nowMs + membershipLimits.unheardMs);
+    }
     this.#refute();
     if (nowMs >= this.#notifySuspectsMs) this.#notifySuspects();
     if (nowMs >= this.#chooseTargetsMs) this.#chooseTargets();
@@ -202,6 +207,7 @@ export class FailureDetector {
 
   #onConnected(peer: PeerId): void {
     this.#pushPull.connected(peer, this.#nowMs);
+    if (this.#sweep.isTarget(peer)) this.#scheduleChooseTargets();
     this.#prober.heardFrom(peer, this.#nowMs);
     this.#scheduleNotifySuspects();
   }
@@ -341,6 +347,7 @@ export class FailureDetector {
 
   #onStatus({ peer, status }: MemberState): void {
     this.#effects.add({ kind: "status", peer, status });
+    if (status === "failed") this.#sweep.onFailed(peer, this.#nowMs);
     if (status === "suspect") this.#scheduleNotifySuspects();
     this.#scheduleChooseTargets();
   }
@@ -353,8 +360,9 @@ export class FailureDetector {
     this.#chooseTargetsMs = never;
     const { live } = this.#members;
     this.probeTargets = live.targets().map(({ peer }) => peer);
-    this.#prober.setTargets(new Set(this.probeTargets), this.#nowMs, this.#random);
-    this.#keepConnected([...this.probeTargets, ...live.probers().map(({ peer }) => peer)]);
+    const targets = new Set([...this.probeTargets, ...this.#sweep.chooseTargets()]);
+    this.#prober.setTargets(targets, this.#nowMs, this.#random);
+    this.#keepConnected([...targets, ...live.probers().map(({ peer }) => peer)]);
   }
 
   #keepConnected(partners: readonly PeerId[]): void {

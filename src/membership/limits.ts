@@ -24,6 +24,11 @@ export const membershipLimits = {
   probeFirstDialMs: 30_000,
   /** Longest interval between probes of a target that cannot be dialled. */
   probeBackoffMsMax: 64_000,
+  /** This many failures within the window begin a sweep. Each of its targets that fails makes room for `sweepGrowth` more. */
+  sweepFailuresMin: 3,
+  sweepWindowMs: 60_000,
+  sweepGrowth: 3,
+  sweepTargetsMax: 64,
   indirectPingMs: 800,
   indirectProbeMs: 1_100,
   indirectProbePeers: 2,

@@ -42,6 +42,15 @@ export class LiveMembers<Member extends WithPublicKey> {
     return sortedByDistance(closest, this.#self).slice(0, probersPerMember);
   }
 
+  /** In ascending order of keys, from this node's around to it. */
+  *successors(): Generator<Member> {
+    const above = this.#groups.filter((_, bit) => !hasBit(this.#self, bit));
+    const below = this.#groups.filter((_, bit) => hasBit(this.#self, bit));
+    for (const group of [...above.toReversed(), ...below]) {
+      yield* [...group].toSorted((a, b) => compareBytes(a.publicKey, b.publicKey));
+    }
+  }
+
   /** A whole group is closer to the member than this node is if the member, too, differs from this node in that group's bit. */
   #countCloserTo({ publicKey }: Member): number {
     const closer = this.#groups.filter((_, bit) => this.#differsAt(publicKey, bit));

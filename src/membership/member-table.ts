@@ -140,9 +140,19 @@ export class MemberTable {
     this.#setStatus(state, "suspect", untilMs);
   }
 
-  /** Marks members as failed whose suspicion was not refuted in time. */
-  expire(nowMs: number): void {
-    if (nowMs < this.#expiryMs) return;
+  /** Treats the members that are alive as not heard from yet. Without their records, this suspicion cannot spread. */
+  forgetAlive(untilMs: number): void {
+    for (const state of this.live.successors()) {
+      if (state.status !== "alive") continue;
+      state.record = undefined;
+      this.suspect(state, untilMs);
+    }
+  }
+
+  /** Marks members as failed whose suspicion was not refuted in time. Returns true if there were any. */
+  expire(nowMs: number): boolean {
+    if (nowMs < this.#expiryMs) return false;
+    const failedBefore = this.#failed.size;
     this.#expiryMs = Number.POSITIVE_INFINITY;
     for (const state of this.#suspects) {
       if (nowMs < state.suspicionEndMs!) {
@@ -153,6 +163,7 @@ export class MemberTable {
       state.recheckMs = nowMs + state.recheckIntervalMs;
       this.#setStatus(state, "failed", undefined);
     }
+    return this.#failed.size > failedBefore;
   }
 
   /** When to call `expire`. */

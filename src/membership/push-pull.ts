@@ -69,6 +69,10 @@ export class PushPull {
     return this.#neighbours.get(peer)?.knowsHello === true;
   }
 
+  get isAlone(): boolean {
+    return this.#neighbours.size === 0;
+  }
+
   neighbours(): Iterable<PeerId> {
     return this.#neighbours.keys();
   }
