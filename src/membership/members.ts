@@ -52,6 +52,8 @@ export class MemberList {
   readonly #metadata = new Map<PeerId, MemberMetadata>();
   readonly #offlineSince = new Map<PeerId, number>();
   readonly #heardAt = new Map<PeerId, number>();
+  /** Candidates for `recentlyHeard`: its last result, neighbours, and those heard of since. */
+  #heardLately = new Set<PeerId>();
   readonly #connected = new Set<PeerId>();
   readonly #statuses = new Map<PeerId, MemberStatus>();
   readonly #forks = new Map<PeerId, ForkStatus>();
@@ -218,6 +220,7 @@ export class MemberList {
 
   setConnected(peer: PeerId, up: boolean, wallMs: number): void {
     this.#heardAt.set(peer, up ? wallMs : (this.#lastHeardAt(peer, wallMs) ?? wallMs));
+    this.#heardLately.add(peer);
     if (up) this.#connected.add(peer);
     else this.#connected.delete(peer);
     this.#forgetStranger(peer);
@@ -230,18 +233,22 @@ export class MemberList {
     const heardAt = wallMs - ageMs;
     const known = this.#lastHeardAt(peer, wallMs) ?? 0;
     const isFromBeforeClockChange = known > wallMs;
-    if (heardAt >= known + membershipLimits.heardAdvanceMsMin || isFromBeforeClockChange)
+    if (heardAt >= known + membershipLimits.heardAdvanceMsMin || isFromBeforeClockChange) {
       this.#heardAt.set(peer, heardAt);
+      this.#heardLately.add(peer);
+    }
   }
 
   /** Members heard from within `membershipLimits.heardWithinMs`, the latest first; sent to neighbours. */
   recentlyHeard(wallMs: number): { peer: PeerId; ageMs: number }[] {
     const heard: { peer: PeerId; ageMs: number }[] = [];
-    for (const peer of this.#heardAt.keys()) {
+    for (const peer of this.#heardLately) {
       const ageMs = wallMs - this.#lastHeardAt(peer, wallMs)!;
       if (ageMs >= 0 && ageMs <= membershipLimits.heardWithinMs) heard.push({ peer, ageMs });
     }
-    return heard.toSorted((a, b) => a.ageMs - b.ageMs).slice(0, limits.heardMembersMax);
+    const latest = heard.toSorted((a, b) => a.ageMs - b.ageMs).slice(0, limits.heardMembersMax);
+    this.#heardLately = new Set([...latest.map(({ peer }) => peer), ...this.#connected]);
+    return latest;
   }
 
   #evictStatuses(): void {
@@ -252,7 +259,9 @@ export class MemberList {
 
   /** Peers that are not members are remembered only while they are connected. */
   #forgetStranger(peer: PeerId): void {
-    if (!this.#metadata.has(peer) && !this.#connected.has(peer)) this.#heardAt.delete(peer);
+    if (this.#metadata.has(peer) || this.#connected.has(peer)) return;
+    this.#heardAt.delete(peer);
+    this.#heardLately.delete(peer);
   }
 }
 
