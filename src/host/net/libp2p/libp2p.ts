@@ -19,7 +19,6 @@ import {
   type Upgrader,
 } from "@libp2p/interface";
 import { kadDHT, type QueryEvent, type SingleKadDHT } from "@libp2p/kad-dht";
-import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { tcp } from "@libp2p/tcp";
 import { loopbackAddressLast, publicAddressesFirst } from "@libp2p/utils";
 import type { Multiaddr } from "@multiformats/multiaddr";
@@ -36,7 +35,10 @@ import { bareAddress, relayIn } from "../addresses.ts";
 import { addressRanking } from "../interfaces.ts";
 import { netLimits } from "../limits.ts";
 import { networkEncrypter } from "./encryption.ts";
+import { peerRecordLimits } from "./limits.ts";
+import { keepPeersAsObjects } from "./patches/peer-records.ts";
 import { skipStreamProtocols } from "./patches/peer-store.ts";
+import { skipPeerTagger } from "./patches/peer-tagger.ts";
 import { withLinkLocal } from "./patches/tcp.ts";
 import { patchedYamux } from "./patches/yamux.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
@@ -111,9 +113,6 @@ export type Libp2pNode = Libp2p<{
   inner: Libp2pComponents;
 }>;
 
-/** libp2p's default of an hour is too short for a quiet network. The number of records is limited instead. */
-const peerRecordAgeMsMax = 365 * 24 * 3_600_000;
-
 const identifyRate = {
   burst: netLimits.identifyFramesBurst,
   perSecond: netLimits.identifyFramesPerSecond,
@@ -164,7 +163,8 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
   // with the public key, libp2p does not have to derive it in JavaScript
   const { seed, publicKey } = deps.identity;
   const privateKey = privateKeyFromRaw(concatBytes(seed, publicKey));
-  const self = peerIdFromPrivateKey(privateKey);
+  // its own method imports the key for each signature
+  privateKey.sign = (message) => deps.identity.sign(message.subarray());
   const streams = new LibraryStreams(deps);
   const node = await createLibp2p({
     start: false,
@@ -177,8 +177,7 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
       appendAnnounce: [...deps.announce],
       announceFilter: (addresses) => announcedAddresses(addresses, deps.announce),
     },
-    datastore: new BoundedDatastore(self, deps.metrics),
-    peerStore: { maxAddressAge: peerRecordAgeMsMax, maxPeerAge: peerRecordAgeMsMax },
+    datastore: new BoundedDatastore(deps.metrics),
     transports: [
       shapedTransport(tcpTransport(), deps.shaper),
       shapedTransport(relayTransport(deps), deps.shaper),
@@ -221,7 +220,9 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
       }),
     },
   });
+  keepPeersAsObjects(node, deps.metrics);
   skipStreamProtocols(node);
+  skipPeerTagger(node.services.dht);
   // the interfaces declare fewer members than the classes have
   return node as unknown as Libp2pNode;
 }
@@ -318,26 +319,19 @@ function announcedAddresses(addresses: Multiaddr[], configured: readonly string[
   return addresses.toSorted((a, b) => rank(a) - rank(b)).slice(0, netLimits.addressesPerPeerMax);
 }
 
-const peerRecordBytesMax = 64 * 1024;
-
-/**
- * The records of libp2p about peers, and those of the DHT, in memory. They are limited, since forged responses can name any
- * number of peers. The least recently used record is removed first, this node's own never.
- */
+/** The records of the DHT, in memory. They are limited, since peers can send any number. The least recently used is removed first. */
 class BoundedDatastore extends MemoryDatastore {
   readonly #metrics: Metrics;
-  readonly #own: string;
   /** Least recently used first. */
   readonly #recent = new Map<string, Key>();
 
-  constructor(self: PeerId, metrics: Metrics) {
+  constructor(metrics: Metrics) {
     super();
     this.#metrics = metrics;
-    this.#own = `/peers/${self.toCID().toString()}`;
   }
 
   override put(key: Key, value: Uint8Array): Key {
-    if (value.length > peerRecordBytesMax) {
+    if (value.length > peerRecordLimits.bytesMax) {
       this.#metrics.count("net.peer_records_dropped");
       return key;
     }
@@ -360,7 +354,6 @@ class BoundedDatastore extends MemoryDatastore {
 
   #touch(key: Key): void {
     const name = key.toString();
-    if (name === this.#own) return;
     this.#recent.delete(name);
     this.#recent.set(name, key);
   }

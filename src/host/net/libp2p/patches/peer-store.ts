@@ -1,7 +1,7 @@
 import type { Libp2p, Peer } from "@libp2p/interface";
 
 /**
- * Stops libp2p from adding the protocol of each stream to the peer's record, for which it locks, decodes and encodes the record.
+ * Stops libp2p from adding the protocol of each stream to the peer's record, for which it rewrites the record.
  * Identify stores all protocols anyway. Only connections merge nothing but the protocols of another peer, and they ignore the result.
  */
 export function skipStreamProtocols({
