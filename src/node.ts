@@ -224,7 +224,7 @@ export class Node implements Replication {
     this.membership.start();
     this.scopes.start();
     this.#deps.admission?.start({ store: this.#deps.store, state, net, replication: this });
-    net.onPeer((peer, up) => this.#onPeer(peer, up));
+    net.onPeer((peer, up, isAgreed) => this.#onPeer(peer, up, isAgreed));
     net.onInterrupted((hasSlept) => {
       this.membership.onInterrupted(hasSlept);
       for (const { sync } of this.scopes.held()) sync.reconcile();
@@ -392,8 +392,8 @@ export class Node implements Replication {
     }
   }
 
-  #onPeer(peer: PeerId, up: boolean): void {
-    this.membership.onPeer(peer, up);
+  #onPeer(peer: PeerId, up: boolean, isAgreed = false): void {
+    this.membership.onPeer(peer, up, isAgreed);
     this.#sync.feed({ kind: "peer", peer, up });
     this.scopes.onPeer(peer, up);
     if (up) {

@@ -37,7 +37,7 @@ export function testnetCommands(testnet: Command): void {
     .option("-n <n>", "how many nodes (5)", countTo(nodesMax))
     .option(
       "--connections <n>",
-      "how many connections each node wants (20; 5 in networks of more than 20)",
+      "how many connections each node wants (automatic by default)",
       countTo(100),
     )
     .option("--base-address <network>", "loopback network of the nodes, such as 127.0.9")

@@ -18,7 +18,6 @@ export function compare(measured: DaemonMeasurements, seed: number): Comparison 
   const machine = {
     nodes,
     seed,
-    isTestnet: true,
     links: linkProfiles.loopback,
     sharedCores: cores,
   };

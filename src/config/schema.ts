@@ -73,10 +73,11 @@ const configSchema = Type.Object({
         "Request a UPnP or NAT-PMP port mapping while no member is reachable from outside",
     }),
     connectionsWanted: Type.Integer({
-      default: configLimits.connectionsWanted,
-      minimum: 1,
+      default: 0,
+      minimum: 0,
       maximum: 10_000,
-      description: "Number of connections to maintain",
+      description:
+        "Number of connections to maintain; 0 means all members of a small group, and about 8 in a large one",
     }),
     connectionsMax: Type.Integer({
       default: configLimits.connectionsMax,

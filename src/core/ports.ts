@@ -147,7 +147,7 @@ export interface Net {
   bytesArrived?(peer: PeerId): number;
   /** When anything last arrived from the peer, in Unix ms; still known when it goes down. */
   lastArrivalAt?(peer: PeerId): number | undefined;
-  /** Opens a stream for reconciliation. Rejects with `UNREACHABLE` or `TIMEOUT`. */
+  /** Opens a stream for reconciliation, and dials a live member if necessary. Rejects with `UNREACHABLE` or `TIMEOUT`. */
   openSync(peer: PeerId, signal: AbortSignal): Promise<FrameChannel>;
   onSync(handler: (channel: FrameChannel) => void): void;
   /** Opens a stream for requesting bodies that gossip announced. Rejects with `UNREACHABLE` or `TIMEOUT`. */
@@ -156,17 +156,20 @@ export interface Net {
   /** Opens a stream for the failure detector. Rejects with `UNREACHABLE` or `TIMEOUT`. */
   openProbe(peer: PeerId, signal: AbortSignal): Promise<FrameChannel>;
   onProbe(handler: (channel: FrameChannel) => void): void;
-  /** Opens a stream for private namespaces. Rejects with `UNREACHABLE` or `TIMEOUT`. */
+  /** Opens a stream for private namespaces, and dials a live member if necessary. Rejects with `UNREACHABLE` or `TIMEOUT`. */
   openScope(peer: PeerId, signal: AbortSignal): Promise<FrameChannel>;
   onScope(handler: (channel: FrameChannel) => void): void;
-  /** Connects and reconnects to these peers, regardless of the number of connections. Replaces the previous list of that name. */
+  /** Connects and reconnects to these peers, and never closes their links as surplus. Replaces the previous list of that name. */
   keepConnected(peers: readonly PeerId[], list?: string): void;
   /** Closes the peer's connections. */
   hangUp(peer: PeerId, reason: string): void;
   /** Closes the peer's connections and refuses new ones in both directions for `forMs`. */
   ban(peer: PeerId, forMs: number): void;
-  /** Calls `handler` when the first connection to a peer is open (after identify) and when the last one is closed. */
-  onPeer(handler: (peer: PeerId, up: boolean) => void): void;
+  /**
+   * Calls `handler` when the first connection to a peer is open (after identify) and when the last one is closed. `isAgreed`: both
+   * ends closed a surplus link, which is no sign of failure.
+   */
+  onPeer(handler: (peer: PeerId, up: boolean, isAgreed?: boolean) => void): void;
   /**
    * Calls `handler` when this machine has slept, or has only changed networks. Connections that do not answer are closed soon
    * afterwards.

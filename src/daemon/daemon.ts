@@ -54,6 +54,7 @@ import type { LogOutput, NodeOptions, OpenNode, ReadyInfo } from "./node-options
 import { openRepairedState, repairScopes } from "./repair-state.ts";
 import { ensureNode, joinNode, type LoadedNode, readConfig } from "./setup.ts";
 import { injectStartFaults } from "./start-faults.ts";
+import { reportPresence } from "./report-presence.ts";
 import { Scrubber } from "../state/scrubber.ts";
 import { Roster } from "../trust/roster.ts";
 
@@ -211,6 +212,7 @@ class RunningNode {
       identity,
       network,
       gate: admission,
+      roster: { size: () => roster.standings.byKey.size, isJoining: () => admission.needsRoster },
       ...config.network,
       bootstrap,
       addressBookFile: paths.addresses,
@@ -254,6 +256,7 @@ class RunningNode {
     node.start();
     this.#replica = node;
     const { members, membership } = node;
+    reportPresence(members, roster, net);
     await membership.join(config.node.name, version, config.labels);
     this.#membership = membership;
     this.#started.push({

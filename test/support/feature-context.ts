@@ -134,6 +134,7 @@ function isolatedNet(self: string): TestNet {
   return Object.assign(mesh, {
     pubsub: mesh,
     onFlood: () => undefined,
+    setPresence: () => undefined,
     isBanned: () => false,
     bulk: { open: () => Promise.reject(new Error("no peers")), on: () => () => undefined },
     providers: {

@@ -78,21 +78,8 @@ export function digestGroupText({ nodes, entries, digest }: DigestGroup): string
   return `${who} have ${entries} entries (digest ${digest.slice(0, 8)})`;
 }
 
-/** A daemon's own default; a fully meshed testnet up to this size. */
-const connectionsDefault = 20;
-/**
- * In larger ones that all run on one machine: most of what fifty daemons do while they start is making connections, each for
- * about a fifth of a second of CPU time. A node ends up with about twice as many, since others connect to it.
- */
-const connectionsInLargeTestnet = 5;
-
-export function connectionsFor(count: number): number {
-  return count > connectionsDefault ? connectionsInLargeTestnet : connectionsDefault;
-}
-
 /** As a setting in each node's configuration file, where it outlives restarts and can be looked at. */
 export function configureConnections(dir: string, wanted: number): void {
-  if (wanted === connectionsDefault) return;
   for (const { dataDir } of readRecord(dir).record.nodes) {
     mkdirSync(dataDir, { recursive: true, mode: 0o700 });
     const text = `[network]\nconnectionsWanted = ${wanted}\n`;
@@ -170,6 +157,7 @@ export function disagreementsText(disagreements: readonly Disagreement[]): strin
   return texts.join("; ");
 }
 
+/** What every node with default settings reaches: three probers and two random links. */
 const connectionsRequired = 5;
 /** Asking is work for daemons that have other work: of all of them together about fifty times a second. */
 const membershipPollMsMin = 200;
@@ -193,13 +181,18 @@ export type FullMembership = {
  */
 export async function waitForFullMembership(
   nodes: readonly LiveNode[],
-  options: WaitOptions,
+  {
+    connections = connectionsRequired,
+    ...options
+  }: WaitOptions & { readonly connections?: number | undefined },
   onProgress: (settled: readonly number[]) => void = () => undefined,
 ): Promise<FullMembership> {
   const everyMs = Math.max(membershipPollMsMin, membershipPollMsPerNode * nodes.length);
   const settled = new Set<LiveNode>();
   const ask = async (asked: readonly LiveNode[]): Promise<void> => {
-    const answers = await Promise.all(asked.map((node) => isSettled(node, nodes.length)));
+    const answers = await Promise.all(
+      asked.map((node) => isSettled(node, nodes.length, connections)),
+    );
     for (const [at, node] of asked.entries()) {
       if (answers[at] === true) settled.add(node);
       else settled.delete(node);
@@ -217,10 +210,10 @@ export async function waitForFullMembership(
   return { whole, settled: indexesOf(settled) };
 }
 
-async function isSettled({ client }: LiveNode, count: number): Promise<boolean> {
+async function isSettled({ client }: LiveNode, count: number, wanted: number): Promise<boolean> {
   try {
     const status = await client.request("GET /v1/status", { timeoutMs: membershipTimeoutMs });
-    const enough = Math.min(connectionsRequired, count - 1);
+    const enough = Math.min(connectionsRequired, wanted, count - 1);
     return status.members.alive >= count && status.connections >= enough;
   } catch {
     return false; // it is busy or gone, which the caller reports

@@ -4,7 +4,6 @@ import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.t
 import { findClockLibrary } from "../faults/clock.ts";
 import {
   configureConnections,
-  connectionsFor,
   type FullMembership,
   fullMembershipMs,
   waitForFullMembership,
@@ -62,7 +61,7 @@ function readyMs(count: number): number {
 }
 
 export async function up(call: CommandContext, options: UpOptions): Promise<number> {
-  const { n: count = 5, connections = connectionsFor(count) } = options;
+  const { n: count = 5, connections } = options;
   const { wait, timeout: timeoutMs = fullMembershipMs(count) } = options;
   const startedAt = performance.now();
   removeFailedTestnet(options.dir);
@@ -73,12 +72,12 @@ export async function up(call: CommandContext, options: UpOptions): Promise<numb
     const launches = new DaemonLauncher({ dir, launcher, env, readyMs: readyMs(count), signal });
     const progress = new ProgressLine(call.io.stderr);
     const startDaemons = async (): Promise<FullMembership | undefined> => {
-      configureConnections(dir, connections);
+      if (connections !== undefined) configureConnections(dir, connections);
       const nodes = await startNetwork(launches, readRecord(dir).record.nodes, (ready) => {
         progress.show(() => `${ready} of ${count} daemons are ready`);
       });
       if (!wait) return undefined;
-      return waitForFullMembership(nodes, { timeoutMs, signal }, (settled) => {
+      return waitForFullMembership(nodes, { timeoutMs, signal, connections }, (settled) => {
         progress.show(() => `${settled.length} of ${count} nodes have found the others`);
       });
     };

@@ -11,7 +11,7 @@ import { Prng } from "../../../sim/prng.ts";
 import { membershipLimits } from "../../../src/membership/limits.ts";
 import { costs } from "./costs.ts";
 import { Lives } from "./detectors.ts";
-import { connectProbers, join } from "./join.ts";
+import { join } from "./join.ts";
 import { type LinkProfile, Links } from "./links.ts";
 import { Members } from "./members.ts";
 import { Processors } from "./processors.ts";
@@ -30,8 +30,6 @@ export type DetectOptions = {
   readonly idleMs: number;
   readonly stallsMs: number;
   readonly sharedCores?: number;
-  /** See `JoinOptions`. */
-  readonly isTestnet?: boolean;
 };
 
 /** From the fault to the word `failed`; medians over the victims, and the last node of all. */
@@ -116,8 +114,7 @@ class Detection {
 
   run(): DetectResult {
     const { nodes, links, fullRoster, victims } = this.#options;
-    join(this.#world, this.#prng, this.#options);
-    connectProbers(this.#world, this.#members);
+    join(this.#world, this.#members, this.#prng);
     this.#world.agenda.run(settleMs);
     this.#lives.start();
     this.#world.agenda.run(settleMs);

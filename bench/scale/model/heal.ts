@@ -10,6 +10,7 @@ import { Prng } from "../../../sim/prng.ts";
 import { costs } from "./costs.ts";
 import { join } from "./join.ts";
 import { type LinkProfile, Links } from "./links.ts";
+import { Members } from "./members.ts";
 import { Processors } from "./processors.ts";
 import { quantile, sorted } from "./statistics.ts";
 import { Syncs } from "./syncs.ts";
@@ -83,7 +84,7 @@ export function runHeal(options: HealOptions): HealResult {
     cut.push([dialler, other]);
     return false;
   };
-  join(world, prng, { isMade });
+  join(world, new Members(nodes, seed), prng, { isMade });
   world.agenda.run(beforeMs);
 
   const healedMs = world.nowMs;

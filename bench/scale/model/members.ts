@@ -7,6 +7,7 @@ import { encodeUtf8 } from "../../../src/core/codec.ts";
 import { toHex } from "../../../src/core/hex.ts";
 import { type Identity, identityFromSeed, sha256 } from "../../../src/core/identity.ts";
 import type { PeerId } from "../../../src/core/ports.ts";
+import { membershipLimits } from "../../../src/membership/limits.ts";
 import { probeTargetsOf } from "../../../src/membership/probe.ts";
 
 /** Who watches a member is decided among its closest three; that many are left when three of these have died. */
@@ -71,6 +72,23 @@ export class Members {
       .filter((other) => other !== node)
       .map((other) => ({ other, publicKey: this.identities[other]!.publicKey }));
     return probeTargetsOf(publicKey, others).map(({ other }) => other);
+  }
+
+  /** Prober and target, while only these nodes live. Halves of the key space with enough members do not probe each other. */
+  probePairs(live: readonly number[], bit = 0): [number, number][] {
+    const all = live.map((node) => ({ node, publicKey: this.identities[node]!.publicKey }));
+    const halves = [0, 1].map((value) =>
+      live.filter((_, at) => ((all[at]!.publicKey[bit >> 3]! >> (7 - (bit % 8))) & 1) === value),
+    );
+    if (halves.every(({ length }) => length === 0 || length > membershipLimits.probersPerMember)) {
+      return halves.flatMap((half) => (half.length === 0 ? [] : this.probePairs(half, bit + 1)));
+    }
+    return all.flatMap((prober, at) =>
+      probeTargetsOf(prober.publicKey, all.toSpliced(at, 1)).map(({ node }): [number, number] => [
+        prober.node,
+        node,
+      ]),
+    );
   }
 
   #largest(): (readonly number[])[] {

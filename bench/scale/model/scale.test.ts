@@ -81,7 +81,7 @@ test("a mesh stays between its limits", () => {
   const processors = new Processors(80, undefined);
   const world = new World({ nodes: 80, prng, processors, links: new Links(links, 3) });
   const mesh = new Mesh({ world, topic: "t", costs, receive: () => true });
-  join(world, prng);
+  join(world, new Members(80, 3), prng);
   world.agenda.run(5_000);
   const sizes = Array.from({ length: 80 }, (_, node) => mesh.peersOf(node).size);
   expect(Math.min(...sizes)).toBeGreaterThanOrEqual(3);

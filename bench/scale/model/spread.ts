@@ -1,7 +1,7 @@
 /** How far and how fast a write gets: one small write after the other, by gossip alone. */
 import { Prng } from "../../../sim/prng.ts";
 import { costs, putBytes } from "./costs.ts";
-import { connectProbers, join } from "./join.ts";
+import { join } from "./join.ts";
 import { type LinkProfile, Links } from "./links.ts";
 import { Members } from "./members.ts";
 import { Mesh, type Message } from "./mesh.ts";
@@ -22,8 +22,6 @@ export type SpreadOptions = {
   readonly sharedCores?: number;
   /** Who makes all writes; somebody drawn for each if left out. */
   readonly writer?: number;
-  /** See `JoinOptions`. */
-  readonly isTestnet?: boolean;
 };
 
 export type SpreadResult = {
@@ -76,8 +74,7 @@ export function runSpread(options: SpreadOptions): SpreadResult {
   };
   const mesh = new Mesh({ world, topic: "state", costs, receive });
   const pruners = new Pruners(nodes, mesh);
-  join(world, prng, options);
-  connectProbers(world, new Members(nodes, seed));
+  join(world, new Members(nodes, seed), prng);
   world.agenda.run(settleMs);
 
   const before = { bytes: world.traffic("state").bytes, cpuMs: processors.spentMs };

@@ -27,6 +27,10 @@ import {
 import { ProtocolStreams } from "./channels/protocols.ts";
 import { Libp2pPubSub } from "./libp2p/pubsub.ts";
 import { netLimits } from "./limits.ts";
+import { AddressSearch } from "./discovery/address-search.ts";
+import { Capacity } from "./neighbours/capacity.ts";
+import { MemberRing } from "./neighbours/member-ring.ts";
+import { Neighbours } from "./neighbours/neighbours.ts";
 import { PortMapping } from "./nat/port-mapping.ts";
 import { ReconnectQueue } from "./connections/reconnect.ts";
 import { HolePuncher } from "./nat/hole-punching.ts";
@@ -40,7 +44,16 @@ export type NetComponents = Awaited<ReturnType<typeof createNetComponents>>;
 export async function createNetComponents(options: NetDeps) {
   const { clock, random, log, metrics, network, connectionsWanted, connectionsMax } = options;
   const self = options.identity.peer;
-  const base = { clock, random, log, metrics, self, connectionsWanted, connectionsMax };
+  const members = new MemberRing();
+  const base = { clock, random, log, metrics, self, members, connectionsWanted, connectionsMax };
+  const needsRelay = (): boolean => reachability.needsRelay;
+  const capacity: Capacity = new Capacity({
+    ...base,
+    roster: options.roster,
+    connections: () => node.getConnections().length,
+    needsRelay,
+    isKept: (peer) => redial.isKept(peer),
+  });
   const file = await AddressBookFile.open({ path: options.addressBookFile, clock, log, metrics });
   const faults = new InjectedFaults(options.faults);
   const shaper = options.faults ? new TrafficShaper({ clock, random }) : undefined;
@@ -48,7 +61,7 @@ export async function createNetComponents(options: NetDeps) {
   const isBlocked = (peer: PeerId): boolean => faults.isBlocked(peer) || bans.has(peer);
   const isEnough = (isQueued: boolean): boolean => {
     const others = node.getDialQueue().length - Number(isQueued);
-    return node.getConnections().length + others >= connectionsWanted;
+    return capacity.isJoining || node.getConnections().length + others >= capacity.sought;
   };
   const isStranger = (peer: PeerId): boolean => options.gate?.isStranger?.(peer) === true;
   const budget = new DialLimiter({ clock, metrics, isEnough, isStranger });
@@ -60,7 +73,6 @@ export async function createNetComponents(options: NetDeps) {
   const disconnect = (peer: Connection["remotePeer"], reason: string): void =>
     dropConnections(node.getConnections(peer), reason);
   const onMdns: { found?: (peer: PeerInfo) => void } = {};
-  const reserved = Math.floor(connectionsMax * netLimits.connectionsReservedShare);
   const node = await createLibp2pNode({
     ...base,
     identity: options.identity,
@@ -75,8 +87,9 @@ export async function createNetComponents(options: NetDeps) {
       isBlocked,
       isFull: (direction, peer) => {
         const ofPeer = peer === undefined ? 0 : node.getConnections(peer).length;
-        const allMax = direction === "inbound" ? connectionsMax - reserved : connectionsMax;
-        return ofPeer >= netLimits.connectionsPerPeerMax || node.getConnections().length >= allMax;
+        return (
+          ofPeer >= netLimits.connectionsPerPeerMax || capacity.isFull(direction, peer?.toString())
+        );
       },
       identified: (connection, peer) => shaper?.identified(connection, peer),
     }),
@@ -88,13 +101,23 @@ export async function createNetComponents(options: NetDeps) {
       disconnect(peer, "sent far more requests than it may");
       onFlood.report?.(peer.toString());
     },
+    shouldQueryMdns: (isFirst) => capacity.shouldQueryMdns(isFirst),
     onMdnsPeer: options.mdns ? (peer) => onMdns.found?.(peer) : undefined,
   });
+  node.addEventListener("connection:open", ({ detail }) => capacity.onOpened(detail));
   const { gossip: router, inner } = node.services;
   const { book } = file;
   const peers = new ConnectedPeers(node, syncProtocol, log);
   const dialer = new Dialer({ node, peers, budget, metrics, stopping: stopping.signal });
-  const mdns = new MdnsDiscovery({ ...base, peers, dialer, budget, isBlocked });
+  const mdns = new MdnsDiscovery({
+    ...base,
+    peers,
+    dialer,
+    budget,
+    capacity,
+    isBlocked,
+    isInTicket: (peer) => routes.isInTicket(peer),
+  });
   onMdns.found = (peer) => mdns.found(peer);
   const port = rendezvousPortOf(network);
   const ips = listenIps(options.listen);
@@ -108,12 +131,16 @@ export async function createNetComponents(options: NetDeps) {
     dialer,
     peers,
     rendezvous,
+    search: new AddressSearch({ ...base, node, peers, dialer }),
+    isBlocked,
     bootstrap: options.bootstrap,
     ownIps: ips,
   });
   const redial = new ReconnectQueue({
     ...base,
+    connectionsWanted: connectionsWanted || connectionsMax,
     connected: () => peers.size,
+    missing: () => capacity.sought - peers.size,
     isUp: (peer) => peers.isUp(peer),
     isBlocked,
     ipsOf: (peer) => routes.ipsOf(peer),
@@ -121,9 +148,43 @@ export async function createNetComponents(options: NetDeps) {
     dialPeer: (peer, attempt) => routes.dialPeer(peer, attempt),
     dialRendezvous: rendezvous && ((ip) => routes.dialRendezvous(ip)),
   });
-  peers.onChange((peer, up) => (up ? redial.peerConnected(peer) : redial.peerLost(peer)));
+  const neighbours: Neighbours = new Neighbours({
+    ...base,
+    node,
+    peers,
+    redial,
+    routes,
+    stopping: stopping.signal,
+    isJoining: () => capacity.isJoining,
+    isRelay: (peer) => needsRelay() || reachability.relays.includes(peer),
+    hasChannels: (peer) => bulk.directChannels(peer).length > 0,
+  });
+  const dialKnownPeers = (): void => {
+    if (stopping.signal.aborted || peers.size >= capacity.sought) return;
+    for (const peer of routes.peers()) redial.add(peer);
+    redial.start();
+  };
+  peers.onChange((_peer, up, isAgreed) => {
+    if (!up && !isAgreed) dialKnownPeers();
+  });
+  const connect = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
+    const isLive = peer !== self && members.presenceOf(peer) === "live";
+    if (isLive) await neighbours.connect(peer, signal);
+  };
+  const bulk = new BulkTransport({
+    ...base,
+    node,
+    peers,
+    book,
+    dialer,
+    neighbours,
+    shaper,
+    hosts: ips,
+    port: options.bulkPort ?? 0,
+  });
   const discovery = new DhtDiscovery({
     ...base,
+    capacity,
     node,
     peers,
     isUnwanted: (peer) => isBlocked(peer) || isStranger(peer),
@@ -133,7 +194,10 @@ export async function createNetComponents(options: NetDeps) {
     node,
     peers,
     stopping: stopping.signal,
-    onRelays: () => discovery.requestSoon(),
+    onRelays: () => {
+      discovery.requestSoon();
+      dialKnownPeers();
+    },
   });
   const relays = new RelayService({
     ...base,
@@ -192,6 +256,7 @@ export async function createNetComponents(options: NetDeps) {
       ...base,
       node,
       peers,
+      connect,
       protocol: syncProtocol,
       streamsMax: netLimits.syncStreamsMax,
     }),
@@ -213,19 +278,13 @@ export async function createNetComponents(options: NetDeps) {
       ...base,
       node,
       peers,
+      connect,
       protocol: scopeProtocol,
       streamsMax: netLimits.scopeStreamsMax,
     }),
-    bulk: new BulkTransport({
-      ...base,
-      node,
-      peers,
-      book,
-      dialer,
-      shaper,
-      hosts: ips,
-      port: options.bulkPort ?? 0,
-    }),
+    bulk,
+    neighbours,
+    dialKnownPeers,
     providers: new ContentRouting({ ...base, node, budget }),
     discovery,
     reachability,

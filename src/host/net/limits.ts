@@ -12,7 +12,41 @@ export const netLimits = {
   // membership
   probeStreamsMax: 2,
 
-  /** Share of `connectionsMax` that only connections opened by this node can use. */
+  // neighbours
+  /** Live members, this node included, up to which all connect to all. */
+  meshMembersMax: 11,
+  randomLinksMin: 2,
+  randomLinksMax: 3,
+  randomDialsAtOnceMax: 8,
+  /** With more surplus links, or above this share of `connectionsMax`, a node refers peers to others. */
+  surplusLinksMax: 3,
+  connectionsRoomyShare: 0.8,
+  absentSuccessorsMax: 2,
+  /** Mean interval between dials to a random absent member. */
+  exploreMs: 30_000,
+  /** How long a link is spared after it opened, and after a feature used it. */
+  linkSettleMs: 4_000,
+  linkUsedMs: 30_000,
+  /** Timeout of a request to part, and the longest pause after a refusal. */
+  partMs: 5_000,
+  partRetryMsMax: 300_000,
+  /** Time for a newcomer to fetch the roster from a full node and find others. */
+  newcomerStayMs: 30_000,
+  /** Peers that discovery connects to by default, and in a large group. */
+  discoveredPeersMax: 20,
+  firstPeersWanted: 3,
+
+  // searches for a member's addresses
+  searchesPerPeer: { burst: 6, perSecond: 1 / 10 },
+  searchAnswerMs: 2_000,
+  searchNeighboursMax: 8,
+  /** Members dialled only to ask them: in one search, and in all. */
+  searchHopsMax: 4,
+  searchHops: { burst: 16, perSecond: 1 / 2 },
+  /** The peer that was asked for, and Kademlia's twenty. */
+  dhtAnswerPeersMax: 21,
+
+  /** Share of `connectionsMax` for connections that this node opens. Newcomers may borrow half. */
   connectionsReservedShare: 0.1,
   connectionsPerPeerMax: 8,
   /** Timeout of the handshake of an inbound connection: two round trips. */
@@ -47,6 +81,10 @@ export const netLimits = {
   mdnsDialsBurstMax: 32,
   mdnsDialsPerSecondMax: 1,
   mdnsQueryIntervalMs: 20_000,
+  /** Replaces the interval if the query at the start was left out. */
+  mdnsFirstQueryMs: 2_000,
+  /** A node of a large group hears as many answers as in a group of this size. */
+  mdnsQueriersMax: 4,
   mdnsAnswersBurstMax: 32,
   mdnsAnswersPerSecondMax: 2,
   addressBookFileBytesMax: 4 * MiB,

@@ -26,6 +26,7 @@ import {
 import { mostSpecificError } from "./connections/dialer.ts";
 import { ticketAddresses } from "./discovery/known-addresses.ts";
 import { netLimits } from "./limits.ts";
+import type { Presence } from "./neighbours/member-ring.ts";
 import type { ConnectedPeer, LinkShape, NetDeps, RunningNet } from "./types.ts";
 import { timeoutSignal } from "./timeout-signal.ts";
 
@@ -59,8 +60,6 @@ class Libp2pNet implements RunningNet {
       node,
       rendezvous,
       upkeep,
-      routes,
-      redial,
       discovery,
       reachability,
       relays,
@@ -76,6 +75,7 @@ class Libp2pNet implements RunningNet {
     await relays.register();
     await puncher.register();
     await this.#deps.duplicates.register();
+    await this.#deps.neighbours.register();
     try {
       await node.start();
     } catch (error) {
@@ -84,13 +84,11 @@ class Libp2pNet implements RunningNet {
     await rendezvous?.start();
     await bulk.start();
     upkeep.start();
-    for (const peer of routes.peers()) redial.add(peer);
-    redial.start();
+    this.#deps.dialKnownPeers();
     discovery.start();
     reachability.start();
     if (options.portMapping === true) mapping.start();
     this.#deps.interruptions.start();
-    this.#deps.providers.start();
   }
 
   stop(): Promise<void> {
@@ -143,9 +141,9 @@ class Libp2pNet implements RunningNet {
   /** Also reports the peers that are already up, so that none is missed between `start` and this call. */
   onPeer(handler: PeerHandler): void {
     const { peers, stopping } = this.#deps;
-    for (const peer of peers.names()) handler(peer, true);
-    peers.onChange((peer, up) => {
-      if (!stopping.signal.aborted) handler(peer, up);
+    for (const peer of peers.names()) handler(peer, true, false);
+    peers.onChange((peer, up, isAgreed) => {
+      if (!stopping.signal.aborted) handler(peer, up, isAgreed);
     });
   }
 
@@ -194,7 +192,11 @@ class Libp2pNet implements RunningNet {
   }
 
   keepConnected(peers: readonly PeerId[], list?: string): void {
-    this.#deps.redial.setWanted(peers, list);
+    this.#deps.neighbours.keepConnected(peers, list);
+  }
+
+  setPresence(peer: PeerId, presence: Presence | undefined): void {
+    this.#deps.neighbours.setPresence(peer, presence);
   }
 
   hangUp(peer: PeerId, reason: string): void {
@@ -217,8 +219,8 @@ class Libp2pNet implements RunningNet {
   }
 
   ticketAddresses(): string[] {
-    const { mapping, options, peers, file, rendezvous, self } = this.#deps;
-    const others = peers.names().flatMap((peer) => {
+    const { mapping, options, prover, file, rendezvous, self } = this.#deps;
+    const others = prover.verifiedPeers().flatMap((peer) => {
       const [address] = file.book.addressesOf(peer);
       return address === undefined ? [] : [`${address}/p2p/${peer}`];
     });
@@ -240,9 +242,10 @@ class Libp2pNet implements RunningNet {
   }
 
   async ping(peer: PeerId, signal: AbortSignal): Promise<number> {
-    const { peers, routes, options } = this.#deps;
+    const { peers, neighbours, options } = this.#deps;
     await options.clock.sleep(this.#pings.borrow(peer, options.clock.monotonicMs(), 1), signal);
-    if (!peers.isUp(peer)) await routes.dialPeer(peer, { attempt: 0, probe: false });
+    await neighbours.connect(peer, this.#deps.stopping.signal);
+    neighbours.markUsed(peer);
     const connection = settledConnection(peers, peer, options.clock);
     const deadline = timeoutSignal(netLimits.pingTimeoutMs);
     try {

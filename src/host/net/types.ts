@@ -14,12 +14,23 @@ import type {
   PubSub,
   Random,
 } from "../../core/ports.ts";
+import type { Presence } from "./neighbours/member-ring.ts";
+
+/** What is known of the group before its members are. */
+export type RosterView = {
+  /** The number of keys that were ever admitted. */
+  size(): number;
+  /** True while the gate accepts only the peers of the ticket. */
+  isJoining(): boolean;
+};
 
 export type NetDeps = {
   readonly identity: Identity;
   readonly network: NetworkKeys;
   /** Decides who may connect. Without one, everybody who knows the network's secret may. */
   readonly gate?: Gate | undefined;
+  /** Without one, the group counts as small. */
+  readonly roster?: RosterView;
   /** Multiaddrs such as `/ip4/127.0.0.1/tcp/0`. */
   readonly listen: readonly string[];
   /** More bare addresses at which others reach this node; none by default. */
@@ -33,6 +44,7 @@ export type NetDeps = {
   readonly mdns: boolean;
   /** Asks the router to let others in while nobody can be reached from outside; false by default. */
   readonly portMapping?: boolean;
+  /** 0 is automatic. */
   readonly connectionsWanted: number;
   readonly connectionsMax: number;
   readonly addressBookFile: string;
@@ -77,6 +89,8 @@ export interface RunningNet extends Net {
   readonly pubsub: PubSub;
   /** Calls `handler` when a peer was disconnected because it sent far more requests than it may. */
   onFlood(handler: (peer: PeerId) => void): void;
+  /** Neighbours are chosen among these members. Undefined is for a peer that is no member any more. */
+  setPresence(peer: PeerId, presence: Presence | undefined): void;
   /** True while the peer is banned. */
   isBanned(peer: PeerId): boolean;
   readonly bulk: BulkNet;
@@ -85,7 +99,7 @@ export interface RunningNet extends Net {
   bulkChannels(): Readonly<Record<BulkChannel["transport"], number>>;
   /** The addresses of this node, with `/p2p/`. */
   addresses(): string[];
-  /** Up to `limits.ticketAddressesMax` addresses: own ones, then verified ones of connected peers. */
+  /** Up to `limits.ticketAddressesMax` addresses: own ones, then verified ones of live members. */
   ticketAddresses(): string[];
   duplicates(): Duplicates;
   peers(): ConnectedPeer[];

@@ -46,6 +46,7 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer } from "../connections/dialer.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import type { Neighbours } from "../neighbours/neighbours.ts";
 import { settledConnection } from "./protocols.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
@@ -62,6 +63,7 @@ type BulkTransportDeps = {
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
+  readonly neighbours: Pick<Neighbours, "connect" | "markUsed">;
 };
 
 type ExpectedChannel = BulkKeyScope & { readonly handler: BulkHandler; readonly pool: ChannelPool };
@@ -70,6 +72,8 @@ type AcceptedResponse = Exclude<BulkResponse, { kind: "refused" }>;
 
 /** TCP, TLS 1.3, and a byte each way. */
 const dialRoundTrips = 3;
+/** Audits go to whoever is a neighbour, so they are no reason to stay one. */
+const auditPurposes = /^\/coterie\/(reverse-)?audit\//;
 
 function cancelledError(): CoterieError {
   return new CoterieError("ABORTED", "opening the channel was cancelled");
@@ -148,7 +152,7 @@ export class BulkTransport implements BulkNet {
   ): Promise<BulkChannel> {
     const pool = this.#channels.outbound(purpose);
     if (!pool.hasRoom(peer)) throw tooManyError();
-    if (!this.#deps.peers.isUp(peer)) await this.#connect(peer, signal);
+    await this.#deps.neighbours.connect(peer, signal);
     const connection = settledConnection(this.#deps.peers, peer, this.#deps.clock);
     const hosts = transport === "libp2p" ? [] : await this.#hostsOf(peer, connection);
     const stream = await this.#request(connection, { purpose, hosts }, signal);
@@ -171,18 +175,6 @@ export class BulkTransport implements BulkNet {
       return this.#begin(stream, info, pool);
     } finally {
       signal.removeEventListener("abort", onAbort);
-    }
-  }
-
-  async #connect(peer: PeerId, signal: AbortSignal): Promise<void> {
-    const { book, dialer } = this.#deps;
-    try {
-      const known = [...book.addressesOf(peer), ...(await dialer.signedAddresses(peer))];
-      const addresses = [...new Set(known)].slice(0, netLimits.dialAddressesMax);
-      if (addresses.length > 0) await dialer.dialPeer(peer, addresses, { signal });
-      else await dialer.dialDiscovered(peer, signal);
-    } catch (error) {
-      throw signal.aborted ? cancelledError() : error;
     }
   }
 
@@ -354,7 +346,10 @@ export class BulkTransport implements BulkNet {
       bytes.abort(tooManyError());
       throw tooManyError();
     }
-    channel.onClose(() => pool.delete(info.peer, channel));
+    channel.onClose(() => {
+      pool.delete(info.peer, channel);
+      if (!auditPurposes.test(info.purpose)) this.#deps.neighbours.markUsed(info.peer);
+    });
     this.#deps.metrics.count(`bulk.channels_${info.transport}`);
     return channel;
   }

@@ -17,6 +17,8 @@ type ProtocolStreamsDeps = StreamChannelDeps & {
   readonly protocol: string;
   /** The limit for one peer, in each direction. */
   readonly streamsMax: number;
+  /** Awaited before a stream is opened. Without it, the peer must be connected. */
+  readonly connect?: (peer: PeerId, signal: AbortSignal) => Promise<void>;
 };
 
 export class ProtocolStreams {
@@ -43,6 +45,7 @@ export class ProtocolStreams {
 
   /** Throws `UNREACHABLE`, `TIMEOUT`, or `ABORTED` if the signal aborts. */
   async open(peer: PeerId, signal: AbortSignal): Promise<FrameChannel> {
+    await this.#deps.connect?.(peer, signal);
     const connection = settledConnection(this.#deps.peers, peer, this.#deps.clock);
     const deadline = timeoutSignal(netLimits.dialMs);
     try {

@@ -17,7 +17,7 @@ import type { Log, PeerId } from "../../../core/ports.ts";
 import { bareAddress, ipOf } from "../addresses.ts";
 import { type Libp2pNode, type PingableConnection, syncVersionOf } from "../libp2p/libp2p.ts";
 
-export type PeerHandler = (peer: PeerId, up: boolean) => void;
+export type PeerHandler = (peer: PeerId, up: boolean, isAgreed: boolean) => void;
 type IdentifiedHandler = (connection: Connection) => void;
 
 export class ConnectedPeers {
@@ -28,6 +28,7 @@ export class ConnectedPeers {
   /** The bare address at which the peer sees this end; undefined for relayed connections. */
   readonly #identified = new WeakMap<Connection, string | undefined>();
   readonly #punched = new WeakSet<Connection>();
+  readonly #parting = new Set<PeerId>();
   readonly #versions = new QuickLRU<PeerId, string | undefined>({ maxSize: limits.peersKnownMax });
   readonly #handlers = new Set<PeerHandler>();
   readonly #identifiedHandlers = new Set<IdentifiedHandler>();
@@ -79,6 +80,13 @@ export class ConnectedPeers {
       .toSorted((a, b) => a.timeline.open - b.timeline.open);
     const direct = open.filter((connection) => connection.direct);
     return direct.length > 0 ? direct : open;
+  }
+
+  /** If the peer goes down before `closed` resolves, handlers are told that this was agreed. */
+  async closeByAgreement(peer: PeerId, closed: Promise<unknown>): Promise<void> {
+    this.#parting.add(peer);
+    await closed;
+    this.#parting.delete(peer);
   }
 
   /** Call this for a new connection that hole punching has made. */
@@ -184,7 +192,7 @@ export class ConnectedPeers {
   #notify(peer: PeerId, up: boolean): void {
     for (const handler of this.#handlers) {
       try {
-        handler(peer, up);
+        handler(peer, up, !up && this.#parting.has(peer));
       } catch (error) {
         this.#log.error("a handler of peer changes failed", {
           peer,

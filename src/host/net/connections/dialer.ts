@@ -226,20 +226,25 @@ export class Dialer {
     return this.#dial(targets, { signal });
   }
 
-  /** Dials a peer at claimed addresses, within their rate limit. Queries the DHT if there are none. */
-  async dialDiscovered(peer: PeerId, signal: AbortSignal): Promise<Connection> {
-    const { node, budget } = this.#deps;
-    const id = peerIdFromString(peer);
-    const known = await node.peerStore.get(id).catch(() => undefined);
-    const claimed = dialableAddresses(known?.addresses.map((address) => address.multiaddr));
-    const addresses = claimed.length > 0 ? claimed : await this.findAddresses(peer, signal);
-    const targets = addresses.filter((address) => budget.permitUnproven(address));
-    return this.#dial(
-      targets
-        .slice(0, netLimits.dialAddressesMax)
-        .map((address) => multiaddr(`${address}/p2p/${peer}`)),
-      { signal },
-    );
+  /** Dials a peer at claimed addresses, within their rate limit. */
+  dialClaimed(
+    peer: PeerId,
+    addresses: readonly string[],
+    signal: AbortSignal,
+  ): Promise<Connection> {
+    const targets = addresses
+      .slice(0, netLimits.addressesPerPeerMax)
+      .filter((address) => this.#deps.budget.permitUnproven(address))
+      .map((address) => multiaddr(`${address}/p2p/${peer}`));
+    return this.#dial(targets, { signal });
+  }
+
+  /** Returns what the peer itself and earlier answers of the DHT said. */
+  async claimedAddresses(peer: PeerId): Promise<string[]> {
+    const known = await this.#deps.node.peerStore
+      .get(peerIdFromString(peer))
+      .catch(() => undefined);
+    return dialableAddresses(known?.addresses.map((address) => address.multiaddr));
   }
 
   /** Queries connected peers first. If they do not know the peer, the DHT may dial others. */
@@ -306,6 +311,6 @@ export class Dialer {
   }
 }
 
-function dialableAddresses(addresses: readonly Multiaddr[] = []): string[] {
+export function dialableAddresses(addresses: readonly Multiaddr[] = []): string[] {
   return addresses.flatMap((address) => dialableAddress(address) ?? []);
 }

@@ -16,6 +16,11 @@ export type ReconnectQueueDeps = {
   readonly connectionsWanted: number;
   readonly connectionsMax: number;
   connected(): number;
+  /**
+   * How many more peers from the address book or a ticket are worth a dial. At zero they are forgotten until `add` is called again.
+   * Without it, all are dialled at once while there are fewer than `connectionsWanted`.
+   */
+  missing?(): number;
   isUp(peer: PeerId): boolean;
   isBlocked(peer: PeerId): boolean;
   /** The known IPs of the peer. */
@@ -46,6 +51,7 @@ type ReconnectTarget = {
   failures: number;
   dueAtMs: number;
   busy: boolean;
+  dialledAtMs?: number;
 };
 
 /**
@@ -55,6 +61,8 @@ type ReconnectTarget = {
 const yieldMs = 1_000;
 /** Connections that are lost so soon after `restart` were lost because of this machine, so the peers will not dial. */
 const restartMs = 5_000;
+/** A dial that takes longer no longer holds back the next peer of the address book. */
+const promisingMs = 500;
 const idleMs = 1_000;
 const tickMsMin = 20;
 
@@ -88,17 +96,24 @@ export class ReconnectQueue {
   }
 
   /** Adds a peer from the address book or a ticket. */
-  add(peer: PeerId): void {
+  add(peer: PeerId, delayMs = 0): void {
     if (peer === this.#deps.self || this.#targets.has(peer) || this.#deps.isUp(peer)) return;
-    this.#addTarget(peer, this.#target("peer", false));
+    const target = this.#target("peer", false);
+    target.dueAtMs += delayMs;
+    this.#addTarget(peer, target);
   }
 
   /** Replaces a list of peers to connect to regardless of the number of connections. */
-  setWanted(peers: readonly PeerId[], list = ""): void {
+  setWanted(peers: readonly PeerId[], list = "", delayMs?: (peer: PeerId) => number): void {
     this.#wantedLists.set(list, peers);
     this.#wanted = new Set([...this.#wantedLists.values()].flat());
-    for (const peer of peers) this.add(peer);
+    for (const peer of peers) this.add(peer, delayMs?.(peer));
     this.#tickSoon();
+  }
+
+  /** True if a list of `setWanted` names the peer. */
+  isKept(peer: PeerId): boolean {
+    return this.#wanted.has(peer);
   }
 
   peerConnected(peer: PeerId): void {
@@ -177,11 +192,18 @@ export class ReconnectQueue {
     const due = [...this.#targets]
       .filter(([, target]) => !target.busy && target.dueAtMs <= nowMs)
       .toSorted(([, a], [, b]) => a.dueAtMs - b.dueAtMs);
+    const missing = this.#deps.missing?.() ?? Infinity;
+    let room = missing - this.#promisingDials(nowMs);
     for (const [key, target] of due) {
-      if (target.kind === "rendezvous" && !this.#isWanted(key, target)) {
+      const isOptional = this.#isOptional(key, target);
+      if (
+        target.kind === "rendezvous" ? !this.#isWanted(key, target) : isOptional && missing <= 0
+      ) {
         this.#targets.delete(key);
       } else if (target.kind === "peer" && this.#isPostponed(key, target)) {
         target.dueAtMs = nowMs + idleMs;
+      } else if (isOptional && room-- <= 0) {
+        continue;
       } else if (this.#mayStart()) {
         void this.#attempt(key, target);
       } else {
@@ -189,6 +211,17 @@ export class ReconnectQueue {
       }
     }
     this.#tickSoon();
+  }
+
+  #isOptional(key: string, { kind, wasUp }: ReconnectTarget): boolean {
+    return kind === "peer" && !wasUp && !this.#wanted.has(key);
+  }
+
+  #promisingDials(nowMs: number): number {
+    return [...this.#targets].filter(
+      ([key, target]) =>
+        target.busy && this.#isOptional(key, target) && nowMs - target.dialledAtMs! < promisingMs,
+    ).length;
   }
 
   #mayStart(): boolean {
@@ -200,7 +233,7 @@ export class ReconnectQueue {
     const { connectionsWanted, connectionsMax } = this.#deps;
     const connected = this.#deps.connected();
     if (this.#deps.isBlocked(peer) || connected >= connectionsMax) return true;
-    return !target.wasUp && !this.#wanted.has(peer) && connected >= connectionsWanted;
+    return this.#isOptional(peer, target) && connected >= connectionsWanted;
   }
 
   /** True while a peer with this IP is lost and no member at its rendezvous port is connected. */
@@ -217,6 +250,7 @@ export class ReconnectQueue {
   async #attempt(key: string, target: ReconnectTarget): Promise<void> {
     this.#busy++;
     target.busy = true;
+    target.dialledAtMs = this.#deps.clock.monotonicMs();
     try {
       if (target.kind === "rendezvous") await this.#deps.dialRendezvous?.(key);
       else await this.#deps.dialPeer(key, attemptOf(target));

@@ -14,11 +14,13 @@ import type { AddressBook } from "./address-book.ts";
 import { bareAddress, ipOf, isRelayed, portOf } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer } from "../connections/dialer.ts";
+import type { MemberRing } from "../neighbours/member-ring.ts";
 
 type AddressVerifierDeps = {
   readonly peers: ConnectedPeers;
   readonly dialer: Dialer;
   readonly book: AddressBook;
+  readonly members: MemberRing;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -28,7 +30,7 @@ type AddressVerifierDeps = {
 
 /** By then, streams use the first connection. */
 const verifyDelayMs = 3_000;
-/** With so many connected peers at verified addresses, the node dials no more to verify those of others. */
+/** With so many running peers at verified addresses, the node dials no more to verify those of others. */
 const verifiedPeersWanted = 5;
 
 export class AddressVerifier {
@@ -53,6 +55,14 @@ export class AddressVerifier {
     });
     await Promise.all(last);
     this.#stopped = true;
+  }
+
+  /** The running peers that have a verified address, the connected ones first. */
+  verifiedPeers(): PeerId[] {
+    const { peers, book, members } = this.#deps;
+    const connected = peers.names().filter((peer) => book.addressesOf(peer).length > 0);
+    const live = book.peers().filter((peer) => members.presenceOf(peer) === "live");
+    return [...new Set([...connected, ...live])];
   }
 
   /** Returns a signed address of the peer with an IP that it is connected from. */
@@ -104,8 +114,7 @@ export class AddressVerifier {
 
   async #verify(peer: PeerId): Promise<void> {
     const { peers, dialer, book } = this.#deps;
-    const verified = peers.names().filter((name) => book.addressesOf(name).length > 0);
-    if (verified.length >= verifiedPeersWanted) return;
+    if (this.verifiedPeers().length >= verifiedPeersWanted) return;
     const signed = await dialer.signedAddresses(peer);
     const addresses = signed.filter((address) => !isRelayed(address));
     if (this.#stopped || !peers.isUp(peer) || addresses.length === 0) return;

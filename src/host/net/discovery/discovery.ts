@@ -16,6 +16,9 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer, DialLimiter } from "../connections/dialer.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
+import type { Capacity } from "../neighbours/capacity.ts";
+import type { MemberRing } from "../neighbours/member-ring.ts";
+import { findNode } from "./address-search.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
 type DhtDiscoveryDeps = {
@@ -24,7 +27,7 @@ type DhtDiscoveryDeps = {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  readonly connectionsWanted: number;
+  readonly capacity: Capacity;
   isUnwanted(peer: PeerId): boolean;
 };
 
@@ -34,17 +37,21 @@ const pauseMsMin = 400;
 const pauseMsQuiet = 5_000;
 /** After a peer has connected or disconnected, while there are few. With more, a healed partition has more urgent work. */
 const pauseMsChanged = 1_500;
+/** A newcomer waits for the roster, which tells whom to accept and how large the group is. */
+const pauseMsJoining = 50;
 const fewPeers = 5;
 const pauseMsMax = 120_000;
 const dialsAtOnceMax = 8;
 /** Time before a failed peer is dialled again. Peers that were connected are up to `ReconnectQueue`. */
 const retryAfterMs = 30_000;
+/** The first failure may be due to load, so it is retried sooner. */
+const firstRetryMs = 500;
 const triedPeersMax = 4_096;
 
 export class DhtDiscovery {
   readonly #deps: DhtDiscoveryDeps;
-  /** When each peer was dialled, and at which addresses. */
-  readonly #tried = new Map<PeerId, { readonly atMs: number; readonly addresses: string }>();
+  /** When each peer may be dialled again at the same addresses. */
+  readonly #tried = new Map<PeerId, { readonly retryAtMs: number; readonly addresses: string }>();
   readonly #stopping = new AbortController();
   #pauseMs = pauseMsMin;
   #requestAtMs = 0;
@@ -70,9 +77,13 @@ export class DhtDiscovery {
   }
 
   async #run(): Promise<void> {
-    const { peers, clock, connectionsWanted } = this.#deps;
+    const { peers, clock, capacity } = this.#deps;
     while (!this.#stopping.signal.aborted) {
-      const foundPeer = peers.size > 0 && peers.size < connectionsWanted && (await this.#askPeer());
+      if (peers.size > 0 && capacity.isJoining) {
+        await clock.sleep(pauseMsJoining);
+        continue;
+      }
+      const foundPeer = peers.size > 0 && peers.size < capacity.sought && (await this.#askPeer());
       const quietMs = Math.min(Math.max(this.#pauseMs * 3, pauseMsQuiet), pauseMsMax);
       this.#pauseMs = foundPeer ? pauseMsMin : quietMs;
       this.#requestAtMs =
@@ -109,19 +120,12 @@ export class DhtDiscovery {
 
   /** Returns true if it found a peer to dial. */
   async #askPeer(): Promise<boolean> {
-    const { node, peers, random, log } = this.#deps;
+    const { peers, random } = this.#deps;
     const [name = ""] = randomSample(peers.names(), 1, random);
-    const to = peers.idOf(name);
-    if (to === undefined) return false;
     const signal = AbortSignal.any([timeoutSignal(requestMsMax), this.#stopping.signal]);
-    const request = { type: "FIND_NODE", key: this.#key() } as const;
     let foundPeer = false;
-    for await (const event of node.services.dht.network.sendRequest(to, request, { signal })) {
-      if (event.name === "QUERY_ERROR") {
-        log.debug("a DHT request failed", { peer: name, reason: event.error.message });
-      }
-      if (event.name !== "PEER_RESPONSE") continue;
-      for (const peer of event.closer) foundPeer = this.#consider(peer) || foundPeer;
+    for (const peer of await findNode(this.#deps, name, this.#key(), signal)) {
+      foundPeer = this.#consider(peer) || foundPeer;
     }
     return foundPeer;
   }
@@ -137,27 +141,27 @@ export class DhtDiscovery {
     const name = peer.id.toString();
     const { peers, node, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
-    if (peers.size + this.#dialing >= this.#deps.connectionsWanted) return false;
+    if (peers.size + this.#dialing >= this.#deps.capacity.sought) return false;
     if (this.#dialing >= dialsAtOnceMax || peer.multiaddrs.length === 0) return false;
     if (peers.isUp(name) || this.#deps.isUnwanted(name) || node.peerId.equals(peer.id))
       return false;
     const addresses = peer.multiaddrs.join(" ");
     const tried = this.#tried.get(name);
-    const isRecent = tried !== undefined && tried.atMs > nowMs - retryAfterMs;
+    const isRecent = tried !== undefined && tried.retryAtMs > nowMs;
     if (isRecent && tried.addresses === addresses) return false;
-    this.#remember(name, { atMs: nowMs, addresses });
-    void this.#dial(peer);
+    this.#remember(name, { retryAtMs: nowMs + (tried ? retryAfterMs : firstRetryMs), addresses });
+    void this.#dial(peer, tried === undefined);
     return true;
   }
 
-  #remember(peer: PeerId, tried: { readonly atMs: number; readonly addresses: string }): void {
+  #remember(peer: PeerId, tried: { readonly retryAtMs: number; readonly addresses: string }): void {
     this.#tried.delete(peer);
     this.#tried.set(peer, tried);
     const oldest = this.#tried.keys().next().value;
     if (this.#tried.size > triedPeersMax && oldest !== undefined) this.#tried.delete(oldest);
   }
 
-  async #dial(peer: PeerInfo): Promise<void> {
+  async #dial(peer: PeerInfo, isFirst: boolean): Promise<void> {
     this.#dialing++;
     const signal = AbortSignal.any([timeoutSignal(netLimits.dialMs), this.#stopping.signal]);
     try {
@@ -166,6 +170,7 @@ export class DhtDiscovery {
       );
       await this.#deps.node.dial(addresses, { signal });
     } catch (error) {
+      if (isFirst) this.#deps.clock.after(firstRetryMs, () => this.requestSoon());
       this.#deps.log.trace("cannot reach a peer from the DHT", {
         peer: peer.id.toString(),
         reason: toCoterieError(error).message,
@@ -182,35 +187,46 @@ type MdnsDiscoveryDeps = {
   readonly budget: DialLimiter;
   readonly log: Log;
   readonly self: PeerId;
-  readonly connectionsWanted: number;
+  readonly capacity: Capacity;
+  readonly members: MemberRing;
+  isInTicket(peer: PeerId): boolean;
   isBlocked(peer: PeerId): boolean;
 };
 
 /** Dials peers from mDNS, with a rate limit, since a member can name any address in its answers. */
 export class MdnsDiscovery {
   readonly #deps: MdnsDiscoveryDeps;
+  #dialing = 0;
 
   constructor(deps: MdnsDiscoveryDeps) {
     this.#deps = deps;
   }
 
   found(peer: PeerInfo): void {
-    const { peers, dialer, log } = this.#deps;
+    const { dialer, log } = this.#deps;
     const name = peer.id.toString();
-    if (!this.#isWanted(name) || peers.size >= this.#deps.connectionsWanted) return;
+    if (!this.#isWanted(name)) return;
     const bare = peer.multiaddrs.flatMap((address) => bareAddress(address) ?? []);
     const allowed = bare
       .slice(0, netLimits.dialAddressesMax)
       .filter((address) => this.#deps.budget.permitMdns(address));
     if (allowed.length === 0) return;
-    dialer.dialPeer(name, allowed).catch((error: unknown) => {
-      const reason = toCoterieError(error).message;
-      log.debug("cannot reach a peer from mDNS", { peer: name, reason });
-    });
+    this.#dialing++;
+    dialer
+      .dialPeer(name, allowed)
+      .finally(() => this.#dialing--)
+      .catch((error: unknown) => {
+        const reason = toCoterieError(error).message;
+        log.debug("cannot reach a peer from mDNS", { peer: name, reason });
+      });
   }
 
   #isWanted(peer: PeerId): boolean {
-    const { peers, self } = this.#deps;
-    return peer !== self && !peers.isUp(peer) && !this.#deps.isBlocked(peer);
+    const { peers, self, capacity, members } = this.#deps;
+    if (peer === self || peers.isUp(peer) || this.#deps.isBlocked(peer)) return false;
+    if (capacity.isJoining) return this.#deps.isInTicket(peer);
+    // a member that answers and is not live here is across a partition
+    const connected = members.presenceOf(peer) === "live" ? peers.size : 0;
+    return connected + this.#dialing < capacity.sought;
   }
 }

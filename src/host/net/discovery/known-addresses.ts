@@ -3,7 +3,7 @@
  * tickets, addresses that the peer has signed, and the rendezvous port of its IPs. Also selects the addresses for new tickets.
  */
 import { connect } from "node:net";
-import { CoterieError } from "../../../core/errors.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Log, PeerId } from "../../../core/ports.ts";
 import { netLimits } from "../limits.ts";
@@ -23,14 +23,18 @@ import {
   reachableIp,
 } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
-import type { Dialer } from "../connections/dialer.ts";
+import { type Dialer, mostSpecificError } from "../connections/dialer.ts";
 import type { ReconnectAttempt } from "../connections/reconnect.ts";
+import type { MemberRing } from "../neighbours/member-ring.ts";
+import type { AddressSearch } from "./address-search.ts";
 import type { RendezvousPort } from "./rendezvous-port.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
 type KnownAddressesDeps = {
   readonly book: AddressBook;
   readonly dialer: Dialer;
+  readonly search: AddressSearch;
+  readonly members: MemberRing;
   readonly peers: ConnectedPeers;
   readonly rendezvous: RendezvousPort | undefined;
   /** Addresses of tickets, with peer ids. */
@@ -38,7 +42,14 @@ type KnownAddressesDeps = {
   /** IPs of the listen addresses, including `0.0.0.0` and `::`. */
   readonly ownIps: readonly string[];
   readonly log: Log;
+  isBlocked(peer: PeerId): boolean;
 };
+
+/** Whether to look further when the addresses of a live member fail. A timeout may be due to load, which a search would add to. */
+type SearchPolicy = "always" | "unlessSlow" | "never";
+
+/** By this attempt, a lost peer that is down has been declared failed. */
+const searchFromAttempt = 6;
 
 export class KnownAddresses {
   readonly #deps: KnownAddressesDeps;
@@ -56,6 +67,10 @@ export class KnownAddresses {
     return [...new Set([...this.#fromTickets.keys(), ...this.#deps.book.peers()])];
   }
 
+  isInTicket(peer: PeerId): boolean {
+    return this.#fromTickets.has(peer);
+  }
+
   /** The known IPs of the peer. If there are none, it may be on this machine. */
   ipsOf(peer: PeerId): string[] {
     const ips = new Set(
@@ -64,8 +79,56 @@ export class KnownAddresses {
     return ips.size > 0 ? [...ips] : this.#deps.ownIps.map(reachableIp);
   }
 
-  /** Dials some of the peer's addresses; the next attempt uses the next ones. Without any, it queries the DHT. */
-  async dialPeer(peer: PeerId, { attempt, probe }: ReconnectAttempt): Promise<void> {
+  /** Dials a peer that is needed now. */
+  reach(peer: PeerId): Promise<void> {
+    return this.#dial(peer, { attempt: 0, probe: false }, "always");
+  }
+
+  /** Dials some of the peer's addresses; the next attempt uses the next ones. */
+  dialPeer(peer: PeerId, turn: ReconnectAttempt): Promise<void> {
+    const wasNeverUp = turn.attempt === 0 && turn.probe;
+    if (turn.attempt >= searchFromAttempt) return this.#dial(peer, turn, "always");
+    return this.#dial(peer, turn, wasNeverUp ? "unlessSlow" : "never");
+  }
+
+  /** Queries the DHT if no address is known, and as `search` says. */
+  async #dial(peer: PeerId, turn: ReconnectAttempt, search: SearchPolicy): Promise<void> {
+    const { dialer, members } = this.#deps;
+    if (this.#deps.isBlocked(peer)) throw new CoterieError("UNREACHABLE", "the peer is blocked");
+    const known = await this.#nextAddresses(peer, turn.attempt);
+    if (known.length === 0) return this.#dialFound(peer, search, new Set(), []);
+    try {
+      await dialer.dialPeer(peer, turn.probe ? await listeningAddresses(known) : known);
+    } catch (error) {
+      if (search === "never" || members.presenceOf(peer) !== "live") throw error;
+      await this.#dialFound(peer, search, new Set(known), [toCoterieError(error)]);
+    }
+  }
+
+  async #dialFound(
+    peer: PeerId,
+    policy: SearchPolicy,
+    tried: Set<string>,
+    errors: CoterieError[],
+  ): Promise<void> {
+    const { dialer, peers, search } = this.#deps;
+    const signal = timeoutSignal(netLimits.dialMs);
+    for await (const found of search.find(peer, signal)) {
+      const fresh = found.filter((address) => !tried.has(address));
+      for (const address of fresh) tried.add(address);
+      try {
+        if (fresh.length > 0 && !peers.isUp(peer)) await dialer.dialClaimed(peer, fresh, signal);
+      } catch (error) {
+        errors.push(toCoterieError(error));
+      }
+      if (peers.isUp(peer)) return;
+      const isSlow = errors.some(({ code }) => code === "TIMEOUT");
+      if (signal.aborted || (isSlow && policy !== "always")) break;
+    }
+    throw mostSpecificError(errors);
+  }
+
+  async #nextAddresses(peer: PeerId, attempt: number): Promise<string[]> {
     const { dialer, rendezvous } = this.#deps;
     const known = [...this.#recorded(peer), ...(await dialer.signedAddresses(peer))];
     // the relay of a peer may be gone, and the peer have another one that its neighbours know
@@ -76,14 +139,9 @@ export class KnownAddresses {
     const own = [...new Set([...found, ...known])]
       .filter((address) => isNamed(address) || portOf(address) !== rendezvous?.port)
       .toSorted((a, b) => Number(isRelayed(b)) - Number(isRelayed(a)));
-    if (own.length === 0) {
-      await dialer.dialDiscovered(peer, timeoutSignal(netLimits.dialMs));
-      return;
-    }
     const from = own.length > netLimits.dialAddressesMax ? attempt * netLimits.dialAddressesMax : 0;
     const turned = own.map((_, index) => own[(from + index) % own.length]!);
-    const next = turned.slice(0, netLimits.dialAddressesMax);
-    await dialer.dialPeer(peer, probe ? await listeningAddresses(next) : next);
+    return turned.slice(0, netLimits.dialAddressesMax);
   }
 
   /** Dials the fallback port if no member answers at the rendezvous port. */
@@ -114,9 +172,12 @@ export class KnownAddresses {
   }
 
   #isReached(address: string): boolean {
-    const { rendezvous, peers } = this.#deps;
+    const { rendezvous, peers, members } = this.#deps;
     const holder = this.#holders.get(address);
-    return rendezvous?.holds(address) === true || (holder !== undefined && peers.isUp(holder));
+    if (rendezvous?.holds(address) === true) return true;
+    if (holder === undefined) return false;
+    // a link that closed as surplus must not come back for every lost peer
+    return peers.isUp(holder) || (peers.size > 0 && members.presenceOf(holder) === "live");
   }
 
   #recorded(peer: PeerId): string[] {

@@ -72,6 +72,8 @@ type MdnsDeps = {
   readonly log: Log;
   addresses(): readonly Multiaddr[];
   onPeer(peer: PeerInfo): void;
+  /** Asked before each query; true by default. */
+  shouldQueryMdns?(isFirst: boolean): boolean;
 };
 
 /** Started and stopped by libp2p. */
@@ -103,7 +105,7 @@ export class Mdns {
       socket.dns.on("query", (packet, { address }) => this.#answer(packet, socket, address));
       socket.dns.on("response", (packet) => this.#receive(packet));
     }
-    this.#query();
+    this.#queryRegularly(true);
   }
 
   stop(): void {
@@ -119,14 +121,20 @@ export class Mdns {
     this.#deps.log.warn("cannot look for members on the local network", { reason: error.message });
   }
 
+  #queryRegularly(isFirst: boolean): void {
+    const isDue = this.#deps.shouldQueryMdns?.(isFirst) ?? true;
+    if (isDue) this.#query();
+    const pauseMs = isFirst && !isDue ? netLimits.mdnsFirstQueryMs : netLimits.mdnsQueryIntervalMs;
+    this.#cancelQuery = this.#deps.clock.after(pauseMs, () => this.#queryRegularly(false));
+  }
+
   #query(): void {
-    const { clock, random } = this.#deps;
+    const { random } = this.#deps;
     this.#name = `${toHex(random.bytes(16))}.${serviceName}`;
     const questions = [{ name: this.#name, type: "TXT" as const }];
     for (const socket of this.#sockets) {
       socket.sendOn(socket.links(), (done) => socket.dns.query({ questions }, done));
     }
-    this.#cancelQuery = clock.after(netLimits.mdnsQueryIntervalMs, () => this.#query());
   }
 
   #answer({ questions = [] }: QueryPacket, socket: MdnsSocket, sender: string): void {

@@ -36,8 +36,9 @@ export class ContentRouting implements Providers {
     this.#deps = deps;
   }
 
-  start(): void {
-    this.#cancel = this.#deps.clock.after(
+  #scheduleCheck(): void {
+    if (this.#entries.size === 0 || this.#stopping.signal.aborted) return;
+    this.#cancel ??= this.#deps.clock.after(
       netLimits.reprovideCheckMs,
       () => void this.#reprovideDue(),
     );
@@ -60,6 +61,7 @@ export class ContentRouting implements Providers {
     }
     const entry = { key, dueMs: 0 };
     this.#entries.set(name, entry);
+    this.#scheduleCheck();
     if (this.#deps.node.getConnections().length === 0) return; // it is due, and announced later
     await this.#announce(entry, signal);
   }
@@ -128,7 +130,8 @@ export class ContentRouting implements Providers {
       });
       if (signal.aborted) return;
     }
-    if (!signal.aborted) this.start();
+    this.#cancel = undefined;
+    this.#scheduleCheck();
   }
 }
 

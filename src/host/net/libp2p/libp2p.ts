@@ -39,6 +39,7 @@ import { peerRecordLimits } from "./limits.ts";
 import { keepPeersAsObjects } from "./patches/peer-records.ts";
 import { skipStreamProtocols } from "./patches/peer-store.ts";
 import { skipPeerTagger } from "./patches/peer-tagger.ts";
+import { skipTableRefresh } from "./patches/table-refresh.ts";
 import { withLinkLocal } from "./patches/tcp.ts";
 import { patchedYamux } from "./patches/yamux.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
@@ -65,6 +66,7 @@ type Libp2pNodeDeps = {
   readonly shaper: TrafficShaper | undefined;
   /** Called for peers found by mDNS; undefined turns mDNS off. */
   readonly onMdnsPeer: ((peer: PeerInfo) => void) | undefined;
+  shouldQueryMdns(isFirst: boolean): boolean;
   /** Allows dials to addresses that members claim, until the returned function is called. */
   lookup(): () => void;
   isConnected(peer: string): boolean;
@@ -223,6 +225,7 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
   keepPeersAsObjects(node, deps.metrics);
   skipStreamProtocols(node);
   skipPeerTagger(node.services.dht);
+  skipTableRefresh(node.services.dht);
   // the interfaces declare fewer members than the classes have
   return node as unknown as Libp2pNode;
 }
@@ -288,6 +291,8 @@ function dht(network: NetworkKeys) {
     // the value of the Kademlia paper; each parallel query may dial
     alpha: 3,
     initialQuerySelfInterval: 100,
+    // the longest timer: only peers that connect enter the routing table, so asking again adds none
+    querySelfInterval: 2 ** 31 - 1,
     maxInboundStreams: netLimits.dhtStreamsInboundMax,
     networkDialTimeout: { minTimeout: netLimits.dialConnectMs, maxTimeout: netLimits.dialMs },
     routingTableUpdateQueueConcurrency: 8,

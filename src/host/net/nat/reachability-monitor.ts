@@ -51,6 +51,10 @@ export class ReachabilityMonitor {
     return this.#announced;
   }
 
+  get needsRelay(): boolean {
+    return this.#announced.length === 0 && this.#reachability.isReachable === false;
+  }
+
   /** Call this when this machine may be in another network. */
   askAgain(): void {
     this.#reachability.askAgain();

@@ -77,7 +77,7 @@ test("a member that names a peer with another kind of key does not end the searc
       onChange: () => undefined,
     },
     isUnwanted: (peer: string) => roster.isMember(peer),
-    connectionsWanted: 5,
+    capacity: { sought: 5 },
     clock: systemClock,
     random: systemRandom,
     log: silentLog,

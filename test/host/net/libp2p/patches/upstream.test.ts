@@ -18,6 +18,7 @@ const reviewed = [
   ["peer-store.ts", "libp2p", "connection.js", "c372d958d889"],
   ["peer-records.ts", "libp2p", "libp2p.js", "8993c3b02ea4"],
   ["peer-tagger.ts", "@libp2p/kad-dht", "routing-table/index.js", "bd230f4ca252"],
+  ["table-refresh.ts", "@libp2p/kad-dht", "routing-table/refresh.js", "81ed5f461b83"],
   ["joined-writes.ts", "@libp2p/tcp", "socket-to-conn.js", "59243626b85b"],
   ["intercept-reads.ts", "@libp2p/tcp", "tcp.js", "ba287da9bcab"],
   ["intercept-reads.ts", "@libp2p/utils", "abstract-multiaddr-connection.js", "f379b445c7ef"],

@@ -1,0 +1,97 @@
+/**
+ * Finds a member's addresses with single FIND_NODE requests. kad-dht's lookup would dial up to twenty peers, and stop at the first
+ * address even if it is stale. A member is connected to those beside it in key order, so the search moves towards them.
+ */
+import type { PeerInfo } from "@libp2p/interface";
+import { peerIdFromString } from "@libp2p/peer-id";
+import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
+import { TokenBucket, TokenBuckets } from "../../../core/token-bucket.ts";
+import type { ConnectedPeers } from "../connections/connections.ts";
+import { dialableAddresses, type Dialer } from "../connections/dialer.ts";
+import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { netLimits } from "../limits.ts";
+import type { MemberRing } from "../neighbours/member-ring.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
+
+type FindNodeDeps = {
+  readonly node: Libp2pNode;
+  readonly peers: ConnectedPeers;
+  readonly log: Log;
+};
+
+type AddressSearchDeps = FindNodeDeps & {
+  readonly self: PeerId;
+  readonly members: MemberRing;
+  readonly dialer: Dialer;
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+};
+
+export class AddressSearch {
+  readonly #deps: AddressSearchDeps;
+  readonly #searches = new TokenBuckets(netLimits.searchesPerPeer);
+  readonly #hops = new TokenBucket(netLimits.searchHops);
+
+  constructor(deps: AddressSearchDeps) {
+    this.#deps = deps;
+  }
+
+  /** Yields the addresses in each answer, the cheapest source first. Only a live member is worth dialling others for. */
+  async *find(peer: PeerId, signal: AbortSignal): AsyncGenerator<string[]> {
+    const { self, members, peers, dialer, clock } = this.#deps;
+    yield await dialer.claimedAddresses(peer);
+    if (peers.size === 0 || !this.#searches.take(peer, clock.monotonicMs())) return;
+    const closestFirst = (names: readonly PeerId[]): PeerId[] =>
+      names.toSorted((a, b) => members.distance(a, peer) - members.distance(b, peer));
+    const named = new Map<PeerId, string[]>();
+    const asked = new Set([self, peer]);
+    const ask = async (name: PeerId): Promise<string[]> => {
+      asked.add(name);
+      const answer = await this.#request(name, peer, signal);
+      for (const [other, addresses] of answer) named.set(other, addresses);
+      return answer.get(peer) ?? [];
+    };
+    const [closest, ...others] = closestFirst(peers.names());
+    yield await ask(closest!);
+    if (members.presenceOf(peer) === "absent") return;
+    for (const answer of others.slice(0, netLimits.searchNeighboursMax).map(ask))
+      yield await answer;
+    const isLive = (name: PeerId): boolean => members.presenceOf(name) === "live";
+    for (let hop = 0; hop < netLimits.searchHopsMax && isLive(peer); hop++) {
+      const [next] = closestFirst([...named.keys()].filter((it) => isLive(it) && !asked.has(it)));
+      if (next === undefined || !this.#hops.take(clock.monotonicMs())) return;
+      // if this fails, the answer is empty
+      await dialer.dialClaimed(next, named.get(next)!, signal).catch(() => undefined);
+      yield await ask(next);
+    }
+  }
+
+  async #request(to: PeerId, about: PeerId, signal: AbortSignal): Promise<Map<PeerId, string[]>> {
+    const { peers, metrics } = this.#deps;
+    metrics.count("net.address_requests");
+    const withinMs = netLimits.searchAnswerMs + 2 * peers.roundTripMs(to);
+    const inTime = AbortSignal.any([signal, timeoutSignal(withinMs)]);
+    const key = peerIdFromString(about).toMultihash().bytes;
+    const found = await findNode(this.#deps, to, key, inTime);
+    return new Map(found.map((one) => [one.id.toString(), dialableAddresses(one.multiaddrs)]));
+  }
+}
+
+/** Asks a connected peer for the peers closest to a key. Returns none if that fails. */
+export async function findNode(
+  { node, peers, log }: FindNodeDeps,
+  peer: PeerId,
+  key: Uint8Array,
+  signal: AbortSignal,
+): Promise<PeerInfo[]> {
+  const to = peers.idOf(peer);
+  if (to === undefined) return [];
+  const request = { type: "FIND_NODE", key } as const;
+  for await (const event of node.services.dht.network.sendRequest(to, request, { signal })) {
+    if (event.name === "PEER_RESPONSE") return event.closer.slice(0, netLimits.dhtAnswerPeersMax);
+    if (event.name === "QUERY_ERROR") {
+      log.debug("a DHT request failed", { peer, reason: event.error.message });
+    }
+  }
+  return [];
+}

@@ -1,0 +1,245 @@
+/** Carries out what `selection.ts` chooses, and dials other members on demand. */
+import type { Stream } from "@libp2p/interface";
+import { raceSignal } from "../../../core/concurrency.ts";
+import { CoterieError } from "../../../core/errors.ts";
+import type { PeerId, Random } from "../../../core/ports.ts";
+import type { ReconnectQueue } from "../connections/reconnect.ts";
+import type { KnownAddresses } from "../discovery/known-addresses.ts";
+import { netLimits } from "../limits.ts";
+import type { Presence } from "./member-ring.ts";
+import { Parting, type PartingDeps } from "./parting.ts";
+import {
+  agreesToPart,
+  type Group,
+  keptMembers,
+  type Link,
+  membersToDial,
+  membersToExplore,
+  type PartRequest,
+  partRequests,
+} from "./selection.ts";
+
+type NeighboursDeps = Group &
+  PartingDeps & {
+    readonly random: Random;
+    readonly redial: ReconnectQueue;
+    readonly routes: KnownAddresses;
+    readonly stopping: AbortSignal;
+    isJoining(): boolean;
+    /** True if the peer relays for this node, or may be about to. */
+    isRelay(peer: PeerId): boolean;
+    hasChannels(peer: PeerId): boolean;
+  };
+
+type LinkState = {
+  recentUntilMs: number;
+  usedUntilMs: number;
+  askAtMs: number;
+  requests: number;
+  isReferred: boolean;
+};
+
+/** Changes within this time share one evaluation. */
+const changeMs = 50;
+/** A node that has just met its group dials first, so that the two ends do not both dial. */
+const headStartMs = 1_500;
+const yieldMs = 1_000;
+/** Streams that every link has, and those that are in use for as long as they are open. */
+const standingProtocols = /^\/(meshsub|ipfs|coterie\/(probe|pull|part))\//;
+const lastingProtocols = /^\/coterie\/(sync|bulk|relay|relayed)\//;
+
+export class Neighbours {
+  readonly #deps: NeighboursDeps;
+  readonly #parting: Parting;
+  /** The oldest first. */
+  readonly #links = new Map<PeerId, LinkState>();
+  readonly #liveSinceMs = new Map<PeerId, number>();
+  readonly #dials = new Map<PeerId, Promise<void>>();
+  /** When this node first had a connection and knew another member. */
+  #metAtMs = Infinity;
+  #dialAtMs = 0;
+  #dialFailures = 0;
+  #exploreAtMs = 0;
+  #wakeup: { readonly atMs: number; cancel(): void } | undefined;
+
+  constructor(deps: NeighboursDeps) {
+    this.#deps = deps;
+    this.#parting = new Parting(deps);
+    deps.members.set(deps.self, "live");
+    deps.peers.onChange((peer, up, isAgreed) => this.#onPeer(peer, up, isAgreed));
+    deps.stopping.addEventListener("abort", () => this.#wakeup?.cancel());
+  }
+
+  register(): Promise<void> {
+    return this.#parting.register((request) => this.#agrees(request));
+  }
+
+  setPresence(peer: PeerId, presence: Presence | undefined): void {
+    const { self, members } = this.#deps;
+    if (peer === self || !members.set(peer, presence)) return;
+    if (presence === "live") this.#liveSinceMs.set(peer, this.#nowMs);
+    else this.#liveSinceMs.delete(peer);
+    this.#evaluateIn(changeMs);
+  }
+
+  /** As in `Net`. Both ends want the links of the unnamed list. */
+  keepConnected(peers: readonly PeerId[], list?: string): void {
+    this.#deps.redial.setWanted(peers, list, (peer) => (list ? 0 : this.#dialDelayMs(peer)));
+    this.#evaluateIn(changeMs);
+  }
+
+  /** Spares the link for a while. */
+  markUsed(peer: PeerId): void {
+    const link = this.#links.get(peer);
+    if (link !== undefined) link.usedUntilMs = this.#nowMs + netLimits.linkUsedMs;
+  }
+
+  /** Resolves when the peer is up. Callers share one dial, which outlasts their signals. Throws `ABORTED`, or as `Dialer`. */
+  async connect(peer: PeerId, signal: AbortSignal): Promise<void> {
+    try {
+      const parting = this.#parting.pending(peer);
+      if (parting !== undefined) await raceSignal(parting, signal);
+      if (this.#deps.peers.isUp(peer)) return;
+      const dial = this.#dial(peer).then(() => this.markUsed(peer));
+      await raceSignal(dial, signal);
+    } catch (error) {
+      throw signal.aborted ? new CoterieError("ABORTED", "connecting was cancelled") : error;
+    }
+  }
+
+  get #nowMs(): number {
+    return this.#deps.clock.monotonicMs();
+  }
+
+  #dial(peer: PeerId): Promise<void> {
+    const dial =
+      this.#dials.get(peer) ??
+      this.#deps.routes.reach(peer).finally(() => this.#dials.delete(peer));
+    this.#dials.set(peer, dial);
+    return dial;
+  }
+
+  #dialDelayMs(peer: PeerId): number {
+    if (this.#nowMs < this.#metAtMs + headStartMs) return 0;
+    const theirsMs = (this.#liveSinceMs.get(peer) ?? -Infinity) + headStartMs - this.#nowMs;
+    return Math.max(0, theirsMs) + (this.#deps.self > peer ? yieldMs : 0);
+  }
+
+  #onPeer(peer: PeerId, up: boolean, isAgreed: boolean): void {
+    const { redial, metrics } = this.#deps;
+    if (up) {
+      redial.peerConnected(peer);
+      const recentUntilMs = this.#nowMs + netLimits.linkSettleMs;
+      const unasked = { askAtMs: 0, requests: 0, isReferred: false };
+      this.#links.set(peer, { recentUntilMs, usedUntilMs: 0, ...unasked });
+    } else {
+      this.#links.delete(peer);
+      if (isAgreed) metrics.count("net.parted");
+      if (!isAgreed || redial.isKept(peer)) redial.peerLost(peer);
+    }
+    this.#evaluateIn(changeMs);
+  }
+
+  #agrees({ peer, isReferral }: PartRequest): boolean {
+    const link = this.#links.get(peer);
+    if (link === undefined) return false;
+    link.isReferred ||= isReferral;
+    this.#evaluateIn(changeMs);
+    if (this.#deps.isJoining() || (!isReferral && link.usedUntilMs > this.#nowMs)) return false;
+    return agreesToPart(this.#deps, this.#describeLinks(), peer);
+  }
+
+  #evaluateIn(delayMs: number): void {
+    const { clock, stopping } = this.#deps;
+    const atMs = this.#nowMs + delayMs;
+    if (stopping.aborted || atMs >= (this.#wakeup?.atMs ?? Infinity)) return;
+    this.#wakeup?.cancel();
+    this.#wakeup = { atMs, cancel: clock.after(delayMs, () => this.#evaluate()) };
+  }
+
+  #evaluate(): void {
+    const { members, redial } = this.#deps;
+    this.#wakeup = undefined;
+    redial.setWanted(keptMembers(this.#deps), "neighbours", (peer) => this.#dialDelayMs(peer));
+    this.#explore();
+    if (this.#links.size === 0) return;
+    if (members.live.length > 1) this.#metAtMs = Math.min(this.#metAtMs, this.#nowMs);
+    const links = this.#describeLinks();
+    this.#dialMissing(links);
+    this.#closeSurplus(links);
+  }
+
+  #describeLinks(): Link[] {
+    const nowMs = this.#nowMs;
+    const staying = [...this.#links].filter(([peer]) => this.#parting.pending(peer) === undefined);
+    return staying.map(([peer, link]) => ({
+      peer,
+      isKept: this.#deps.redial.isKept(peer) || this.#deps.isRelay(peer),
+      isBusy: this.#isBusy(peer),
+      isRecent: nowMs < Math.max(link.recentUntilMs, link.usedUntilMs),
+      isReferred: link.isReferred,
+      mayAsk: nowMs >= link.askAtMs && this.#parting.isSupportedBy(peer),
+    }));
+  }
+
+  #isBusy(peer: PeerId): boolean {
+    const { node, peers, clock } = this.#deps;
+    // some streams stay open unused, such as the pushes of private namespaces
+    const isWorking = ({ protocol, timeline }: Stream): boolean =>
+      lastingProtocols.test(protocol) ||
+      (!standingProtocols.test(protocol) && clock.wallMs() - timeline.open < netLimits.linkUsedMs);
+    const connections = node.getConnections(peers.idOf(peer));
+    return this.#deps.hasChannels(peer) || connections.some((one) => one.streams.some(isWorking));
+  }
+
+  #dialMissing(links: readonly Link[]): void {
+    const chosen = membersToDial(this.#deps, links, this.#deps.random);
+    if (chosen.length === 0) return;
+    // at first, discovery is dialling
+    const waitMs = Math.max(this.#dialAtMs, this.#metAtMs + headStartMs) - this.#nowMs;
+    if (waitMs > 0) this.#evaluateIn(waitMs);
+    else void this.#dialAll(chosen);
+  }
+
+  async #dialAll(chosen: readonly PeerId[]): Promise<void> {
+    this.#dialAtMs = Infinity;
+    const dials = chosen.map((peer) =>
+      this.#deps.routes.dialPeer(peer, { attempt: 0, probe: true }),
+    );
+    const results = await Promise.allSettled(dials);
+    const hasFailed = results.every(({ status }) => status === "rejected");
+    this.#dialFailures = hasFailed ? this.#dialFailures + 1 : 0;
+    const pauseMs = netLimits.reconnectBackoffFirstMs * 2 ** this.#dialFailures;
+    this.#dialAtMs = this.#nowMs + Math.min(pauseMs, netLimits.exploreMs);
+    this.#evaluateIn(changeMs);
+  }
+
+  #closeSurplus(links: readonly Link[]): void {
+    for (const request of partRequests(this.#deps, links)) {
+      const link = this.#links.get(request.peer)!;
+      const pauseMs = netLimits.linkSettleMs * 2 ** link.requests++;
+      link.askAtMs = this.#nowMs + Math.min(pauseMs, netLimits.partRetryMsMax);
+      void this.#parting.ask(request).then(() => this.#evaluateIn(changeMs));
+    }
+    const atRest = links.map((link) => ({ ...link, isBusy: false, isRecent: false, mayAsk: true }));
+    if (partRequests(this.#deps, atRest).length === 0) return;
+    for (const { peer, isKept } of links) {
+      if (isKept || !this.#parting.isSupportedBy(peer)) continue;
+      const pauseMs = this.#links.get(peer)!.askAtMs - this.#nowMs;
+      this.#evaluateIn(Math.max(pauseMs, netLimits.linkSettleMs));
+    }
+  }
+
+  #explore(): void {
+    const { members, random, routes } = this.#deps;
+    if (members.absent.length === 0) return;
+    if (this.#nowMs >= this.#exploreAtMs) {
+      this.#exploreAtMs = this.#nowMs + netLimits.exploreMs * (0.5 + random.float());
+      for (const peer of membersToExplore(this.#deps, random)) {
+        // most are down, and the dialer counts the failure
+        routes.dialPeer(peer, { attempt: 0, probe: true }).catch(() => undefined);
+      }
+    }
+    this.#evaluateIn(this.#exploreAtMs - this.#nowMs);
+  }
+}
