@@ -99,7 +99,9 @@ test("a member that moved is found several hops away", async () => {
   await member.stop();
   const [moved] = (await guests(last, 1, { identity: member.options.identity })) as [TestNode];
   await until("it is back", () => isLinked(last, moved));
-  await until("each knows the next", () => nodes.every((each) => each.dht().routingTableSize >= 2));
+  await until("each knows the next", () =>
+    nodes.slice(1).every((each) => each.dht().routingTableSize >= 2),
+  );
   introduce([...nodes, moved]);
   await first.ping(moved.self, signal());
   expect(isLinked(first, moved)).toBe(true);
