@@ -17,8 +17,8 @@ export const hashBytes = 32;
 /** Identity multihash of 36 bytes: protobuf {1: Ed25519 (1), 2: 32 bytes}. */
 const peerIdPrefix = Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20);
 
-/** Base58 is slow, and each event of `watch` and each listed value names its author. */
-const peerIds = new QuickLRU<string, PeerId>({ maxSize: 4_096 });
+/** Base58 is slow, and each event of `watch` and each listed value names its author. A pass over all members must fit. */
+const peerIds = new QuickLRU<string, PeerId>({ maxSize: 16_384 });
 
 export function peerIdOf(author: Uint8Array): PeerId {
   const key = bytesKey(author);

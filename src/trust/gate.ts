@@ -159,8 +159,7 @@ export class GateSession {
 
   #judge(theirVerdict: Frame["verdict"]): Uint8Array {
     const { roster, issuer, nowMs } = this.#deps;
-    const standings = roster.with([...this.#exchanged.values()]);
-    const standing = standings.byKey.get(bytesKey(this.#peer));
+    const standing = roster.standingWith(this.#peer, [...this.#exchanged.values()]);
     let grant: Statement | undefined;
     if (standing?.kind === "member") {
       this.#verdict = "accepted";
@@ -207,13 +206,12 @@ export class GateSession {
     const verdict = isMine ? this.#verdict : theirVerdict;
     const reason = verdict === "none" || verdict === "accepted" ? "stranger" : verdict;
     const statements = [...this.#exchanged.values()];
-    const { byKey } = roster.with(statements);
     return {
       admitted: false,
       by: isMine ? "self" : "peer",
       reason,
       asked: reason === "asked" ? this.#asked : undefined,
-      standing: byKey.get(bytesKey(isMine ? this.#peer : self)),
+      standing: roster.standingWith(isMine ? this.#peer : self, statements),
       statements,
     };
   }

@@ -71,14 +71,8 @@ export function decodeJoinRequest(
 
 /** Returns the number of keys that joined with an invitation, other than `except`. */
 export function usesOf(roster: Roster, invitation: Uint8Array, except?: Uint8Array): number {
-  const name = bytesKey(invitation);
-  const subjects = new Set<string>();
-  for (const statement of roster.statements) {
-    if (statement.kind !== "grant" || statement.invitation === undefined) continue;
-    if (bytesKey(statement.invitation) === name) subjects.add(bytesKey(statement.subject));
-  }
-  if (except !== undefined) subjects.delete(bytesKey(except));
-  return subjects.size;
+  const subjects = roster.invitedWith(invitation);
+  return subjects.size - Number(except !== undefined && subjects.has(bytesKey(except)));
 }
 
 /**
@@ -103,11 +97,8 @@ export function answerJoinRequest(
 }
 
 function isRevoked(roster: Roster, invitation: Uint8Array): boolean {
-  const name = bytesKey(invitation);
-  return [...roster.statements].some((one) => {
-    // an invitation that is known and not in force went with its issuer
-    return one.kind !== "grant" && bytesKey(one.subject) === name;
-  });
+  // an invitation that is known and not in force went with its issuer
+  return roster.about(invitation).some(({ kind }) => kind !== "grant");
 }
 
 function canGrant({ proof }: Issuer, rank: Rank): boolean {

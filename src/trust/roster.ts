@@ -2,14 +2,13 @@
 import { bytesKey } from "../core/codec.ts";
 import type { Identity } from "../core/identity.ts";
 import { isPeerId, peerIdOf, publicKeyOf } from "../core/ids.ts";
-import { limits } from "../core/limits.ts";
 import type { Tags } from "../core/tags.ts";
 import type { PeerId } from "../core/ports.ts";
-import QuickLRU from "quick-lru";
 import { evaluate, type Standing, type Standings } from "./standing.ts";
 import {
   decodeStatement,
   type Grant,
+  type Invitation,
   type Issuer,
   type Rank,
   ranks,
@@ -17,6 +16,7 @@ import {
   type Statement,
   withIssuers,
 } from "./statement.ts";
+import { StatementIndex } from "./statement-index.ts";
 
 export type RosterListener = (changed: readonly PeerId[]) => void;
 
@@ -25,10 +25,17 @@ export class Roster {
   readonly #statements = new Map<string, Statement>();
   /** Keys that were ever granted a rank. */
   readonly #authors = new Set<string>();
+  /** The keys that joined with an invitation, by its key. */
+  readonly #invited = new Map<string, Set<string>>();
+  readonly #index = new StatementIndex();
   readonly #listeners = new Set<RosterListener>();
-  /** Keys of peers as in `Standings`, because decoding a peer id takes longer than the rest of a lookup. */
-  readonly #keys = new QuickLRU<PeerId, string>({ maxSize: limits.peersKnownMax });
-  #standings: Standings | undefined;
+  /** Keys of peers that have a standing, because decoding a peer id takes longer than the rest of a lookup. */
+  readonly #keys = new Map<PeerId, string>();
+  readonly #standings = {
+    byKey: new Map<string, Standing>(),
+    removals: new Map<string, readonly Removal[]>(),
+    invitations: new Map<string, Invitation>(),
+  };
 
   /** `network` is the id of the network. */
   constructor(network: Uint8Array) {
@@ -39,8 +46,9 @@ export class Roster {
     return this.#statements.values();
   }
 
+  /** A live view: its maps change as statements are added. */
   get standings(): Standings {
-    return (this.#standings ??= evaluate(this.#statements.values()));
+    return this.#standings;
   }
 
   /** Returns the statements that were new. Throws `BAD_FORMAT` for invalid ones. */
@@ -55,18 +63,34 @@ export class Roster {
       const name = bytesKey(statement.hash);
       if (this.#statements.has(name)) return false;
       this.#statements.set(name, statement);
-      if (statement.kind === "grant") this.#authors.add(bytesKey(statement.subject));
+      this.#index.add(statement);
+      if (statement.kind === "grant") this.#noteGrant(statement);
       return true;
     });
-    if (added.length > 0) this.#update();
+    if (added.length > 0) this.#update(this.#index.affectedBy(added));
     return added;
   }
 
-  #update(): void {
-    const before = this.#standings?.byKey;
-    this.#standings = undefined;
-    if (this.#listeners.size === 0) return;
-    const changed = changedPeers(before, this.standings.byKey);
+  #noteGrant({ subject, invitation }: Grant): void {
+    const key = bytesKey(subject);
+    this.#authors.add(key);
+    if (invitation === undefined) return;
+    const name = bytesKey(invitation);
+    this.#invited.set(name, (this.#invited.get(name) ?? new Set<string>()).add(key));
+  }
+
+  #update(keys: ReadonlySet<string>): void {
+    const { byKey, removals, invitations } = this.#standings;
+    const after = evaluate(this.#index.deciding(keys));
+    const changed: PeerId[] = [];
+    for (const key of keys) {
+      const [was, is] = [byKey.get(key), after.byKey.get(key)];
+      const isSame = was?.kind === is?.kind && reasonOf(was) === reasonOf(is);
+      if (!isSame && this.#listeners.size > 0) changed.push(peerIdOf(reasonOf(is ?? was)!.subject));
+      setOrDelete(byKey, key, is);
+      setOrDelete(removals, key, after.removals.get(key));
+      setOrDelete(invitations, key, after.invitations.get(key));
+    }
     for (const listener of this.#listeners) listener(changed);
   }
 
@@ -84,6 +108,24 @@ export class Roster {
     return isKnown ? this.standings : evaluate([...this.#statements.values(), ...statements]);
   }
 
+  /** Like `with` for one key (32 bytes), without evaluating the others. */
+  standingWith(key: Uint8Array, statements: readonly Statement[]): Standing | undefined {
+    const name = bytesKey(key);
+    const added = statements.filter(({ hash }) => !this.has(hash));
+    if (added.length === 0) return this.#standings.byKey.get(name);
+    return evaluate(this.#index.deciding([name], added)).byKey.get(name);
+  }
+
+  /** The statements whose subject is this key (32 bytes), in force or not. */
+  about(key: Uint8Array): readonly Statement[] {
+    return this.#index.about(bytesKey(key));
+  }
+
+  /** The keys, as in `Standings`, that were ever granted a rank with this invitation. */
+  invitedWith(invitation: Uint8Array): ReadonlySet<string> {
+    return this.#invited.get(bytesKey(invitation)) ?? new Set();
+  }
+
   /** True if the key (32 bytes) was ever granted a rank. Entries of such authors are accepted for good. */
   isAuthor(key: Uint8Array): boolean {
     return this.#authors.has(bytesKey(key));
@@ -95,24 +137,18 @@ export class Roster {
     if (key === undefined) {
       if (!isPeerId(peer)) return undefined;
       key = bytesKey(publicKeyOf(peer));
-      this.#keys.set(peer, key);
+      if (this.#standings.byKey.has(key)) this.#keys.set(peer, key);
     }
     return this.standings.byKey.get(key);
   }
 
   /** The grant with which a key (32 bytes) proves its membership, also if that is void here. */
   proofOf(key: Uint8Array): Grant | undefined {
-    const name = bytesKey(key);
-    const standing = this.standings.byKey.get(name);
+    const standing = this.standings.byKey.get(bytesKey(key));
     if (standing === undefined) return undefined;
     if (standing.kind !== "removed") return standing.grant;
-    return this.#grants().find(({ subject }) => bytesKey(subject) === name);
-  }
-
-  /** The highest ranks first. */
-  #grants(): Grant[] {
-    const grants = [...this.statements].filter((one): one is Grant => one.kind === "grant");
-    return grants.toSorted((a, b) => b.rank - a.rank || b.signedAtMs - a.signedAtMs);
+    const grants = this.about(key).filter((one) => one.kind === "grant");
+    return grants.toSorted((a, b) => b.rank - a.rank || b.signedAtMs - a.signedAtMs)[0];
   }
 
   isMember(peer: PeerId): boolean {
@@ -145,20 +181,12 @@ export class Roster {
   }
 }
 
-function changedPeers(
-  before: Standings["byKey"] = new Map<string, Standing>(),
-  after: Standings["byKey"],
-): PeerId[] {
-  const changed: PeerId[] = [];
-  for (const [key, standing] of after) {
-    const known = before.get(key);
-    if (known?.kind === standing.kind && reasonOf(known) === reasonOf(standing)) continue;
-    changed.push(peerIdOf(reasonOf(standing).subject));
-  }
-  return changed;
+function setOrDelete<V>(map: Map<string, V>, key: string, value: V | undefined): void {
+  if (value === undefined) map.delete(key);
+  else map.set(key, value);
 }
 
 /** The statement that decided. */
-function reasonOf(standing: Standing): Grant | Removal {
-  return standing.kind === "removed" ? standing.removal : standing.grant;
+function reasonOf(standing: Standing | undefined): Grant | Removal | undefined {
+  return standing?.kind === "removed" ? standing.removal : standing?.grant;
 }

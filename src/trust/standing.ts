@@ -48,9 +48,11 @@ export function evaluate(statements: Iterable<Statement>): Standings {
   const inForce = new Set<Statement>(byIssuerRank.get(ranks.root));
   const byKey = new Map<string, Standing>();
   let removals = effectiveRemovals(inForce);
-  let kept = keptStatements(removals);
+  let wholeRemovals = joinParts(removals);
   const isKept = ({ hash }: Statement, issuer: Uint8Array): boolean =>
-    kept.get(bytesKey(issuer))?.has(bytesKey(hash)) === true;
+    wholeRemovals
+      .get(bytesKey(issuer))
+      ?.every((parts) => parts.some((part) => keeps(part, hash))) === true;
   /** A grant by which somebody else admitted a key with an invitation depends on that invitation, too. */
   const isInvited = (grant: Grant): boolean => {
     const used = grant.invitation && invitationsByKey.get(bytesKey(grant.invitation));
@@ -71,7 +73,7 @@ export function evaluate(statements: Iterable<Statement>): Standings {
       if (byKey.has(bytesKey(issuer)) || isKept(statement, issuer)) inForce.add(statement);
     }
     removals = effectiveRemovals(inForce);
-    kept = keptStatements(removals);
+    wholeRemovals = joinParts(removals);
   }
   const granted = new Set(grants.map(({ subject }) => bytesKey(subject)));
   for (const [subject, list] of removals) {
@@ -137,23 +139,22 @@ function canOverride(
   return isSameIssuer && grant.issuerRank === removal.issuerRank;
 }
 
-/**
- * Returns the hashes of the statements that all removals of a key keep, by that key. Removals that were signed at one time by one
- * issuer are parts of one, which has a long list.
- */
-function keptStatements(
-  removals: ReadonlyMap<string, readonly Removal[]>,
-): Map<string, ReadonlySet<string>> {
-  const kept = new Map<string, ReadonlySet<string>>();
+/** Removals of a key that were signed at one time by one issuer are parts of one, which has a long list. */
+function joinParts(removals: ReadonlyMap<string, readonly Removal[]>): Map<string, Removal[][]> {
+  const joined = new Map<string, Removal[][]>();
   for (const [subject, list] of removals) {
     const whole = Map.groupBy(list, (one) => `${one.signedAtMs} ${bytesKey(one.issuer)}`);
-    const [first = new Set<string>(), ...others] = Array.from(
-      whole.values(),
-      (parts) => new Set(parts.flatMap(({ keeps }) => keeps.map(bytesKey))),
-    );
-    kept.set(subject, new Set([...first].filter((hash) => others.every((one) => one.has(hash)))));
+    joined.set(subject, [...whole.values()]);
   }
-  return kept;
+  return joined;
+}
+
+/** The removal of an admin can list every member, and is evaluated again with each of them. */
+const keptHashes = new WeakMap<Removal, ReadonlySet<string>>();
+
+function keeps(removal: Removal, hash: Uint8Array): boolean {
+  if (!keptHashes.has(removal)) keptHashes.set(removal, new Set(removal.keeps.map(bytesKey)));
+  return keptHashes.get(removal)!.has(bytesKey(hash));
 }
 
 /** The latest signing time counts, then the smaller hash. */

@@ -1,7 +1,11 @@
+import { deepStrictEqual } from "node:assert";
+import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { bytesKey } from "../../src/core/codec.ts";
 import { sha256 } from "../../src/core/identity.ts";
+import { peerIdOf } from "../../src/core/ids.ts";
+import { Roster } from "../../src/trust/roster.ts";
 import { evaluate, type Standing } from "../../src/trust/standing.ts";
 import {
   type Grant,
@@ -13,8 +17,9 @@ import {
   signInvitation,
   signRemoval,
   type Statement,
+  withIssuers,
 } from "../../src/trust/statement.ts";
-import { grantTo, holder, keyOf, nowMs, root } from "./fixture.ts";
+import { grantTo, holder, keyOf, network, nowMs, root } from "./fixture.ts";
 
 function standingOf(name: string, statements: readonly Statement[]): Standing | undefined {
   return evaluate(statements).byKey.get(bytesKey(keyOf(name).publicKey));
@@ -227,7 +232,9 @@ function oracle(statements: readonly Statement[]) {
 const names = ["a", "b", "c", "d", "e", "f"];
 
 type Step = {
-  readonly kind: "grant" | "removal";
+  readonly kind: Statement["kind"];
+  /** The name whose key a grant gives as its invitation. */
+  readonly ticket?: string | undefined;
   readonly issuer: number;
   readonly subject: number;
   readonly rank: Rank;
@@ -248,7 +255,7 @@ const step: fc.Arbitrary<Step> = fc.record({
 function statementsOf(steps: readonly Step[]): Statement[] {
   const statements: Statement[] = [];
   const issuers: Issuer[] = [root];
-  for (const { kind, issuer: index, subject, rank, at, chosen } of steps) {
+  for (const { kind, issuer: index, subject, rank, at, chosen, ticket } of steps) {
     const issuer = issuers[index % issuers.length]!;
     const issuerRank = "rank" in issuer.proof ? issuer.proof.rank : ranks.root;
     const name = names[subject]!;
@@ -256,10 +263,14 @@ function statementsOf(steps: readonly Step[]): Statement[] {
     const hashes = chosen.flatMap(
       (one) => statements[one % Math.max(1, statements.length)]?.hash ?? [],
     );
+    const granted = Math.min(rank, issuerRank - 1) as Rank;
     if (kind === "removal") statements.push(signRemoval(issuer, { ...base, keeps: hashes }));
-    else {
-      const granted = Math.min(rank, issuerRank - 1) as Rank;
-      const grant = signGrant(issuer, { ...base, rank: granted, overrides: hashes });
+    else if (kind === "invitation") {
+      const terms = { rank: granted, tags: {}, uses: 1, expiresAtMs: nowMs };
+      statements.push(signInvitation(issuer, { ...base, ...terms }));
+    } else {
+      const used = ticket === undefined ? {} : { invitation: keyOf(ticket).publicKey };
+      const grant = signGrant(issuer, { ...base, ...used, rank: granted, overrides: hashes });
       statements.push(grant);
       if (granted > ranks.member) issuers.push({ identity: keyOf(name), proof: grant });
     }
@@ -330,5 +341,62 @@ describe("any statements", () => {
       }),
       { numRuns: 100 },
     );
+  });
+});
+
+describe("a roster", () => {
+  const arrival = fc.record({
+    kind: fc.constantFrom("grant", "grant", "removal", "invitation"),
+    ticket: fc.option(fc.constantFrom(...names), { nil: undefined, freq: 2 }),
+    turn: fc.nat(7),
+  });
+  const steps = fc.array(
+    fc.tuple(step, arrival).map(([one, more]) => ({ ...one, ...more })),
+    { maxLength: 20, size: "max" },
+  );
+  const keys = names.map((name) => keyOf(name).publicKey);
+
+  test("equals the full evaluation after every change, and reports who changed", () => {
+    fc.assert(
+      fc.property(steps, (given) => {
+        const statements = statementsOf(given);
+        const roster = new Roster(network);
+        const reported: string[] = [];
+        roster.onChange((changed) => reported.push(...changed));
+        for (let turn = 0; turn <= 7; turn++) {
+          const added = statements
+            .filter((_, at) => given[at]!.turn === turn)
+            .flatMap((one) => [...withIssuers(one)]);
+          const before = keys.map((key) => roster.standingOf(peerIdOf(key)));
+          const foreseen = keys.map((key) => roster.standingWith(key, added));
+          roster.add(added);
+          const full = evaluate(roster.statements);
+          const after = keys.map((key) => full.byKey.get(bytesKey(key)));
+          deepStrictEqual(roster.standings, full);
+          deepStrictEqual(foreseen, after);
+          const changed = keys.filter((_, at) => !isDeepStrictEqual(before[at], after[at]));
+          expect(reported.splice(0).toSorted()).toEqual(changed.map(peerIdOf).toSorted());
+        }
+      }),
+      { numRuns: 200 },
+    );
+  });
+
+  test("admits and removes a member without reading the grants of the others", () => {
+    let reads = 0;
+    const watched = new Proxy(grantTo("other", ranks.member, ben), {
+      get(grant, name: keyof Grant) {
+        reads++;
+        return grant[name];
+      },
+    });
+    const roster = new Roster(network);
+    roster.add([watched]);
+    reads = 0;
+    roster.add([grantTo("new", ranks.member, ben)]);
+    expect(roster.isMember(keyOf("new").peer)).toBe(true);
+    roster.add([remove("new", ben)]);
+    expect(roster.isMember(keyOf("new").peer)).toBe(false);
+    expect(reads).toBe(0);
   });
 });
