@@ -6,7 +6,7 @@ export const serviceLimits = {
   forwardsMax: 256,
   allowRulesMax: 256,
   serviceWeightMax: 1_000,
-  /** Providers of one service that this node considers; those with the smallest peer ids. */
+  /** Providers of one service that this node considers; those whose peer ids follow its own. */
   serviceProvidersMax: 1_024,
   /** Open tunnels of one member to one service. It is below `bulkChannelsPerPeerMax`, so that others can be reached. */
   tunnelsPerServiceMax: 128,

@@ -61,10 +61,10 @@ export class ServiceRegistry {
 
   /** Ordered by peer id, without members that are offline, banned or were forgotten. */
   providers(name: string): RegisteredProvider[] {
-    return [...(this.#byService.get(name)?.keys() ?? [])]
+    const all = [...(this.#byService.get(name)?.keys() ?? [])]
       .flatMap((peer) => this.provider(name, peer) ?? [])
-      .toSorted((a, b) => (a.peer < b.peer ? -1 : 1))
-      .slice(0, serviceLimits.serviceProvidersMax);
+      .toSorted((a, b) => (a.peer < b.peer ? -1 : 1));
+    return sampleProviders(all, this.#context.net.self);
   }
 
   /** One of the `providers`. */
@@ -105,6 +105,21 @@ export class ServiceRegistry {
   #notify(services: ReadonlySet<string>): void {
     if (services.size > 0) for (const listener of this.#listeners) listener(services);
   }
+}
+
+/** Of too many providers, each node takes those from its own id on, so that all get traffic. Keeps their order by id. */
+export function sampleProviders<T extends { readonly peer: PeerId }>(
+  sorted: readonly T[],
+  self: PeerId,
+): T[] {
+  const first = Math.max(
+    0,
+    sorted.findIndex(({ peer }) => peer >= self),
+  );
+  const { length } = sorted;
+  return sorted.filter(
+    (_, at) => (at - first + length) % length < serviceLimits.serviceProvidersMax,
+  );
 }
 
 /** Sets or removes a record in an index of two levels. */
