@@ -108,6 +108,7 @@ function commonPrefixLength(a: Uint8Array, b: Uint8Array): number {
 
 export type BundleInfo = {
   readonly author: Uint8Array;
+  readonly nonce: Uint8Array;
   readonly stamp: bigint;
   /** Number of entries in the bundle. */
   readonly entries: number;
@@ -117,10 +118,10 @@ export type BundleInfo = {
 export function peekBundle(bundle: Uint8Array): BundleInfo | undefined {
   try {
     const reader = new BinaryReader(bundle);
-    const { author, stamp, count } = decodeHeader(reader.prefixed(headerBytesMax));
+    const { author, nonce, stamp, count } = decodeHeader(reader.prefixed(headerBytesMax));
     reader.bytes(signatureBytes);
     const present = LeafSet.decode(count, reader.bytes(Math.ceil(count / 8)));
-    return { author, stamp, entries: present.size };
+    return { author, nonce, stamp, entries: present.size };
   } catch (error) {
     if (error instanceof CoterieError && error.code === "BAD_FORMAT") return undefined;
     throw error;

@@ -141,7 +141,7 @@ function verificationKey(encoded: Uint8Array, author: Uint8Array, signature: Uin
   );
 }
 
-export function writerOf(header: Header): Uint8Array {
+export function writerOf(header: Pick<Header, "author" | "nonce">): Uint8Array {
   return new BinaryWriter().bytes(header.author).bytes(header.nonce).finish();
 }
 

@@ -82,6 +82,8 @@ export class Quota {
 
   /** Returns whose entries are refused for now. */
   refusals(): Refusal[] {
+    const total = this.usage();
+    if (!this.#isExceeded(Math.max(total.values, total.deletions))) return [];
     return this.exceeded().flatMap(({ author, values, deletions }) => [
       ...(this.#isExceeded(values) ? [{ author, deletions: false }] : []),
       ...(this.#isExceeded(deletions) ? [{ author, deletions: true }] : []),

@@ -7,12 +7,13 @@
  * knows what the other one knows.
  */
 import { bytesKey, BinaryReader, BinaryWriter, concatBytes } from "../core/codec.ts";
-import type { Store, StoreReader } from "../core/ports.ts";
+import type { Store } from "../core/ports.ts";
 import { metaKeys, readNumber } from "./metadata.ts";
 import { tables } from "./tables.ts";
 import type { WriterStamp } from "./write.ts";
 
 const tableStart = Uint8Array.of(tables.versions);
+const tableEnd = Uint8Array.of(tables.versions + 1);
 
 export function versionKey(writer: Uint8Array): Uint8Array {
   return concatBytes(tableStart, writer);
@@ -25,6 +26,8 @@ export function encodeVersion(stamp: bigint): Uint8Array {
 export class VersionVector {
   readonly #store: Store;
   readonly #own: () => { readonly writer: Uint8Array; readonly hasUnshared: boolean };
+  /** The key at which `next` continues. */
+  #cursor: Uint8Array | undefined;
 
   /** `own` returns the writer of this node, and whether it has writes whose timestamps may still be moved back. */
   constructor(
@@ -35,13 +38,30 @@ export class VersionVector {
     this.#own = own;
   }
 
-  /** Returns the versions of all writers, those that wrote last first, and at most `limit`. */
-  list(limit: number): WriterStamp[] {
+  /** The version of a writer other than this node's. */
+  get(writer: Uint8Array): bigint | undefined {
+    const row = this.#store.get(versionKey(writer));
+    return row && decodeVersion(row);
+  }
+
+  /** Returns at most `limit` versions: this node's, then those of the writers after the ones that the last call returned. */
+  next(limit: number): WriterStamp[] {
     const { writer, hasUnshared } = this.#own();
     // others would take later writes with earlier timestamps for deleted
     const own = hasUnshared ? [] : [{ writer, stamp: readNumber(this.#store, metaKeys.stamp) }];
-    const others = [...rows(this.#store)].toSorted((a, b) => (a.stamp > b.stamp ? -1 : 1));
-    return [...own, ...others].slice(0, limit);
+    const cursor = this.#cursor ?? versionKey(writer);
+    const after = this.#read(cursor, tableEnd, limit - own.length);
+    const others = [...after, ...this.#read(tableStart, cursor, limit - own.length - after.length)];
+    const last = others.at(-1);
+    this.#cursor = last ? concatBytes(versionKey(last.writer), Uint8Array.of(0)) : cursor;
+    return [...own, ...others].slice(0, Math.max(0, limit));
+  }
+
+  #read(from: Uint8Array, to: Uint8Array, limit: number): WriterStamp[] {
+    if (limit <= 0) return [];
+    return Array.from(this.#store.range({ from, to, limit }), ({ key, value }) => {
+      return { writer: key.slice(1), stamp: decodeVersion(value) };
+    });
   }
 
   /** Call this when both states are equal. `upTo`: entries with later timestamps were not compared. */
@@ -49,10 +69,7 @@ export class VersionVector {
     const own = bytesKey(this.#own().writer);
     const newer = theirs
       .map(({ writer, stamp }) => ({ writer, stamp: stamp < upTo ? stamp : upTo }))
-      .filter(({ writer, stamp }) => {
-        const row = this.#store.get(versionKey(writer));
-        return bytesKey(writer) !== own && (row === undefined || decodeVersion(row) < stamp);
-      });
+      .filter(({ writer, stamp }) => (this.get(writer) ?? -1n) < stamp && bytesKey(writer) !== own);
     if (newer.length === 0) return;
     this.#store.transaction((tx) => {
       for (const { writer, stamp } of newer) tx.put(versionKey(writer), encodeVersion(stamp));
@@ -62,11 +79,4 @@ export class VersionVector {
 
 function decodeVersion(row: Uint8Array): bigint {
   return new BinaryReader(row).u64();
-}
-
-function* rows(store: StoreReader): Generator<WriterStamp> {
-  const to = Uint8Array.of(tables.versions + 1);
-  for (const { key, value } of store.range({ from: tableStart, to })) {
-    yield { writer: key.slice(1), stamp: decodeVersion(value) };
-  }
 }

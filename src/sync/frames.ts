@@ -13,6 +13,7 @@ import {
 import { authorBytes, hashBytes, isNamespace, writerBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Bound, Refusal } from "../core/ports.ts";
+import type { WriterStamp } from "../state/write.ts";
 import {
   type Digest,
   type ShardDigest,
@@ -45,6 +46,8 @@ export type Frame =
       readonly recency: StateRecency;
       readonly refusals: readonly Refusal[];
     }
+  /** A page of the version vector, for a peer whose hello asked for it. */
+  | { readonly kind: "versions"; readonly versions: readonly WriterStamp[] }
   /** A Negentropy message. */
   | {
       readonly kind: "neg";
@@ -129,6 +132,7 @@ const kinds = {
   close: 10,
   hashCheck: 11,
   hashCheckResult: 12,
+  versions: 13,
 } as const;
 const closeReasons: readonly CloseReason[] = ["equal", "different", "busy"];
 
@@ -147,6 +151,9 @@ export function encodeFrame(frame: Frame): Uint8Array {
       writeRecency(out, frame.recency);
       out.varint(frame.refusals.length);
       for (const { author, deletions } of frame.refusals) out.bytes(author).u8(Number(deletions));
+      break;
+    case "versions":
+      writeVersions(out, frame.versions);
       break;
     case "neg":
       out.u8(Number(frame.hold)).bytes(frame.message);
@@ -206,6 +213,11 @@ function readFrame(reader: BinaryReader, kind: number): Frame {
   switch (kind) {
     case kinds.hello:
       return readHello(reader);
+    case kinds.versions:
+      return {
+        kind: "versions",
+        versions: readVersions(reader, syncLimits.syncVersionsPerPageMax),
+      };
     case kinds.neg: {
       const shard = readShard(reader);
       const hold = readFlag(reader);
@@ -283,18 +295,24 @@ function writeRecency(
   out: BinaryWriter,
   { equalMs, outdated, horizon, versions }: StateRecency,
 ): void {
-  out.varint(equalMs).u8(Number(outdated)).u64(horizon).varint(versions.length);
+  out.varint(equalMs).u8(Number(outdated)).u64(horizon);
+  writeVersions(out, versions);
+}
+
+function writeVersions(out: BinaryWriter, versions: readonly WriterStamp[]): void {
+  out.varint(versions.length);
   for (const { writer, stamp } of versions) out.bytes(writer).u64(stamp);
+}
+
+function readVersions(reader: BinaryReader, max: number): WriterStamp[] {
+  return readList(reader, max, () => ({ writer: reader.bytes(writerBytes), stamp: reader.u64() }));
 }
 
 function readRecency(reader: BinaryReader): StateRecency {
   const equalMs = readNumber(reader, wallMsMax);
   const outdated = readFlag(reader);
   const horizon = reader.u64();
-  const versions = readList(reader, syncLimits.syncVersionsMax, () => ({
-    writer: reader.bytes(writerBytes),
-    stamp: reader.u64(),
-  }));
+  const versions = readVersions(reader, syncLimits.syncVersionsMax);
   checkAscending(versions.map(({ writer }) => writer));
   return { equalMs, outdated, horizon, versions };
 }

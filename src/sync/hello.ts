@@ -3,19 +3,23 @@
  * decide which entries the session covers (`sessionBound`).
  */
 import { compareBytes } from "../core/codec.ts";
-import { peerIdOf, publicKeyOf } from "../core/ids.ts";
+import { protocolError } from "../core/errors.ts";
+import { authorBytes, peerIdOf, publicKeyOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
-import type { Bound } from "../core/ports.ts";
+import type { Bound, Refusal } from "../core/ports.ts";
 import { refusalName } from "../state/quota.ts";
 import { fromDescendingTimestamp } from "../state/tables.ts";
 import type { ShardDigest } from "./digests.ts";
 import type { Frame, HeardMember } from "./frames.ts";
 import { syncLimits } from "./limits.ts";
 import { boundOfTime } from "./negentropy.ts";
-import { unknownRecency } from "./recency.ts";
+import { isRecent, type PeerRecency, unknownRecency } from "./recency.ts";
 import type { Session, SessionContext } from "./session.ts";
 
 export type HelloFrame = Extract<Frame, { kind: "hello" }>;
+
+/** Asks for the whole version vector. Released nodes refuse a hello with a new field, but ignore a refusal of nobody. */
+const vectorRequest: Refusal = { author: new Uint8Array(authorBytes), deletions: false };
 
 /**
  * Where the entries of a session begin. Entries with timestamps beyond the slower clock and the tolerance are left out,
@@ -25,26 +29,72 @@ export function sessionBound(wallMs: number, peerWallMs: number = wallMs): Bound
   return boundOfTime(Math.min(wallMs, peerWallMs) + limits.futureToleranceMs);
 }
 
-export function createHello(
+/** Returns the hello that it sent. */
+export function sendHello(
   context: SessionContext,
+  session: Session,
   wallMs: number,
   digests: readonly ShardDigest[],
   answered?: HelloFrame,
 ): HelloFrame {
-  const recency = context.recency?.describe(wallMs, answered?.recency) ?? unknownRecency;
-  const refusals = context.replica.refusals().slice(0, syncLimits.syncRefusalsMax);
-  return { kind: "hello", wallMs, digests, heard: heardMembers(context), recency, refusals };
+  const { peer } = session;
+  const described = context.recency?.describe(wallMs, answered && { ...answered.recency, peer });
+  const { wantsVector, ...recency } = described ?? { ...unknownRecency, wantsVector: false };
+  if (wantsVector) session.versionPages = [];
+  if (answered?.recency.outdated === true && isRecent(recency)) {
+    session.receivedEntries.admit = (bundle) => context.recency!.admit(peer, bundle);
+  }
+  const refusals = [...(wantsVector ? [vectorRequest] : []), ...context.replica.refusals()];
+  const hello: HelloFrame = {
+    kind: "hello",
+    wallMs,
+    digests,
+    heard: heardMembers(context),
+    recency,
+    refusals: refusals.slice(0, syncLimits.syncRefusalsMax),
+  };
+  session.send(hello);
+  return hello;
+}
+
+/** Sends the whole version vector if the peer's hello asks for it, and returns true then. */
+export function sendVersions(
+  { recency }: SessionContext,
+  session: Session,
+  theirs: HelloFrame,
+): boolean {
+  if (recency === undefined || !theirs.refusals.some(isVectorRequest)) return false;
+  for (const versions of recency.versionPages()) session.send({ kind: "versions", versions });
+  return true;
+}
+
+function isVectorRequest(refusal: Refusal): boolean {
+  return refusalName(refusal) === refusalName(vectorRequest);
+}
+
+export function receiveVersions(
+  { versionPages }: Session,
+  { versions }: Extract<Frame, { kind: "versions" }>,
+): void {
+  if (versionPages === undefined) protocolError("versions that were not requested");
+  if (versionPages.push(versions) > syncLimits.syncVersionPagesMax)
+    protocolError("too many versions");
+}
+
+export function peerRecency({ versionPages = [] }: Session, { recency }: HelloFrame): PeerRecency {
+  const versions = recency.versions.concat(...versionPages);
+  return { ...recency, versions, isWhole: versionPages.length > 0 };
 }
 
 /** Call this when both states are equal as far as the session covers them. `theirs` is the hello of the peer. */
 export function onStatesEqual(
   { recency }: SessionContext,
-  { lower }: Session,
+  session: Session,
   theirs: HelloFrame,
   wallMs: number,
 ): void {
-  const upTo = fromDescendingTimestamp(lower.ts);
-  recency?.onEqual(theirs.recency, upTo, Math.floor(Math.min(wallMs, theirs.wallMs)));
+  const upTo = fromDescendingTimestamp(session.lower.ts);
+  recency?.onEqual(peerRecency(session, theirs), upTo, Math.floor(Math.min(wallMs, theirs.wallMs)));
 }
 
 function heardMembers({ recentlyHeard }: SessionContext): HeardMember[] {
@@ -73,7 +123,9 @@ export function applyHello(
   }: { readonly wallMs: number; readonly mayBeLate: boolean; readonly saidOutdated: boolean },
 ): void {
   const { peer } = session;
-  session.refusals = new Set(frame.refusals.map(refusalName));
+  session.refusals = new Set(
+    frame.refusals.filter((one) => !isVectorRequest(one)).map(refusalName),
+  );
   recency?.followHorizon(frame.recency, wallMs);
   if (frame.recency.outdated && saidOutdated && recency !== undefined) {
     session.isTooLate = (now) => !recency.mayMergeOutdated(now.wallMs);

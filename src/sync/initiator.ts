@@ -23,7 +23,16 @@ import {
 } from "./digests.ts";
 import type { Now } from "./effects.ts";
 import type { Frame } from "./frames.ts";
-import { applyHello, createHello, type HelloFrame, onStatesEqual, sessionBound } from "./hello.ts";
+import {
+  applyHello,
+  type HelloFrame,
+  onStatesEqual,
+  peerRecency,
+  receiveVersions,
+  sendHello,
+  sendVersions,
+  sessionBound,
+} from "./hello.ts";
 import { ShardReconciler } from "./shard-reconciler.ts";
 import type { ShardTask, Range } from "./shard-task.ts";
 import type { Session, SessionContext, SessionHandler, SessionOutcome } from "./session.ts";
@@ -75,9 +84,8 @@ export class Initiator implements SessionHandler {
     replica.promote(wallMs);
     this.#helloSent = now;
     const digests = digestsOf(replica, sessionBound(wallMs));
-    const hello = createHello(this.#context, wallMs, digests);
+    const hello = sendHello(this.#context, this.#session, wallMs, digests);
     this.#saidOutdated = hello.recency.outdated;
-    this.#session.send(hello);
   }
 
   onFrame(frame: Frame, now: Now): void {
@@ -85,6 +93,7 @@ export class Initiator implements SessionHandler {
       if (frame.reason !== "busy") protocolError("a close frame from the responder");
       this.#session.finish({ equal: false, code: "OVERLOADED" });
     } else if (!this.#isGreeted) {
+      if (frame.kind === "versions") return receiveVersions(this.#session, frame);
       if (frame.kind !== "hello") protocolError("a session starts with hello");
       this.#onHello(frame, now);
     } else {
@@ -122,8 +131,9 @@ export class Initiator implements SessionHandler {
     this.#hello = frame;
     const { recency } = this.#context;
     if (recency?.isBehind(frame.recency, now.wallMs) === true) {
+      const theirs = peerRecency(this.#session, frame);
       this.#session.takeOver = (shard, items) =>
-        recency.takeOver(shard, items, this.#unsentDeletions, frame.recency, now.wallMs);
+        recency.takeOver(shard, items, this.#unsentDeletions, theirs, now.wallMs);
     }
     const travelMs = (now.monotonicMs - sent.monotonicMs) / 2;
     applyHello(this.#context, this.#session, frame, {
@@ -132,6 +142,7 @@ export class Initiator implements SessionHandler {
       mayBeLate: travelMs > limits.clockOffMs / 2,
       saidOutdated: this.#saidOutdated,
     });
+    this.#hasAsked = sendVersions(this.#context, this.#session, frame);
     this.#session.lower = sessionBound(Math.floor(sent.wallMs), frame.wallMs);
     for (const { shard, ...digest } of frame.digests) this.#theirDigests.set(shard, digest);
   }

@@ -33,6 +33,11 @@ export const syncLimits = {
   /** Writers of the version vector, and refused authors, in a hello. */
   syncVersionsMax: 512,
   syncRefusalsMax: 64,
+  /** Writers in a `versions` frame, and such frames in a session. */
+  syncVersionsPerPageMax: 1_024,
+  syncVersionPagesMax: 32,
+  /** How long an outdated node keeps back old entries of writers that a cut-off version vector does not list. */
+  syncUndecidedMsMax: 600_000,
   /** Neighbours and former neighbours whose back-off is remembered. */
   syncPeersRemembered: 1_024,
 } as const;

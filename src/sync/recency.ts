@@ -20,7 +20,7 @@ import { bytesKey, compareBytes, BinaryReader, BinaryWriter } from "../core/code
 import type { SlicedWork } from "../core/concurrency.ts";
 import { authorBytes, writerBytes } from "../core/ids.ts";
 import { type CoterieError, toCoterieError } from "../core/errors.ts";
-import type { Log, Store, SyncItem } from "../core/ports.ts";
+import type { Log, PeerId, Store, SyncItem } from "../core/ports.ts";
 import { BatchLogReader } from "../state/batch-log.ts";
 import { decodeEntry, type Entry, entryBytesUpperBound, mergeClasses } from "../state/entry.ts";
 import {
@@ -39,6 +39,7 @@ import { type EntryLocator, fromDescendingTimestamp } from "../state/tables.ts";
 import { VersionVector } from "../state/version-vector.ts";
 import type { DeferredWrite, WriterStamp } from "../state/write.ts";
 import { syncLimits } from "./limits.ts";
+import { VersionExchange } from "./version-exchange.ts";
 
 /** What a node says about its state in the hello of a session. */
 export type StateRecency = {
@@ -50,6 +51,9 @@ export type StateRecency = {
   /** A part of the version vector, ascending by writer. */
   readonly versions: readonly WriterStamp[];
 };
+
+/** If `isWhole`, the peer has sent its whole version vector, which follows the hello's part in `versions`. */
+export type PeerRecency = StateRecency & { readonly isWhole: boolean };
 
 export const unknownRecency: StateRecency = {
   equalMs: 0,
@@ -67,9 +71,11 @@ type RecencyDeps = {
   readonly onCommitResult: (error: CoterieError | undefined) => void;
 };
 
-/** Every so many hellos have the whole version vector, others the writers that wrote last. */
-const hellosPerVector = 16;
-const latestVersions = 16;
+/** Every so many hellos list as many writers as fit, others a few. */
+const hellosPerLongList = 16;
+const shortListVersions = 16;
+/** A node that is seldom online learns too little from hellos, so each fetches a whole vector this often. */
+const vectorsPerGracePeriod = 30;
 /** `equalMs` is saved when it has changed by this part of the grace period. */
 const savedPerGracePeriod = 1_000;
 const takeOverSlice = 128;
@@ -80,6 +86,7 @@ const collectedAtOnce = 256;
 export class Recency {
   readonly #deps: RecencyDeps;
   readonly #versions: VersionVector;
+  readonly #exchange: VersionExchange;
   #equalMs = 0;
   #savedMs = 0;
   /** Since when this node has met only outdated ones; 0 if it is not outdated. */
@@ -87,6 +94,10 @@ export class Recency {
   /** When this node, outdated, last met a recent one. */
   #metRecentMs = 0;
   #hellos = 0;
+  /** When this node last merged the whole vector of a recent one. */
+  #wholeVectorMs = 0;
+  /** Since when this node, outdated, has kept back entries; see `#awaitsWholeVector`. */
+  #undecidedSinceMs: number | undefined;
   /** Hashes of old deletions that were never sent, found by earlier sessions. */
   readonly #unsentDeletions = new Set<string>();
 
@@ -96,6 +107,7 @@ export class Recency {
       writer: deps.state.writer,
       hasUnshared: deps.state.unshared.exist,
     }));
+    this.#exchange = new VersionExchange(this.#versions);
     const row = deps.store.get(metaKeys.recency);
     if (row === undefined) return;
     const reader = new BinaryReader(row);
@@ -107,15 +119,33 @@ export class Recency {
     return this.#equalMs > 0 && wallMs - this.#equalMs > this.#deps.gracePeriodMs() / 2;
   }
 
-  /** `to`: the hello that this one answers. */
-  describe(wallMs: number, to?: StateRecency): StateRecency {
-    const outdated = this.isOutdated(wallMs);
-    const isWhole = outdated || to?.outdated === true || this.#hellos++ % hellosPerVector === 0;
-    const versions = this.#versions
-      .list(isWhole ? syncLimits.syncVersionsMax : latestVersions)
-      .toSorted((a, b) => compareBytes(a.writer, b.writer));
-    const horizon = readHorizon(this.#deps.store);
-    return { equalMs: this.#equalMs, outdated, horizon, versions };
+  /** What to say in a hello. `to`: the hello that this one answers. */
+  describe(
+    wallMs: number,
+    to?: StateRecency & { readonly peer: PeerId },
+  ): StateRecency & { readonly wantsVector: boolean } {
+    const { store, gracePeriodMs } = this.#deps;
+    const own = { equalMs: this.#equalMs, outdated: this.isOutdated(wallMs) };
+    const isTurn = this.#hellos++ % hellosPerLongList === 0;
+    const isLong = isTurn || own.outdated || (to !== undefined && !isRecent(to));
+    const limit = isLong ? syncLimits.syncVersionsMax : shortListVersions;
+    const isDue = Math.abs(wallMs - this.#wholeVectorMs) > gracePeriodMs() / vectorsPerGracePeriod;
+    return {
+      ...own,
+      horizon: readHorizon(store),
+      versions: this.#exchange.forHello(limit, to?.peer),
+      wantsVector: !isRecent(own) || (isTurn && isDue),
+    };
+  }
+
+  /** See `VersionExchange.pages`. */
+  versionPages(): WriterStamp[][] {
+    return this.#exchange.pages();
+  }
+
+  /** See `VersionExchange.admit`. */
+  admit(peer: PeerId, bundle: Uint8Array): boolean {
+    return this.#exchange.admit(peer, bundle, readHorizon(this.#deps.store));
   }
 
   /** Collects what the peer has collected, so that both states are compared without it. */
@@ -140,7 +170,7 @@ export class Recency {
       if (theirs.horizon < readHorizon(store))
         this.#tryWrite(() => moveHorizon(store, theirs.horizon, theirs.horizon));
     }
-    const isBehind = this.isOutdated(wallMs) && !theirs.outdated && theirs.equalMs > 0;
+    const isBehind = this.isOutdated(wallMs) && isRecent(theirs);
     if (isBehind) this.#metRecentMs = wallMs;
     return isBehind;
   }
@@ -152,9 +182,12 @@ export class Recency {
   }
 
   /** Call this when both states were equal up to the timestamp `upTo`, at the earlier of both wall clocks. */
-  onEqual(theirs: StateRecency, upTo: bigint, wallMs: number): void {
-    this.#tryWrite(() => this.#versions.merge(theirs.versions, upTo));
-    const isNetwork = !this.isOutdated(wallMs) || (!theirs.outdated && theirs.equalMs > 0);
+  onEqual(theirs: PeerRecency, upTo: bigint, wallMs: number): void {
+    this.#tryWrite(() => {
+      this.#versions.merge(theirs.versions, upTo);
+      if (theirs.isWhole && isRecent(theirs)) this.#wholeVectorMs = wallMs;
+    });
+    const isNetwork = !this.isOutdated(wallMs) || isRecent(theirs);
     const aloneSinceMs = this.#aloneSinceMs || wallMs;
     const gracePeriodMs = this.#deps.gracePeriodMs();
     if (!isNetwork && wallMs - aloneSinceMs < gracePeriodMs / 6) {
@@ -162,6 +195,7 @@ export class Recency {
       return;
     }
     this.#unsentDeletions.clear();
+    this.#undecidedSinceMs = undefined;
     this.#equalMs = Math.max(this.#equalMs, wallMs);
     const isDue = this.#equalMs - this.#savedMs > gracePeriodMs / savedPerGracePeriod;
     if (isDue || this.#aloneSinceMs > 0) this.#save(this.#equalMs, 0);
@@ -180,10 +214,12 @@ export class Recency {
     shard: string,
     items: readonly SyncItem[],
     found: Set<string>,
-    { versions }: StateRecency,
+    peer: PeerRecency,
     wallMs: number,
   ): SlicedWork<SyncItem[]> {
-    const theirs = new Map(versions.map(({ writer, stamp }) => [bytesKey(writer), stamp]));
+    if (items.length === 0) return [];
+    const theirs = new Map(peer.versions.map(({ writer, stamp }) => [bytesKey(writer), stamp]));
+    const undecidedBefore = this.#awaitsWholeVector(peer, wallMs) ? peer.horizon : 0n;
     const rewriteBefore = timestampAt(wallMs - this.#deps.gracePeriodMs() / 2);
     const unsent: SyncItem[] = [];
     let removed = 0;
@@ -200,6 +236,7 @@ export class Recency {
         const { namespace, writer } = batch;
         const entry = decodeEntry(encoded);
         const isOldDeletion = isCollectable(entry) && stamp < rewriteBefore;
+        if (stamp < undecidedBefore && !theirs.has(bytesKey(writer))) continue;
         if (stamp <= (theirs.get(bytesKey(writer)) ?? -1n)) obsolete.push(locator);
         else if (!isOldDeletion) unsent.push(item);
         else if (namespace === "sys" && !this.#isOwn(writer)) obsolete.push(locator);
@@ -211,6 +248,16 @@ export class Recency {
     }
     if (removed > 0) this.#deps.log.info(takenOver, { shard, removed, sent: unsent.length });
     return unsent;
+  }
+
+  /**
+   * A released peer cuts off its vector, so another neighbour should decide about the other writers. If none does in time,
+   * their entries are sent: a value that returns is better than one that is lost.
+   */
+  #awaitsWholeVector({ isWhole, versions }: PeerRecency, wallMs: number): boolean {
+    if (isWhole || versions.length < syncLimits.syncVersionsMax) return false;
+    this.#undecidedSinceMs ??= wallMs;
+    return Math.abs(wallMs - this.#undecidedSinceMs) < syncLimits.syncUndecidedMsMax;
   }
 
   /** In namespace `sys`, only the author of an entry may delete it. */
@@ -257,6 +304,14 @@ export class Recency {
       this.#deps.onCommitResult(toCoterieError(error));
     }
   }
+}
+
+/** False for a node that is outdated or new. */
+export function isRecent({
+  equalMs,
+  outdated,
+}: Pick<StateRecency, "equalMs" | "outdated">): boolean {
+  return !outdated && equalMs > 0;
 }
 
 /** `equalMs`: when the state in the store was that of the network; see `Recency`. */

@@ -10,7 +10,15 @@ import { type HashCheckFrame, isRangeEqual } from "./corruption-checker.ts";
 import { digestOf, digestsOf, emptyDigest, type ShardDigest, rootHashOf } from "./digests.ts";
 import type { Now } from "./effects.ts";
 import { type Frame, negentropyBytesMax } from "./frames.ts";
-import { applyHello, createHello, type HelloFrame, onStatesEqual, sessionBound } from "./hello.ts";
+import {
+  applyHello,
+  type HelloFrame,
+  onStatesEqual,
+  receiveVersions,
+  sendHello,
+  sendVersions,
+  sessionBound,
+} from "./hello.ts";
 import { syncLimits } from "./limits.ts";
 import { respond } from "./reconcile.ts";
 import type { Session, SessionContext, SessionHandler, SessionOutcome } from "./session.ts";
@@ -45,6 +53,7 @@ export class Responder implements SessionHandler {
   onFrame(frame: Frame, now: Now): void {
     if (!this.#isGreeted) this.#onFirstFrame(frame, now);
     else if (frame.kind === "close") this.#onClose(frame, now);
+    else if (frame.kind === "versions") receiveVersions(this.#session, frame);
     else if (this.#snapshotPull !== undefined) {
       this.#onSnapshotFrame(this.#snapshotPull, frame, now);
     } else this.#onRequest(frame, now);
@@ -79,7 +88,8 @@ export class Responder implements SessionHandler {
     applyHello(this.#context, this.#session, frame, { wallMs, mayBeLate: true, saidOutdated });
     this.#session.lower = sessionBound(wallMs, frame.wallMs);
     const digests = digestsOf(replica, this.#session.lower);
-    this.#session.send(createHello(this.#context, wallMs, digests, frame));
+    sendVersions(this.#context, this.#session, frame);
+    sendHello(this.#context, this.#session, wallMs, digests, frame);
     this.#isGreeted = true;
     this.#theirDigests = frame.digests;
     this.#isEqualAtHello = equals(rootHashOf(digests), rootHashOf(frame.digests));

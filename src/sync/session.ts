@@ -19,6 +19,7 @@ import type { CorruptionChecker } from "./corruption-checker.ts";
 import type { Now, SessionId, SyncEffect } from "./effects.ts";
 import { decodeFrame, encodeFrame, type Frame } from "./frames.ts";
 import { startBound } from "../state/tables.ts";
+import type { WriterStamp } from "../state/write.ts";
 import { syncLimits } from "./limits.ts";
 import type { SyncCursors, ShardLeases, UnavailableIds } from "./progress.ts";
 import type { Recency } from "./recency.ts";
@@ -84,6 +85,8 @@ export class Session {
   oldestSentTs = 0n;
   /** What the peer refuses. */
   refusals: RefusalNames = new Set();
+  /** The pages of the peer's version vector; undefined unless this node has asked for them. */
+  versionPages: (readonly WriterStamp[])[] | undefined;
   /** Set between outdated nodes: true once this one has met a recent one, and must not take old entries any more. */
   isTooLate: ((now: Now) => boolean) | undefined;
   /** Set if this node was away for too long: chooses which of its entries to send, see recency.ts. */

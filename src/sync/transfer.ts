@@ -165,6 +165,8 @@ export class ReceivedEntries {
   #counts = zeroCounts();
   /** Entries that changed the local state since the session started. */
   applied = 0;
+  /** If set, bundles that it returns false for are dropped. */
+  admit: ((bundle: Uint8Array) => boolean) | undefined;
 
   constructor(replica: Replica, countEntries: (bundle: Uint8Array) => number, peer: PeerId) {
     this.#replica = replica;
@@ -206,7 +208,7 @@ export class ReceivedEntries {
       if (!fits && count > 0) break;
       count++;
     }
-    const slice = this.#pending.slice(0, count);
+    const slice = this.#pending.slice(0, count).filter((bundle) => this.admit?.(bundle) ?? true);
     this.#pending = this.#pending.slice(count);
     for (const result of this.#replica.ingestAll(slice, this.#peer, nowMs)) this.#count(result);
   }

@@ -95,6 +95,7 @@ const indexes = fc
 
 export const frames: fc.Arbitrary<Frame> = fc.oneof(
   fc.record({ kind: kind("hello"), wallMs, digests: shards, heard, recency, refusals }),
+  fc.record({ kind: kind("versions"), versions: fc.array(version, { maxLength: 3 }) }),
   fc.record({
     kind: kind("neg"),
     shard,

@@ -10,6 +10,7 @@ const fingerprint = run(16, 0x10);
 const digest = { count: 300, fingerprint };
 
 export const sampleFrames: Readonly<Record<string, Frame>> = {
+  versions: { kind: "versions", versions: [{ writer: new Uint8Array(40).fill(7), stamp: 258n }] },
   hello: {
     kind: "hello",
     wallMs: 1_800_000_000_000,

@@ -33,7 +33,7 @@ export type MembershipCosts = {
 export type OperationCosts = MembershipCosts & {
   /** As the quota counts them. */
   readonly stateBytes: number;
-  /** Reading the version vector and all authors' quotas, for the hello of a reconciliation session. */
+  /** Reading versions and refusals for the longest hello of a reconciliation session. */
   readonly helloMs: number;
   /** Ranking all members for the copies of one share. */
   readonly placementMs: number;
@@ -53,7 +53,7 @@ export async function measureOperations(
   const { store, state } = openState(node, { roster });
   const versions = new VersionVector(store, () => ({ writer: state.writer, hasUnshared: false }));
   const helloMs = medianMs(() => {
-    versions.list(syncLimits.syncVersionsMax);
+    versions.next(syncLimits.syncVersionsMax);
     state.quota.refusals();
   });
   const stateBytes = state.quota.usage().values;
