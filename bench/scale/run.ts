@@ -3,7 +3,7 @@
  * real daemons instead, and need a quiet machine:
  *
  *  - `--calibrate [--daemons 10,50]` measures the networks that the simulation is compared with.
- *  - `--footprint [--members 1000,10000,100000]` measures what the number of members costs each node.
+ *  - `--footprint [--members 1000,10000]` measures what the number of members costs each node.
  *
  * Parts that do not run keep their figures in docs/internals/scale.json. `--write` updates that file, and the page and plot beside it.
  */
@@ -21,7 +21,7 @@ const { values } = parseArgs({
     calibrate: { type: "boolean", default: false },
     daemons: { type: "string", default: "10,50" },
     footprint: { type: "boolean", default: false },
-    members: { type: "string", default: "1000,10000,100000" },
+    members: { type: "string", default: "1000,10000" },
     json: { type: "boolean", default: false },
     write: { type: "boolean", default: false },
   },

@@ -13,7 +13,7 @@ export type DaemonCosts = {
   readonly rssBytes: number;
   readonly statusMs: number;
   readonly membersMs: number;
-  /** An invitation. Like a grant or a removal, it makes every node evaluate the roster. */
+  /** An invitation. Like a grant or a removal, it calls every listener of the roster. */
   readonly statementMs: number;
   /** Until a newcomer has all entries, or until `joinMsMax`. */
   readonly joinMs: number;
@@ -22,7 +22,9 @@ export type DaemonCosts = {
 };
 
 const runs = 5;
-const joinMsMax = 180_000;
+/** A status request blocks the newcomer for longer in a larger group, so this does not favour one. */
+const everyMs = 200;
+const joinMsMax = 60_000;
 
 /** `dataDir` is populated; the newcomer gets a directory in `folder`. */
 export async function measureDaemon(dataDir: string, folder: string): Promise<DaemonCosts> {
@@ -30,7 +32,7 @@ export async function measureDaemon(dataDir: string, folder: string): Promise<Da
   const { client, readyMs: startMs } = founder;
   try {
     // by then it has declared the absent members failed, and is idle
-    await sleep(membershipLimits.unheardMs + 10_000);
+    await sleep(membershipLimits.unheardMs + 3_000);
     const { process: usage } = await client.request("GET /v1/status");
     const medianMs = async (work: () => Promise<unknown>): Promise<number> =>
       median(await times(runs, work));
@@ -41,8 +43,7 @@ export async function measureDaemon(dataDir: string, folder: string): Promise<Da
       statusMs,
       membersMs: await medianMs(() => client.request("GET /v1/members")),
       statementMs: await medianMs(() => client.request("POST /v1/invite")),
-      // a status request blocks the newcomer, so they take at most a twentieth of its time
-      ...(await measureJoin(client, join(folder, "newcomer"), Math.max(100, 20 * statusMs))),
+      ...(await measureJoin(client, join(folder, "newcomer"))),
     };
   } finally {
     await founder.kill();
@@ -52,7 +53,6 @@ export async function measureDaemon(dataDir: string, folder: string): Promise<Da
 async function measureJoin(
   founder: Client,
   dataDir: string,
-  everyMs: number,
 ): Promise<Pick<DaemonCosts, "joinMs" | "joinedShare">> {
   const entriesOf = async (client: Client): Promise<number> =>
     (await client.request("GET /v1/status")).state.entries;

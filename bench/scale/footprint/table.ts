@@ -1,6 +1,5 @@
 /** The measured costs by number of members, and what follows from them. */
 import { loadConfig } from "../../../src/config/config.ts";
-import { configLimits } from "../../../src/config/limits.ts";
 import { parseByteSize } from "../../../src/core/units.ts";
 import type { DaemonMeasurements } from "../daemons.ts";
 import { cellText, markdownTable } from "../markdown-table.ts";
@@ -37,7 +36,7 @@ const daemonRows: readonly Row<DaemonCosts>[] = [
 const operationRows: readonly Row[] = [
   ["Members' entries, as the quota counts them", ({ stateBytes }) => size(stateBytes)],
   ["Verifying all member records", ({ recordsMs }) => time(recordsMs)],
-  ["Push/pull, per connection and direction", ({ pushPullBytes }) => size(pushPullBytes)],
+  ["Push/pull of the whole member table", ({ pushPullBytes }) => size(pushPullBytes)],
   ["A member is suspected", ({ suspicionMs }) => time(suspicionMs)],
   [
     "The same, on a restarted node",
@@ -49,12 +48,7 @@ const operationRows: readonly Row[] = [
 ];
 
 function calculatedRows(writeMs: number): Row[] {
-  const { connectionsWanted } = configLimits;
   return [
-    [
-      `Push/pull received on ${connectionsWanted} new connections`,
-      ({ pushPullBytes }) => size(connectionsWanted * pushPullBytes),
-    ],
     [
       "Share of a core if each member sleeps and wakes once a day",
       ({ members, offlineMs }) => `${rough((100 * 2 * members * offlineMs) / (24 * hourMs))}%`,
