@@ -1,6 +1,6 @@
 export const traceLimits = {
   /** Members that one trace asks, connected ones first, and how many of them at once. */
-  membersMax: 128,
+  membersMax: 1_024,
   membersAtOnce: 8,
   /** Time for all answers. */
   answersMs: 5_000,
