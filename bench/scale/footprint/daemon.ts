@@ -3,10 +3,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../../src/client/client.ts";
 import { median } from "../../../src/core/percentile.ts";
-import { waitUntil } from "../../../src/host/wait.ts";
 import { membershipLimits } from "../../../src/membership/limits.ts";
 import { launchDaemon } from "../../../test/support/daemon-process.ts";
-import { timed, times } from "../../speed/runs.ts";
+import { times } from "../../speed/runs.ts";
 
 export type DaemonCosts = {
   readonly startMs: number;
@@ -22,8 +21,6 @@ export type DaemonCosts = {
 };
 
 const runs = 5;
-/** A status request blocks the newcomer for longer in a larger group, so this does not favour one. */
-const everyMs = 200;
 const joinMsMax = 60_000;
 
 /** `dataDir` is populated; the newcomer gets a directory in `folder`. */
@@ -60,11 +57,14 @@ async function measureJoin(
   const all = await entriesOf(founder);
   const newcomer = await launchDaemon({ dataDir, words: ["--join", ticket] });
   try {
-    let entries = 0;
-    const hasAll = async (): Promise<boolean> =>
-      (entries = await entriesOf(newcomer.client)) >= all;
-    const joinMs = await timed(() => waitUntil(hasAll, { timeoutMs: joinMsMax, everyMs }));
-    return { joinMs, joinedShare: Math.min(1, entries / all) };
+    const startedMs = performance.now();
+    for (;;) {
+      const joinedShare = Math.min(1, (await entriesOf(newcomer.client)) / all);
+      const joinMs = performance.now() - startedMs;
+      if (joinedShare === 1 || joinMs > joinMsMax) return { joinMs, joinedShare };
+      // a status request visits every member, so they are frequent only at the start and the end
+      await sleep(Math.max(50, (joinMs * (1 - joinedShare)) / 3));
+    }
   } finally {
     await newcomer.kill();
   }
