@@ -20,6 +20,8 @@ export type SyncPeer = {
   connected: boolean;
   /** When to open the next session; undefined if there is no reason to. */
   dueMs: number | undefined;
+  /** True from a request for a session until one begins. One that is under way compared clocks and digests too early. */
+  isRequested: boolean;
   /** 0 if the last session ended equal. */
   backoffMs: number;
   backoffUntilMs: number;
@@ -63,6 +65,7 @@ export class SyncPeers {
       peer,
       connected: false,
       dueMs: undefined,
+      isRequested: false,
       backoffMs: 0,
       backoffUntilMs: 0,
       unproductive: false,
@@ -103,6 +106,7 @@ export class SyncPeers {
 
   /** The neighbour opened a session, so this node need not. */
   onSessionAccepted(neighbour: SyncPeer): void {
+    neighbour.isRequested = false;
     if (!neighbour.unproductive) neighbour.dueMs = undefined;
   }
 
@@ -127,7 +131,7 @@ export class SyncPeers {
   }
 
   markEqual(neighbour: SyncPeer, nowMs: number): void {
-    neighbour.dueMs = undefined;
+    if (!neighbour.isRequested) neighbour.dueMs = undefined;
     neighbour.backoffMs = 0;
     neighbour.backoffUntilMs = 0;
     neighbour.unproductive = false;

@@ -176,6 +176,7 @@ export class Sync {
     if (!connected || unproductive || !this.#triggeredSessions.has(nowMs)) return;
     this.#triggeredSessions.take(nowMs);
     neighbour.dueMs = Math.min(dueMs, nowMs);
+    neighbour.isRequested = true;
   }
 
   #collectEnded(now: Now): void {
@@ -276,6 +277,7 @@ export class Sync {
       if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs);
       else if (this.#sessions.canOpen && !this.#sessions.hasSessionWith(peer)) {
         neighbour.dueMs = undefined;
+        neighbour.isRequested = false;
         const session = ++this.#lastSessionId;
         this.#sessions.open(session, peer, now);
         this.#effects.push({ kind: "open", session, peer });

@@ -177,3 +177,13 @@ test("under steady writes that gossip delivers, there are few announcements and 
   expect(hints).toBeLessThan(6 * 5 * 10);
   expect(world.runUntil(() => world.equal(), 30_000)).toBe(true);
 });
+
+test("a session that is requested while another one ends still takes place", () => {
+  const world = new World(1, 2);
+  const [a, b] = [world.node(0), world.node(1)];
+  world.connect(a, b);
+  world.runUntil(() => world.sent.length === 2, 100);
+  world.feed(b, { kind: "missedBatch", peer: a.name });
+  world.run(100);
+  expect(b.equalSessions()).toBe(2);
+});
