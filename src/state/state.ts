@@ -411,6 +411,7 @@ export class State {
   #afterCommit(bundles: readonly VerifiedBundle[], outcomes: readonly ApplyResult[]): void {
     const { roster, network } = this.#options;
     const changed: KeyRef[] = [];
+    const statements: Entry[] = [];
     for (const [index, { header, entries }] of bundles.entries()) {
       const { applied, forked } = outcomes[index]!;
       this.clock.observe(header.stamp);
@@ -420,10 +421,11 @@ export class State {
       }
       if (applied === 0) continue;
       if (header.namespace === rosterNamespace) {
-        roster?.add(entries.map(({ entry }) => acceptedStatement(network, entry)));
+        for (const { entry } of entries) statements.push(entry);
       }
       for (const { entry } of entries) changed.push(keyRefOf(header.namespace, entry));
     }
+    roster?.add(statements.map((entry) => acceptedStatement(network, entry)));
     if (changed.length > 0) this.#events?.changed(changed);
   }
 
