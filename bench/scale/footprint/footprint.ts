@@ -10,13 +10,13 @@ export type Footprint = OperationCosts & {
   readonly members: number;
   /** Load average of the machine: other work makes the daemon's times longer. */
   readonly loadBefore: number;
-  /** Absent above `quadraticMembersMax`. */
+  /** Absent above `daemonMembersMax`. */
   readonly daemon?: DaemonCosts;
   readonly sortedTargetsMs?: number;
 };
 
-/** With more, what takes quadratic time is too slow to measure. That includes the start of a daemon. */
-const quadraticMembersMax = 10_000;
+/** With more, a daemon takes too long to start and to sync. */
+const daemonMembersMax = 10_000;
 
 export function measureFootprint(members: number): Promise<Footprint> {
   const loadBefore = rounded(loadavg()[0] ?? 0);
@@ -26,7 +26,7 @@ export function measureFootprint(members: number): Promise<Footprint> {
     await populate(dataDir, others);
     const identities = others.map(({ identity }) => identity);
     const linear = { members, loadBefore, ...(await measureOperations(dataDir, identities)) };
-    if (members > quadraticMembersMax) return linear;
+    if (members > daemonMembersMax) return linear;
     const sortedTargetsMs = measureSortedTargets(identities);
     return { ...linear, sortedTargetsMs, daemon: await measureDaemon(dataDir, folder) };
   });

@@ -22,11 +22,11 @@ import { Prng } from "../../../sim/prng.ts";
 export type MembershipCosts = {
   /** Verifying the record of every member, as a node does after each start. */
   readonly recordsMs: number;
-  /** What one side sends on each new connection. */
+  /** What a new or restarted neighbour receives. */
   readonly pushPullBytes: number;
   /** A member is suspected: the node chooses its probe targets again. */
   readonly suspicionMs: number;
-  /** A member goes offline: the node also lists all others again. */
+  /** A member goes offline. */
   readonly offlineMs: number;
 };
 
@@ -120,7 +120,7 @@ function measureMembership(
   });
   const offlineMs = medianMs((run) => {
     list.setMetadata(others[run]!.peer, { ...metadata, offline: true });
-    detector.handle({ kind: "members", peers: list.present() }, nowMs);
+    detector.handle({ kind: "members", peers: [], absent: [others[run]!.peer] }, nowMs);
     step();
   });
   return { recordsMs, pushPullBytes, suspicionMs, offlineMs };

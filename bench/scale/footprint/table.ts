@@ -39,7 +39,7 @@ const operationRows: readonly Row[] = [
   ["Push/pull of the whole member table", ({ pushPullBytes }) => size(pushPullBytes)],
   ["A member is suspected", ({ suspicionMs }) => time(suspicionMs)],
   [
-    "The same, on a restarted node",
+    "Choosing probe targets after a start",
     ({ sortedTargetsMs: ms }) => (ms === undefined ? "-" : time(ms)),
   ],
   ["A member goes offline", ({ offlineMs }) => time(offlineMs)],
