@@ -151,6 +151,7 @@ test("frames round-trip, and any other bytes are a frame or BAD_FORMAT", () => {
     writersHash: "ab".repeat(16),
     wallMs: 5,
     newestMs: 4,
+    hasHistory: true,
   } as const;
   const push = {
     kind: "push",
@@ -172,7 +173,7 @@ test("frames round-trip, and any other bytes are a frame or BAD_FORMAT", () => {
   const anyFrame = fc.tuple(fc.nat(6), fc.uint8Array({ maxLength: 80, size: "max" }));
   fc.assert(
     fc.property(anyFrame, ([kind, rest]) =>
-      /^(?:greeting|push|denial|handover|receipt|BAD_FORMAT)$/.test(
+      /^(?:greeting|push|denial|handover|receipt|historyRequest|BAD_FORMAT)$/.test(
         codeOf(Uint8Array.of(kind, ...rest)),
       ),
     ),
