@@ -70,6 +70,8 @@ export class Libp2pPubSub implements PubSub {
         `a gossip message has at most ${limits.gossipMessageBytesMax} bytes; this one has ${data.length}`,
       );
     }
+    // the router would mark it as seen, and drop each retry as a duplicate
+    if (!this.#canSend(topic)) return 0;
     const floodPublish = reach === "all" && data.length <= limits.gossipFloodBytesMax;
     const options = { floodPublish };
     const { recipients } = await (this.#router as Publisher).publish(topic, data, options);
@@ -91,6 +93,12 @@ export class Libp2pPubSub implements PubSub {
       meshPeers: this.#router.getMeshPeers(topic).length,
       subscribers: this.#router.getSubscribers(topic).length,
     }));
+  }
+
+  /** A peer's subscription can arrive before the stream to it is open. */
+  #canSend(topic: string): boolean {
+    const router = this.#router;
+    return router.getSubscribers(topic).some((peer) => router.streamsOutbound.has(peer.toString()));
   }
 
   #validate(

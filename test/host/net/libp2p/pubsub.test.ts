@@ -247,3 +247,26 @@ test("the router has the members that its interface does not declare", async () 
   expect(gossip.streamsOutbound).toBeInstanceOf(Map);
   expect(gossip.score.params.topics).toEqual({});
 });
+
+test.each(["all", "mesh"] as const)(
+  "a message to %s that reached nobody can be published again",
+  async (reach) => {
+    const [first, second] = (await chain(2, testNetwork(`retry ${reach}`))) as [TestNode, TestNode];
+    const publish = (): Promise<number> => first.pubsub.publish(topic, encodeUtf8("early"), reach);
+    listen(first);
+    expect(await publish()).toBe(0);
+    const heard = listen(second);
+    await untilMeshed([first, second], 1);
+
+    // a peer's subscription can arrive before the stream to it is open
+    const streams = insideOf(first).services.gossip.streamsOutbound as Map<string, unknown>;
+    const stream = streams.get(second.self);
+    streams.delete(second.self);
+    expect(await publish()).toBe(0);
+    streams.set(second.self, stream);
+
+    expect(await publish()).toBe(1);
+    await until("it arrived", () => heard.includes("early"));
+    expect(await publish()).toBe(0);
+  },
+);
