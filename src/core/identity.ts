@@ -80,11 +80,9 @@ function publicKeyObject(publicKey: Uint8Array): KeyObject {
   const name = bytesKey(publicKey);
   const cached = publicKeys.get(name);
   if (cached !== undefined) return cached;
-  const key = createPublicKey({
-    key: Buffer.from(concatBytes(spkiPrefix, publicKey)),
-    format: "der",
-    type: "spki",
-  });
+  // OpenSSL's DER decoder is much slower
+  const x = Buffer.from(publicKey).toString("base64url");
+  const key = createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
   publicKeys.set(name, key);
   return key;
 }

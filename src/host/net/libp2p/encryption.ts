@@ -5,7 +5,14 @@
  * Protocol Framework, section 6), so a peer with another prologue cannot complete the handshake, and nothing of the secret
  * is sent. The protocol name contains the epoch; nothing issues a new one yet.
  */
-import { createSecretKey, type KeyObject } from "node:crypto";
+import {
+  createPrivateKey,
+  createPublicKey,
+  createSecretKey,
+  diffieHellman,
+  generateKeyPairSync,
+  type KeyObject,
+} from "node:crypto";
 import {
   type ConnectionEncrypter,
   type MessageStream,
@@ -37,8 +44,36 @@ function keyObjectOf(bytes: Uint8Array): Uint8Array {
   return key as unknown as Uint8Array;
 }
 
+/** Node's types lack this encoding. */
+const generateJwkPair = generateKeyPairSync as unknown as (
+  type: "x25519",
+  encodings: Record<"publicKeyEncoding" | "privateKeyEncoding", { format: "jwk" }>,
+) => { privateKey: { d: string; x: string } };
+const jwk = { format: "jwk" } as const;
+const exchangeKeys = new WeakMap<object, KeyObject>();
+
 const noiseCrypto: typeof defaultCrypto = {
   ...defaultCrypto,
+  // the defaults pass both keys of each exchange through OpenSSL's DER decoder, which takes longer than the exchange
+  generateX25519KeyPair: () => {
+    const { privateKey: key } = generateJwkPair("x25519", {
+      publicKeyEncoding: jwk,
+      privateKeyEncoding: jwk,
+    });
+    const privateKey = Buffer.from(key.d, "base64url");
+    exchangeKeys.set(privateKey, createPrivateKey({ key, ...jwk }));
+    return { privateKey, publicKey: Buffer.from(key.x, "base64url") };
+  },
+  generateX25519SharedKey: (own, other) => {
+    const privateKey = exchangeKeys.get(own);
+    if (privateKey === undefined) return defaultCrypto.generateX25519SharedKey(own, other);
+    const key = {
+      kty: "OKP",
+      crv: "X25519",
+      x: Buffer.from(other.subarray()).toString("base64url"),
+    };
+    return diffieHellman({ privateKey, publicKey: createPublicKey({ key, ...jwk }) });
+  },
   chaCha20Poly1305Encrypt: (plaintext, nonce, ad, key) =>
     plaintext.byteLength < nodeCryptoBytesMin
       ? defaultCrypto.chaCha20Poly1305Encrypt(plaintext, nonce, ad, key)

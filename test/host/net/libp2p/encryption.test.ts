@@ -210,3 +210,15 @@ test("the key schedule is HKDF-SHA-256 over the input and the network's secret",
     Buffer.from(expected),
   );
 });
+
+test("the key exchange agrees with the library's, and refuses invalid keys", () => {
+  const crypto = cryptoWithSecret(new Uint8Array(32));
+  const ours = crypto.generateX25519KeyPair();
+  const theirs = defaultCrypto.generateX25519KeyPair();
+  const shared = defaultCrypto.generateX25519SharedKey(theirs.privateKey, ours.publicKey);
+  expect(crypto.generateX25519SharedKey(ours.privateKey, theirs.publicKey)).toEqual(shared);
+  expect(crypto.generateX25519SharedKey(theirs.privateKey, ours.publicKey)).toEqual(shared);
+  for (const invalid of [new Uint8Array(32), theirs.publicKey.subarray(1)]) {
+    expect(() => crypto.generateX25519SharedKey(ours.privateKey, invalid)).toThrow(Error);
+  }
+});
