@@ -50,13 +50,29 @@ test("a device that does not tell its state does not hide that the battery disch
   expect((await look(path)).isOnBattery).toBe(true);
 });
 
-test("NetworkManager says whether the network is metered, unless the user does", async () => {
+/** Returns a function that sets the script of a fake `busctl`. */
+function fakeBusctl(): (script: string) => void {
   needsUnix("sh");
   const bin = temporaryFolder();
   vi.stubEnv("PATH", `${bin}${delimiter}${process.env.PATH}`);
+  vi.stubEnv("DBUS_SYSTEM_BUS_ADDRESS", `unix:path=${join(bin, "bus")}`);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const answer = (value: string): void =>
-    writeFileSync(join(bin, "busctl"), `#!/bin/sh\n${value}\n`, { mode: 0o755 });
+  return (value) => writeFileSync(join(bin, "busctl"), `#!/bin/sh\n${value}\n`, { mode: 0o755 });
+}
+
+test("a NetworkManager that fails is asked ever less often, until it answers", async () => {
+  const answer = fakeBusctl();
+  const probe = linuxPower(temporaryFolder());
+  answer("exit 1");
+  for (let read = 0; read < 4; read++) await probe.read(true);
+  answer("echo u 1");
+  const metered: boolean[] = [];
+  for (let read = 0; read < 5; read++) metered.push((await probe.read(true)).isMetered);
+  expect(metered).toEqual([false, false, false, true, true]);
+});
+
+test("NetworkManager says whether the network is metered, unless the user does", async () => {
+  const answer = fakeBusctl();
   const isMetered = async (cost?: Cost) => (await look(temporaryFolder(), cost)).isMetered;
   for (const [value, expected] of [
     ["echo u 1", true],

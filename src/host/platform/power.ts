@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { errnoOf } from "../files.ts";
 import { isMacOs, isWindows } from "./os.ts";
 import { bsdDefaultRoute } from "./routing.ts";
+import { hasSystemBus } from "./system-bus.ts";
 import { askSystem } from "./system-programs.ts";
 import { windowsProgram } from "./windows-programs.ts";
 
@@ -61,6 +62,7 @@ export const windowsPower: PowerProbe = {
 
 /** Asks NetworkManager with `busctl` of systemd. Without these, the network is not metered. */
 export function linuxPower(suppliesFolder: string): PowerProbe {
+  const readIsMetered = meteredReader();
   return {
     intervalMs,
     read: async (needsCost) => ({
@@ -101,18 +103,23 @@ const networkManager = "org.freedesktop.NetworkManager";
 /** https://networkmanager.dev/docs/api/latest/nm-dbus-types.html#NMMetered */
 const meteredValues = { yes: 1, guessYes: 3 };
 
-/** It is not looked for again. */
-let hasBusctl = true;
+const skippedReadsMax = 31;
 
-async function readIsMetered(): Promise<boolean> {
-  if (!hasBusctl) return false;
+/** Asks ever less often while it fails: most servers have no NetworkManager, but a laptop's may only be restarting. */
+function meteredReader(): () => Promise<boolean> {
   const path = `/${networkManager.replaceAll(".", "/")}`;
   const words = ["get-property", networkManager, path, networkManager, "Metered"];
-  try {
-    const value = Number(/^u (\d+)\n$/.exec(await askSystem(["busctl", ...words]))?.[1]);
-    return value === meteredValues.yes || value === meteredValues.guessYes;
-  } catch (error) {
-    if (errnoOf(error) === "ENOENT") hasBusctl = false;
-    return false; // no D-Bus or NetworkManager
-  }
+  let failures = 0;
+  let readsToSkip = 0;
+  return async () => {
+    if (readsToSkip-- > 0 || !hasSystemBus(process.env)) return false;
+    try {
+      const value = Number(/^u (\d+)\n$/.exec(await askSystem(["busctl", ...words]))?.[1]);
+      failures = 0;
+      return value === meteredValues.yes || value === meteredValues.guessYes;
+    } catch {
+      readsToSkip = Math.min(2 ** failures++ - 1, skippedReadsMax);
+      return false; // no busctl or NetworkManager
+    }
+  };
 }

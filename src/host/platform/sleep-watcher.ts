@@ -8,12 +8,12 @@
  * macOS and Windows give that warning only to native code. There the other members find out by probing, as after a lost connection.
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { toCoterieError } from "../../core/errors.ts";
 import type { Log } from "../../core/ports.ts";
 import { systemClock } from "../system.ts";
 import { isLinux } from "./os.ts";
+import { hasSystemBus } from "./system-bus.ts";
 
 type SleepWatcherDeps = {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -30,7 +30,6 @@ exec >&-
 read -r line
 kill $!
 `;
-const busSocket = "/run/dbus/system_bus_socket";
 /** While the machine falls asleep, logind gives out no new lock. */
 const restartMs = 10_000;
 /** After so many failures in a row there is no logind, or one of the programs is missing. */
@@ -49,8 +48,7 @@ export class SleepWatcher {
 
   /** Does nothing where there is no D-Bus. */
   start(): void {
-    const hasBus = this.#deps.env["DBUS_SYSTEM_BUS_ADDRESS"] !== undefined || existsSync(busSocket);
-    if (isLinux && hasBus) void this.#watch();
+    if (isLinux && hasSystemBus(this.#deps.env)) void this.#watch();
   }
 
   stop(): void {
