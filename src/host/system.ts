@@ -8,6 +8,8 @@ import type { Clock, Random } from "../core/ports.ts";
 
 /** For longer delays (about 24.8 days) `setTimeout` fires immediately. */
 const timerMsMax = 2 ** 31 - 1;
+/** Node's timers fire up to 1 ms early, which takes a second wakeup. Longer ones can afford to be that late instead. */
+const exactTimerMsMax = 200;
 
 /** Its timers do not keep the process alive. */
 export const systemClock: Clock = {
@@ -58,7 +60,8 @@ function after(delayMs: number, run: () => void): () => void {
   const dueMs = performance.now() + delayMs;
   let timer: NodeJS.Timeout;
   const arm = (remainingMs: number): void => {
-    timer = setTimeout(fire, Math.min(Math.ceil(remainingMs), timerMsMax)).unref();
+    const spareMs = remainingMs > exactTimerMsMax ? 1 : 0;
+    timer = setTimeout(fire, Math.min(Math.ceil(remainingMs) + spareMs, timerMsMax)).unref();
   };
   const fire = (): void => {
     const remainingMs = dueMs - performance.now();

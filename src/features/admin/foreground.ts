@@ -1,6 +1,7 @@
 /** The process of `coterie up`: a node with what belongs to a process, namely signals, exception handlers, V8's flags and stderr. */
 import { flushCompileCache } from "node:module";
 import { exitCodes, toCoterieError } from "../../core/errors.ts";
+import { alignedDelayMs } from "../../core/ticks.ts";
 import type { NodeOptions, OpenNode, ReadyInfo } from "../../daemon/node-options.ts";
 import { limitLogFile } from "../../host/log-file.ts";
 import { collectBuffersEarly } from "../../host/process/heap.ts";
@@ -136,7 +137,7 @@ function limitDaemonLog({ info, log }: Pick<OpenNode, "info" | "log">): void {
   } catch (error) {
     log.warn("the log file cannot be truncated", { reason: toCoterieError(error).message });
   }
-  systemClock.after(logCheckMs, () => limitDaemonLog({ info, log }));
+  systemClock.after(alignedDelayMs(systemClock, logCheckMs), () => limitDaemonLog({ info, log }));
 }
 
 async function notify(node: OpenNode, state: "READY=1" | "STOPPING=1"): Promise<void> {

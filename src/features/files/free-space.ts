@@ -5,6 +5,7 @@
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { alignedDelayMs } from "../../core/ticks.ts";
 import { memberKey } from "../../membership/metadata.ts";
 import type { State } from "../../state/state.ts";
 import { getRegister, registerEntry } from "../../crdt/register.ts";
@@ -47,7 +48,7 @@ export async function publishFreeSpace(
         log.debug("could not publish the free space", { code, reason: message });
       }
     }
-    if (!isStopped) cancel = clock.after(checkMs, () => void check());
+    if (!isStopped) cancel = clock.after(alignedDelayMs(clock, checkMs), () => void check());
   };
   await check();
   return () => {

@@ -5,6 +5,7 @@
 import { mkdir } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
 import { toCoterieError } from "../../core/errors.ts";
+import { onTick } from "../../core/ticks.ts";
 import { feature as council } from "../council/index.ts";
 import {
   type DoctorCheckResult,
@@ -24,7 +25,6 @@ import { RowWriter } from "./json-rows.ts";
 import { Lenders } from "./lenders.ts";
 import { Lending, type LendingSettings } from "./worker/lending.ts";
 import { lendingRoutes } from "./worker/lending-routes.ts";
-import { jobLimits } from "./limits.ts";
 import { LocalWorker } from "./worker/local-worker.ts";
 import { OwnerUse } from "./worker/owner-use.ts";
 import { jobRoutes } from "./submitter/routes.ts";
@@ -78,7 +78,9 @@ async function start(context: FeatureContext): Promise<RunningFeature> {
   const stopServing = serveSubmitters(context, localWorker);
   jobs.start();
   uses.releaseOthers();
-  const stopTicking = tickEvery(context, async () => {
+  const isBusy = (): boolean =>
+    lending.settings !== undefined || lenders.includesSelf || localWorker.isBusy || jobs.isBusy;
+  const stopTicking = tickWhileBusy(context, isBusy, async () => {
     await lenders.publish(lending.settings !== undefined);
     await localWorker.tick();
     jobs.tick();
@@ -110,23 +112,28 @@ function placeSettings(settings: LendingSettings | undefined) {
   return { executor, folder, programs };
 }
 
-function tickEvery({ clock, log }: FeatureContext, tick: () => Promise<void>): () => void {
-  let cancel = (): void => undefined;
-  let isStopped = false;
-  const run = async (): Promise<void> => {
-    try {
-      await tick();
-    } catch (error) {
-      const { code, message: reason } = toCoterieError(error);
-      log.warn("could not look after the jobs", { code, reason });
-    }
-    if (!isStopped) cancel = clock.after(jobLimits.checkMs, () => void run());
-  };
-  cancel = clock.after(jobLimits.checkMs, () => void run());
-  return () => {
-    isStopped = true;
-    cancel();
-  };
+/** Without work, a tick only removes old jobs. */
+const quietTicks = 60;
+
+/** Ticks every second while there is work, and once more to close its connections. */
+function tickWhileBusy(
+  { clock, log }: FeatureContext,
+  isBusy: () => boolean,
+  tick: () => Promise<void>,
+): () => void {
+  let ticksToSkip = 0;
+  let isRunning = false;
+  return onTick(clock, () => {
+    if (isRunning || (!isBusy() && ticksToSkip-- > 0)) return;
+    ticksToSkip = isBusy() ? 0 : quietTicks;
+    isRunning = true;
+    void tick()
+      .catch((error: unknown) => {
+        const { code, message: reason } = toCoterieError(error);
+        log.warn("could not look after the jobs", { code, reason });
+      })
+      .finally(() => (isRunning = false));
+  });
 }
 
 function gaugesOf(jobs: Jobs, localWorker: LocalWorker): Gauge[] {

@@ -31,7 +31,7 @@ export class Lenders {
   /** Says whether this node accepts jobs. A failed write is repeated at the next call. */
   async publish(isLending: boolean): Promise<void> {
     const { log, net, node } = this.#context;
-    if (this.#peers.has(net.self) === isLending) return;
+    if (this.includesSelf === isLending) return;
     const value = isLending ? ({ kind: "json", bytes: encodeUtf8("{}") } as const) : undefined;
     try {
       await node.write(namespace, [registerEntry(lendingKey(net.self), value)]);
@@ -39,6 +39,11 @@ export class Lenders {
       const { message: reason } = toCoterieError(error);
       log.debug("could not tell the members what is lent", { reason });
     }
+  }
+
+  /** Whether the members take this node for a lender. */
+  get includesSelf(): boolean {
+    return this.#peers.has(this.#context.net.self);
   }
 
   #read(keys: Iterable<string>): void {

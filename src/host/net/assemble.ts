@@ -216,7 +216,13 @@ export async function createNetComponents(options: NetDeps) {
     stopping: stopping.signal,
   });
   const pulse = new ConnectionMonitor({ ...base, node });
-  const upkeep = new ConnectionMaintenance({ ...base, node, peers });
+  const gossip = new Libp2pPubSub({
+    router,
+    metrics,
+    log,
+    disconnect: (peer) => disconnect(peer, "violated the gossip protocol"),
+  });
+  const upkeep = new ConnectionMaintenance({ ...base, node, peers, gossip });
   const mapping = new PortMapping({ ...base, node, peers, rendezvousPort: rendezvous?.port });
   const interruptions = new InterruptionMonitor({
     clock,
@@ -246,12 +252,7 @@ export async function createNetComponents(options: NetDeps) {
     rendezvous,
     routes,
     redial,
-    gossip: new Libp2pPubSub({
-      router,
-      metrics,
-      log,
-      disconnect: (peer) => disconnect(peer, "violated the gossip protocol"),
-    }),
+    gossip,
     sync: new ProtocolStreams({
       ...base,
       node,

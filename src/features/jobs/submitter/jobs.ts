@@ -107,6 +107,12 @@ export class Jobs {
     return this.#scheduler.unfinished;
   }
 
+  /** Whether `tick` has more to do than to remove old jobs. */
+  get isBusy(): boolean {
+    const isConnected = this.#deps.clock.monotonicMs() < this.#connectedUntilMs;
+    return this.unfinished > 0 || isConnected || this.#uninformed.size > 0;
+  }
+
   /** The beginning of an id is enough if there is only one. Throws `NOT_FOUND`. */
   get(id: string): Job {
     const found = this.#jobs.get(id);

@@ -125,6 +125,10 @@ export class LocalWorker {
     return this.#pause?.reason ?? null;
   }
 
+  get isBusy(): boolean {
+    return this.#running.size > 0 || this.#sessions.size > 0;
+  }
+
   running(): readonly LocalAttempt[] {
     return [...this.#running.keys()];
   }

@@ -6,6 +6,7 @@
  */
 import { networkInterfaces, uptime } from "node:os";
 import type { Clock } from "../../../core/ports.ts";
+import { onTick, tickMs } from "../../../core/ticks.ts";
 import { TokenBucket } from "../../../core/token-bucket.ts";
 import { isLinkLocal } from "../interfaces.ts";
 
@@ -17,7 +18,6 @@ type InterruptionMonitorDeps = {
   readonly addresses?: () => string;
 };
 
-const intervalMs = 1_000;
 /** Busy machines are late too, and after less time connections are still open. */
 const sleptMsMin = 5_000;
 /**
@@ -42,24 +42,22 @@ export class InterruptionMonitor {
   }
 
   start(): void {
-    this.#watch(this.#uptimeMs(), this.#addresses());
+    let beforeMs = this.#uptimeMs();
+    let reported = this.#addresses();
+    this.#cancel = onTick(this.#clock, () => {
+      const nowMs = this.#uptimeMs();
+      const addresses = this.#addresses();
+      const hasSlept = nowMs - beforeMs >= tickMs + sleptMsMin;
+      const hasChanged = addresses !== reported && this.#changes.take(this.#clock.monotonicMs());
+      beforeMs = nowMs;
+      if (!hasSlept && !hasChanged) return;
+      reported = addresses;
+      this.#onInterrupted(hasSlept);
+    });
   }
 
   stop(): void {
     this.#cancel?.();
-  }
-
-  /** `reported` are the addresses of the last report. */
-  #watch(beforeMs: number, reported: string): void {
-    this.#cancel = this.#clock.after(intervalMs, () => {
-      const nowMs = this.#uptimeMs();
-      const addresses = this.#addresses();
-      const hasSlept = nowMs - beforeMs >= intervalMs + sleptMsMin;
-      const hasChanged = addresses !== reported && this.#changes.take(this.#clock.monotonicMs());
-      const isInterrupted = hasSlept || hasChanged;
-      this.#watch(nowMs, isInterrupted ? addresses : reported);
-      if (isInterrupted) this.#onInterrupted(hasSlept);
-    });
   }
 }
 

@@ -11,6 +11,7 @@ import type { Connection } from "@libp2p/interface";
 import QuickLRU from "quick-lru";
 import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, Metrics, PeerId, Random } from "../../../core/ports.ts";
+import { nearestTickMs } from "../../../core/ticks.ts";
 import { bareAddress, ipOf } from "../addresses.ts";
 import type { PingableConnection, Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
@@ -96,7 +97,7 @@ export class ConnectionMonitor {
       while (!this.#stopped && connection.status === "open") {
         const silenceMs = netLimits.pingIntervalMs * (0.9 + random.float() * 0.2);
         const dueMs = (): number =>
-          Math.min(arrivedMs + silenceMs, pingedMs + netLimits.pingIntervalMsMax);
+          nearestTickMs(Math.min(arrivedMs + silenceMs, pingedMs + netLimits.pingIntervalMsMax));
         if (dueMs() > clock.monotonicMs()) await clock.sleep(dueMs() - clock.monotonicMs());
         if (dueMs() > clock.monotonicMs() || this.#stopped || connection.status !== "open")
           continue;

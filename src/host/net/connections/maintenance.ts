@@ -7,10 +7,12 @@
  *    notified of the connection again; if that does not help, the connection is closed.
  * 4. It closes a relayed connection once there is a direct one.
  * 5. It announces the node's public addresses without confirmation by others, for which there is no service.
+ * 6. It drives gossipsub's heartbeat.
  */
 import type { Connection } from "@libp2p/interface";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
+import { onTick } from "../../../core/ticks.ts";
 import { bareAddress } from "../addresses.ts";
 import { bulkProtocol } from "../channels/bulk-handshake.ts";
 import { netLimits } from "../limits.ts";
@@ -21,12 +23,12 @@ import type { Libp2pNode } from "../libp2p/libp2p.ts";
 type ConnectionMaintenanceDeps = {
   readonly node: Libp2pNode;
   readonly peers: ConnectedPeers;
+  readonly gossip: { tick(): void };
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
 };
 
-const maintenanceIntervalMs = 1_000;
 /** A connection younger than this is still setting up. */
 const settledMs = 2_000;
 const gossipRepairsMax = 3;
@@ -42,19 +44,24 @@ export class ConnectionMaintenance {
   readonly #gossipRepairs = new Map<PeerId, { readonly count: number; readonly nextMs: number }>();
   #cancel: (() => void) | undefined;
   #runs = 0;
+  /** Whether the last run found one identified connection per peer, and none has opened or closed since. */
+  #isSettled = false;
 
   constructor(deps: ConnectionMaintenanceDeps) {
     this.#deps = deps;
     deps.node.addEventListener("connection:open", ({ detail: connection }) => {
       this.#openedAtMs.set(connection, deps.clock.monotonicMs());
+      this.#isSettled = false;
     });
+    deps.node.addEventListener("connection:close", () => void (this.#isSettled = false));
   }
 
   start(): void {
-    if (this.#runs++ % announceEveryRuns === 0) this.#announcePublicAddresses();
-    this.#cancel = this.#deps.clock.after(maintenanceIntervalMs, () => {
-      this.#run();
-      this.start();
+    this.#announcePublicAddresses();
+    this.#cancel = onTick(this.#deps.clock, () => {
+      if (++this.#runs % announceEveryRuns === 0) this.#announcePublicAddresses();
+      if (!this.#isInOrder()) this.#run();
+      this.#deps.gossip.tick();
     });
   }
 
@@ -68,9 +75,19 @@ export class ConnectionMaintenance {
     void this.#deps.node.services.identifyPush.push();
   }
 
+  #isInOrder(): boolean {
+    const { node, peers } = this.#deps;
+    const hasStreams = node.services.gossip.streamsOutbound.size === peers.size;
+    return this.#isSettled && hasStreams && this.#gossipRepairs.size === 0;
+  }
+
   #run(): void {
     const { node, peers } = this.#deps;
-    for (const connection of node.getConnections()) this.#identifyOrClose(connection);
+    const all = node.getConnections();
+    this.#isSettled =
+      all.length === peers.size &&
+      all.every((one) => peers.isIdentified(one) && this.#ageMs(one) > settledMs);
+    for (const connection of all) this.#identifyOrClose(connection);
     for (const peer of peers.names()) {
       const connections = peers.connections(peer).filter((one) => this.#ageMs(one) > settledMs);
       if (connections[0]?.direct === true) this.#closeRelayed(connections[0]);

@@ -16,14 +16,17 @@ import { BinaryWriter } from "../../../core/codec.ts";
 import { sha256 } from "../../../core/identity.ts";
 import { netLimits } from "../limits.ts";
 
-/** Four rejected messages within a few seconds reach the default graylist threshold of -80. */
+/** Scores decay in steps, each of which wakes the process. The factors below are per second. */
+const decaySeconds = 10;
+
+/** Four rejected messages within one step reach the default graylist threshold of -80. */
 export const topicScoreParams: TopicScoreParams = {
   topicWeight: 1,
   timeInMeshWeight: 0.01,
   timeInMeshQuantum: 1_000,
   timeInMeshCap: 600,
   firstMessageDeliveriesWeight: 0.5,
-  firstMessageDeliveriesDecay: 0.9,
+  firstMessageDeliveriesDecay: 0.9 ** decaySeconds,
   firstMessageDeliveriesCap: 20,
   meshMessageDeliveriesWeight: 0,
   meshMessageDeliveriesDecay: 0.5,
@@ -34,7 +37,7 @@ export const topicScoreParams: TopicScoreParams = {
   meshFailurePenaltyWeight: 0,
   meshFailurePenaltyDecay: 0.5,
   invalidMessageDeliveriesWeight: -6,
-  invalidMessageDeliveriesDecay: 0.95,
+  invalidMessageDeliveriesDecay: 0.95 ** decaySeconds,
 };
 
 /** The set of all loopback and private IPs; gossipsub only calls `has`. */
@@ -45,11 +48,12 @@ class PrivateIps extends Set<string> {
 }
 
 const peerScoreParams: Partial<PeerScoreParams> = {
+  decayInterval: decaySeconds * 1_000,
   topicScoreCap: 20,
   IPColocationFactorWhitelist: new PrivateIps(),
   // a peer with a slow event loop may graft too early now and then
   behaviourPenaltyThreshold: 6,
-  behaviourPenaltyDecay: 0.9,
+  behaviourPenaltyDecay: 0.9 ** decaySeconds,
   retainScore: 600_000,
 };
 
@@ -62,6 +66,12 @@ export type GossipRouter = GossipSub & {
     /** Called for every copy after the first; `id` comes from `msgIdToStrFn`. */
     duplicateMessage(from: string, id: string, topic: string): void;
   };
+  readonly opts: { readonly Dlo: number };
+  readonly mesh: ReadonlyMap<string, ReadonlySet<string>>;
+  protocols: string[];
+  /** Calls `heartbeat`, and sets a timer for the next one. */
+  runHeartbeat(): void;
+  heartbeat(): Promise<void>;
   getMeshPeers(topic: string): string[];
   decodeRpc(bytes: Uint8Array): RPC;
   handlePeerReadStreamError(error: Error, peer: PeerId): void;
@@ -93,7 +103,7 @@ export const createGossipRouter = gossipsub({
   fallbackToFloodsub: false,
   floodPublish: false,
   batchPublish: true,
-  tagMeshPeers: true,
+  tagMeshPeers: false,
   doPX: false,
   // a node receives one copy of each message from every peer of its mesh, which is most of the CPU time of gossip;
   // reconciliation repairs what a smaller mesh loses

@@ -27,6 +27,9 @@ const validatorResults: Readonly<Record<ValidationResult, TopicValidatorResult>>
   reject: TopicValidatorResult.Reject,
 };
 
+/** Without traffic, a heartbeat only expires caches and backoffs. */
+const quietHeartbeatTicks = 15;
+
 type Libp2pPubSubDeps = {
   readonly router: GossipRouter;
   readonly metrics: Metrics;
@@ -44,6 +47,7 @@ export class Libp2pPubSub implements PubSub {
   /** The senders of the latest messages, by message id. */
   readonly #senders = new QuickLRU<string, Set<PeerId>>({ maxSize: 1_024 });
   #receive: MessageValidator = () => "ignore";
+  #ticksToHeartbeat = 0;
 
   constructor(deps: Libp2pPubSubDeps) {
     this.#router = deps.router;
@@ -72,6 +76,7 @@ export class Libp2pPubSub implements PubSub {
     }
     // the router would mark it as seen, and drop each retry as a duplicate
     if (!this.#canSend(topic)) return 0;
+    this.#ticksToHeartbeat = 0;
     const floodPublish = reach === "all" && data.length <= limits.gossipFloodBytesMax;
     const options = { floodPublish };
     const { recipients } = await (this.#router as Publisher).publish(topic, data, options);
@@ -93,6 +98,23 @@ export class Libp2pPubSub implements PubSub {
       meshPeers: this.#router.getMeshPeers(topic).length,
       subscribers: this.#router.getSubscribers(topic).length,
     }));
+  }
+
+  /** Call it every second. Runs the router's heartbeat after traffic and while a mesh lacks peers, otherwise rarely. */
+  tick(): void {
+    if (--this.#ticksToHeartbeat > 0 && !this.#lacksMeshPeers()) return;
+    this.#ticksToHeartbeat = quietHeartbeatTicks;
+    this.#router.heartbeat().catch((error: unknown) => {
+      this.#log.debug("a gossip heartbeat failed", { reason: toCoterieError(error).message });
+    });
+  }
+
+  #lacksMeshPeers(): boolean {
+    const router = this.#router;
+    for (const [topic, { size }] of router.mesh) {
+      if (size < router.opts.Dlo && size < router.getSubscribers(topic).length) return true;
+    }
+    return false;
   }
 
   /** A peer's subscription can arrive before the stream to it is open. */
@@ -159,7 +181,10 @@ export class Libp2pPubSub implements PubSub {
         this.#metrics.count("gossip.oversize");
         this.#disconnect(peer);
       },
-      filter: (from, rpc) => this.#filterMessages(from, rpc),
+      filter: (from, rpc) => {
+        this.#ticksToHeartbeat = 0;
+        return this.#filterMessages(from, rpc);
+      },
     });
   }
 

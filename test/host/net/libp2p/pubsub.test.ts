@@ -1,10 +1,11 @@
 import { randomBytes } from "node:crypto";
 import type { PeerId, Stream } from "@libp2p/interface";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { concatBytes, decodeUtf8, encodeUtf8 } from "../../../../src/core/codec.ts";
 import { limits } from "../../../../src/core/limits.ts";
 import type { ValidationResult } from "../../../../src/core/ports.ts";
 import { encodeFrameLength } from "../../../../src/host/net/channels/frame-stream.ts";
+import type { Libp2pPubSub } from "../../../../src/host/net/libp2p/pubsub.ts";
 import { netLimits } from "../../../../src/host/net/limits.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import {
@@ -270,3 +271,26 @@ test.each(["all", "mesh"] as const)(
     expect(await publish()).toBe(0);
   },
 );
+
+test("heartbeats are rare without traffic, but follow a message or a gap in the mesh at once", async () => {
+  const [first, second] = (await chain(2, testNetwork("beats"))) as [TestNode, TestNode];
+  listen(first);
+  listen(second);
+  await untilMeshed([first, second], 1);
+  const { gossip } = insideOf(first).services;
+  const heartbeat = vi.spyOn(gossip, "heartbeat").mockResolvedValue();
+  const beatsIn = (ticks: number): number => {
+    heartbeat.mockClear();
+    for (let tick = 0; tick < ticks; tick++) (first.pubsub as Libp2pPubSub).tick();
+    return heartbeat.mock.calls.length;
+  };
+  expect(beatsIn(60)).toBe(4);
+  await first.pubsub.publish(topic, encodeUtf8("news"));
+  expect([beatsIn(1), beatsIn(5)]).toEqual([1, 0]);
+  await gossip.handleReceivedRpc(insideOf(second).peerId, { subscriptions: [], messages: [] });
+  expect([beatsIn(1), beatsIn(5)]).toEqual([1, 0]);
+  (gossip.mesh.get(topic) as Set<string>).clear();
+  expect(beatsIn(5)).toBe(5);
+  heartbeat.mockRestore();
+  await untilMeshed([first], 1);
+});

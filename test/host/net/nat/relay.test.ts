@@ -74,6 +74,7 @@ test("members that nobody can reach are connected through one that can be reache
   // every half minute, libp2p is told of all addresses again
   const [peers, log, metrics] = [{ names: () => [] }, silentLog, a.metrics];
   const upkeep = new ConnectionMaintenance({
+    gossip: { tick: () => undefined },
     node: insideOf(a),
     peers,
     clock: systemClock,

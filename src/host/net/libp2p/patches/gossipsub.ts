@@ -1,7 +1,7 @@
 /** Hooks that gossipsub has neither events nor options for. */
 import type { RPC } from "@chainsafe/libp2p-gossipsub/message";
 import type { PeerId } from "@libp2p/interface";
-import type { GossipRouter } from "../gossipsub.ts";
+import { type GossipRouter, gossipsubProtocol } from "../gossipsub.ts";
 
 type RouterHooks = {
   /** Validators hear only of the first sender, but any sender of an announced batch can be asked for its body. */
@@ -14,7 +14,12 @@ type RouterHooks = {
   filter(from: PeerId, rpc: RPC): RPC;
 };
 
+/** Call it before the router starts. */
 export function patchRouter(router: GossipRouter, hooks: RouterHooks): void {
+  // `Libp2pPubSub` runs it when needed. A longer `heartbeatInterval` would also delay mesh repair and penalties
+  router.runHeartbeat = () => undefined;
+  // every release speaks it, and a stream without a choice of protocols opens without a round trip
+  router.protocols = [gossipsubProtocol];
   const { score } = router;
   const duplicate = score.duplicateMessage.bind(score);
   const decode = router.decodeRpc.bind(router);
