@@ -26,7 +26,7 @@ import { NetworkRecordWriter } from "./network-record.ts";
 import { Drain } from "./drain.ts";
 import { underWay } from "../features/reporting.ts";
 import { startFeatures } from "./start-features.ts";
-import { readFreeSpace } from "../features/files/free-space.ts";
+import { publishFirstFreeSpace, readFreeSpace } from "../features/files/free-space.ts";
 import { builtInFeatures } from "../features/index.ts";
 import { loadPlugins } from "../features/plugins.ts";
 import type { Loss } from "../features/sync/loss-schema.ts";
@@ -257,7 +257,15 @@ class RunningNode {
     this.#replica = node;
     const { members, membership } = node;
     reportPresence(members, roster, net);
-    await membership.join(config.node.name, version, config.labels);
+    // writes of one turn share a batch, and every member has to receive and verify each batch
+    await Promise.all([
+      membership.join(config.node.name, version, config.labels),
+      publishFirstFreeSpace(
+        { clock: this.#clock, log: this.log, identity, node, state },
+        paths.blocks,
+        parseByteSize(config.files.quota) ?? 0,
+      ),
+    ]);
     this.#membership = membership;
     this.#started.push({
       name: "membership",

@@ -2,6 +2,7 @@
  * The space that members offer for replicas. Each member writes its own in `members/<peer id>/files` of namespace `sys`,
  * which no other member can change.
  */
+import { existsSync } from "node:fs";
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
@@ -27,9 +28,10 @@ export type FreeSpaceDeps = Pick<FeatureContext, "clock" | "log" | "identity" | 
  * write is repeated at the next check. Resolves after the first check with a function that stops it.
  */
 export async function publishFreeSpace(
-  { clock, log, identity, node, state }: FreeSpaceDeps,
+  deps: FreeSpaceDeps,
   current: () => FreeSpace,
 ): Promise<() => void> {
+  const { clock, identity, state } = deps;
   let published = readFreeSpace(state, identity.peer);
   let publishedMs = Number.NEGATIVE_INFINITY;
   let isStopped = false;
@@ -37,16 +39,10 @@ export async function publishFreeSpace(
   const check = async (): Promise<void> => {
     const next = current();
     const isDue = clock.monotonicMs() - publishedMs >= fileLimits.freeSpaceIntervalMs;
-    if (isLargeChange(published, next) || (isDue && !isSame(published, next))) {
-      const value = { kind: "json", bytes: encodeUtf8(JSON.stringify(next)) } as const;
-      try {
-        await node.write(namespace, [registerEntry(freeSpaceKey(identity.peer), value)]);
-        published = next;
-        publishedMs = clock.monotonicMs();
-      } catch (error) {
-        const { code, message } = toCoterieError(error);
-        log.debug("could not publish the free space", { code, reason: message });
-      }
+    const isNews = isLargeChange(published, next) || (isDue && !isSame(published, next));
+    if (isNews && (await writeFreeSpace(deps, next))) {
+      published = next;
+      publishedMs = clock.monotonicMs();
     }
     if (!isStopped) cancel = clock.after(alignedDelayMs(clock, checkMs), () => void check());
   };
@@ -55,6 +51,32 @@ export async function publishFreeSpace(
     isStopped = true;
     cancel();
   };
+}
+
+/** A new node has no blocks, so it can publish its free space before the feature starts. */
+export async function publishFirstFreeSpace(
+  deps: FreeSpaceDeps,
+  blocksFolder: string,
+  quota: number,
+): Promise<void> {
+  if (existsSync(blocksFolder) || readFreeSpace(deps.state, deps.identity.peer)) return;
+  await writeFreeSpace(deps, { quota, free: quota });
+}
+
+/** Resolves with false if the write failed. */
+async function writeFreeSpace(
+  { log, identity, node }: FreeSpaceDeps,
+  space: FreeSpace,
+): Promise<boolean> {
+  const value = { kind: "json", bytes: encodeUtf8(JSON.stringify(space)) } as const;
+  try {
+    await node.write(namespace, [registerEntry(freeSpaceKey(identity.peer), value)]);
+    return true;
+  } catch (error) {
+    const { code, message } = toCoterieError(error);
+    log.debug("could not publish the free space", { code, reason: message });
+    return false;
+  }
 }
 
 /** Undefined if the member has published none, or nothing valid. */

@@ -1,9 +1,12 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
+import { openNode } from "../../../src/daemon/daemon.ts";
+import { State } from "../../../src/state/state.ts";
 import { publishFreeSpace, readFreeSpace } from "../../../src/features/files/free-space.ts";
 import { registerEntry } from "../../../src/crdt/register.ts";
 import { fileLimits } from "../../../src/features/files/limits.ts";
 import { createFeatureContext } from "../../support/feature-context.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 async function started() {
   const context = await createFeatureContext();
@@ -47,6 +50,23 @@ describe("free space", () => {
     expect(write).toHaveBeenCalledTimes(3);
     stop();
     expect(await publishedAfter(100, fileLimits.freeSpaceIntervalMs)).toBe(819);
+  });
+
+  test("of a new node is in the same batch as its metadata", async () => {
+    const write = vi.spyOn(State.prototype, "write");
+    onTestFinished(() => write.mockRestore());
+    const settings = {
+      "network.listen": ["/ip4/127.0.0.1/tcp/0"],
+      "network.mdns": false,
+      "network.portMapping": false,
+    };
+    const node = await openNode({ dataDir: temporaryFolder(), settings });
+    onTestFinished(() => node.stop());
+    const own = `members/${node.info.peerId}`;
+    const batches = write.mock.calls
+      .flatMap(([written]) => written)
+      .map(({ entries }) => entries.map(({ key }) => key).filter((key) => key.startsWith(own)));
+    expect(batches.filter((keys) => keys.length > 0)).toEqual([[own, `${own}/files`]]);
   });
 
   test.each([
