@@ -13,7 +13,6 @@ import { limits } from "../../../core/limits.ts";
 import type { Clock, FrameChannel, Metrics, PeerId } from "../../../core/ports.ts";
 import { netLimits } from "../limits.ts";
 import { appendChunk } from "./byte-queue.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 const emptyBytes = new Uint8Array(0);
 
@@ -80,11 +79,13 @@ export class StreamChannel implements FrameChannel {
 
   async close(): Promise<void> {
     if (this.#failure !== undefined) return;
-    this.#deps.clock.after(closeTimeoutMs, () =>
+    // the abort also ends the wait below
+    const cancel = this.#deps.clock.after(closeTimeoutMs, () =>
       this.#stream.abort(streamLostError("the peer did not close")),
     );
+    this.#stream.addEventListener("close", cancel);
     try {
-      await this.#stream.close({ signal: timeoutSignal(closeTimeoutMs) });
+      await this.#stream.close();
     } catch (error) {
       this.abort(toCoterieError(error));
     }
