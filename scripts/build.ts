@@ -90,12 +90,21 @@ const leanCommander: Plugin = {
   },
 };
 
+/** Half a megabyte of numbers that only kad-dht's table refresh reads, which `skipTableRefresh` turns off. */
+const leanDht: Plugin = {
+  name: "lean-dht",
+  load: {
+    filter: { id: /kad-dht[\\/].*generated-prefix-list\.js$/ },
+    handler: () => "export default [];",
+  },
+};
+
 const forNode = {
   cwd: root,
   platform: "node",
   transform: { target: "node22" }, // has no `using`
   optimization: { inlineConst: false }, // tests of upgrades change versions in the bundle
-  plugins: [licences, leanBuiltins, leanCommander, asciiOnly],
+  plugins: [licences, leanBuiltins, leanCommander, leanDht, asciiOnly],
   logLevel: "warn",
 } satisfies BuildOptions;
 
