@@ -89,6 +89,13 @@ export class ConnectedPeers {
     this.#parting.delete(peer);
   }
 
+  /** True if its peer has another open connection, which is not about to close by agreement. */
+  staysUpWithout(connection: Connection): boolean {
+    if (this.#parting.has(connection.remotePeer.toString())) return false;
+    const all = this.#node.getConnections(connection.remotePeer);
+    return all.some((other) => other !== connection && other.status === "open");
+  }
+
   /** Call this for a new connection that hole punching has made. */
   addPunched(connection: Connection): void {
     this.#punched.add(connection);

@@ -125,7 +125,8 @@ export class AddressVerifier {
     });
     const address = bareAddress(connection.remoteAddr);
     if (address !== undefined) this.#succeeded(peer, address);
-    await connection.close();
+    // if the first link has closed meanwhile, the end of this one would look like a failure
+    if (peers.staysUpWithout(connection)) await connection.close();
   }
 }
 
