@@ -33,7 +33,7 @@ const slowTests = [
   "test/features/jobs/daemons.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",
   "test/features/kv/undo-after-absence.test.ts",
-  "test/features/namespaces/{daemons,lifecycle,sharded}.test.ts",
+  "test/features/namespaces/{daemons,history-access,lifecycle,sharded}.test.ts",
   "test/features/sync/farewell.test.ts",
   "test/host/net/slow-link.test.ts",
   "test/recovery-guide.test.ts",

@@ -13,7 +13,6 @@ import type { NewBase } from "../../src/features/folders/store/folder-index.ts";
 import { decodeLines } from "../../src/features/folders/store/journal-lines.ts";
 import { liveVersions } from "../../src/features/folders/store/versions.ts";
 import { chunkBytes, type Machine } from "./machine.ts";
-import type { SimInode } from "./sim-files.ts";
 import { type Tree, treeOf } from "./user.ts";
 
 /** Each is a limit in docs/guarantees.md. */
@@ -65,12 +64,14 @@ export class Removals {
   /** Removals of received files that the index does not have yet. If it never gets them, they are exempt. */
   readonly #justArrived = new Map<string, Omit<Removal, "base">>();
   readonly #unjournalled = new Set<string>();
+  readonly #indexes = new Map<Machine, EngineDeps["index"]>();
 
   constructor(machines: readonly Machine[]) {
     this.#machines = machines;
   }
 
   watch(machine: Machine, { index }: EngineDeps): void {
+    this.#indexes.set(machine, index);
     index.onBase(({ path, next }) => {
       if (next === undefined) return;
       const key = keyOf(path, bytesId(next.content));
@@ -96,7 +97,10 @@ export class Removals {
       const earlier = this.#removals.get(key);
       if (earlier !== undefined && earlier.exemption === undefined) continue;
       const base = this.#bases.get(`${machine.name} ${key}`);
-      if (base !== undefined) this.#removals.set(key, { machine, path, data, id, base });
+      const isArriving =
+        bytesId(this.#indexes.get(machine)?.intents.get(path)?.result ?? absent) === id;
+      if (base !== undefined && !isArriving)
+        this.#removals.set(key, { machine, path, data, id, base });
       else if (this.#vectors.has(key) && !this.#placers.get(key)?.includes(machine))
         this.#justArrived.set(key, { machine, path, data, id });
     }
@@ -126,11 +130,10 @@ export class Removals {
   }
 
   /** The machine loses its index after a fault that may have kept it from writing its journal. */
-  onUncleanExit(machine: Machine, root: SimInode): void {
-    for (const [path, { kind, data }] of machine.files.walk("", root)) {
+  onUncleanExit(machine: Machine): void {
+    for (const [path, { kind, data }] of machine.files.walk()) {
       const id = idOf(kind === "link" ? `-> ${data}` : data);
-      if (!isInJournal(machine, path.normalize(), id, root))
-        this.#unjournalled.add(keyOf(path, id));
+      if (!isInJournal(machine, path.normalize(), id)) this.#unjournalled.add(keyOf(path, id));
     }
   }
 
@@ -215,8 +218,8 @@ export class Removals {
   }
 }
 
-function isInJournal({ files }: Machine, path: string, id: string, root = files.root): boolean {
-  const [, journal] = files.walk("", root).find(([at]) => at.startsWith(".coterie/journal")) ?? [];
+function isInJournal({ files }: Machine, path: string, id: string): boolean {
+  const [, journal] = files.walk().find(([at]) => at.startsWith(".coterie/journal")) ?? [];
   const last = decodeLines(Buffer.from(journal?.data ?? "", "latin1"))
     .filter((line) => "base" in line)
     .findLast((line) => line.path === path)?.base;

@@ -102,9 +102,9 @@ class FolderSimulation {
     if (this.#hasAbsence) {
       const note = (machine: Machine, what: string): void => this.#note(machine, what);
       const onForgotten = (machine: Machine, loss: Loss): void => {
+        this.#mount(machine); // or it would join with the empty mount point
         ledger.removals.onForgetting(machine, loss);
-        const root = this.#unmounted.get(machine) ?? machine.files.root;
-        if (this.#faulted.has(machine)) ledger.removals.onUncleanExit(machine, root);
+        if (this.#faulted.has(machine)) ledger.removals.onUncleanExit(machine);
       };
       planAbsence({ world, prng, note, onForgotten }, activeMs);
     }
