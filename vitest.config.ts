@@ -13,6 +13,7 @@ const slowTests = [
   "test/daemon/files.test.ts",
   "test/daemon/forks.test.ts",
   "test/daemon/full-disk.test.ts",
+  "test/daemon/larger-group.test.ts",
   "test/daemon/many-fetches.test.ts",
   "test/daemon/removed-admin.test.ts",
   "test/daemon/services.test.ts",

@@ -30,10 +30,14 @@ export class Testnet {
   readonly #commands: ChildProcessWithoutNullStreams[] = [];
 
   /** In `dir`, which need not be there yet; whatever is left of it at the end of the test is killed. */
-  constructor(dir = join(temporaryFolder(), "net"), env: Readonly<Record<string, string>> = {}) {
+  constructor(
+    dir = join(temporaryFolder(), "net"),
+    env: Readonly<Record<string, string>> = {},
+    atEnd: (cleanUp: () => Promise<void>) => void = onTestFinished,
+  ) {
     this.dir = dir;
     this.#env = env;
-    onTestFinished(async () => {
+    atEnd(async () => {
       for (const command of this.#commands) command.kill("SIGKILL");
       const left = [...this.processes(), ...this.#holders()];
       await Promise.all(left.map((identity) => killProcess(identity)));
