@@ -93,6 +93,7 @@ export class Removals {
     for (const [spelled, data] of Object.entries(before)) {
       if (after[spelled] === data) continue;
       const [path, id] = [spelled.normalize(), idOf(data)];
+      if (after[path] === data) continue; // it was a second spelling
       const key = keyOf(path, id);
       const earlier = this.#removals.get(key);
       if (earlier !== undefined && earlier.exemption === undefined) continue;

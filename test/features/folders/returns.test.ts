@@ -149,6 +149,20 @@ describe("after the data directory is put back", () => {
     expect(all.trees()).toEqual([tree, tree]);
   });
 
+  test("a late write is kept, even if nothing recorded that its file was displaced", async () => {
+    const all = await group(files);
+    const putBack = copyStore(all);
+    await editAll(all, 2);
+    const opened = all.bob.files.find("d/edited")!;
+    all.bob.beforeCall = (name) => void (name === "flush" && putBack());
+    remove(all.ann, "d/edited");
+    await all.settle();
+    all.bob.beforeCall = () => undefined;
+    all.bob.files.setData(opened, "late", "d/edited");
+    await comeBack(all);
+    expect(withoutTags(treeOf(all.ann))).toMatchObject({ "edited.conflict": "late" });
+  });
+
   test("the folder waits for another writer", async () => {
     const all = await group(files);
     const putBack = copyStore(all);

@@ -1,10 +1,11 @@
 /** Looks after the files that were displaced: notices late writes to them, and prunes them. */
 import { createYielder } from "../../../core/concurrency.ts";
 import { toHex } from "../../../core/hex.ts";
+import type { FileStat } from "../disk/file-system.ts";
 import { historyDirectory } from "../disk/folder-disk.ts";
 import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
-import { bytesId, hasSameBytes } from "../model/content.ts";
+import { bytesId, type Content, hasSameBytes } from "../model/content.ts";
 import { childOf, conflictCopyOf, nameOf, parentOf, taggedName } from "../model/paths.ts";
 import { type Kept, toPrune } from "../model/retention.ts";
 import type { Base, PastVersion } from "../store/folder-index.ts";
@@ -21,6 +22,7 @@ type Entry = readonly [path: string, past: PastVersion];
 
 /** A program that had the file open has usually written by then. */
 const lateWriteMs = 2_000;
+const clockTickMs = 20;
 const pruneMs = 3_600_000;
 
 /** Starts with the time, which tells the age of a file whose row is lost, and ends with the name, for people. It fits eCryptfs's 143 bytes. */
@@ -76,6 +78,21 @@ export class History {
     if (!this.isDue) return;
     await this.#prune();
     [this.#prunedMs, this.#addedBytes] = [clock.monotonicMs(), 0];
+  }
+
+  /** After a rollback, nothing records what was displaced since the journal was written. Only its time shows a late write. */
+  async rescueUnrecorded(sinceMs: number): Promise<void> {
+    const { disk, index } = this.#deps;
+    await disk.prepare();
+    const known = new Set(index.allHistory().map(([, { file }]) => file));
+    for (const name of await disk.names(historyDirectory)) {
+      const [, time, path] = /^(\d{13})-\w+-(.+)/s.exec(name) ?? [];
+      const [file, displacedMs] = [childOf(historyDirectory, name), Number(time)];
+      if (path === undefined || displacedMs < sinceMs || known.has(file)) continue;
+      const seen = await this.#deps.observer.observeNow(file);
+      if (seen?.stat !== undefined && seen.stat.mtimeMs > displacedMs - clockTickMs)
+        await this.#moveBack(file, seen.content, seen.stat, path, true);
+    }
   }
 
   stop(): void {
@@ -134,21 +151,33 @@ export class History {
   }
 
   async #rescue([path, past]: Entry): Promise<void> {
-    const { backlog, disk, index, log, observer } = this.#deps;
+    const { index, observer } = this.#deps;
     const seen = await observer.observeNow(past.file!);
     if (seen?.stat === undefined) return this.added(path, past);
     const { content, stat } = seen;
     if (hasSameBytes(content, past.content))
       return index.setPast(path, { ...past, stat: { ...stat, access: past.stat?.access } });
-    if (await disk.hasOtherName(past.file!)) return disk.unlink([past.file!]);
+    return this.#moveBack(past.file!, content, stat, path, false);
+  }
+
+  /** With `isGuess`, the file may have been in another directory than that of `path`. */
+  async #moveBack(
+    file: string,
+    content: Content,
+    stat: FileStat,
+    path: string,
+    isGuess: boolean,
+  ): Promise<void> {
+    const { backlog, disk, log, observer } = this.#deps;
+    if (await disk.hasOtherName(file)) return disk.unlink([file]);
     // its directory may be gone
     const copies = [path, nameOf(path)].flatMap((beside) =>
       [0, 1, 2, 3].map((attempt) => conflictCopyOf(beside, bytesId(content), attempt)),
     );
     for (const copy of copies) {
-      const isPrivate = observer.hasModes && parentOf(copy) !== parentOf(path);
+      const isPrivate = observer.hasModes && (isGuess || parentOf(copy) !== parentOf(path));
       const { outcomes } = await disk.change([
-        { kind: "move", path: copy, from: past.file!, stat, isPrivate },
+        { kind: "move", path: copy, from: file, stat, isPrivate },
       ]);
       if (outcomes[0]!.kind !== "done") continue;
       log.info("a program wrote to a file after it was replaced; kept as a conflict copy", {

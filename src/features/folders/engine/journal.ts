@@ -61,6 +61,11 @@ export class Journal {
     return true;
   }
 
+  async writtenMs(): Promise<number> {
+    const [found] = (await this.#deps.disk.inspect([this.#path])).found;
+    return found?.kind === "file" ? found.stat.mtimeMs : Infinity;
+  }
+
   /** In slices. */
   async *read(): AsyncGenerator<Line[]> {
     const { journalLineBytesMax, journalSliceBytes } = folderLimits;

@@ -4,6 +4,7 @@ import { hasSameBytes, hashOf, type HeldBlock } from "../model/content.ts";
 import { parentOf, pathProblem } from "../model/paths.ts";
 import type { PastVersion, Shelved } from "../store/folder-index.ts";
 import type { PathLine } from "../store/journal-lines.ts";
+import type { History } from "./history.ts";
 import type { Journal } from "./journal.ts";
 import type { Observer } from "./observer.ts";
 import type { EngineDeps } from "./parts.ts";
@@ -11,6 +12,7 @@ import type { EngineDeps } from "./parts.ts";
 export type JoinCause = Exclude<Shelved["cause"], "ignored">;
 
 type ReplayDeps = EngineDeps & {
+  readonly history: History;
   readonly journal: Journal;
   readonly observer: Observer;
   readonly cause: JoinCause;
@@ -32,6 +34,7 @@ export async function replayJournal(deps: ReplayDeps): Promise<number> {
     });
     for (const [path, past] of displaced) await restoreDisplaced(deps, path, past);
   }
+  if (deps.cause === "rollback") await deps.history.rescueUnrecorded(await journal.writtenMs());
   return counter;
 }
 

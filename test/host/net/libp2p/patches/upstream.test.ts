@@ -17,6 +17,7 @@ const reviewed = [
   ["protocol-request.ts", "libp2p", "connection.js", "c372d958d889"],
   ["peer-store.ts", "libp2p", "connection.js", "c372d958d889"],
   ["peer-records.ts", "libp2p", "libp2p.js", "8993c3b02ea4"],
+  ["peer-records.ts", "@libp2p/peer-store", "index.js", "a0cc5ac1a257"],
   ["peer-tagger.ts", "@libp2p/kad-dht", "routing-table/index.js", "bd230f4ca252"],
   ["table-refresh.ts", "@libp2p/kad-dht", "routing-table/refresh.js", "81ed5f461b83"],
   ["joined-writes.ts", "@libp2p/tcp", "socket-to-conn.js", "59243626b85b"],
