@@ -10,6 +10,8 @@ export const folderLimits = {
   batchPaths: 512,
   /** Files that are fetched together, for a few round trips in all. */
   downloadFiles: 1_024,
+  /** New files whose entries stay in memory during their download, at about 1 KiB each. */
+  cachedPathsMax: 16_384,
   /** Larger files are hashed and downloaded one at a time, beside the small ones. */
   smallFileChunks: 8,
   /** The most that the disk thread reads for one request, so that other requests get their turn. */
@@ -66,7 +68,7 @@ export const folderLimits = {
   countedPathsMax: 128,
   answerMsMax: 2_000,
   /** A transfer is over after this long without a request for blocks. Audits in the background wait for a large one, but not for ever. */
-  servingMs: 3_000,
+  servingMs: 5_000,
   busyMsMax: 60_000,
   /** The system has written a file back by this age; Linux and macOS take about 30 s. Younger ones are flushed, so many at a time. */
   writeBackMs: 300_000,

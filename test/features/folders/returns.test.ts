@@ -112,6 +112,22 @@ describe("after leaving", () => {
     expect(all.trees()).toEqual([{ x: "only here" }, { x: "only here" }]);
   });
 
+  test("a lost deletion that an edit had beaten does not bring that edit back", async () => {
+    const all = await group({ x: "1" });
+    all.bob.isShared = false;
+    await all.apart(
+      () => remove(all.bob, "x"),
+      () => save(all.ann, "x", "2"),
+    );
+    expect(treeOf(all.bob)).toEqual({ x: "2" });
+    await leave(all);
+    all.bob.isShared = true;
+    remove(all.ann, "x");
+    await all.settle();
+    await comeBack(all);
+    expect(all.trees()).toEqual([{}, {}]);
+  });
+
   test("a damaged line of the journal costs only its own path", async () => {
     const all = await group(files);
     await leave(all);

@@ -32,7 +32,7 @@ export class FolderData {
   #scanned: { readonly stuck: Differences; readonly atMs: number } | undefined;
   /** Work for an answer that did not end in time. */
   #overdue: Promise<unknown> | undefined;
-  #servedMs = -Infinity;
+  #activeMs = -Infinity;
   #busySinceMs: number | undefined;
 
   constructor(deps: AuditDeps) {
@@ -74,15 +74,17 @@ export class FolderData {
   }
 
   onServed(): void {
-    this.#servedMs = this.#deps.clock.monotonicMs();
+    this.#activeMs = this.#deps.clock.monotonicMs();
   }
 
   #isBusy(): boolean {
     const nowMs = this.#deps.clock.monotonicMs();
     const { phase = "idle" } = this.#deps.engine()?.progress ?? {};
-    const isActive = phase !== "idle" || nowMs - this.#servedMs < folderLimits.servingMs;
-    this.#busySinceMs =
-      isActive && this.#gaps.isFarBehind ? (this.#busySinceMs ?? nowMs) : undefined;
+    if (phase !== "idle") this.#activeMs = nowMs;
+    const isActive = nowMs - this.#activeMs < folderLimits.servingMs;
+    const { isJoining = true } = this.#deps.index.meta ?? {};
+    const isBusy = isJoining || (isActive && this.#gaps.isFarBehind);
+    this.#busySinceMs = isBusy ? (this.#busySinceMs ?? nowMs) : undefined;
     return nowMs - (this.#busySinceMs ?? -Infinity) < folderLimits.busyMsMax;
   }
 

@@ -20,6 +20,7 @@ import { Examiner } from "./examiner.ts";
 import { Feed } from "./feed.ts";
 import { History } from "./history.ts";
 import { Journal } from "./journal.ts";
+import { LiveCache } from "./live-cache.ts";
 import { Marker, UnknownDirectory } from "./marker.ts";
 import { Observer } from "./observer.ts";
 import { baseFor } from "./operations.ts";
@@ -87,6 +88,7 @@ export class Engine {
       observer,
       ruleFiles: new RuleFiles({ ...deps, backlog, observer, rules }),
       marker: new Marker(deps),
+      liveCache: new LiveCache(deps.state),
       journal: new Journal(deps),
       restores: (this.restores = new Restores(backlog)),
       deletions,
@@ -104,7 +106,7 @@ export class Engine {
       publisher: new Publisher(shared),
     });
     this.#parts = { ...shared, applier, examiner, rules, shelf };
-    this.#feed = new Feed(deps, backlog);
+    this.#feed = new Feed(shared, backlog);
     this.#scannedBy = rules.current;
     this.#tick();
     this.#joinCause = joins ? "joined" : undefined;
@@ -425,7 +427,7 @@ export class Engine {
     for (const path of ruleFiles.paths) backlog.add(path);
     observer.hasModes = await disk.hasModes(marker.name);
     await applier.recover();
-    this.#feed = new Feed(this.#deps, backlog);
+    this.#feed = new Feed(this.#parts, backlog);
     scanner.scanAll();
     this.#isOpen = true;
   }
@@ -499,6 +501,7 @@ export class Engine {
     const { backlog, deletions, downloads, index, rules } = this.#parts;
     if (index.meta!.isJoining) index.update({ isJoining: false });
     if (!this.#isQuiet) return;
+    this.#parts.liveCache.clear();
     const kinds = new Set(backlog.problems.values().map(({ kind }) => kind));
     if (!kinds.has("unconfirmed") && deletions.heldFiles === 0) rules.forgetFormer();
     kinds.delete("local");

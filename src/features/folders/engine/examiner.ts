@@ -11,6 +11,7 @@ import { liveOf, liveVersions } from "../store/versions.ts";
 import type { Applier } from "./applier.ts";
 import type { Awaited } from "./awaited.ts";
 import { isDeletion } from "./deletions.ts";
+import type { LiveCache } from "./live-cache.ts";
 import type { Marker } from "./marker.ts";
 import type { Sighting } from "./observer.ts";
 import { baseFor, type OperationDeps } from "./operations.ts";
@@ -25,6 +26,7 @@ import type { Shelf } from "./shelf.ts";
 type ExaminerDeps = OperationDeps & {
   readonly applier: Applier;
   readonly awaited: Awaited;
+  readonly liveCache: LiveCache;
   readonly marker: Marker;
   readonly publisher: Publisher;
   readonly restores: Restores;
@@ -178,10 +180,11 @@ export class Examiner {
   }
 
   #taskOf(path: string, seen: Seen, before: Base | undefined, isJoining: boolean): Task {
-    const { deletions, downloads, mayWrite, restores, state } = this.#deps;
+    const { deletions, downloads, liveCache, mayWrite, restores } = this.#deps;
     const former = before ?? this.#deps.shelf.recall(path, seen, isJoining);
     const base = former && this.#refresh(path, former, seen);
-    const situation = { disk: seen.content, base, ...liveOf(state, path), mayWrite, isJoining };
+    const entries = liveCache.read(path, base === undefined && seen.content.kind === "deleted");
+    const situation = { disk: seen.content, base, ...entries, mayWrite, isJoining };
     const { live } = situation;
     const planned = { path, seen, base, live, step: plan(situation), winner: winnerOf(situation) };
     const task = restores.override(planned);

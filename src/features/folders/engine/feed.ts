@@ -8,16 +8,19 @@ import { covers } from "../model/vector.ts";
 import type { ConflictKind, FolderIndex } from "../store/folder-index.ts";
 import { isPathKey, liveVersions } from "../store/versions.ts";
 import type { Backlog } from "./backlog.ts";
+import type { LiveCache } from "./live-cache.ts";
 import type { EngineDeps } from "./parts.ts";
 
+type FeedDeps = EngineDeps & { readonly liveCache: LiveCache };
+
 export class Feed {
-  readonly #deps: EngineDeps;
+  readonly #deps: FeedDeps;
   readonly #backlog: Backlog;
   #revision: bigint;
   /** This node's writes after this revision are the publisher's, which has dealt with them. */
   #ownAfter: bigint;
 
-  constructor(deps: EngineDeps, backlog: Backlog) {
+  constructor(deps: FeedDeps, backlog: Backlog) {
     this.#deps = deps;
     this.#backlog = backlog;
     const saved = BigInt(deps.index.meta?.revision ?? 0);
@@ -48,6 +51,7 @@ export class Feed {
     const changes = state.changesAfter(this.#revision, folderLimits.batchPaths);
     const own = state.writer;
     for (const { keyRef, revision, writer } of changes) {
+      this.#deps.liveCache.onChanged(keyRef.key);
       if (!isPathKey(keyRef) || (revision > this.#ownAfter && equals(writer, own))) continue;
       const path = keyRef.key;
       const live = liveVersions(state, path);

@@ -68,7 +68,6 @@ export class Operations {
   /** Paths without an operation are waiting for something that brings them back to the backlog, or have a problem. */
   async of(tasks: readonly Task[]): Promise<Operation[]> {
     const rested = tasks.filter((task) => this.#hasRested(task));
-    if (rested.length > 0) this.#predecessors.begin();
     const removals = rested.filter(
       ({ seen, winner }) => seen.content.kind === "file" && winner.kind === "deleted",
     );

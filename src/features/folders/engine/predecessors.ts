@@ -24,15 +24,9 @@ export class Predecessors {
   readonly #deps: EngineDeps;
   /** Losers of conflicts, until the winner is at their path. */
   readonly #movedAside = new Map<string, Former>();
-  #hasHistory = true;
 
   constructor(deps: EngineDeps) {
     this.#deps = deps;
-  }
-
-  /** Call it before each batch. It saves a first sync one query for each file. */
-  begin(): void {
-    this.#hasHistory = this.#deps.index.allHistory().some(() => true);
   }
 
   onMovedAside({ path, seen }: Task, at: string): void {
@@ -50,7 +44,7 @@ export class Predecessors {
     const fits = (each: Task["base"]): boolean =>
       each?.content.kind === kind && each.stat?.access !== undefined;
     if (fits(base)) return { access: base!.stat!.access!, at: path };
-    const history = this.#hasHistory ? this.#deps.index.history(path) : [];
+    const history = this.#deps.index.history(path);
     const past = history.findLast(fits);
     return past && { access: past.stat!.access!, at: past.file };
   }

@@ -3,6 +3,7 @@
  * look like a new one, and return to members that have replaced or deleted it.
  */
 import { createYielder } from "../../../core/concurrency.ts";
+import { timestampMs } from "../../../state/hybrid-clock.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, hasSameBytes } from "../model/content.ts";
 import { childOf, ignoreFile, parentOf } from "../model/paths.ts";
@@ -35,9 +36,8 @@ export class EntriesMissing extends UnknownDirectory {
 
 export class Shelf {
   readonly #deps: ShelfDeps;
-  /** These save a first sync its queries for each file. */
+  /** Saves a first sync its queries for each file. */
   #isEmpty = false;
-  #hasHistory = true;
   #awaitsEntries = true;
 
   constructor(deps: ShelfDeps) {
@@ -83,7 +83,6 @@ export class Shelf {
   async begin(missing: readonly string[]): Promise<void> {
     const { clock, disk, index, marker } = this.#deps;
     this.#isEmpty = index.shelf.seek("") === undefined;
-    this.#hasHistory = index.allHistory().some(() => true);
     const breathe = createYielder(clock);
     for (const directory of new Set(missing.flatMap((path) => this.get(path)?.within ?? []))) {
       const { children, problem } = (await disk.scan([directory]))[0]!;
@@ -101,8 +100,7 @@ export class Shelf {
   recall(path: string, seen: Seen, isJoining: boolean): Base | undefined {
     const { index, journal } = this.#deps;
     const shelved = this.get(path);
-    const base =
-      shelved || (isJoining && this.#hasHistory) ? this.#baseOf(path, shelved, seen) : undefined;
+    const base = shelved || isJoining ? this.#baseOf(path, shelved, seen) : undefined;
     if (shelved === undefined && base === undefined) return undefined;
     index.store.transaction(() => {
       index.shelf.set(path, undefined);
@@ -158,9 +156,14 @@ export class Shelf {
     return mayWrite ? { ...versionOf(base), content: absent } : undefined;
   }
 
-  #hasEntries(path: string, base: Base): boolean {
+  /** A base's vector can also include concurrent deletions, whose loss is no reason to publish it again. */
+  #hasEntries(path: string, { atMs, stat, vector }: Base): boolean {
     const live = liveVersions(this.#deps.state, path);
-    return covers(joinVectors(live.map(({ vector }) => vector)), base.vector);
+    const own = Object.entries(vector).filter(
+      ([, stamp]) => timestampMs(BigInt(`0x${stamp}`)) === atMs,
+    );
+    const needed = stat !== undefined && own.length > 0 ? Object.fromEntries(own) : vector;
+    return covers(joinVectors(live.map((each) => each.vector)), needed);
   }
 }
 

@@ -91,6 +91,9 @@ const historyKey = (path: string, id: number): string => `${path}\0${`${id}`.pad
 const textBytesOf = (blocks: readonly HeldBlock[]): number =>
   blocks.length === 1 ? (blocks[0]!.bytes?.length ?? 0) : 0;
 
+/** Saves a first sync several queries for each file. A folder that moves has two indexes on one store for a moment. */
+const withoutHistory = new WeakSet<Store>();
+
 export class FolderIndex {
   readonly store: Store;
   readonly blocks: BlockRows;
@@ -113,6 +116,7 @@ export class FolderIndex {
     this.#bases = new JsonTable(store, folderTables.bases);
     this.#history = new JsonTable(store, folderTables.history);
     this.#meta = new JsonTable(store, folderTables.meta);
+    if (this.#history.seek("") === undefined) withoutHistory.add(store);
   }
 
   /** Undefined until the directory is joined. */
@@ -186,6 +190,7 @@ export class FolderIndex {
 
   /** Of one path, the oldest first. */
   history(path: string): PastVersion[] {
+    if (withoutHistory.has(this.store)) return [];
     return Array.from(this.#history.entries(`${path}\0`), ([, past]) => past);
   }
 
@@ -195,7 +200,7 @@ export class FolderIndex {
   }
 
   pastVersion(path: string, id: number): PastVersion | undefined {
-    return this.#history.get(historyKey(path, id));
+    return withoutHistory.has(this.store) ? undefined : this.#history.get(historyKey(path, id));
   }
 
   /** Calls `listener` inside the transaction that changes a base. The returned function unsubscribes. */
@@ -239,6 +244,7 @@ export class FolderIndex {
   }
 
   setPast(path: string, past: PastVersion): void {
+    withoutHistory.delete(this.store);
     this.#history.set(historyKey(path, past.id), past);
   }
 
