@@ -38,6 +38,7 @@ const slowTests = [
   "test/features/sync/farewell.test.ts",
   "test/host/net/slow-link.test.ts",
   "test/recovery-guide.test.ts",
+  "test/host/net/neighbours/neighbours.test.ts",
   "test/host/net/process.test.ts",
   "test/host/net/discovery/rejoin.test.ts",
   "test/host/platform/other-systems.test.ts",

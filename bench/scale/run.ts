@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- scale [--nodes 10,100,1000,10000 --seed 1 --json --write]` simulates networks of these sizes. Two other parts measure
+ * `npm run bench -- scale [--nodes 10,100,1000 --seed 1 --json --write]` simulates networks of these sizes. Two other parts measure
  * real daemons instead, and need a quiet machine:
  *
  *  - `--calibrate [--daemons 10,50]` measures the networks that the simulation is compared with.
@@ -16,7 +16,7 @@ import { runSize } from "./runs.ts";
 
 const { values } = parseArgs({
   options: {
-    nodes: { type: "string", default: "10,100,1000,10000" },
+    nodes: { type: "string", default: "10,100,1000" },
     seed: { type: "string", default: "1" },
     calibrate: { type: "boolean", default: false },
     daemons: { type: "string", default: "10,50" },

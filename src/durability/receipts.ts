@@ -73,9 +73,17 @@ export class Receipts {
       trusted.has(peer) && isNothing(receipts.get(peer)?.lack ?? nothing);
     const holders = new Map<PeerId, Standing>();
     let least = receipts.size === 0 ? unconfirmed(undefined, () => false) : undefined;
+    // in a large group, most members have no receipt and none of the changes, and so stand alike
+    let common: Standing | undefined;
     for (const [peer, receipt] of receipts) {
+      const isCommon = receipt === undefined && changes.get(undefined)?.has(peer) === false;
+      if (isCommon && common !== undefined) {
+        holders.set(peer, common);
+        continue;
+      }
       const isOwn = (author: PeerId): boolean => author === peer && trusted.has(peer);
       holders.set(peer, { lacks: unconfirmed(receipt, isOwn), checkedAt: receipt?.at });
+      if (isCommon) common = holders.get(peer);
       if (least?.items === 0) continue;
       const rest = unconfirmed(receipt, (author) => isOwn(author) || isComplete(author));
       if (least === undefined || rest.items < least.items) least = rest;
