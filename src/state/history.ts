@@ -158,8 +158,13 @@ export class History {
     }
   }
 
+  /** @deprecated Use `versionsOf`. */
+  versions(namespace: string, key: string): Generator<PastEntry> {
+    return this.versionsOf({ namespace, key });
+  }
+
   /** The latest first. It skips to the timestamp `upTo`, except among the rows of version 0.2.0. */
-  *versions(name: RegisterName, upTo = timestampMax): Generator<PastEntry> {
+  *versionsOf(name: RegisterName, upTo = timestampMax): Generator<PastEntry> {
     if (!this.isOn) return;
     const [from, to] = [versionsPrefix(name).finish(), prefixEnd(stampPrefix(name, upTo).finish())];
     for (const row of this.#store.range({ from, to, reverse: true })) yield decodeRow(row).version;
@@ -169,7 +174,7 @@ export class History {
   hasVersionIn(name: KeyRef, { after, before }: Span): boolean {
     if (before <= after) return false;
     const live = liveEntries(this.#store, name).map(versionOf);
-    const past = this.versions(name, before - 1n).take(1);
+    const past = this.versionsOf(name, before - 1n).take(1);
     return [...live, ...past].some(({ stamp }) => after < stamp && stamp < before);
   }
 
@@ -227,7 +232,7 @@ export class History {
   /** Nothing can be put between the rows of version 0.2.0. */
   #addIfMissing(tx: StoreWriter, replaced: ReplacedVersion): void {
     const { stamp, author } = replaced.version;
-    for (const known of this.versions(replaced.name, stamp)) {
+    for (const known of this.versionsOf(replaced.name, stamp)) {
       if (known.stamp < stamp) break;
       if (known.stamp > stamp || equals(known.author, author)) return;
     }

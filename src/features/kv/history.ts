@@ -40,7 +40,7 @@ function currentOf({ state, namespace }: Place, key: string): PastEntry | undefi
 export function* versionsOf(place: Place, key: string): Generator<PastEntry> {
   const current = currentOf(place, key);
   if (current !== undefined) yield current;
-  yield* place.state.history.versions({ namespace: place.namespace, key }, current?.stamp);
+  yield* place.state.history.versionsOf({ namespace: place.namespace, key }, current?.stamp);
 }
 
 const isSame = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
