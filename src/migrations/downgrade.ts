@@ -44,7 +44,11 @@ export async function downgradeNode(dataDir: string, release: string): Promise<n
     // the public store is last, so that 0.2.0 refuses the node until all are done
     for (const { store: folder } of [...scopes, paths]) {
       const store = openStore(folder);
-      if (await downgradeStore(store).finally(() => store.close())) converted++;
+      try {
+        if (await downgradeStore(store)) converted++;
+      } finally {
+        await store.close();
+      }
     }
     return converted;
   } finally {

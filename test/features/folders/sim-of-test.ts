@@ -46,6 +46,7 @@ export const withoutTags = (tree: Tree) =>
 
 /** Makes notifications arrive in order, as those of inotify do. The simulator otherwise shuffles those of the same moment. */
 export function notifyInOrder(world: World, change: () => void): void {
-  using _delays = vi.spyOn(world.prng, "between").mockImplementation((least) => least);
+  const delays = vi.spyOn(world.prng, "between").mockImplementation((least) => least);
   change();
+  delays.mockRestore();
 }
