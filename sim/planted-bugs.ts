@@ -57,14 +57,12 @@ export const plants: Readonly<Record<string, Plant>> = {
   /** Each node accepts only the first 256 namespaces that it meets. */
   "first-namespaces": {
     file: "src/state/state.ts",
-    from: "const results = bundles.map((accepted) => live.apply(accepted));",
+    from: "const results = bundles.map((accepted) => {",
     to: `const known = new Set(listNamespaces(tx, 256));
       const results = bundles.map((accepted) => {
         const { namespace } = accepted.header;
         if (known.size >= 256 && !known.has(namespace)) return { applied: 0, known: 0 };
-        known.add(namespace);
-        return live.apply(accepted);
-      });`,
+        known.add(namespace);`,
     found: { mode: [], seed: 30, seedsMax: 300, violation: divergence, needs: "namespaces" },
   },
   /** Deletions are never collected. */
@@ -74,7 +72,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "return untilNextMs;",
     found: {
       mode: ["--absence"],
-      seed: 1,
+      seed: 2,
       seedsMax: 10,
       violation: /deletions were not collected$/,
     },
@@ -170,7 +168,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "isSpare = true;",
     found: {
       mode: ["--sharded"],
-      seed: 1,
+      seed: 4,
       seedsMax: 20,
       violation: /^5: .* deleted the last copy/,
     },
@@ -248,7 +246,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: {
       mode: ["--sync"],
-      seed: 12,
+      seed: 14,
       seedsMax: 60,
       violation: /^sync of .* could lose entries/,
     },
