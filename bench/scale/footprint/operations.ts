@@ -97,7 +97,7 @@ function measureMembership(
   );
   const updates = records.map((record) => ({ record, suspected: false }));
   const frames = pushPullFrames(updates, false).map((frame) => encodeProbeFrame(frame));
-  const recordsMs = cpuMs(() => {
+  const recordsMs = elapsedMs(() => {
     // each from another peer, so that no rate limit applies
     for (const [at, bytes] of frames.entries()) {
       detector.handle({ kind: "frame", peer: others[at]!.peer, bytes }, 0);
@@ -126,13 +126,13 @@ function measureMembership(
   return { recordsMs, pushPullBytes, suspicionMs, offlineMs };
 }
 
-function cpuMs(work: () => void): number {
-  const before = process.threadCpuUsage();
+/** Not CPU time, which some kernels count in ticks of 4 ms. */
+function elapsedMs(work: () => void): number {
+  const beganMs = performance.now();
   work();
-  const { user, system } = process.threadCpuUsage(before);
-  return (user + system) / 1_000;
+  return performance.now() - beganMs;
 }
 
 function medianMs(work: (run: number) => void): number {
-  return median(Array.from({ length: runs }, (_, run) => cpuMs(() => work(run))));
+  return median(Array.from({ length: runs }, (_, run) => elapsedMs(() => work(run))));
 }
