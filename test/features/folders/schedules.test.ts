@@ -732,3 +732,21 @@ test("a file that a joining member already has, but for its mode, is served to o
   }
   expect(treeOf(dora)).toEqual({ x: "x" });
 });
+
+test("a file that is overwritten while it is read, within one tick of FAT's clock, is never sent mixed", async () => {
+  const [first, second, third] = ["a", "b", "c"].map((letter) => letter.repeat(128)) as [
+    string,
+    string,
+    string,
+  ];
+  const { ann, bob, settle } = await group({ x: third, y: first }, { platform: "fat" });
+  const placed = new Set<string | undefined>();
+  bob.beforeCall = () => void placed.add(treeOf(bob)["x"]);
+  ann.beforeCall = (name, [path, offset]) => {
+    if (name === "read" && path === "x" && offset === 64 && treeOf(ann)["x"] === first)
+      save(ann, "x", second);
+  };
+  save(ann, "x", first);
+  await settle();
+  expect([...placed]).toEqual([third, second]);
+});

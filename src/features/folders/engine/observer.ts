@@ -103,7 +103,12 @@ export class Observer {
     const requests = small.map(({ path, found }) => this.#request(path, found));
     const results = small.length === 0 ? [] : await disk.hash(requests, chunkBytes);
     for (const [at, hashed] of results.entries()) {
-      this.#take(small[at]!, { hashed, isRacy: areRacy[at]! }, seen);
+      const { path, found } = small[at]!;
+      this.#take(
+        small[at]!,
+        await this.#confirm(path, found, { hashed, isRacy: areRacy[at]! }),
+        seen,
+      );
     }
     for (const { path, found } of sightings) {
       if (seen.has(path)) this.#changing.delete(path);
@@ -216,7 +221,7 @@ export class Observer {
       this.#bytesLeft -= bytes;
     };
     void this.#turns
-      .run(() => this.#read(path, found, onRead))
+      .run(async () => this.#confirm(path, found, await this.#read(path, found, onRead)))
       .catch((error: unknown): Reading => {
         return {
           hashed: { kind: "unknown", reason: toCoterieError(error).message },
@@ -229,6 +234,15 @@ export class Observer {
         this.#backlog.add(path);
       });
     return undefined;
+  }
+
+  /** A write between two chunks of a racy file may change no stat data, so it must read the same twice. */
+  async #confirm(path: string, found: FoundFile, reading: Reading): Promise<Reading> {
+    const { hashed, isRacy } = reading;
+    if (!isRacy || hashed.kind !== "hashed" || hashed.hashes.length === 1) return reading;
+    const { hashed: again } = await this.#read(path, found);
+    const isSame = again.kind === "hashed" && again.hashes.join() === hashed.hashes.join();
+    return isSame ? reading : { hashed: { kind: "changed" }, isRacy };
   }
 
   async #read(path: string, found: FoundFile, onRead?: (bytes: number) => void): Promise<Reading> {
