@@ -93,7 +93,7 @@ export class Durability {
   /** For verdicts: first audits the neighbours whose receipts are outdated, for a moment at most. If none is, it sends nothing. */
   async refresh(select?: Selection): Promise<DataReport[]> {
     const catchingUp = this.dataSets(select).flatMap((data) => data.catchUp?.() ?? []);
-    await settledWithin(this.#deps.clock, durabilityLimits.refreshMs, Promise.all(catchingUp));
+    await settledWithin(this.#deps.clock, durabilityLimits.catchUpMsMax, Promise.all(catchingUp));
     await this.#running?.refresher.refresh(this.dataSets(select));
     return this.report(select);
   }

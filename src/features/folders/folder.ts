@@ -156,6 +156,8 @@ export class Folder {
     const isUndecided = (): boolean =>
       engine.progress.phase !== "idle" && engine.progress.downloads === 0;
     while (clock.monotonicMs() < endMs && isUndecided()) await clock.sleep(idlePollMs);
+    // on a slow disk, a file that has rested may not have been looked at yet
+    if (isUndecided()) await engine.afterPass();
   }
 
   /** Finds what is only here while no engine does. Without its directory, the report keeps saying that edits go unnoticed. */

@@ -213,3 +213,14 @@ test("a file that is saved again and then renamed during the sync must still arr
   time.after(4_000, () => move(ann, "a", "b"));
   expect(await sync(ann)).toMatchObject(lacking({ examples: ["b"] }));
 });
+
+test("a large file counts as unsent until it is recorded, not only until it is hashed", async () => {
+  const { ann, world } = await auditing({});
+  const { engine } = ann.running!;
+  const beforePublishing: unknown[] = [];
+  ann.beforeCall = (name) => void (name === "rename" && beforePublishing.push(...engine.unread()));
+  save(ann, "big", "b".repeat(1_000));
+  await world.run(5_000);
+  expect(beforePublishing).toEqual([["big", 1_000]]);
+  expect([...engine.unread()]).toEqual([]);
+});

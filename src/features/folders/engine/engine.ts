@@ -282,6 +282,13 @@ export class Engine {
     });
   }
 
+  /** Resolves after a pass that began after the call, or when the engine stops. */
+  async afterPass(): Promise<void> {
+    // a request runs just before a pass
+    for (let left = 2; left > 0; left--)
+      await Promise.allSettled([this.#request(() => Promise.resolve())]);
+  }
+
   /** See `Journal.saveAll`. */
   saveJournal(): Promise<void> {
     return this.#request(() => this.#parts.journal.saveAll());

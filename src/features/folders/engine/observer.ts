@@ -52,10 +52,11 @@ export class Observer {
     return this.#bytesLeft;
   }
 
-  /** Changed files that have yet to rest or to be hashed, with their sizes. */
+  /** Changed files that have yet to rest, to be hashed or to be recorded, with their sizes. */
   *unread(): Generator<[path: string, bytes: number]> {
     for (const [path, { size }] of this.#restless) yield [path, size];
-    for (const [path, { stat, reading }] of this.#large) if (!reading) yield [path, stat.size];
+    for (const [path, { stat, reading }] of this.#large)
+      if (!reading || !isSameStat(this.#deps.index.base(path)?.stat, stat)) yield [path, stat.size];
   }
 
   /** For a path that is not observed any more. */
