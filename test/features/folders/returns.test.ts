@@ -179,6 +179,17 @@ describe("after the data directory is put back", () => {
     expect(withoutTags(treeOf(all.ann))).toMatchObject({ "edited.conflict": "late" });
   });
 
+  test("a file that the user has given its former name back is kept", async () => {
+    const all = await group({ old: "x" });
+    const putBack = copyStore(all);
+    move(all.ann, "old", "new");
+    await all.settle();
+    putBack();
+    move(all.bob, "new", "old");
+    await comeBack(all);
+    expect(all.trees()).toEqual([{ old: "x" }, { old: "x" }]);
+  });
+
   test("the folder waits for another writer", async () => {
     const all = await group(files);
     const putBack = copyStore(all);

@@ -403,7 +403,9 @@ export class Engine {
 
   async #join(): Promise<void> {
     const { marker, rules } = this.#parts;
-    await marker.join(() => replayJournal({ ...this.#parts, cause: this.#joinCause ?? "joined" }));
+    await marker.join(this.#joinCause === "rollback", () =>
+      replayJournal({ ...this.#parts, cause: this.#joinCause ?? "joined" }),
+    );
     this.#deps.onJoined();
     rules.reload();
     [this.failure, this.#isOpen, this.#joinCause] = [undefined, false, undefined];

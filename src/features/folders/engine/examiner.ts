@@ -112,7 +112,7 @@ export class Examiner {
     const observed = await observer.observe(
       sightings.map((each) => ({ ...each, base: each.base ?? shelf.versionAt(each.path) })),
     );
-    const isJoining = index.meta!.isJoining;
+    const isJoining = index.meta!.isJoining && !index.meta!.isRollback;
     const tasks: Task[] = [];
     for (const { path, base } of sightings) {
       const seen = observed.get(path);

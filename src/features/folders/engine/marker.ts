@@ -74,7 +74,7 @@ export class Marker {
   }
 
   /** Starts over with whatever the directory has. `replay` fills the emptied index, and resolves with the counter of its source. */
-  async join(replay: () => Promise<number>): Promise<void> {
+  async join(isRollback: boolean, replay: () => Promise<number>): Promise<void> {
     const { clock, disk, index, state } = this.#deps;
     // above the counter of every earlier marker
     this.#counter = Math.max(Math.floor(clock.wallMs()), index.meta?.counter ?? 0) + 1;
@@ -89,7 +89,13 @@ export class Marker {
     await index.store.flushed();
     await disk.createMarker(this.name);
     await disk.flush(["", ownDirectory], "directory");
-    index.meta = { storeId: this.#storeId, counter: this.#counter, isJoining: true, revision: "0" };
+    index.meta = {
+      storeId: this.#storeId,
+      counter: this.#counter,
+      isJoining: true,
+      isRollback,
+      revision: "0",
+    };
     await index.store.flushed();
   }
 }

@@ -143,7 +143,7 @@ export class Shelf {
     if (shelved?.cause === "ignored") return versionOf(shelved.base);
     // the files may come from a backup, so an earlier version is no edit
     const last = shelved?.base;
-    const earlier = content.kind === "file" ? index.history(path) : [];
+    const earlier = content.kind === "file" && !index.meta!.isRollback ? index.history(path) : [];
     const known = [...earlier, last].findLast(
       (each) => each && hasSameBytes(each.content, content),
     );

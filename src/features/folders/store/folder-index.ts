@@ -52,6 +52,8 @@ type FolderMeta = {
   /** The marker on the disk has at least this number. */
   readonly counter: number;
   readonly isJoining: boolean;
+  /** It last joined because the store was rolled back. The directory was not, so all its changes are the user's. */
+  readonly isRollback?: boolean;
   /** The disk reflects the change feed up to this revision. */
   readonly revision: string;
   /** Set while a mass deletion waits: with fewer deleted files than this, it no longer is one. */
