@@ -42,6 +42,7 @@ export type Surroundings = {
   readonly calls: SimCalls;
   sourceOf(machine: Machine): BlockSource;
   hasCaughtUp(machine: Machine): boolean;
+  hasHeardAll(machine: Machine): boolean;
   /** Called for each batch that is on the machine's disk. */
   share(machine: Machine, bundle: Uint8Array): void;
 };
@@ -140,6 +141,7 @@ export class Machine {
       mergeable: new Patterns("*.md"),
       historyBytes: () => 2 ** 30,
       hasCaughtUp: () => this.#world.hasCaughtUp(this),
+      hasHeardAll: () => this.#world.hasHeardAll(this),
       openWatcher: (listener) => this.#watcher(listener, clock),
       onJoined: () => undefined,
     };

@@ -66,6 +66,12 @@ export class World implements Surroundings {
     return this.reachesWriter(machine) && this.#missing(machine).length === 0;
   }
 
+  hasHeardAll(machine: Machine): boolean {
+    const present = [machine, ...this.#peersOf(machine)];
+    const writers = this.#has.keys().filter(({ mayWrite }) => mayWrite);
+    return writers.every((each) => present.includes(each)) && this.#missing(machine).length === 0;
+  }
+
   shareAll(machine: Machine, state: State): void {
     for (const { bundle } of state.batchRecordsAfter(0, Infinity)) this.share(machine, bundle);
   }

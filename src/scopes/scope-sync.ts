@@ -62,6 +62,8 @@ export class ScopeSync implements StreamEndpoint, PushSource {
   isFilled = false;
   /** When the last session began that ended with the same entries as a ready writer. */
   equalToWriterMs = Number.NEGATIVE_INFINITY;
+  /** The holders whose entries this copy has had in full since the start. */
+  readonly fetchedFrom = new Set<PeerId>();
   /** Set by `leave`. */
   isLeaving = false;
   readonly #deps: ScopeSyncDeps;
@@ -324,6 +326,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
       this.#deps.onProgress();
     }
     this.isFilled ||= fills;
+    this.fetchedFrom.add(peer);
     this.receipts.onComplete(peer, beganMs);
   }
 

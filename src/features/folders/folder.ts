@@ -227,9 +227,13 @@ export class Folder {
     }
   }
 
-  #hasCaughtUp({ sync }: HeldScope): boolean {
+  get #otherWriters(): string[] {
     const [{ policy }, self] = [this, this.#context.identity.peer];
-    const isAlone = !policy?.holders().some((peer) => peer !== self && policy.isReadyWriter(peer));
+    return policy?.holders().filter((peer) => peer !== self && policy.isReadyWriter(peer)) ?? [];
+  }
+
+  #hasCaughtUp({ sync }: HeldScope): boolean {
+    const isAlone = this.#otherWriters.length === 0;
     return isAlone || sync.isFilled || Number.isFinite(sync.equalToWriterMs);
   }
 
@@ -256,6 +260,7 @@ export class Folder {
       chunkBytes: folderLimits.chunkBytes,
       historyBytes: () => parseByteSize(context.config().folders.history) ?? 0,
       hasCaughtUp: () => this.#hasCaughtUp(held),
+      hasHeardAll: () => this.#otherWriters.every((peer) => held.sync.fetchedFrom.has(peer)),
       openWatcher: (listener: Parameters<typeof nodeWatcher>[1]) => nodeWatcher(path, listener),
       onJoined: this.#onJoined,
       onFailure: () => this.retract(),

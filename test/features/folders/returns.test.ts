@@ -112,6 +112,37 @@ describe("after leaving", () => {
     expect(all.trees()).toEqual([{ x: "only here" }, { x: "only here" }]);
   });
 
+  describe.each(["ann", "bob"] as const)(
+    "through a writer that lacks a version by %s",
+    (author) => {
+      async function rejoined() {
+        const all = await group({}, {}, {}, {});
+        all.carl.side = 1;
+        save(all[author], "d/x", "x");
+        await all.settle();
+        await leave(all);
+        remove(all.ann, "d");
+        all.bob.side = 1;
+        await comeBack(all);
+        expect(problemsOf(all.bob)["d/x"]).toContain("--rejoin");
+        return all;
+      }
+
+      test("its deletion holds", async () => {
+        const all = await rejoined();
+        await all.meet();
+        expect(all.trees()).toEqual([{}, {}, {}]);
+      });
+
+      test("the user can send it", async () => {
+        const all = await rejoined();
+        void all.bob.running!.engine.confirm({ rejoin: true });
+        await all.settle();
+        expect(treeOf(all.carl)).toEqual({ d: "/", "d/x": "x" });
+      });
+    },
+  );
+
   test("a lost deletion that an edit had beaten does not bring that edit back", async () => {
     const all = await group({ x: "1" });
     all.bob.isShared = false;

@@ -264,6 +264,10 @@ export class Engine {
         if (!agrees("rejoin")) throw this.failure;
         return this.failure instanceof EntriesMissing ? shelf.stopWaiting() : this.#join();
       }
+      if (answers.rejoin === true) {
+        shelf.stopWaiting();
+        this.rescan();
+      }
       if (agrees("deletions")) deletions.confirm();
       if (agrees("unignored")) rules.forgetFormer();
       return this.#retryUnconfirmed();
@@ -277,6 +281,7 @@ export class Engine {
       const [base, live] = [index.base(path), liveVersions(state, path)];
       const vector = joinVectors([...live, ...(base ? [base] : [])].map((each) => each.vector));
       index.setBase(path, { ...(base ?? baseFor(this.#deps, absent, [])), vector });
+      index.shelf.set(path, undefined);
       deletions.release(path);
       backlog.add(path);
     });

@@ -38,6 +38,8 @@ type ExaminerDeps = OperationDeps & {
 
 const readersEdit = "it was changed here, and this node only receives";
 const noLongerIgnored = "another member has stopped ignoring it, or an ignore file is gone";
+const entryMissing =
+  "a writer that is out of reach may have deleted it; `coterie folder confirm --rejoin` sends it anyway";
 
 export class Examiner {
   readonly #deps: ExaminerDeps;
@@ -116,7 +118,9 @@ export class Examiner {
     const tasks: Task[] = [];
     for (const { path, base } of sightings) {
       const seen = observed.get(path);
-      if (seen !== undefined) tasks.push(this.#taskOf(path, seen, base, isJoining));
+      if (seen !== undefined && base === undefined && shelf.awaitsEntry(path, seen))
+        backlog.report(path, "error", entryMissing);
+      else if (seen !== undefined) tasks.push(this.#taskOf(path, seen, base, isJoining));
       await breathe();
     }
     return tasks.filter((task) => ruleFiles.permits(task));

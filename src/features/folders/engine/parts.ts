@@ -45,6 +45,8 @@ export type EngineDeps = {
   historyBytes(): number;
   /** True if this copy has had all entries of another writer since the start, or there is no other writer. */
   hasCaughtUp(): boolean;
+  /** The same for every other writer. */
+  hasHeardAll(): boolean;
   openWatcher(listener: WatchListener): Watcher;
   /** Called once the index knows the directory. */
   onJoined(): void;

@@ -120,6 +120,17 @@ export class Shelf {
     }
   }
 
+  /** True for an untouched version whose entry is missing, while an absent writer may have that entry, and its deletion. */
+  awaitsEntry(path: string, seen: Seen): boolean {
+    const shelved = this.get(path);
+    // the whole folder would wait for its ignore file
+    if (shelved === undefined || !this.#awaitsEntries || path === ignoreFile) return false;
+    const isRepublished =
+      this.#knownAs(path, shelved, seen) !== undefined &&
+      this.#baseOf(path, shelved, seen)?.content === absent;
+    return isRepublished && !this.#deps.hasHeardAll();
+  }
+
   stopWaiting(): void {
     this.#awaitsEntries = false;
   }
@@ -133,20 +144,20 @@ export class Shelf {
     return false;
   }
 
-  #baseOf(
-    path: string,
-    shelved: Shelved | undefined,
-    { content, stat }: Seen,
-  ): NewBase | undefined {
-    const { index, mayWrite } = this.#deps;
-    if (stat === undefined) return this.takesForDeleted(path) ? this.versionAt(path) : undefined;
-    if (shelved?.cause === "ignored") return versionOf(shelved.base);
-    // the files may come from a backup, so an earlier version is no edit
-    const last = shelved?.base;
+  /** The files may come from a backup, so an earlier version is no edit. */
+  #knownAs(path: string, shelved: Shelved | undefined, { content }: Seen): Base | undefined {
+    const { index } = this.#deps;
     const earlier = content.kind === "file" && !index.meta!.isRollback ? index.history(path) : [];
-    const known = [...earlier, last].findLast(
+    return [...earlier, shelved?.base].findLast(
       (each) => each && hasSameBytes(each.content, content),
     );
+  }
+
+  #baseOf(path: string, shelved: Shelved | undefined, seen: Seen): NewBase | undefined {
+    const [{ mayWrite }, { content, stat }] = [this.#deps, seen];
+    if (stat === undefined) return this.takesForDeleted(path) ? this.versionAt(path) : undefined;
+    if (shelved?.cause === "ignored") return versionOf(shelved.base);
+    const [last, known] = [shelved?.base, this.#knownAs(path, shelved, seen)];
     // the rules come from the base of the ignore file, which therefore needs its bytes
     const isEdit = path !== ignoreFile && stat.mtimeMs >= (last?.stat?.mtimeMs ?? 0);
     const base = known ? { ...known, content } : isEdit ? last : undefined;
