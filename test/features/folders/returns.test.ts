@@ -221,6 +221,15 @@ describe("after the data directory is put back", () => {
     expect(all.trees()).toEqual([{ old: "x" }, { old: "x" }]);
   });
 
+  test("a power failure after a clean stop takes nothing from the journal", async () => {
+    const all = await group(files);
+    await editAll(all, 2);
+    void all.bob.stop();
+    await all.settle();
+    const [, journal] = journalOf(all.bob);
+    expect(journal.flushed).toBe(journal.data);
+  });
+
   test("the folder waits for another writer", async () => {
     const all = await group(files);
     const putBack = copyStore(all);

@@ -108,9 +108,13 @@ export class Journal {
   async stop(isOpen: boolean): Promise<void> {
     this.#cancelRetry?.();
     if (!isOpen) return;
-    await this.#update().catch((error: unknown) =>
-      this.#deps.log.debug(journalFailure, { reason: toCoterieError(error).message }),
-    );
+    try {
+      await this.#update();
+      // the data directory may be replaced next, and then this is the only record
+      await this.#deps.disk.flush([this.#path], "file");
+    } catch (error) {
+      this.#deps.log.debug(journalFailure, { reason: toCoterieError(error).message });
+    }
   }
 
   /** Before the index is deleted: also saves the texts that only the index has. Rejects with `UnknownDirectory`. */
