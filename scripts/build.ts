@@ -6,7 +6,7 @@ import { copyFileSync, globSync, readFileSync, rmSync, writeFileSync } from "nod
 import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { build, type BuildOptions, type Plugin } from "rolldown";
-import { cachedChunks } from "./cached-chunks.ts";
+import { daemonScript } from "./daemon-script.ts";
 import { licencesOf } from "./licences.ts";
 import { componentOf, sbomFile, sbomOf } from "./sbom.ts";
 
@@ -121,9 +121,11 @@ const exclude = process.argv.includes("--keep-types") ? ["dist/types"] : [];
 for (const path of globSync("dist/*", { cwd: root, exclude }))
   rmSync(join(root, path), { recursive: true });
 
+const commandLine = /src[\\/]cli[\\/]main\.ts$/;
+
 await build({
   ...forNode,
-  plugins: [...forNode.plugins, cachedChunks],
+  plugins: [...forNode.plugins, daemonScript(/src[\\/]daemon[\\/]daemon\.ts$/, commandLine)],
   input: {
     cli: "src/cli/main.ts",
     "code-cache": "src/host/process/code-cache.ts",
@@ -136,7 +138,7 @@ await build({
     dir: "dist",
     comments: false, // V8 keeps the source in memory
     // one file for what every command needs
-    codeSplitting: { groups: [{ name: "base", test: /src[\\/]cli[\\/]main\.ts$/ }] },
+    codeSplitting: { groups: [{ name: "base", test: commandLine }] },
   },
 });
 

@@ -1,5 +1,5 @@
 /** Copies of the built program that differ in what versions differ in. */
-import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, globSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "./daemon-process.ts";
 
@@ -19,25 +19,21 @@ export function installCopy(folder: string, { version, protocol, schema }: Diffe
   if (!readdirSync(folder).includes("node_modules")) {
     symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
   }
-  replace(folder, "package.json", /(?<="version": ")[^"]+/g, version);
-  const bundle = readdirSync(join(folder, "dist")).filter((name) => name.endsWith(".js"));
-  const fileWith = (text: string): string => {
-    const isIt = (name: string): boolean =>
-      readFileSync(join(folder, "dist", name), "utf8").includes(text);
-    return join("dist", bundle.find(isIt) ?? "");
-  };
+  replace(folder, ["package.json"], /(?<="version": ")[^"]+/g, version);
+  const bundle = globSync("dist/*.js", { cwd: folder });
   if (protocol !== undefined) {
-    replace(folder, fileWith("/coterie/sync/"), /(?<=\/coterie\/sync\/)\d[\d.]+/g, protocol);
+    replace(folder, bundle, /(?<=\/coterie\/sync\/)\d[\d.]+/g, protocol);
   }
   if (schema !== undefined) {
-    replace(folder, fileWith("schemaVersion = "), /(?<=schemaVersion = )\d+/g, String(schema));
+    replace(folder, bundle, /(?<=schemaVersion = )\d+/g, String(schema));
   }
   return join(folder, "bin/coterie.js");
 }
 
-function replace(folder: string, name: string, place: RegExp, text: string): void {
-  const file = join(folder, name);
-  const before = readFileSync(file, "utf8");
-  if (before.search(place) < 0) throw new Error(`${name} has no ${place.source}`);
-  writeFileSync(file, before.replaceAll(place, text));
+function replace(folder: string, names: readonly string[], place: RegExp, text: string): void {
+  const files = names
+    .map((name) => join(folder, name))
+    .filter((file) => readFileSync(file, "utf8").search(place) >= 0);
+  if (files.length === 0) throw new Error(`no file has ${place.source}`);
+  for (const file of files) writeFileSync(file, readFileSync(file, "utf8").replaceAll(place, text));
 }

@@ -1,5 +1,5 @@
 /**
- * Runs the largest chunks of the bundle as scripts (see scripts/cached-chunks.ts), with the bytecode of an earlier daemon. Node's own cache
+ * Runs the daemon's script (see scripts/daemon-script.ts) with the bytecode of an earlier daemon. Node's own cache
  * is written before a module runs, so it lacks every function that V8 compiles on its first call.
  */
 import { readFileSync } from "node:fs";
