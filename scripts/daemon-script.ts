@@ -45,7 +45,7 @@ export function daemonScript(entry: RegExp, loadedBefore: RegExp): Plugin {
         if (chunk === main) chunk.code = moduleOf(own, linesToRun(fileName, parts));
         else if (own.body.length > copiedCharsMax)
           chunk.code = moduleOf(own, [`import "./${main.fileName}";`]);
-        else chunk.code = moduleOf(own, [...own.imports.map(({ line }) => line), runOnce(own)]);
+        else chunk.code = moduleOf(own, linesOfCopy(own));
       }
     },
   };
@@ -79,7 +79,7 @@ function partsOf({ code, fileName }: OutputChunk): Parts {
     from,
     names,
   }));
-  const [exportLine = "", list] = /^export \{ (.*) \};$/m.exec(code) ?? [];
+  const [exportLine = "", list] = /^export \{(?: (.*) )?\};$/m.exec(code) ?? [];
   const pairs = (list?.split(", ") ?? []).map((item) => item.split(" as "));
   const body = code.replaceAll(importLines, "").replace(exportLine, "");
   // the registry holds values, not live bindings
@@ -94,8 +94,11 @@ function partsOf({ code, fileName }: OutputChunk): Parts {
 }
 
 /** The parentheses make V8 compile the function at once, so that Node's own cache has it. */
-function runOnce({ slot, body, exports }: Parts): string {
-  return `${slot} ??= (function () {${body}\nreturn ${exports};\n})();`;
+function linesOfCopy({ imports, slot, body, exports }: Parts): string[] {
+  return [
+    ...imports.map(({ line }) => line),
+    `${slot} ??= (function () {${body}\nreturn ${exports};\n})();`,
+  ];
 }
 
 function moduleOf({ slot, exports, exportLine }: Parts, lines: readonly string[]): string {
@@ -108,7 +111,8 @@ function scriptOf(parts: readonly Parts[]): string {
       ({ names, from }) => `const {${names.replaceAll(" as ", ": ")}} = ${slotOf(from)};`,
     );
     const body = part.body.replaceAll("import.meta", "$meta").replaceAll(/\bimport\(/g, "$import(");
-    return runOnce({ ...part, body: [...imports, body].join("\n") });
+    // not in parentheses: parsing all chunks at once takes 10 MB more
+    return `${part.slot} ??= function () {${imports.join("\n")}${body}\nreturn ${part.exports};\n}();`;
   });
   return `(function ($chunks, $meta, $import) {"use strict";\n${statements.join("\n")}\n})\n`;
 }
