@@ -268,7 +268,10 @@ export class FailureDetector {
     if (peer === from) this.#pushPull.onOwnRecord(from);
     const wasKnown = this.#members.get(peer)?.record !== undefined;
     const isNew = this.#apply(from, update) === "accept";
-    if (isNew && (wasKnown || peer === from)) this.#rebroadcasts.add(peer, this.#nowMs);
+    if (!isNew || !(wasKnown || peer === from)) return;
+    // a newcomer has no other neighbour, and is suspect wherever its metadata arrives before its record
+    if (!wasKnown && !this.#members.isMember(peer)) this.#effects.publish(update);
+    else this.#rebroadcasts.add(peer, this.#nowMs);
   }
 
   #onGossip(from: PeerId, bytes: Uint8Array): ValidationResult {

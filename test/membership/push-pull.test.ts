@@ -10,7 +10,7 @@ import {
   signRecord,
 } from "../../src/membership/messages.ts";
 import { TableDigests } from "../../src/membership/table-digests.ts";
-import { Cluster, type ClusterNode, identityOf, network, sees } from "./memory-cluster.ts";
+import { Cluster, ClusterNode, identityOf, network, sees } from "./memory-cluster.ts";
 
 const records = Array.from({ length: 60 }, (_, index) =>
   signRecord({ incarnation: 1, offline: false }, identityOf(`other ${index}`), network),
@@ -43,6 +43,18 @@ test("nodes learn what only the other knows, and next time send only their own r
   cluster.connect(a, b);
   cluster.run(10_000);
   expect(bytes).toBeLessThan(400); // with the probes
+});
+
+test("a newcomer's record spreads ahead of its metadata, so that nobody lists it as suspect", () => {
+  const cluster = new Cluster(3);
+  cluster.run(1_000);
+  const [contact, other, newcomer] = [cluster.at(0), cluster.at(1), new ClusterNode("new")];
+  cluster.all.push(newcomer);
+  cluster.start(newcomer);
+  cluster.connect(newcomer, contact);
+  cluster.run(5 * cluster.delayMs);
+  cluster.feed(other, { kind: "members", peers: [newcomer.identity.peer] });
+  expect(sees(other, newcomer)).toBe("alive");
 });
 
 test.each([0, 1, 2, 3, 4, 5, 6])("tables become equal although frame %i is lost", (lost) => {
