@@ -246,10 +246,10 @@ export class DaemonLauncher {
 }
 
 /**
- * From this one on a daemon starts when those before it leave it a core, or after this time. Where all start as fast as
- * they can, each new one keeps all others busy, probes come late, members suspect each other, and that is work again.
+ * From this one on, a daemon starts when the others leave it a core, or after `idleWaitMsMax`. Each join is work for every member:
+ * 120 unpaced daemons on two cores probe late and declare each other failed. 70 do not, and waiting only leaves cores idle.
  */
-const pacedFrom = 8;
+const pacedFrom = 32;
 const idleWaitMsMax = 2_000;
 
 /** So many start at the same time: enough to keep all cores busy, and no more. */
