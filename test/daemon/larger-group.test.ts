@@ -126,11 +126,12 @@ describe("between members that were not neighbours", () => {
     expect(await run(bob, "kv get greeting")).toMatch("hello");
   });
 
-  test("the DHT finds the only provider of a share", async () => {
+  test("the DHT finds the provider of a share", async () => {
     const [ann, bob] = await strangers(all.toReversed());
     const content = writeRandom(join(folder, "photo"));
     await run(ann, "share add --copies 1..1", join(folder, "photo"));
-    await untilPrints(bob, "share diag photo", "1 member found in the DHT");
+    // the DHT also names members that have held a surplus copy for a moment
+    await untilPrints(bob, "share diag photo", /ok +providers +\d+ members? found in the DHT/);
     expect((await run(bob, "share cat photo")) === content).toBe(true);
     await run(ann, "share rm photo");
   });

@@ -35,11 +35,15 @@ export async function* diagnose(
   const others = holders.filter((peer) => peer !== deps.candidates.self);
   yield countMembers("holders", others, "reported a copy");
   const providers = yield* checkProviders(deps, root, signal);
-  const peers = new Set([...others, ...providers]);
-  if (peers.size === 0) {
-    yield { step: "member", verdict: "fail", detail: "found no member that has it" };
+  let isDecided = false;
+  for (const peer of new Set([...others, ...providers])) {
+    const result = await checkPeer(deps, root, peer, signal);
+    // the DHT names a provider for up to two days after it has dropped its copy or left
+    const mayBeStale = result.verdict === "fail" && !others.includes(peer);
+    isDecided ||= !mayBeStale;
+    yield mayBeStale ? { ...result, verdict: "warn" } : result;
   }
-  for (const peer of peers) yield await checkPeer(deps, root, peer, signal);
+  if (!isDecided) yield { step: "member", verdict: "fail", detail: "found no member that has it" };
 }
 
 function checkQuota({ blocks }: DiagnoseDeps): DiagnosisStep {
