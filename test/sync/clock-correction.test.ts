@@ -21,7 +21,7 @@ function isAliveAt(other: TestNode, { identity }: TestNode): boolean {
 }
 
 /** Writes in the same millisecond are concurrent. */
-const untilLater = ({ clock }: TestNode, ms = clock.wallMs()): Promise<void> =>
+const untilLater = ({ clock }: TestNode, ms: number): Promise<void> =>
   until(() => clock.wallMs() > ms);
 
 const untilAgreed = (...nodes: readonly TestNode[]): Promise<void> =>
@@ -41,15 +41,18 @@ describe("a clock that was wrong and was then corrected", () => {
   });
 
   test("leaves nothing that overwrites later writes", async () => {
-    const [a, b] = [startNode("a", { wrongByMs: 100_000 }), startNode("b")];
+    // a neighbour's clock is known only to within half a round trip
+    const errorMs = 500;
+    const a = startNode("a", { wrongByMs: 100_000 });
+    const b = startNode("b", { wrongByMs: -errorMs });
     await put(a, "apart", "old");
-    await untilLater(b);
+    for (const { clock } of [a, b]) clock.wrongByMs += errorMs;
     await put(b, "apart", "new");
     a.net.connect(b.net);
     await untilAgreed(a, b);
     expect([valueAt(a, "apart"), valueAt(b, "apart")]).toEqual(["new", "new"]);
     const oldMs = await put(a, "together", "old");
-    expect(oldMs).toBeLessThanOrEqual(b.clock.wallMs());
+    expect(oldMs).toBeLessThanOrEqual(b.clock.wallMs() + errorMs);
     a.clock.wrongByMs = 0;
     await untilLater(b, oldMs);
     await put(b, "together", "new");
