@@ -29,7 +29,7 @@ const droppedPrefixes = [
 export async function downgradeNode(dataDir: string, release: string): Promise<number> {
   if (release !== previousRelease) {
     throw new CoterieError("USAGE", `the stores can only be converted for ${previousRelease}`, {
-      hint: "for earlier releases, see docs/guides/upgrading.md",
+      hint: "0.3.0 needs no conversion; for earlier releases, see docs/guides/upgrading.md",
     });
   }
   const paths = dataDirPaths(dataDir);

@@ -18,7 +18,9 @@ import { joining } from "../support/daemon-pair.ts";
 vi.setConfig({ testTimeout: 600_000 });
 const run = promisify(execFile);
 
-test.each(["94175fe", "4a53f3e"])("nodes of %s and this build are one network", async (release) => {
+const compatibleReleases = ["94175fe", "4a53f3e", "6784030"];
+
+test.each(compatibleReleases)("nodes of %s and this build are one network", async (release) => {
   const [folder, old] = [temporaryFolder(), buildRelease(release)];
   const daemons: DaemonProcess[] = [];
   for (const [index, build] of [old, root, old].entries()) {

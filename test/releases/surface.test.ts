@@ -25,7 +25,9 @@ const respelled = (fact: string): string =>
 
 test("all exports, commands, flags, routes, fields, settings and error codes remain", async () => {
   const current = new Set(await readSurface(root, temporaryFolder()));
-  expect(recordedReleases()).toEqual(expect.arrayContaining(["4c7cefb", "94175fe", "4a53f3e"]));
+  expect(recordedReleases()).toEqual(
+    expect.arrayContaining(["4c7cefb", "94175fe", "4a53f3e", "6784030"]),
+  );
   for (const release of recordedReleases()) {
     const lost = surfaceOf(release).filter(
       (fact) => !current.has(respelled(fact)) && !contradicted.test(fact),
