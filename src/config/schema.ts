@@ -63,6 +63,12 @@ const configSchema = Type.Object({
         "Whether the connection is metered. If so, files are transferred only on request; auto asks the operating system",
       ...reloadable,
     }),
+    relayRate: Type.String({
+      default: "auto",
+      description:
+        "Bytes per second that this node relays for other members, such as 2MiB; 0 means no limit. auto limits only a metered connection, to 2MiB for each member and 16MiB in total",
+      ...reloadable,
+    }),
     handshake: Type.Enum(["both", "standard", "legacy"], {
       default: "both",
       description:
@@ -223,6 +229,7 @@ const valueProblems: Readonly<Record<string, (value: never) => string | undefine
   "metrics.listen": (address: string) => endpointProblem(address, "127.0.0.1:9464"),
   "web.listen": (address: string) => endpointProblem(address, "127.0.0.1:8781"),
   labels: (labels: Tags) => tagsProblem(labels),
+  "network.relayRate": (rate: string) => (rate === "auto" ? undefined : rateProblem(rate)),
   "network.listen": (addresses: readonly string[]) => addresses.map(listenProblem).find(Boolean),
   "network.announce": (addresses: readonly string[]) =>
     addresses.map(announceProblem).find(Boolean),

@@ -73,3 +73,8 @@ export function parseByteRate(text: string): number | undefined {
   const count = parseByteSize(`${bits[1]}b`);
   return count === undefined ? undefined : count / 8;
 }
+
+/** Returns bytes per second for a valid setting such as `2MiB` or `10mbit`; undefined for 0, which means no limit. */
+export function parseRateLimit(text: string): number | undefined {
+  return (parseByteRate(text) ?? parseByteSize(text)) || undefined;
+}

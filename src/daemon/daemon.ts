@@ -42,6 +42,7 @@ import { createLog, type DaemonLog } from "../host/log.ts";
 import { isNetworkMount, networkMountWarning } from "../host/platform/network-mounts.ts";
 import { MachineMonitor } from "../host/machine.ts";
 import { createMetrics, readProcessStats } from "../host/metrics.ts";
+import { relayRates } from "../host/net/nat/relay-service.ts";
 import { type RunningNet, startNet } from "../host/net/network.ts";
 import { finishPurges, scopeStores } from "../host/store/scope-stores.ts";
 import type { StoreOptions } from "../host/store/store.ts";
@@ -218,6 +219,8 @@ class RunningNode {
       ...config.network,
       bootstrap,
       addressBookFile: paths.addresses,
+      advertisedFile: paths.advertised,
+      relayRates: () => relayRates(this.#config.config.network.relayRate, machine.isMetered),
       faults: enableFaults,
       clock: this.#clock,
       random: systemRandom,

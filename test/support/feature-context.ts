@@ -147,6 +147,8 @@ function isolatedNet(self: string): TestNet {
     ticketAddresses: () => [`/ip4/127.0.0.1/tcp/4001/p2p/${self}`],
     peers: () => [],
     ping: () => Promise.reject(new Error("no peers")),
+    failedPaths: () => [],
+    linkFaults: () => ({ unreachable: [], silent: [], withoutGossip: [] }),
     duplicates: () => ({ seen: [], reportedBy: [] }),
     protocolVersion: () => undefined,
     reachability: () => ({ isReachable: true, relays: [], mapped: undefined }),

@@ -32,6 +32,8 @@ export type DaemonDiagnostics = {
   readonly connections: number;
   /** Whether others can connect to this node, and otherwise through which members. */
   readonly reachability: Status["reachability"];
+  /** The setting `network.announce`. */
+  readonly announced?: readonly string[];
   /** Why no member admits this node; undefined if one does. */
   readonly refusal: HealthProblem | undefined;
   /** Peers besides this node that it has heard of: members, or addresses from a ticket. */
@@ -248,13 +250,19 @@ function checkAddresses({ addresses }: DaemonDiagnostics): CheckResult {
     : ok(shown);
 }
 
-function checkReachability({ reachability }: DaemonDiagnostics): CheckResult {
+function checkReachability({ reachability, announced = [] }: DaemonDiagnostics): CheckResult {
   const { reachable, relays, mapped } = reachability;
   if (mapped !== null) return ok(`the router lets others connect to this node, at ${mapped}`);
   if (reachable === null) {
     return { verdict: "skip", detail: "no member has tried to connect yet", remedy: null };
   }
   if (reachable) return ok("other members can connect to this node");
+  if (announced.length > 0) {
+    return warn(
+      `some members could not connect to this node, which announces ${announced.join(", ")}`,
+      "check that the router or tunnel forwards that address to the port in network.listen",
+    );
+  }
   const cause = "a router or firewall keeps others from connecting to this node";
   return relays.length > 0
     ? ok(`${cause}; they reach it through ${relays.join(", ")}, which is slower for files`)

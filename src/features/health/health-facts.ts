@@ -1,12 +1,21 @@
 /** Collects what `judgeHealth` needs from the running node. */
 import { limits } from "../../core/limits.ts";
+import type { PeerId } from "../../core/ports.ts";
 import { sumOf } from "../../durability/amount.ts";
 import type { DataReport } from "../../durability/auditor.ts";
+import type { LinkFaults } from "../../host/net/types.ts";
 import type { FeatureContext, Gauge } from "../feature.ts";
 import { memberName } from "../namespace-errors.ts";
 import type { Problem } from "../problem.ts";
 import { type ComparedMember, summarizeCopies } from "./copies.ts";
-import { allProblems, type HealthFacts, isError, judgeHealth, type NodeFacts } from "./health.ts";
+import {
+  allProblems,
+  type HealthFacts,
+  isError,
+  judgeHealth,
+  type NodeFacts,
+  type OtherMember,
+} from "./health.ts";
 import { quotaProblems } from "./quota.ts";
 import type { CopiesSummary, Health, HealthProblem } from "./schema.ts";
 import { stateProblems } from "./status-problems.ts";
@@ -120,11 +129,13 @@ export function memberFacts({
   const listed = members.list(clock.wallMs()).filter(({ self }) => !self);
   const own = net.protocolVersion(net.self);
   const { seen, reportedBy } = net.duplicates();
+  const faults = net.linkFaults();
   const others = listed.map(({ peer, name, status, connected }) => ({
     peer,
     name,
     status,
-    connected,
+    connected: connected && !faults.silent.includes(peer),
+    linkFault: linkFaultOf(faults, peer),
     outOfSyncForMs: node.outOfSyncForMs(peer),
     isIncompatible: (net.protocolVersion(peer) ?? own) !== own,
     runsTwice: seen.includes(peer),
@@ -138,6 +149,12 @@ export function memberFacts({
     others: present,
     offline: listed.length - present.length,
   };
+}
+
+function linkFaultOf(faults: LinkFaults, peer: PeerId): OtherMember["linkFault"] {
+  const unreachable = faults.unreachable.find((each) => each.peer === peer);
+  if (unreachable !== undefined) return unreachable.isRejected ? "rejected" : "unreachable";
+  return faults.withoutGossip.includes(peer) ? "noGossip" : undefined;
 }
 
 /**

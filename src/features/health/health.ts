@@ -1,7 +1,8 @@
 /**
  * Judges whether this node works, in one sentence, and lists what is wrong. Problems of other members, such as one that
  * failed, are listed but leave this node healthy: otherwise one broken machine would make every container that checks its
- * health restart.
+ * health restart. A member that works for others but that this node cannot reach is an error, since folders, shares and
+ * services between the two fail.
  *
  * A member agrees if audits show that it has all of this node's data, of every kind, and this node lacks nothing. Other members
  * get the sentence about that too, so it has no names or amounts of data.
@@ -29,6 +30,8 @@ export type OtherMember = {
   /** See `Duplicates`. */
   readonly runsTwice?: boolean;
   readonly seesUsTwice?: boolean;
+  /** See `LinkFaults`. */
+  readonly linkFault?: "unreachable" | "rejected" | "noGossip" | undefined;
 };
 
 export type NodeFacts = {
@@ -76,7 +79,12 @@ export function verdictOf(
 
 /** The most severe first. */
 export function allProblems(facts: NodeFacts): Problem[] {
-  const ofNode = [...ownProblems(facts), ...clockProblems(facts), ...otherProblems(facts)];
+  const ofNode = [
+    ...ownProblems(facts),
+    ...linkProblems(facts),
+    ...clockProblems(facts),
+    ...otherProblems(facts),
+  ];
   return [...ofNode.map(published), ...facts.problems].toSorted(
     (a, b) => Number(isError(b)) - Number(isError(a)),
   );
@@ -137,6 +145,39 @@ function ownProblems(facts: NodeFacts): Problem[] {
     );
   }
   return found;
+}
+
+function linkProblems({ others }: NodeFacts): Problem[] {
+  if (isAlone(others)) return [];
+  const alive = others.filter(
+    ({ status, isIncompatible }) => status === "alive" && !isIncompatible,
+  );
+  const those = (fault: OtherMember["linkFault"]): OtherMember[] =>
+    alive.filter(({ linkFault }) => linkFault === fault);
+  const asError = (problem: Problem): Problem => ({ ...problem, severity: "error" });
+  const unreachable = problemOf(
+    "MEMBER_UNREACHABLE",
+    those("unreachable"),
+    ["is", "are"].map((verb) => `${verb} alive, but cannot be reached from this node`),
+    "open the peer port on either machine, or on a member that both can reach; to see the paths that failed, run: coterie ping NAME",
+  );
+  const rejecting = problemOf(
+    "MEMBER_REJECTS",
+    those("rejected"),
+    ["rejects", "reject"].map((verb) => `${verb} connections from this node`),
+    "it may have reached network.connectionsMax, or banned this node; on that machine run: coterie doctor",
+  );
+  const gossip = problemOf(
+    "GOSSIP_BROKEN",
+    those("noGossip"),
+    ["exchanges", "exchange"].map(
+      (verb) => `${verb} no gossip with this node, so events can be lost and writes arrive late`,
+    ),
+    "upgrade that member if it is older than this node; otherwise, there and then here, run: coterie restart",
+  );
+  // Any other neighbour passes the messages on.
+  const hasGossip = alive.some(({ connected, linkFault }) => connected && linkFault === undefined);
+  return [...unreachable.map(asError), ...rejecting, ...(hasGossip ? gossip : gossip.map(asError))];
 }
 
 function clockProblems({ clock: { offsetMs, neighbours } }: NodeFacts): Problem[] {

@@ -164,8 +164,9 @@ async function runChecks(context: FeatureContext, startedMs: number): Promise<Do
     dataDir: paths.root,
     daemon: {
       addresses: net.addresses(),
-      connections: net.peers().length,
+      connections: net.connected().length - net.linkFaults().silent.length,
       reachability: reachabilityOf(context),
+      announced: context.config().network.announce,
       refusal: refusalOf(context),
       othersKnown: Math.max(others.length, daemon.bootstrap.length > 0 ? 1 : 0),
       routingTableSize: net.dht().routingTableSize,

@@ -356,7 +356,7 @@ async function changeMember(
     await out.printWrapped(escapeText(at === 0 ? line : call.runnable(line)));
 }
 
-export function pathText({ path, relay }: Peer): string {
+export function pathText({ path, relay }: Pick<Peer, "path" | "relay">): string {
   return relay === null ? path : `via ${relay.name ?? shortPeerId(relay.peerId)}`;
 }
 

@@ -4,7 +4,7 @@ import { escapeText, shortPeerId } from "../../cli/format.ts";
 import { countTo } from "../../cli/options.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import { pathText } from "./commands.ts";
-import type { Peer } from "./routes.ts";
+import type { FailedPath, Peer } from "./routes.ts";
 
 const countMax = 10_000;
 const intervalMs = 1_000;
@@ -14,7 +14,7 @@ const lostCodes: readonly string[] = ["UNREACHABLE", "TIMEOUT"];
 export function pingCommand(command: Command): void {
   command
     .description(
-      "Connects to the member if necessary. The path is `direct`, `punched` (direct, by hole punching) or the member that relays the connection.",
+      "Connects to the member if necessary. The path is `direct`, `punched` (direct, by hole punching) or the member that relays the connection. Unless a direct path works, it also lists the paths that failed, and why.",
     )
     .argument("<member>", "its name or peer id")
     .option("-c, --count <n>", "how many pings, one a second (4)", countTo(countMax))
@@ -37,7 +37,9 @@ async function ping(
     pings.push(result);
     if (!out.json) await out.printWrapped(escapeText(pingText(result)));
   }
-  if (out.json) await out.printJson({ pings });
+  const failedPaths = await failedPathsTo(call, member);
+  if (out.json) await out.printJson({ pings, failedPaths });
+  else for (const failed of failedPaths) await out.printWrapped(escapeText(failureText(failed)));
   const answered = pings.filter((one) => !("error" in one)).length;
   out.noteOnTerminal(`${answered} of ${count} answered`);
   if (answered > 0) return exitCodes.ok;
@@ -54,6 +56,20 @@ async function pingOnce({ client }: CommandContext, member: string): Promise<Pin
     if (!lostCodes.includes(code)) throw error;
     return { error: message };
   }
+}
+
+async function failedPathsTo({ client }: CommandContext, member: string): Promise<FailedPath[]> {
+  try {
+    return (await client.request("GET /v1/failed-paths", { query: { member } })).failedPaths;
+  } catch (error) {
+    if (toCoterieError(error).code === "NOT_FOUND") return []; // The daemon is older than 0.4.0.
+    throw error;
+  }
+}
+
+function failureText(failed: FailedPath): string {
+  const names = { direct: failed.address, punched: "hole punching", relayed: pathText(failed) };
+  return `tried ${names[failed.path]}: ${failed.reason}`;
 }
 
 function pingText(result: Ping): string {

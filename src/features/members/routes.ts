@@ -63,6 +63,18 @@ export type Peer = Static<typeof Peer>;
 export const Peers = Type.Object({ peers: Type.Array(Peer) }, { title: "Peers" });
 export type Peers = Static<typeof Peers>;
 
+const FailedPath = Type.Object(
+  {
+    path: Path,
+    address: Type.Union([Type.String(), Type.Null()], { description: "null for hole punching" }),
+    relay: Type.Union([Relay, Type.Null()]),
+    reason: Type.String(),
+  },
+  { title: "FailedPath" },
+);
+export type FailedPath = Static<typeof FailedPath>;
+const FailedPaths = Type.Object({ failedPaths: Type.Array(FailedPath) }, { title: "FailedPaths" });
+
 const MemberStatus = Type.Union([
   Type.Literal("alive"),
   Type.Literal("suspect"),
@@ -153,11 +165,13 @@ export function memberRoutes(context: FeatureContext) {
     const outOfSyncForMs = context.node.outOfSyncForMs(peer);
     return outOfSyncForMs === undefined ? {} : { outOfSyncForMs };
   };
+  const namedRelay = (relay: PeerId | null): Peer["relay"] =>
+    relay === null ? null : { peerId: relay, name: nameOf(relay) };
   const withNames = ({ relay, ...peer }: ConnectedPeer): Peer => ({
     ...peer,
     ...syncOf(peer.peerId),
     name: nameOf(peer.peerId),
-    relay: relay === null ? null : { peerId: relay, name: nameOf(relay) },
+    relay: namedRelay(relay),
   });
   return [
     defineRoute("GET /v1/id", {
@@ -188,6 +202,18 @@ export function memberRoutes(context: FeatureContext) {
         const connected = net.peers().find(({ peerId }) => peerId === peer);
         if (connected !== undefined) return jsonReply({ ...withNames(connected), rttMs });
         throw new CoterieError("UNREACHABLE", "the connection was lost");
+      },
+    }),
+    defineRoute("GET /v1/failed-paths", {
+      summary:
+        "List the paths that failed in the latest attempt to reach a member, or to reach it directly",
+      query: Type.Object(PingRequest.properties),
+      response: { as: "json", schema: FailedPaths },
+      handle: ({ query }) => {
+        const failed = net.failedPaths(findPeer(context, query.member));
+        return jsonReply({
+          failedPaths: failed.map((each) => ({ ...each, relay: namedRelay(each.relay) })),
+        });
       },
     }),
     defineRoute("POST /v1/dial", {

@@ -76,6 +76,8 @@ export type DataDirPaths = {
   /** Port and sessions of the page in the browser. */
   readonly page: string;
   readonly addresses: string;
+  /** The addresses that other members advertise. */
+  readonly advertised: string;
   /** What other members have confirmed of this node's data. */
   readonly receipts: string;
   /** What only this node had when its daemon stopped. */
@@ -122,6 +124,7 @@ export function dataDirPaths(root: string): DataDirPaths {
     tokens: join(root, "tokens.json"),
     page: join(root, "page.json"),
     addresses: join(root, "addresses.json"),
+    advertised: join(root, "advertised.json"),
     receipts: join(root, "receipts.json"),
     losses: join(root, "losses.json"),
     startFaults: join(root, "start-faults.json"),

@@ -62,6 +62,11 @@ export function isRelayed(address: string): boolean {
   return address.startsWith("/p2p/");
 }
 
+/** Returns the relay of a relayed address, and undefined for any other. */
+export function relayOf(address: string): PeerId | undefined {
+  return isRelayed(address) ? address.split("/")[2] : undefined;
+}
+
 /** Returns the bare or relayed address, or undefined if it is neither. */
 export function dialableAddress(address: Multiaddr): string | undefined {
   const relay = relayIn(address);

@@ -35,7 +35,10 @@ import { PortMapping } from "./nat/port-mapping.ts";
 import { ReconnectQueue } from "./connections/reconnect.ts";
 import { HolePuncher } from "./nat/hole-punching.ts";
 import { ReachabilityMonitor } from "./nat/reachability-monitor.ts";
-import { RelayService } from "./nat/relay-service.ts";
+import { relayRates, RelayService } from "./nat/relay-service.ts";
+import { FailureLog } from "./paths/failure-log.ts";
+import { PathFinder } from "./paths/path-finder.ts";
+import { PathKeeper } from "./paths/path-keeper.ts";
 import { RendezvousPort, rendezvousPortOf } from "./discovery/rendezvous-port.ts";
 import type { NetDeps } from "./types.ts";
 
@@ -55,6 +58,8 @@ export async function createNetComponents(options: NetDeps) {
     isKept: (peer) => redial.isKept(peer),
   });
   const file = await AddressBookFile.open({ path: options.addressBookFile, clock, log, metrics });
+  const { advertisedFile = `${options.addressBookFile}.advertised`, announce = [] } = options;
+  const advertised = await AddressBookFile.open({ path: advertisedFile, clock, log, metrics });
   const faults = new InjectedFaults(options.faults);
   const shaper = options.faults ? new TrafficShaper({ clock, random }) : undefined;
   const bans = new DenyList(clock);
@@ -80,7 +85,7 @@ export async function createNetComponents(options: NetDeps) {
     handshake: options.handshake ?? "both",
     gate: options.gate,
     listen: options.listen,
-    announce: options.announce ?? [],
+    announce,
     gater: connectionGater({
       budget,
       clock,
@@ -96,7 +101,7 @@ export async function createNetComponents(options: NetDeps) {
     }),
     shaper,
     lookup: () => budget.lookup(),
-    isConnected: (peer) => peers.isUp(peer),
+    directPath: (peer) => peers.directPath(peer),
     onFlood: (peer) => {
       metrics.count("net.floods");
       disconnect(peer, "far exceeded the request rate limit");
@@ -132,10 +137,31 @@ export async function createNetComponents(options: NetDeps) {
     dialer,
     peers,
     rendezvous,
-    search: new AddressSearch({ ...base, node, peers, dialer }),
-    isBlocked,
+    advertised: advertised.book,
     bootstrap: options.bootstrap,
     ownIps: ips,
+  });
+  node.addEventListener("peer:identify", ({ detail }) => {
+    void routes.rememberAdvertised(detail.peerId.toString());
+  });
+  const failures: FailureLog = new FailureLog({
+    ...base,
+    peers,
+    isKept: (peer) => redial.isKept(peer),
+  });
+  peers.onPathChange((peer) => {
+    if (peers.isAnswering(peer)) failures.forget(peer);
+  });
+  const finder = new PathFinder({
+    ...base,
+    peers,
+    routes,
+    search: new AddressSearch({ ...base, node, peers, dialer }),
+    dialer,
+    budget,
+    failures,
+    stopping: stopping.signal,
+    isBlocked,
   });
   const redial = new ReconnectQueue({
     ...base,
@@ -146,7 +172,7 @@ export async function createNetComponents(options: NetDeps) {
     isBlocked,
     ipsOf: (peer) => routes.ipsOf(peer),
     isRendezvousReached: (ip) => routes.isRendezvousReached(ip),
-    dialPeer: (peer, attempt) => routes.dialPeer(peer, attempt),
+    dialPeer: (peer, attempt) => finder.dialPeer(peer, attempt),
     dialRendezvous: rendezvous && ((ip) => routes.dialRendezvous(ip)),
   });
   const neighbours: Neighbours = new Neighbours({
@@ -154,7 +180,8 @@ export async function createNetComponents(options: NetDeps) {
     node,
     peers,
     redial,
-    routes,
+    finder,
+    failures,
     stopping: stopping.signal,
     isJoining: () => capacity.isJoining,
     isRelay: (peer) => needsRelay() || reachability.relays.includes(peer),
@@ -195,6 +222,8 @@ export async function createNetComponents(options: NetDeps) {
     node,
     peers,
     stopping: stopping.signal,
+    ownIps: ips,
+    announce,
     onRelays: () => {
       discovery.requestSoon();
       dialKnownPeers();
@@ -206,17 +235,29 @@ export async function createNetComponents(options: NetDeps) {
     peers,
     dialer,
     stopping: stopping.signal,
-    isReachable: () => reachability.isReachable,
+    isGoodRelay: () => reachability.isGoodRelay,
+    rates: options.relayRates ?? (() => relayRates("auto", false)),
   });
   const puncher = new HolePuncher({
     ...base,
     node,
     peers,
-    dialer,
     budget,
     stopping: stopping.signal,
   });
-  const pulse = new ConnectionMonitor({ ...base, node });
+  const pulse = new ConnectionMonitor({ ...base, node, peers });
+  const paths = new PathKeeper({
+    ...base,
+    node,
+    peers,
+    pulse,
+    finder,
+    puncher,
+    failures,
+    stopping: stopping.signal,
+    isTunnel: (stream) => bulk.isTunnel(stream),
+  });
+  paths.onReplaced((peer) => bulk.abortSockets(peer));
   const gossip = new Libp2pPubSub({
     router,
     metrics,
@@ -227,14 +268,17 @@ export async function createNetComponents(options: NetDeps) {
   const mapping = new PortMapping({ ...base, node, peers, rendezvousPort: rendezvous?.port });
   const interruptions = new InterruptionMonitor({
     clock,
+    onMoved: () => {
+      pulse.checkAll();
+      redial.restart();
+      paths.searchAgain();
+      upkeep.announceAddresses();
+    },
     onInterrupted: (hasSlept) => {
       metrics.count(hasSlept ? "net.wakes" : "net.address_changes");
       log.info(
         hasSlept ? "this machine woke from sleep" : "the addresses of this machine have changed",
       );
-      pulse.checkAll();
-      redial.restart();
-      upkeep.announceAddresses();
       reachability.askAgain();
       if (options.portMapping === true) mapping.start();
       onInterrupted.report?.(hasSlept);
@@ -245,6 +289,7 @@ export async function createNetComponents(options: NetDeps) {
     self,
     stopping,
     file,
+    advertised,
     faults,
     shaper,
     bans,
@@ -298,6 +343,8 @@ export async function createNetComponents(options: NetDeps) {
     duplicates: new DuplicateDetector({ ...base, node }),
     mapping,
     pulse,
+    paths,
+    failures,
     upkeep,
     interruptions,
     onInterrupted,

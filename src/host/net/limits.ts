@@ -36,6 +36,36 @@ export const netLimits = {
   discoveredPeersMax: 20,
   firstPeersWanted: 3,
 
+  // paths
+  /** A path is not closed as surplus while it or its replacement is younger than this. */
+  pathSettleMs: 2_000,
+  /** Time without any arrival after which a silent path is dropped, and the same if it carries tunnels. */
+  silentPathMs: 17_000,
+  silentTunnelMs: 30_000,
+  /** The shortest time for which a silent path without a replacement is kept. */
+  silentMsMin: 4_000,
+  /** The longest time from an unanswered write until its path counts as silent. */
+  silenceNoticedMs: 4_000,
+  /** How long a new stream waits for a silent path to answer or be replaced. */
+  silentWaitMs: 2_000,
+  /** Time for direct addresses before relays or hole punching are tried. */
+  directHeadStartMs: 300,
+  /** Time for a handshake before the next path is tried beside it. */
+  handshakeTurnMs: 2_000,
+  /** Neighbours that one attempt asks to relay. That is all of them in a full mesh. */
+  relaysTriedMax: 10,
+  /** Pauses between searches for a better path: the first, the longest for ten minutes, and later. */
+  searchPauseFirstMs: 1_000,
+  searchPauseSoonMs: 10_000,
+  searchAttemptsSoon: 60,
+  searchPauseLateMs: 60_000,
+  /** After this many searches, only one in this many tries hole punching. */
+  punchAttemptsInARow: 10,
+  /** A live member is reported once attempts have failed for this long. A dead one has failed by then. */
+  unreachableMs: 10_000,
+  /** How long a member counts as needed after a feature dialled it. */
+  neededMs: 60_000,
+
   // searches for a member's addresses
   searchesPerPeer: { burst: 6, perSecond: 1 / 10 },
   searchAnswerMs: 2_000,
@@ -66,10 +96,10 @@ export const netLimits = {
   dialAddressMs: 7_000,
   dialsAtOnceMax: 32,
   dialsQueuedMax: 500,
-  /** Addresses tried in one attempt; the next attempt uses the next ones. */
+  /** Addresses in a dial that tries one after the other. */
   dialAddressesMax: 4,
   reconnectBackoffFirstMs: 200,
-  /** Replaces the late back-off while no peer is connected. */
+  /** Replaces the late back-off while no peer is connected, or few are missing. */
   reconnectBackoffAloneMs: 15_000,
   /** Lost peers and peers of the address book, and the rendezvous ports of their IPs. */
   reconnectTargetsMax: 4_000,
@@ -102,11 +132,7 @@ export const netLimits = {
   dialBacksPerSecond: 1 / 60,
   /** Time for TCP, in addition to round trips. The node that asks waits for it. */
   dialBackMs: 1_500,
-  /** Attempts to replace a relayed connection by a direct one. */
-  punchTriesMax: 3,
-  punchPauseMs: 1_000,
-  /** Time to find what the peer listens on, and for the dials from both ends. */
-  punchListenerMs: 300,
+  /** Time for the dials from both ends in hole punching. */
   punchConnectMs: 2_500,
   /** How long an observed port is used. Routers forget it after 10 s or more. */
   punchPortMs: 5_000,
@@ -116,7 +142,7 @@ export const netLimits = {
   /** Connections that this node relays, in all and for the member that opened them. */
   relayedConnectionsMax: 128,
   relayedConnectionsPerPeerMax: 32,
-  /** What this node relays for all members together, and for each one that sends. */
+  /** What this node relays on a metered connection, for all members together, and for each one that sends. */
   relayedBytesPerSecond: 16 * MiB,
   relayedBytesPerPeerPerSecond: 2 * MiB,
   /** Buffer of a link with an injected fault, per direction. The sender waits while it is full. */
@@ -127,7 +153,7 @@ export const netLimits = {
   /** Pauses before the pings that correct the first latency of a connection. */
   remeasurePausesMs: [500, 1_500, 4_000],
   pingTimeoutMs: 5_000,
-  /** After this machine or the peer may have changed networks. Two round trips come on top. */
+  /** Time for a ping before its connection counts as silent. Two round trips come on top. */
   checkTimeoutMs: 1_000,
   /** Pings of one connection, and streams opened by the peer: burst, then per second. Beyond, the connection is closed. */
   pingsBurst: 64,

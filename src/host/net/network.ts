@@ -27,7 +27,14 @@ import { mostSpecificError } from "./connections/dialer.ts";
 import { ticketAddresses } from "./discovery/known-addresses.ts";
 import { netLimits } from "./limits.ts";
 import type { Presence } from "./neighbours/member-ring.ts";
-import type { ConnectedPeer, LinkShape, NetDeps, RunningNet } from "./types.ts";
+import type {
+  ConnectedPeer,
+  FailedPath,
+  LinkFaults,
+  LinkShape,
+  NetDeps,
+  RunningNet,
+} from "./types.ts";
 import { timeoutSignal } from "./timeout-signal.ts";
 
 class Libp2pNet implements RunningNet {
@@ -84,6 +91,8 @@ class Libp2pNet implements RunningNet {
     await rendezvous?.start();
     await bulk.start();
     upkeep.start();
+    this.#deps.pulse.start();
+    this.#deps.paths.start();
     this.#deps.dialKnownPeers();
     discovery.start();
     reachability.start();
@@ -110,6 +119,7 @@ class Libp2pNet implements RunningNet {
     const closing = Promise.allSettled([
       this.#deps.mapping.stop(),
       file.close(),
+      this.#deps.advertised.close(),
       rendezvous?.stop(),
       bulk.stop(),
       this.libp2p.stop(),
@@ -144,6 +154,11 @@ class Libp2pNet implements RunningNet {
     for (const peer of peers.names()) handler(peer, true, false);
     peers.onChange((peer, up, isAgreed) => {
       if (!stopping.signal.aborted) handler(peer, up, isAgreed);
+    });
+    // What was sent on the old path may be lost, so the protocols start over as on a new link.
+    this.#deps.paths.onReplaced((peer) => {
+      handler(peer, false, true);
+      handler(peer, true, false);
     });
   }
 
@@ -254,6 +269,22 @@ class Libp2pNet implements RunningNet {
       if (deadline.aborted) throw new CoterieError("TIMEOUT", "the peer did not answer in time");
       throw new CoterieError("UNREACHABLE", toCoterieError(error).message, { cause: error });
     }
+  }
+
+  failedPaths(peer: PeerId): FailedPath[] {
+    return this.#deps.failures.failedPaths(peer);
+  }
+
+  linkFaults(): LinkFaults {
+    const { failures, options, peers } = this.#deps;
+    const beforeMs = options.clock.monotonicMs() - netLimits.silentMsMin;
+    const isSilent = (peer: PeerId): boolean =>
+      peers.connections(peer).every((each) => (peers.silentSinceMs(each) ?? Infinity) < beforeMs);
+    return {
+      unreachable: failures.unreachable(),
+      silent: peers.names().filter(isSilent),
+      withoutGossip: [],
+    };
   }
 
   protocolVersion(peer: PeerId): string | undefined {

@@ -14,6 +14,7 @@ import type {
   PubSub,
   Random,
 } from "../../core/ports.ts";
+import type { ByteRateLimits } from "../../core/token-bucket.ts";
 import type { Presence } from "./neighbours/member-ring.ts";
 
 /** What is known of the group before its members are. */
@@ -52,6 +53,10 @@ export type NetDeps = {
   readonly connectionsWanted: number;
   readonly connectionsMax: number;
   readonly addressBookFile: string;
+  /** Keeps the addresses that peers advertise; by default beside the address book. */
+  readonly advertisedFile?: string;
+  /** Limits what this node relays for others; there is no limit by default. */
+  readonly relayRates?: () => ByteRateLimits;
   readonly faults: boolean;
   readonly clock: Clock;
   readonly random: Random;
@@ -89,6 +94,29 @@ export type ConnectedPeer = {
   readonly bytesOut: number;
 };
 
+/** A path that was tried in vain. */
+export type FailedPath = Pick<ConnectedPeer, "path" | "relay"> & {
+  /** Null for hole punching. */
+  readonly address: string | null;
+  readonly reason: string;
+};
+
+export type UnreachableMember = {
+  readonly peer: PeerId;
+  /** True if a path works, but the member rejects the connection. */
+  readonly isRejected: boolean;
+};
+
+/** What is wrong with this node's links. */
+export type LinkFaults = {
+  /** Live members that this node needs but cannot reach. */
+  readonly unreachable: readonly UnreachableMember[];
+  /** Peers whose connections are open, but have been silent for seconds. */
+  readonly silent: readonly PeerId[];
+  /** Connected members with which gossip stays broken despite repairs. */
+  readonly withoutGossip: readonly PeerId[];
+};
+
 export interface RunningNet extends Net {
   readonly pubsub: PubSub;
   /** Calls `handler` when a peer was disconnected because it sent far more requests than it may. */
@@ -109,6 +137,10 @@ export interface RunningNet extends Net {
   peers(): ConnectedPeer[];
   /** Resolves with the round-trip time, after connecting if necessary. Throws `UNREACHABLE`, `TIMEOUT` or `WRONG_NETWORK`. */
   ping(peer: PeerId, signal: AbortSignal): Promise<number>;
+  /** @internal The paths that failed in the latest attempt to reach the peer, or to reach it directly. */
+  failedPaths(peer: PeerId): FailedPath[];
+  /** @internal */
+  linkFaults(): LinkFaults;
   /** The version of the sync protocol that a peer spoke when it was last connected; undefined if it has not been. */
   protocolVersion(peer: PeerId): string | undefined;
   reachability(): {

@@ -4,7 +4,7 @@ import type { Config } from "../../../config/config.ts";
 import { BinaryReader } from "../../../core/codec.ts";
 import type { Clock, Hasher, PeerId, Random, RateLimiter } from "../../../core/ports.ts";
 import { ByteRateLimiter, type ByteRateLimits } from "../../../core/token-bucket.ts";
-import { parseByteRate, parseByteSize } from "../../../core/units.ts";
+import { parseRateLimit } from "../../../core/units.ts";
 import type { RunningNet } from "../../../host/net/types.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { type Blocks, discardingBlocks, orderedLinks } from "../blocks/cid.ts";
@@ -185,10 +185,5 @@ export function randomPaths(root: CID, random: Random): LinkSelector {
 }
 
 function rateLimits(total: string, perPeer: string): ByteRateLimits {
-  return { all: bytesPerSecond(total), perPeer: bytesPerSecond(perPeer) };
-}
-
-/** Undefined, for no limit, if it is 0. */
-function bytesPerSecond(text: string): number | undefined {
-  return (parseByteRate(text) ?? parseByteSize(text)) || undefined;
+  return { all: parseRateLimit(total), perPeer: parseRateLimit(perPeer) };
 }

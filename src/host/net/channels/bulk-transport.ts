@@ -75,6 +75,9 @@ const dialRoundTrips = 3;
 /** Any neighbour can be audited, so audits do not keep a link open. */
 const auditPurposes = /^\/coterie\/(reverse-)?audit\//;
 
+/** Features reopen all other channels by themselves, but a tunnel is a session of a user's program. */
+const tunnelPurpose = "tunnel";
+
 function cancelledError(): CoterieError {
   return new CoterieError("ABORTED", "opening the channel was cancelled");
 }
@@ -87,6 +90,7 @@ export class BulkTransport implements BulkNet {
   readonly #handlers = new Map<string, BulkHandler>();
   /** After a failed connection: when to try a TLS socket with the peer again. */
   readonly #directRetryMs = new Map<PeerId, number>();
+  readonly #tunnels = new WeakSet<Stream>();
 
   constructor(deps: BulkTransportDeps) {
     this.#deps = deps;
@@ -144,6 +148,16 @@ export class BulkTransport implements BulkNet {
     return this.#channels.of(peer).filter(({ transport }) => transport === "direct");
   }
 
+  isTunnel(stream: Stream): boolean {
+    return this.#tunnels.has(stream);
+  }
+
+  /** Closes the peer's own sockets, which took the same route as a path that has died. */
+  abortSockets(peer: PeerId): void {
+    const reason = new CoterieError("UNREACHABLE", "the path to the peer has changed");
+    for (const channel of this.directChannels(peer)) channel.abort(reason);
+  }
+
   async open(
     peer: PeerId,
     purpose: string,
@@ -188,6 +202,7 @@ export class BulkTransport implements BulkNet {
         signal,
         maxOutboundStreams: netLimits.bulkStreamsMax,
       });
+      if (request.purpose === tunnelPurpose) this.#tunnels.add(stream);
       const bytes = new Libp2pByteStream(stream);
       await bytes.write(encodeBulkRequest(request));
       return bytes;
@@ -252,7 +267,8 @@ export class BulkTransport implements BulkNet {
     if ((this.#directRetryMs.get(peer) ?? -Infinity) > clock.monotonicMs()) return [];
     const remote = bareAddress(connection.remoteAddr);
     // relayed, or nothing else gets through the peer's router
-    if (remote === undefined || peers.isPunched(connection)) return [];
+    if (remote === undefined || peers.isPunched(connection) || peers.isProxied(connection))
+      return [];
     const isInbound = connection.direction === "inbound";
     if (isInbound && (await dialer.signedAddresses(peer)).some(isRelayed)) return [];
     const proven = book.addressesOf(peer);
@@ -262,18 +278,19 @@ export class BulkTransport implements BulkNet {
 
   #accept(stream: Stream, peer: PeerId): void {
     const bytes = new Libp2pByteStream(stream);
-    this.#respond(bytes, peer).catch((error: unknown) => {
+    this.#respond(bytes, stream, peer).catch((error: unknown) => {
       const failure = toCoterieError(error);
       if (failure.code === "BAD_FORMAT") this.#deps.metrics.count("bulk.bad_frames");
       bytes.abort(failure);
     });
   }
 
-  async #respond(stream: Libp2pByteStream, peer: PeerId): Promise<void> {
+  async #respond(stream: Libp2pByteStream, inner: Stream, peer: PeerId): Promise<void> {
     const request = decodeBulkRequest(
       await this.#within(netLimits.bulkRequestMs, stream, readBulkFrame(stream.queue)),
     );
     const { purpose } = request;
+    if (purpose === tunnelPurpose) this.#tunnels.add(inner);
     const found = this.#handlers.get(purpose);
     const handler = found?.isOpen === false ? undefined : found;
     const pool = handler && this.#channels.inbound(handler);

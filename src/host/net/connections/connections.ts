@@ -14,11 +14,20 @@ import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Log, PeerId } from "../../../core/ports.ts";
-import { bareAddress, ipOf } from "../addresses.ts";
+import { bareAddress, ipOf, isLoopback } from "../addresses.ts";
 import { type Libp2pNode, type PingableConnection, syncVersionOf } from "../libp2p/libp2p.ts";
+import type { Sighting } from "../nat/reachability.ts";
+import { rankOf } from "../paths/choice.ts";
 
 export type PeerHandler = (peer: PeerId, up: boolean, isAgreed: boolean) => void;
 type IdentifiedHandler = (connection: Connection) => void;
+
+/** The peer completed the handshake and then hung up, as it does when it is full or has banned this node. */
+export class HungUpError extends CoterieError {
+  constructor() {
+    super("UNREACHABLE", "the peer closed the connection immediately");
+  }
+}
 
 export class ConnectedPeers {
   readonly #node: Libp2pNode;
@@ -28,6 +37,8 @@ export class ConnectedPeers {
   /** The bare address at which the peer sees this end; undefined for relayed connections. */
   readonly #identified = new WeakMap<Connection, string | undefined>();
   readonly #punched = new WeakSet<Connection>();
+  readonly #silentSinceMs = new WeakMap<Connection, number>();
+  readonly #pathHandlers = new Set<(peer: PeerId) => void>();
   readonly #parting = new Set<PeerId>();
   readonly #versions = new QuickLRU<PeerId, string | undefined>({ maxSize: limits.peersKnownMax });
   readonly #handlers = new Set<PeerHandler>();
@@ -40,6 +51,7 @@ export class ConnectedPeers {
     this.#log = log;
     node.addEventListener("peer:identify", (event) => this.#onIdentify(event.detail));
     node.addEventListener("peer:disconnect", (event) => this.#onDisconnect(event.detail));
+    node.addEventListener("connection:close", (event) => this.#notifyPathChange(event.detail));
   }
 
   /** Calls back when a peer comes up or goes down. Returns a function that removes the handler. */
@@ -52,6 +64,12 @@ export class ConnectedPeers {
   onIdentified(handler: IdentifiedHandler): () => void {
     this.#identifiedHandlers.add(handler);
     return () => this.#identifiedHandlers.delete(handler);
+  }
+
+  /** Calls back when a connection is identified, falls silent, answers again or closes. */
+  onPathChange(handler: (peer: PeerId) => void): () => void {
+    this.#pathHandlers.add(handler);
+    return () => this.#pathHandlers.delete(handler);
   }
 
   isUp(peer: PeerId): boolean {
@@ -70,16 +88,47 @@ export class ConnectedPeers {
     return this.#up.get(peer);
   }
 
-  /** The open connections with a peer that is up, the oldest first. Relayed ones only if there is no direct one. */
-  connections(peer: PeerId): Connection[] {
+  /** The open connections with a peer that is up, the oldest first. */
+  allConnections(peer: PeerId): Connection[] {
     const id = this.#up.get(peer);
     if (id === undefined) return [];
-    const open = this.#node
+    return this.#node
       .getConnections(id)
       .filter((connection) => connection.status === "open")
       .toSorted((a, b) => a.timeline.open - b.timeline.open);
-    const direct = open.filter((connection) => connection.direct);
-    return direct.length > 0 ? direct : open;
+  }
+
+  /** The connections that traffic should use, the oldest first. */
+  connections(peer: PeerId): Connection[] {
+    const all = this.allConnections(peer);
+    const rank = (connection: Connection): number =>
+      rankOf({ isDirect: connection.direct, silentSinceMs: this.silentSinceMs(connection) });
+    const best = Math.min(...all.map(rank));
+    return all.filter((connection) => rank(connection) === best);
+  }
+
+  /** True if the peer has a connection that is not silent. */
+  isAnswering(peer: PeerId): boolean {
+    return this.allConnections(peer).some((each) => !this.#silentSinceMs.has(each));
+  }
+
+  /** The oldest direct connection with the peer that is not silent. */
+  directPath(peer: PeerId): Connection | undefined {
+    return this.allConnections(peer).find((each) => each.direct && !this.#silentSinceMs.has(each));
+  }
+
+  silentSinceMs(connection: Connection): number | undefined {
+    return this.#silentSinceMs.get(connection);
+  }
+
+  markSilent(connection: Connection, nowMs: number): void {
+    if (this.#silentSinceMs.has(connection)) return;
+    this.#silentSinceMs.set(connection, nowMs);
+    this.#notifyPathChange(connection);
+  }
+
+  markHeard(connection: Connection): void {
+    if (this.#silentSinceMs.delete(connection)) this.#notifyPathChange(connection);
   }
 
   /** If the peer goes down before `closed` resolves, handlers are told that this was agreed. */
@@ -89,11 +138,11 @@ export class ConnectedPeers {
     this.#parting.delete(peer);
   }
 
-  /** True if its peer has another open connection, which is not about to close by agreement. */
+  /** True if its peer has another connection that answers, and is not about to close by agreement. */
   staysUpWithout(connection: Connection): boolean {
     if (this.#parting.has(connection.remotePeer.toString())) return false;
-    const all = this.#node.getConnections(connection.remotePeer);
-    return all.some((other) => other !== connection && other.status === "open");
+    const all = this.allConnections(connection.remotePeer.toString());
+    return all.some((other) => other !== connection && !this.#silentSinceMs.has(other));
   }
 
   /** Call this for a new connection that hole punching has made. */
@@ -106,13 +155,30 @@ export class ConnectedPeers {
     return this.#punched.has(connection);
   }
 
-  /** The IP at which each directly connected peer sees this node. */
-  seenAt(): Map<PeerId, string> {
-    const seen = this.names().flatMap((peer) => {
-      const addresses = this.connections(peer).flatMap((one) => this.#identified.get(one) ?? []);
-      return addresses.slice(0, 1).map((address) => [peer, ipOf(address)] as const);
-    });
-    return new Map(seen);
+  /** True if just one end sees the other on loopback, as through `ssh -R`. Its IPs then mean nothing. */
+  isProxied(connection: Connection): boolean {
+    const observed = this.#identified.get(connection);
+    const remote = bareAddress(connection.remoteAddr);
+    if (observed === undefined || remote === undefined) return false;
+    return isLoopback(ipOf(observed)) !== isLoopback(ipOf(remote));
+  }
+
+  /** How each directly connected peer sees this node. */
+  sightings(): Map<PeerId, Sighting> {
+    const sightings = new Map<PeerId, Sighting>();
+    for (const peer of this.#up.keys()) {
+      const [connection] = this.connections(peer);
+      const address = connection && this.#identified.get(connection);
+      if (connection === undefined || address === undefined) continue;
+      sightings.set(peer, { ip: ipOf(address), over: this.#kindOf(connection) });
+    }
+    return sightings;
+  }
+
+  #kindOf(connection: Connection): Sighting["over"] {
+    if (this.isPunched(connection)) return "punched";
+    if (connection.direction === "inbound") return "inbound";
+    return this.isProxied(connection) ? "proxy" : "outbound";
   }
 
   /** Resolves with the bare address at which the peer sees this end of a new connection; rejects with the signal's reason. */
@@ -165,8 +231,7 @@ export class ConnectedPeers {
   /** Resolves when the connection's peer is up; rejects `UNREACHABLE` if the connection closes before. */
   async untilIdentified(connection: Connection, signal: AbortSignal): Promise<void> {
     const closed = new AbortController();
-    const onClose = (): void =>
-      closed.abort(new CoterieError("UNREACHABLE", "the peer closed the connection immediately"));
+    const onClose = (): void => closed.abort(new HungUpError());
     connection.addEventListener("close", onClose, { once: true });
     if (connection.status !== "open") onClose();
     try {
@@ -188,6 +253,11 @@ export class ConnectedPeers {
     this.#up.set(name, peerId);
     if (isNew) this.#notify(name, true);
     for (const handler of this.#identifiedHandlers) handler(connection);
+    this.#notifyPathChange(connection);
+  }
+
+  #notifyPathChange({ remotePeer }: Connection): void {
+    for (const handler of this.#pathHandlers) handler(remotePeer.toString());
   }
 
   #onDisconnect(id: Libp2pPeerId): void {

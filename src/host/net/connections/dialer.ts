@@ -17,7 +17,7 @@ import { TokenBucket } from "../../../core/token-bucket.ts";
 import { bareAddress, dialableAddress, namedAddress, peerIn } from "../addresses.ts";
 import { resolveNames } from "../discovery/resolve-names.ts";
 import { netLimits } from "../limits.ts";
-import type { ConnectedPeers } from "./connections.ts";
+import { type ConnectedPeers, HungUpError } from "./connections.ts";
 import { handshakeRefusedMessage } from "../libp2p/encryption.ts";
 import { gateRefusedPrefix } from "../libp2p/gate.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
@@ -115,6 +115,13 @@ export class DialLimiter {
 const noCommonHandshake =
   "the peer has no handshake in common with this node: check network.handshake on both, and upgrade the older one";
 
+export const unreachablePrefix = "the peer cannot be reached";
+
+/** True if the path worked, but the peer would not have the connection. */
+export function isRejection(error: CoterieError): boolean {
+  return error.code === "REFUSED" || error instanceof HungUpError;
+}
+
 /** Converts errors of libp2p, which wraps, joins and renames them and often keeps only the message. */
 export function dialError(error: unknown): CoterieError {
   const causes = flattenErrors(error);
@@ -132,11 +139,12 @@ export function dialError(error: unknown): CoterieError {
   if (messages.some((message) => message.includes("could not negotiate"))) {
     return new CoterieError("WRONG_NETWORK", noCommonHandshake, { cause: error });
   }
+  if (messages.includes("Remote closed connection during opening")) return new HungUpError();
   if (causes.length > 0 && causes.every(isTimeout)) {
     return new CoterieError("TIMEOUT", "the peer did not answer in time", { cause: error });
   }
   const reasons = [...new Set(messages)].filter((message) => message !== "Can not dial self");
-  const text = ["the peer cannot be reached", reasons.join("; ")].filter(Boolean).join(": ");
+  const text = [unreachablePrefix, reasons.join("; ")].filter(Boolean).join(": ");
   return new CoterieError("UNREACHABLE", text, { cause: error });
 }
 
@@ -245,31 +253,6 @@ export class Dialer {
       .get(peerIdFromString(peer))
       .catch(() => undefined);
     return dialableAddresses(known?.addresses.map((address) => address.multiaddr));
-  }
-
-  /** Queries connected peers first. If they do not know the peer, the DHT may dial others. */
-  async findAddresses(name: PeerId, signal: AbortSignal): Promise<string[]> {
-    if (this.#deps.peers.size === 0) return []; // the DHT would wait for a first peer
-    const peer = peerIdFromString(name);
-    const near = await this.#find(peer, signal);
-    if (near.length > 0) return near;
-    const end = this.#deps.budget.lookup();
-    try {
-      return await this.#find(peer, signal);
-    } finally {
-      end();
-    }
-  }
-
-  async #find(peer: Libp2pPeerId, signal: AbortSignal): Promise<string[]> {
-    const { node, stopping } = this.#deps;
-    const until = AbortSignal.any([signal, stopping, timeoutSignal(netLimits.dialMs)]);
-    try {
-      const found = await node.peerRouting.findPeer(peer, { signal: until, useCache: false });
-      return dialableAddresses(found.multiaddrs);
-    } catch {
-      return []; // not found; the dial reports it
-    }
   }
 
   /** Returns the bare, named and relayed addresses from the record that the peer has signed. */

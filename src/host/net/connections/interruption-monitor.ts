@@ -14,6 +14,8 @@ type InterruptionMonitorDeps = {
   readonly clock: Clock;
   /** Called with false if only the addresses of this machine have changed. */
   readonly onInterrupted: (hasSlept: boolean) => void;
+  /** Called after each sleep and each change of addresses, without the rate limit of `onInterrupted`. */
+  readonly onMoved: () => void;
   readonly uptimeMs?: () => number;
   readonly addresses?: () => string;
 };
@@ -31,12 +33,14 @@ export class InterruptionMonitor {
   readonly #uptimeMs: () => number;
   readonly #addresses: () => string;
   readonly #onInterrupted: (hasSlept: boolean) => void;
+  readonly #onMoved: () => void;
   readonly #changes = new TokenBucket(changesRate);
   #cancel: (() => void) | undefined;
 
-  constructor({ clock, onInterrupted, ...system }: InterruptionMonitorDeps) {
+  constructor({ clock, onInterrupted, onMoved, ...system }: InterruptionMonitorDeps) {
     this.#clock = clock;
     this.#onInterrupted = onInterrupted;
+    this.#onMoved = onMoved;
     this.#uptimeMs = system.uptimeMs ?? (() => uptime() * 1_000);
     this.#addresses = system.addresses ?? readAddresses;
   }
@@ -44,12 +48,15 @@ export class InterruptionMonitor {
   start(): void {
     let beforeMs = this.#uptimeMs();
     let reported = this.#addresses();
+    let seen = reported;
     this.#cancel = onTick(this.#clock, () => {
       const nowMs = this.#uptimeMs();
       const addresses = this.#addresses();
       const hasSlept = nowMs - beforeMs >= tickMs + sleptMsMin;
       const hasChanged = addresses !== reported && this.#changes.take(this.#clock.monotonicMs());
       beforeMs = nowMs;
+      if (hasSlept || addresses !== seen) this.#onMoved();
+      seen = addresses;
       if (!hasSlept && !hasChanged) return;
       reported = addresses;
       this.#onInterrupted(hasSlept);

@@ -1,76 +1,112 @@
 /**
- * Keeps connections healthy.
+ * Notices connections that have fallen silent, as after a closed lid, a pulled cable or a router's
+ * restart. Their sockets would stay open for minutes. `paths/choice.ts` decides what happens to them.
  *
- * `ConnectionMonitor` pings a connection that was silent for twelve seconds and resets it if nothing arrives for five more. This
- * detects peers that hang (a stopped process, a closed laptop, an unplugged cable), whose sockets would stay open for
- * minutes. After this machine slept or changed networks, all connections must show within a second that they work. So must the older ones of a
- * peer that connects from another IP, since it may have changed networks. It uses yamux pings, one small frame each way. libp2p's own
- * monitor opens a stream for each ping, which was most of the CPU time of an idle node; it is off.
+ * A connection is pinged when it has been idle, when nothing comes back for what was sent, and when
+ * either end may have changed networks. These are yamux pings, one small frame each way. libp2p's own
+ * monitor is off, since it opens a stream for each ping, which was most of an idle node's CPU time.
  */
+import { setImmediate as afterPoll } from "node:timers/promises";
 import type { Connection } from "@libp2p/interface";
 import QuickLRU from "quick-lru";
+import { settledWithin } from "../../../core/concurrency.ts";
 import { limits } from "../../../core/limits.ts";
-import type { Clock, Log, Metrics, PeerId, Random } from "../../../core/ports.ts";
-import { nearestTickMs } from "../../../core/ticks.ts";
-import { bareAddress, ipOf } from "../addresses.ts";
+import type { Clock, PeerId, Random } from "../../../core/ports.ts";
+import { nearestTickMs, onTick } from "../../../core/ticks.ts";
 import type { PingableConnection, Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
-import { bytesArrived, onArrival } from "./connections.ts";
+import { bytesArrived, type ConnectedPeers, onArrival, socketTraffic } from "./connections.ts";
 
 type ConnectionMonitorDeps = {
   readonly node: Libp2pNode;
+  readonly peers: Pick<ConnectedPeers, "markSilent" | "markHeard">;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Log;
-  readonly metrics: Metrics;
 };
 
-/** Resolves with the round-trip time, which `connection.rtt` then has. Rejects with the signal's reason, or if the connection closes. */
-export async function pingConnection(connection: Connection, signal: AbortSignal): Promise<number> {
-  const { muxer } = connection as PingableConnection;
-  return (connection.rtt = await muxer.ping({ signal }));
-}
+type Activity = {
+  readonly openedAtMs: number;
+  heardAtMs: number;
+  /** Infinite while a routine ping is unanswered. */
+  pingedAtMs: number;
+  /** The idle time before a ping. It varies, so that usually only one end pings. */
+  readonly idleMs: number;
+  /** The socket's counter at the first tick after an arrival, which includes the reply to that. */
+  bytesOut: number | undefined;
+  unansweredTicks: number;
+};
 
-/** Waits for the answer as long as bytes arrive: it may be queued behind a transfer. */
-async function pingUntilSilent(
-  clock: Clock,
+/** At the second tick, the peer has had at least a second to answer. */
+const unansweredTicksMax = 2;
+
+/** Resolves with the round-trip time, which `connection.rtt` then has. Rejects with the signal's reason, or if the connection closes. */
+export async function pingConnection(
   connection: Connection,
-  silenceMs: number,
+  signal?: AbortSignal,
 ): Promise<number> {
-  for (let timeoutMs = silenceMs; ; timeoutMs = netLimits.pingTimeoutMs) {
-    const before = bytesArrived(connection);
-    const late = new AbortController();
-    const cancel = clock.after(timeoutMs, () => late.abort(new Error("no answer to a ping")));
-    try {
-      return await pingConnection(connection, late.signal);
-    } catch (error) {
-      if (!late.signal.aborted || bytesArrived(connection) === before) throw error;
-    } finally {
-      cancel();
-    }
-  }
+  const { muxer } = connection as PingableConnection;
+  return (connection.rtt = await muxer.ping(signal === undefined ? {} : { signal }));
 }
 
 export class ConnectionMonitor {
   readonly #deps: ConnectionMonitorDeps;
   /** In Unix ms, since monotonic time can stand still while the machine sleeps. */
   readonly #arrivedAt = new QuickLRU<PeerId, number>({ maxSize: limits.peersKnownMax });
-  #stopped = false;
+  readonly #activities = new Map<Connection, Activity>();
+  #cancel: (() => void) | undefined;
 
   constructor(deps: ConnectionMonitorDeps) {
     this.#deps = deps;
-    deps.node.addEventListener("connection:open", (event) => {
-      const opened = event.detail;
-      void this.#watch(opened);
-      this.#remeasure(opened).catch(() => undefined); // a connection that fails is left to `#watch`
-      this.#check(deps.node.getConnections(opened.remotePeer).filter(isFromElsewhere(opened)));
+    deps.node.addEventListener("connection:open", ({ detail: opened }) => {
+      // yamux sets its window sizes by the first round trip.
+      void this.#pingRoutinely(opened, netLimits.pingTimeoutMs);
+      this.#remeasure(opened).catch(() => undefined); // The connection has closed.
+      // The peer may have dialled because its other connections are dead.
+      for (const other of deps.node.getConnections(opened.remotePeer)) {
+        if (other !== opened) void this.check(other);
+      }
     });
   }
 
-  /** Resets the connections that do not answer soon. */
+  start(): void {
+    this.#cancel = onTick(this.#deps.clock, () => this.#tick());
+  }
+
+  stop(): void {
+    this.#cancel?.();
+  }
+
   checkAll(): void {
     // let the event loop read first: bytes that arrived before a sleep are no sign of life
-    setImmediate(() => this.#check(this.#deps.node.getConnections()));
+    setImmediate(() => {
+      for (const connection of this.#activities.keys()) void this.check(connection);
+    });
+  }
+
+  /** Pings, and marks the connection as silent if nothing arrives in time. False means that it has closed. */
+  async check(
+    connection: Connection,
+    withinMs: number = netLimits.checkTimeoutMs,
+  ): Promise<boolean> {
+    const answer = pingConnection(connection).then(
+      () => true,
+      () => {
+        // The peer is closing the connection, which must not stay half open.
+        connection.close().catch((reason: Error) => connection.abort(reason));
+        return false;
+      },
+    );
+    const { clock, peers } = this.#deps;
+    let timeoutMs = withinMs + 2 * (connection.rtt ?? 0);
+    while (connection.status === "open") {
+      const before = bytesArrived(connection);
+      if (await settledWithin(clock, timeoutMs, answer)) return answer;
+      await afterPoll(); // This process may have been too busy to read.
+      if (bytesArrived(connection) === before) peers.markSilent(connection, clock.monotonicMs());
+      // While other bytes arrive, the answer may be queued behind a transfer.
+      timeoutMs = netLimits.pingTimeoutMs;
+    }
+    return false;
   }
 
   /** As in `Net`. */
@@ -78,72 +114,71 @@ export class ConnectionMonitor {
     return this.#arrivedAt.get(peer);
   }
 
-  stop(): void {
-    this.#stopped = true;
+  activityOf(connection: Connection): Activity {
+    return this.#activities.get(connection) ?? this.#watch(connection);
   }
 
-  /** Pings at once, since yamux sets its window sizes by the first round trip. Later, the peer's pings postpone those of this end. */
-  async #watch(connection: Connection): Promise<void> {
-    const { clock, random } = this.#deps;
-    let arrivedMs = 0;
-    let pingedMs = Number.NEGATIVE_INFINITY;
+  #watch(connection: Connection): Activity {
+    const { clock, peers, random } = this.#deps;
     const peer = connection.remotePeer.toString();
+    const nowMs = clock.monotonicMs();
+    const activity: Activity = {
+      openedAtMs: nowMs,
+      heardAtMs: nowMs,
+      pingedAtMs: nowMs,
+      idleMs: netLimits.pingIntervalMs * (0.9 + random.float() * 0.2),
+      bytesOut: undefined,
+      unansweredTicks: 0,
+    };
+    this.#activities.set(connection, activity);
     this.#arrivedAt.set(peer, clock.wallMs());
     onArrival(connection, () => {
-      arrivedMs = clock.monotonicMs();
+      activity.heardAtMs = clock.monotonicMs();
+      activity.bytesOut = undefined;
       this.#arrivedAt.set(peer, clock.wallMs());
+      peers.markHeard(connection);
     });
-    try {
-      while (!this.#stopped && connection.status === "open") {
-        const silenceMs = netLimits.pingIntervalMs * (0.9 + random.float() * 0.2);
-        const dueMs = (): number =>
-          nearestTickMs(Math.min(arrivedMs + silenceMs, pingedMs + netLimits.pingIntervalMsMax));
-        if (dueMs() > clock.monotonicMs()) await clock.sleep(dueMs() - clock.monotonicMs());
-        if (dueMs() > clock.monotonicMs() || this.#stopped || connection.status !== "open")
-          continue;
-        await pingUntilSilent(clock, connection, netLimits.pingTimeoutMs);
-        pingedMs = arrivedMs = clock.monotonicMs();
+    return activity;
+  }
+
+  #tick(): void {
+    const nowMs = nearestTickMs(this.#deps.clock.monotonicMs());
+    for (const [connection, activity] of this.#activities) {
+      if (connection.status !== "open") {
+        this.#activities.delete(connection);
+        continue;
       }
-    } catch (error) {
-      this.#giveUp(connection, error);
+      const { bytesOut } = socketTraffic(connection);
+      activity.bytesOut ??= bytesOut;
+      activity.unansweredTicks = bytesOut > activity.bytesOut ? activity.unansweredTicks + 1 : 0;
+      if (isPingDue(activity, nowMs))
+        void this.#pingRoutinely(connection, netLimits.checkTimeoutMs);
     }
+  }
+
+  async #pingRoutinely(connection: Connection, withinMs: number): Promise<void> {
+    const activity = this.activityOf(connection);
+    activity.pingedAtMs = Infinity;
+    await this.check(connection, withinMs);
+    activity.pingedAtMs = this.#deps.clock.monotonicMs();
   }
 
   /** The first ping waits behind the work that a new connection causes at both ends. So may the next ones, and the lowest counts. */
   async #remeasure(connection: Connection): Promise<void> {
     for (const pauseMs of netLimits.remeasurePausesMs) {
       await this.#deps.clock.sleep(pauseMs);
-      if (this.#stopped || connection.status !== "open") return;
+      if (connection.status !== "open") return;
       const rtt = await (connection as PingableConnection).muxer.ping({});
       connection.rtt = Math.min(rtt, connection.rtt ?? rtt);
     }
   }
-
-  #check(connections: readonly Connection[]): void {
-    for (const connection of connections) {
-      const silenceMs = netLimits.checkTimeoutMs + 2 * (connection.rtt ?? 0);
-      pingUntilSilent(this.#deps.clock, connection, silenceMs).catch((error: unknown) =>
-        this.#giveUp(connection, error),
-      );
-    }
-  }
-
-  #giveUp(connection: Connection, error: unknown): void {
-    if (this.#stopped || connection.status !== "open") return;
-    if (error instanceof Error && error.name === "MuxerClosedError") {
-      // the peer is closing the connection; make sure that it ends
-      void connection.close().catch((reason: Error) => connection.abort(reason));
-      return;
-    }
-    const peer = connection.remotePeer.toString();
-    this.#deps.metrics.count("net.ping_timeouts");
-    this.#deps.log.debug("a peer does not respond to pings", { peer });
-    connection.abort(error instanceof Error ? error : new Error("no answer to a ping"));
-  }
 }
 
-/** Selects direct connections with another IP at the other end than that of `opened`. */
-function isFromElsewhere(opened: Connection): (connection: Connection) => boolean {
-  const ipIn = ({ remoteAddr }: Connection): string => ipOf(bareAddress(remoteAddr) ?? "");
-  return (connection) => opened.direct && connection.direct && ipIn(connection) !== ipIn(opened);
+function isPingDue(
+  { heardAtMs, pingedAtMs, idleMs, unansweredTicks }: Activity,
+  nowMs: number,
+): boolean {
+  if (pingedAtMs === Infinity) return false;
+  const dueMs = Math.min(heardAtMs + idleMs, pingedAtMs + netLimits.pingIntervalMsMax);
+  return unansweredTicks >= unansweredTicksMax || nowMs >= dueMs;
 }

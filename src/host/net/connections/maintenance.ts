@@ -14,7 +14,6 @@ import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import { onTick } from "../../../core/ticks.ts";
 import { bareAddress } from "../addresses.ts";
-import { bulkProtocol } from "../channels/bulk-handshake.ts";
 import { netLimits } from "../limits.ts";
 import type { ConnectedPeers } from "./connections.ts";
 import { gossipsubProtocol } from "../libp2p/gossipsub.ts";
@@ -90,8 +89,6 @@ export class ConnectionMaintenance {
     for (const connection of all) this.#identifyOrClose(connection);
     for (const peer of peers.names()) {
       const connections = peers.connections(peer).filter((one) => this.#ageMs(one) > settledMs);
-      if (connections[0]?.direct === true) this.#closeRelayed(connections[0]);
-      this.#closeDuplicate(connections);
       this.#repairGossip(peer, connections);
     }
     for (const peer of this.#gossipRepairs.keys()) {
@@ -119,24 +116,6 @@ export class ConnectionMaintenance {
         log.debug("identify failed again", { reason: toCoterieError(error).message });
       });
     }
-  }
-
-  /** Closes relayed connections that a direct one replaces, once no transfer or tunnel uses them. Other streams are opened again. */
-  #closeRelayed({ remotePeer }: Connection): void {
-    for (const connection of this.#deps.node.getConnections(remotePeer)) {
-      if (connection.direct || connection.status !== "open") continue;
-      if (connection.streams.some(({ protocol }) => protocol === bulkProtocol)) continue;
-      this.#deps.metrics.count("net.relayed_replaced");
-      void connection.close().catch((error: Error) => connection.abort(error));
-    }
-  }
-
-  #closeDuplicate(connections: readonly Connection[]): void {
-    const spare = connections.slice(1).find((connection) => connection.streams.length === 0);
-    if (spare === undefined) return;
-    if (this.#deps.node.peerId.toString() > spare.remotePeer.toString()) return;
-    this.#deps.metrics.count("net.duplicates_closed");
-    void spare.close().catch((error: Error) => spare.abort(error));
   }
 
   #repairGossip(peer: PeerId, connections: readonly Connection[]): void {

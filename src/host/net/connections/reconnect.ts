@@ -37,8 +37,8 @@ export type ReconnectQueueDeps = {
 export type ReconnectAttempt = {
   /** From 0. */
   readonly attempt: number;
-  /** The peer is probably down: first check cheaply whether anything listens. */
-  readonly probe: boolean;
+  /** True if the peer was connected since the daemon started. */
+  readonly wasUp: boolean;
 };
 
 type ReconnectTarget = {
@@ -47,8 +47,8 @@ type ReconnectTarget = {
   readonly lostPeers: Set<PeerId>;
   /** True if the peer was connected since the daemon started. */
   readonly wasUp: boolean;
-  /** Monotonic time of the loss. */
-  readonly lostAtMs: number;
+  /** Monotonic time of the loss, or of the last news of the peer. */
+  lostAtMs: number;
   failures: number;
   dueAtMs: number;
   busy: boolean;
@@ -64,6 +64,8 @@ const yieldMs = 1_000;
 const restartMs = 5_000;
 /** A dial that takes longer no longer holds back the next peer of the address book. */
 const promisingMs = 500;
+/** The members of a small group, and their rendezvous ports. */
+const fewTargets = 3 * netLimits.meshMembersMax;
 const idleMs = 1_000;
 const tickMsMin = 20;
 
@@ -136,6 +138,15 @@ export class ReconnectQueue {
     for (const peer of peers) {
       if (this.#targets.has(peer)) this.peerLost(peer);
     }
+  }
+
+  /** Shortens the back-off of a peer, since there is news that it may be reachable. */
+  hurry(peer: PeerId, delayMs = 0): void {
+    const target = this.#targets.get(peer);
+    if (target === undefined || target.failures === 0) return;
+    target.lostAtMs = this.#deps.clock.monotonicMs();
+    target.dueAtMs = Math.min(target.dueAtMs, target.lostAtMs + delayMs);
+    this.#tickSoon();
   }
 
   /** Dials all peers at once, since this machine slept or is in another network. */
@@ -249,7 +260,7 @@ export class ReconnectQueue {
     target.dialledAtMs = this.#deps.clock.monotonicMs();
     try {
       if (target.kind === "rendezvous") await this.#deps.dialRendezvous?.(key);
-      else await this.#deps.dialPeer(key, attemptOf(target));
+      else await this.#deps.dialPeer(key, { attempt: target.failures, wasUp: target.wasUp });
     } catch {
       // most targets are down, and the dialer has counted the failure
       target.failures++;
@@ -264,8 +275,9 @@ export class ReconnectQueue {
   #backOffMs(target: ReconnectTarget): number {
     const { clock, random } = this.#deps;
     const lostForMs = clock.monotonicMs() - target.lostAtMs;
-    const alone = this.#deps.connected() === 0;
-    return backOffMs({ failures: target.failures, lostForMs, alone }, random);
+    // A server that returns cannot dial members behind NAT, so they must not wait for minutes.
+    const isEager = this.#deps.connected() === 0 || this.#targets.size <= fewTargets;
+    return backOffMs({ failures: target.failures, lostForMs, isEager }, random);
   }
 
   #addRendezvousTargets(peer: PeerId): void {
@@ -279,17 +291,12 @@ export class ReconnectQueue {
   }
 }
 
-/** The first attempt after a lost connection dials directly. */
-function attemptOf({ failures, wasUp }: ReconnectTarget): ReconnectAttempt {
-  return { attempt: failures, probe: failures > 0 || !wasUp };
-}
-
 type BackOffInput = {
   readonly failures: number;
   /** Time since the peer was lost. */
   readonly lostForMs: number;
-  /** True if no peer is connected. */
-  readonly alone: boolean;
+  /** True if no peer is connected, or so few are missing that dials cost little. */
+  readonly isEager: boolean;
 };
 
 /** The pause before the next attempt. Its maximum is low soon after the loss and higher later. */
@@ -300,5 +307,5 @@ export function backOffMs(input: BackOffInput, random: Random): number {
 
 function backOffMsMax(input: BackOffInput): number {
   if (input.lostForMs < netLimits.reconnectSoonForMs) return netLimits.reconnectBackoffSoonMs;
-  return input.alone ? netLimits.reconnectBackoffAloneMs : netLimits.reconnectBackoffLateMs;
+  return input.isEager ? netLimits.reconnectBackoffAloneMs : netLimits.reconnectBackoffLateMs;
 }

@@ -3,6 +3,8 @@
  * restarted node uses it to find its network again. It holds at most `addressBookPeersMax` peers with
  * `addressesPerPeerMax` addresses each; the peers that were not reached for the longest time are removed first.
  *
+ * A second book holds the addresses and names that peers advertise, which earlier releases would take for damage in the first.
+ *
  * On disk it is `{"version":1,"peers":[{"peer":...,"addresses":[{"address":...,"lastSuccessAt":ms}]}]}`, written
  * atomically and readable by the owner only. A damaged file is renamed and the node starts with an empty book. If the
  * disk refuses a write, only the changes since the last one are lost.
@@ -13,7 +15,7 @@ import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { isPeerId } from "../../../core/ids.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import { readTextFile, writeFileAtomic } from "../../files.ts";
-import { bareAddress, parseAddress } from "../addresses.ts";
+import { bareAddress, namedAddress, parseAddress } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
 import { rename } from "../../platform/rename.ts";
 
@@ -168,7 +170,8 @@ function parseBookAddress(item: unknown): BookAddress {
   const { address, lastSuccessAt } = item;
   if (typeof address !== "string") throw damaged("invalid address");
   const parsed = parseAddress(address);
-  if (parsed === undefined || bareAddress(parsed) !== address) throw damaged("invalid address");
+  const canonical = parsed && (bareAddress(parsed) ?? namedAddress(parsed));
+  if (canonical !== address) throw damaged("invalid address");
   if (typeof lastSuccessAt !== "number" || !Number.isFinite(lastSuccessAt)) {
     throw damaged("invalid time");
   }

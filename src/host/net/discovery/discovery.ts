@@ -199,7 +199,7 @@ export class MdnsDiscovery {
   }
 
   found(peer: PeerInfo): void {
-    const { dialer, log } = this.#deps;
+    const { dialer, log, peers } = this.#deps;
     const name = peer.id.toString();
     if (!this.#isWanted(name)) return;
     const bare = peer.multiaddrs.flatMap((address) => bareAddress(address) ?? []);
@@ -209,7 +209,7 @@ export class MdnsDiscovery {
     if (allowed.length === 0) return;
     this.#dialing++;
     dialer
-      .dialPeer(name, allowed)
+      .dialPeer(name, allowed, { force: peers.isUp(name) })
       .finally(() => this.#dialing--)
       .catch((error: unknown) => {
         const reason = toCoterieError(error).message;
@@ -219,7 +219,8 @@ export class MdnsDiscovery {
 
   #isWanted(peer: PeerId): boolean {
     const { peers, self, capacity, members } = this.#deps;
-    if (peer === self || peers.isUp(peer) || this.#deps.isBlocked(peer)) return false;
+    if (peer === self || this.#deps.isBlocked(peer)) return false;
+    if (peers.isUp(peer)) return peers.directPath(peer) === undefined;
     if (capacity.isJoining) return this.#deps.isInTicket(peer);
     // a member that answers and is not live here is across a partition
     const connected = members.presenceOf(peer) === "live" ? peers.size : 0;

@@ -71,7 +71,8 @@ type Libp2pNodeDeps = {
   shouldQueryMdns(isFirst: boolean): boolean;
   /** Allows dials to addresses that members claim, until the returned function is called. */
   lookup(): () => void;
-  isConnected(peer: string): boolean;
+  /** As in `ConnectedPeers`. */
+  directPath(peer: string): Connection | undefined;
   /** Called for a peer that sends far more requests than it may. */
   onFlood(peer: PeerId): void;
 };
@@ -242,11 +243,11 @@ function tcpTransport(): ReturnType<typeof tcp> {
  * Addresses through a connected relay first: the peer cannot be reached from everywhere, and dials to a router that drops them take
  * seconds. A direct connection replaces the relayed one later. Relays that are not connected may be gone, so they come last.
  */
-function addressSorter({ isConnected }: Libp2pNodeDeps): AddressSorter {
+function addressSorter({ directPath }: Libp2pNodeDeps): AddressSorter {
   const rank = ({ multiaddr }: { readonly multiaddr: Multiaddr }): number => {
     const relay = relayIn(multiaddr);
     if (relay === undefined) return 1;
-    return isConnected(relay) ? 0 : 2;
+    return directPath(relay) === undefined ? 2 : 0;
   };
   return (a, b) => {
     const order =

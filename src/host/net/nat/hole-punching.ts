@@ -1,13 +1,10 @@
 /**
- * Replaces relayed connections by direct ones, like libp2p's DCUtR:
+ * Opens a direct connection between two members behind routers, like libp2p's DCUtR. Both learn at which address the relay sees a local
+ * port of theirs, tell each other over the relayed connection, and dial at the same time from that port. Each router takes the packets of
+ * the other end for answers (RFC 5128, section 3.4). This fails if a router uses another port for each destination.
  *
- * 1. Each end dials the other where that listens. This works if only one of them is behind a router, or both behind the same.
- * 2. Otherwise both learn at which address the relay sees a local port of theirs, tell each other over the relayed connection, and dial
- *    at the same time from that port. Each router takes the packets of the other end for answers (RFC 5128, section 3.4).
- *
- * Some routers use another port for each destination; after `netLimits.punchTriesMax` tries the connection stays relayed. The peer with the
- * smaller id begins, since the two may have dialled each other. Both ends of the new connection are diallers, so that one is also the
- * initiator of the handshake, which must prove the same key as the relayed connection.
+ * The peer with the smaller id begins, since the two may have dialled each other. Both ends of the new connection are diallers, so that one
+ * is also the initiator of the handshake, which must prove the same key as the relayed connection.
  *
  * A member could name the address of somebody else. Its peer then sends a few packets there, within the limit for claimed addresses.
  */
@@ -17,10 +14,9 @@ import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId, Random } from "../../../core/ports.ts";
 import { TokenBuckets } from "../../../core/token-bucket.ts";
-import { bareAddress, ipOf, isLoopback, isRelayed, parseAddress, relayIn } from "../addresses.ts";
+import { bareAddress, ipOf, isLoopback, parseAddress, relayIn } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
-import type { Dialer, DialLimiter } from "../connections/dialer.ts";
-import { listeningAddresses } from "../discovery/known-addresses.ts";
+import { dialError, type DialLimiter } from "../connections/dialer.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { respondingUpgrader } from "../libp2p/patches/responding-upgrader.ts";
 import { netLimits } from "../limits.ts";
@@ -33,14 +29,12 @@ export const punchProtocol = "/coterie/punch/1.0.0";
 type HolePuncherDeps = {
   readonly node: Libp2pNode;
   readonly peers: ConnectedPeers;
-  readonly dialer: Dialer;
   readonly budget: DialLimiter;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
   readonly metrics: Metrics;
   readonly stopping: AbortSignal;
-  readonly self: PeerId;
 };
 
 /** A local port, and the address at which others see what leaves from it. */
@@ -56,19 +50,10 @@ export class HolePuncher {
     burst: netLimits.punchesBurst,
     perSecond: netLimits.punchesPerSecond,
   });
-  /** Peers whose relayed connections are being replaced. */
-  readonly #busy = new Set<PeerId>();
   #observed: { readonly port: Promise<ObservedPort>; readonly untilMs: number } | undefined;
 
   constructor(deps: HolePuncherDeps) {
     this.#deps = deps;
-    deps.peers.onIdentified((connection) => {
-      const peer = connection.remotePeer.toString();
-      if (connection.direct || this.#busy.has(peer)) return;
-      this.#busy.add(peer);
-      this.#observe(connection).catch(() => undefined); // both ends need it soon; `#punch` reports errors
-      void this.#replace(peer).finally(() => this.#busy.delete(peer));
-    });
   }
 
   /** Call this before the node listens: identify sends the list of protocols. */
@@ -81,40 +66,22 @@ export class HolePuncher {
     });
   }
 
-  async #replace(peer: PeerId): Promise<void> {
-    const { clock, metrics, peers, self } = this.#deps;
-    if ((await this.#dialListener(peer)) || self > peer) return;
-    for (let tries = 0; tries < netLimits.punchTriesMax; tries++) {
-      const [connection] = peers.connections(peer);
-      if (connection === undefined || connection.direct) return;
-      try {
-        await this.#punch(connection);
-        metrics.count("net.punches_ok");
-        return;
-      } catch (error) {
-        metrics.count("net.punches_failed");
-        this.#logFailure(peer, error);
-        await clock.sleep(netLimits.punchPauseMs);
-      }
+  /** Makes one attempt, over a relayed connection. Throws as `Dialer`. */
+  async punch(relayed: Connection): Promise<void> {
+    const { metrics } = this.#deps;
+    try {
+      await this.#punch(relayed);
+      metrics.count("net.punches_ok");
+    } catch (error) {
+      metrics.count("net.punches_failed");
+      this.#logFailure(relayed.remotePeer.toString(), error);
+      throw dialError(error);
     }
   }
 
   #logFailure(peer: PeerId, error: unknown): void {
     const reason = toCoterieError(error).message;
     this.#deps.log.debug("cannot replace a relayed connection", { peer, reason });
-  }
-
-  /** Returns whether that worked. */
-  async #dialListener(peer: PeerId): Promise<boolean> {
-    const { dialer, stopping } = this.#deps;
-    const signed = await dialer.signedAddresses(peer);
-    const own = signed.filter((address) => !isRelayed(address) && !isLoopback(ipOf(address)));
-    const [address] = await listeningAddresses(own, netLimits.punchListenerMs);
-    if (address === undefined) return false;
-    const opened = await dialer
-      .dialPeer(peer, [address], { signal: stopping, force: true })
-      .catch(() => undefined); // another node has this address in the other network
-    return opened !== undefined;
   }
 
   async #punch(connection: Connection): Promise<void> {
@@ -177,10 +144,14 @@ export class HolePuncher {
   /** Dials the relay from a new port, and resets the connection, so that the port can be used at once. */
   async #observePort(relay: PeerId = ""): Promise<ObservedPort> {
     const { peers, random } = this.#deps;
-    const dialled = peers.connections(relay).find(({ direction }) => direction === "outbound");
+    const dialled = peers
+      .connections(relay)
+      .find(
+        (each) => each.direction === "outbound" && !peers.isPunched(each) && !peers.isProxied(each),
+      );
     const listener = dialled && bareAddress(dialled.remoteAddr);
     if (listener === undefined) {
-      throw new CoterieError("UNREACHABLE", "the relay cannot be dialled from here");
+      throw new CoterieError("UNREACHABLE", "the relay cannot see this node's public address");
     }
     const port = portMin + Math.floor(random.float() * portCount);
     const connection = await this.#dial(`${listener}/p2p/${relay}`, port);

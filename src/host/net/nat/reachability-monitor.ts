@@ -14,6 +14,10 @@ import { timeoutSignal } from "../timeout-signal.ts";
 type ReachabilityMonitorDeps = {
   readonly node: Libp2pNode;
   readonly peers: ConnectedPeers;
+  /** IPs of the listen addresses, including `0.0.0.0` and `::`. */
+  readonly ownIps: readonly string[];
+  /** The setting `network.announce`. */
+  readonly announce: readonly string[];
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -44,6 +48,12 @@ export class ReachabilityMonitor {
   get isReachable(): boolean | undefined {
     this.#refresh();
     return this.#reachability.isReachable;
+  }
+
+  /** Whether others should advertise this node as their relay. */
+  get isGoodRelay(): boolean {
+    this.#refresh();
+    return this.#deps.announce.length > 0 || this.#reachability.isGoodRelay;
   }
 
   /** The members through which others reach this node. */
@@ -83,7 +93,7 @@ export class ReachabilityMonitor {
   }
 
   #refresh(): void {
-    this.#reachability.update(this.#deps.peers.seenAt(), this.#ports().length > 0);
+    this.#reachability.update(this.#deps.peers.sightings(), this.#deps.ownIps);
   }
 
   #update(): void {
@@ -104,7 +114,10 @@ export class ReachabilityMonitor {
   #ports(): number[] {
     const listening = this.#deps.node.services.inner.transportManager.getAddrs();
     const own = listening.flatMap((address) => bareAddress(address) ?? []);
-    return [...new Set(own.map(portOf))].slice(0, netLimits.dialBackPortsMax);
+    return [...new Set([...this.#deps.announce, ...own].map(portOf))].slice(
+      0,
+      netLimits.dialBackPortsMax,
+    );
   }
 
   async #pause(): Promise<void> {
@@ -123,7 +136,7 @@ export class ReachabilityMonitor {
     const { log, peers, stopping } = this.#deps;
     const request: RelayRequest = kind === "dialBack" ? { kind, ports: this.#ports() } : { kind };
     try {
-      const connection = peers.connections(peer).find(({ direct }) => direct);
+      const connection = peers.directPath(peer);
       if (connection === undefined) return false;
       return await send(connection, request, stopping);
     } catch (error) {

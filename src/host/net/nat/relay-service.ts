@@ -5,19 +5,20 @@
  * *Dial back.* The address has the IP from which the member is connected, so a node cannot be made to dial others. The member learns
  * only whether a complete handshake with its own key succeeded.
  *
- * *Relaying* is slowed down instead of cut off: libp2p's relays end a connection after 128 KiB, here each member has a rate for what it
- * sends. Its places are limited too, and shared fairly.
+ * *Relaying* is slowed down instead of cut off: libp2p's relays end a connection after 128 KiB, here `network.relayRate` can limit the
+ * rate. Its places are limited, and shared fairly.
  */
 import type { Connection, Stream } from "@libp2p/interface";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
-import { ByteRateLimiter, TokenBuckets } from "../../../core/token-bucket.ts";
+import { ByteRateLimiter, type ByteRateLimits, TokenBuckets } from "../../../core/token-bucket.ts";
+import { parseRateLimit } from "../../../core/units.ts";
 import { addressAt, bareAddress, ipOf } from "../addresses.ts";
 import { Libp2pByteStream } from "../channels/byte-stream.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer } from "../connections/dialer.ts";
 import { FairPool } from "../channels/fair-pool.ts";
-import { listeningAddresses } from "../discovery/known-addresses.ts";
+import { listeningAddresses } from "../paths/tcp-probe.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
 import {
@@ -39,12 +40,20 @@ type RelayServiceDeps = {
   readonly metrics: Metrics;
   /** Ends all relayed connections. */
   readonly stopping: AbortSignal;
-  /** Whether others can reach this node; undefined if that is not known yet. */
-  isReachable(): boolean | undefined;
+  /** Whether others should advertise this node as their relay. It relays on request either way. */
+  isGoodRelay(): boolean;
+  rates(): ByteRateLimits;
 };
 
 /** Streams of a member beside its relayed connections. It asks one question at a time. */
 const questionsMax = 4;
+
+/** The limits for a value of `network.relayRate`. */
+export function relayRates(setting: string, isMetered: boolean): ByteRateLimits {
+  if (setting !== "auto") return { all: parseRateLimit(setting), perPeer: undefined };
+  if (!isMetered) return { all: undefined, perPeer: undefined };
+  return { all: netLimits.relayedBytesPerSecond, perPeer: netLimits.relayedBytesPerPeerPerSecond };
+}
 
 export class RelayService {
   readonly #deps: RelayServiceDeps;
@@ -58,10 +67,7 @@ export class RelayService {
 
   constructor(deps: RelayServiceDeps) {
     this.#deps = deps;
-    this.#rates = new ByteRateLimiter(deps.clock, () => ({
-      all: netLimits.relayedBytesPerSecond,
-      perPeer: netLimits.relayedBytesPerPeerPerSecond,
-    }));
+    this.#rates = new ByteRateLimiter(deps.clock, deps.rates);
     this.#relayed = new FairPool({
       ...deps,
       name: "relayed_connections",
@@ -101,7 +107,7 @@ export class RelayService {
     }
     const isYes =
       request.kind === "canRelay"
-        ? this.#deps.isReachable() === true
+        ? this.#deps.isGoodRelay()
         : await this.#dialBack(connection, request.ports, signal);
     await frames.write(Uint8Array.of(Number(isYes)), { signal });
     await stream.close({ signal });
@@ -124,7 +130,7 @@ export class RelayService {
     if (address === undefined) return false;
     try {
       const opened = await dialer.dialPeer(peer, [address], { signal, force: true });
-      await opened.close();
+      if (peers.staysUpWithout(opened)) await opened.close();
       return true;
     } catch (error) {
       log.debug("something else answers at the address of a member", {
@@ -141,7 +147,7 @@ export class RelayService {
     const source = from.remotePeer.toString();
     if (source === to)
       throw new CoterieError("REFUSED", "a member asks to be connected with itself");
-    const target = peers.connections(to).find(({ direct }) => direct);
+    const target = peers.directPath(to);
     if (target === undefined) throw new CoterieError("UNREACHABLE", `not connected to ${to}`);
     if (!this.#relayed.add(source, stream)) {
       throw new CoterieError("OVERLOADED", "this member has too many relayed connections");

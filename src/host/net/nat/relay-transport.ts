@@ -45,11 +45,12 @@ export const relayedListenAddress = "/p2p-circuit";
 type RelayTransportDeps = {
   /** Allows dials to addresses that members claim, until the returned function is called. */
   lookup(): () => void;
+  /** As in `ConnectedPeers`. */
+  directPath(peer: PeerId): Connection | undefined;
 };
 
 type RelayTransportComponents = {
   readonly connectionManager: {
-    getConnections(peer: Libp2pPeerId): Connection[];
     openConnection(peer: Libp2pPeerId, options: AbortOptions): Promise<Connection>;
   };
   readonly registrar: {
@@ -100,8 +101,10 @@ export class RelayTransport implements Transport {
       sendFirstFrame(stream, encodeRelayRequest({ kind: "connect", peer }));
       return await options.upgrader.upgradeOutbound(relayed, options);
     } catch (error) {
+      const isDeclined = stream.status === "reset" && relayed.bytesRead === 0;
       relayed.abort(error as Error);
-      throw error;
+      if (!isDeclined) throw error;
+      throw new CoterieError("UNREACHABLE", "the relay has no direct path to it, or is full");
     }
   }
 
@@ -135,8 +138,7 @@ export class RelayTransport implements Transport {
 
   async #connect(relay: Libp2pPeerId, signal: AbortSignal): Promise<Connection> {
     const { connectionManager } = this.#components;
-    const isUsable = ({ direct, status }: Connection): boolean => direct && status === "open";
-    const open = connectionManager.getConnections(relay).find(isUsable);
+    const open = this.#deps.directPath(relay.toString());
     if (open !== undefined) return open;
     const end = this.#deps.lookup();
     try {

@@ -1,11 +1,12 @@
 /** Carries out what `selection.ts` chooses, and dials other members on demand. */
 import type { Stream } from "@libp2p/interface";
-import { raceSignal } from "../../../core/concurrency.ts";
+import { raceSignal, settledWithin } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { PeerId, Random } from "../../../core/ports.ts";
 import type { ReconnectQueue } from "../connections/reconnect.ts";
-import type { KnownAddresses } from "../discovery/known-addresses.ts";
 import { netLimits } from "../limits.ts";
+import type { FailureLog } from "../paths/failure-log.ts";
+import type { PathFinder } from "../paths/path-finder.ts";
 import type { Presence } from "./member-ring.ts";
 import { Parting, type PartingDeps } from "./parting.ts";
 import {
@@ -23,7 +24,8 @@ type NeighboursDeps = Group &
   PartingDeps & {
     readonly random: Random;
     readonly redial: ReconnectQueue;
-    readonly routes: KnownAddresses;
+    readonly finder: PathFinder;
+    readonly failures: FailureLog;
     readonly stopping: AbortSignal;
     isJoining(): boolean;
     /** True if the peer relays for this node, or may be about to. */
@@ -75,10 +77,12 @@ export class Neighbours {
   }
 
   setPresence(peer: PeerId, presence: Presence | undefined): void {
-    const { self, members } = this.#deps;
+    const { self, members, redial, failures } = this.#deps;
     if (peer === self || !members.set(peer, presence)) return;
     if (presence === "live") this.#liveSinceMs.set(peer, this.#nowMs);
     else this.#liveSinceMs.delete(peer);
+    if (presence === "live") redial.hurry(peer, this.#dialDelayMs(peer));
+    failures.forget(peer);
     this.#evaluateIn(changeMs);
   }
 
@@ -99,6 +103,7 @@ export class Neighbours {
     try {
       const parting = this.#parting.pending(peer);
       if (parting !== undefined) await raceSignal(parting, signal);
+      if (this.#isSilent(peer)) await raceSignal(this.#waitOutSilence(peer), signal);
       if (this.#deps.peers.isUp(peer)) return;
       const dial = this.#dial(peer).then(() => this.markUsed(peer));
       await raceSignal(dial, signal);
@@ -111,10 +116,23 @@ export class Neighbours {
     return this.#deps.clock.monotonicMs();
   }
 
+  #isSilent(peer: PeerId): boolean {
+    return this.#deps.peers.isUp(peer) && !this.#deps.peers.isAnswering(peer);
+  }
+
+  /** A stream on a silent path would probably be lost, and a new path often takes only a moment. */
+  async #waitOutSilence(peer: PeerId): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const forget = this.#deps.peers.onPathChange(() => {
+      if (!this.#isSilent(peer)) resolve();
+    });
+    await settledWithin(this.#deps.clock, netLimits.silentWaitMs, promise).finally(forget);
+  }
+
   #dial(peer: PeerId): Promise<void> {
     const dial =
       this.#dials.get(peer) ??
-      this.#deps.routes.reach(peer).finally(() => this.#dials.delete(peer));
+      this.#deps.finder.reach(peer).finally(() => this.#dials.delete(peer));
     this.#dials.set(peer, dial);
     return dial;
   }
@@ -126,9 +144,11 @@ export class Neighbours {
   }
 
   #onPeer(peer: PeerId, up: boolean, isAgreed: boolean): void {
-    const { redial, metrics } = this.#deps;
+    const { redial, metrics, failures } = this.#deps;
     if (up) {
       redial.peerConnected(peer);
+      // The new neighbour may be able to relay.
+      for (const lost of failures.unreachable()) redial.hurry(lost.peer);
       const recentUntilMs = this.#nowMs + netLimits.linkSettleMs;
       const unasked = { askAtMs: 0, requests: 0, isReferred: false };
       this.#links.set(peer, { recentUntilMs, usedUntilMs: 0, ...unasked });
@@ -204,7 +224,7 @@ export class Neighbours {
   async #dialAll(chosen: readonly PeerId[]): Promise<void> {
     this.#dialAtMs = Infinity;
     const dials = chosen.map((peer) =>
-      this.#deps.routes.dialPeer(peer, { attempt: 0, probe: true }),
+      this.#deps.finder.dialPeer(peer, { attempt: 0, wasUp: false }),
     );
     const results = await Promise.allSettled(dials);
     const hasFailed = results.every(({ status }) => status === "rejected");
@@ -231,13 +251,13 @@ export class Neighbours {
   }
 
   #explore(): void {
-    const { members, random, routes } = this.#deps;
+    const { members, random, finder } = this.#deps;
     if (members.absent.length === 0) return;
     if (this.#nowMs >= this.#exploreAtMs) {
       this.#exploreAtMs = this.#nowMs + netLimits.exploreMs * (0.5 + random.float());
       for (const peer of membersToExplore(this.#deps, random)) {
         // most are down, and the dialer counts the failure
-        routes.dialPeer(peer, { attempt: 0, probe: true }).catch(() => undefined);
+        finder.dialPeer(peer, { attempt: 0, wasUp: false }).catch(() => undefined);
       }
     }
     this.#evaluateIn(this.#exploreAtMs - this.#nowMs);

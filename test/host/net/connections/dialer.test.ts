@@ -70,16 +70,16 @@ test("mDNS has its own rate limit", () => {
   expect(budget.allows(address(2_000))).toBe(true);
 });
 
-test("the back-off doubles to 2 s for ten minutes, then to minutes, and stays short while alone", () => {
+test("the back-off doubles to 2 s for ten minutes, then to minutes, and stays short while eager", () => {
   const random = { bytes: () => new Uint8Array(0), float: () => 1 };
-  const after = (failures: number, lostForMs: number, alone = false): number =>
-    backOffMs({ failures, lostForMs, alone }, random);
+  const after = (failures: number, lostForMs: number, isEager = false): number =>
+    backOffMs({ failures, lostForMs, isEager }, random);
   expect([0, 1, 2, 3, 4, 400].map((failures) => after(failures, 1_000))).toEqual([
     200, 400, 800, 1_600, 2_000, 2_000,
   ]);
   expect(after(400, netLimits.reconnectSoonForMs)).toBe(netLimits.reconnectBackoffLateMs);
   expect(after(400, netLimits.reconnectSoonForMs, true)).toBe(netLimits.reconnectBackoffAloneMs);
   expect(
-    backOffMs({ failures: 9, lostForMs: 0, alone: false }, { ...random, float: () => 0 }),
+    backOffMs({ failures: 9, lostForMs: 0, isEager: false }, { ...random, float: () => 0 }),
   ).toBe(1_000);
 });

@@ -5,10 +5,11 @@ import { virtualClock } from "../fixture.ts";
 /** A machine whose uptime goes on while its monotonic clock stands still. */
 function machine() {
   const clock = virtualClock();
-  const state = { sleptMs: 0, addresses: "192.168.1.5", reports: [] as boolean[] };
+  const state = { sleptMs: 0, moves: 0, addresses: "192.168.1.5", reports: [] as boolean[] };
   const monitor = new InterruptionMonitor({
     clock,
     onInterrupted: (hasSlept) => void state.reports.push(hasSlept),
+    onMoved: () => void state.moves++,
     uptimeMs: () => clock.monotonicMs() + state.sleptMs,
     addresses: () => state.addresses,
   });
@@ -48,6 +49,7 @@ test("an interface that flaps is reported a few times, and its last address alwa
     await clock.pass(1_000);
   }
   expect(state.reports.length).toBeLessThan(30);
+  expect(state.moves).toBe(600);
   await clock.pass(120_000);
   const before = state.reports.length;
   state.addresses = "10.0.0.7";

@@ -1,88 +1,102 @@
 import { expect, test } from "vitest";
 import { ConnectionMonitor } from "../../../../src/host/net/connections/keep-alive.ts";
-import type { PingableConnection } from "../../../../src/host/net/libp2p/libp2p.ts";
-import { createMetrics } from "../../../../src/host/metrics.ts";
 import { systemRandom } from "../../../../src/host/system.ts";
-import { silentLog } from "../../../support/silent-log.ts";
 import { virtualClock } from "../fixture.ts";
 
-function receive(socket: EventTarget): void {
-  socket.dispatchEvent(new MessageEvent("message", { data: Buffer.of(0) }));
-}
-
-test("after waking, silent connections are reset within a second, even if they had unread data, but not those that receive data", async () => {
-  const aborted: string[] = [];
-  const connectionTo = (peer: string) => ({
-    remotePeer: peer,
-    status: "open",
-    maConn: new EventTarget(),
-    muxer: {
-      ping: ({ signal }: { readonly signal: AbortSignal }) =>
-        new Promise((_resolve, reject) => {
-          signal.addEventListener("abort", () => reject(signal.reason as Error));
-        }),
-    },
-    abort: () => void aborted.push(peer),
-  });
-  const [silent, stale, busy] = ["silent", "stale", "busy"].map(connectionTo);
-  const clock = virtualClock();
-  const monitor = new ConnectionMonitor({
-    node: {
-      addEventListener: () => undefined,
-      getConnections: () => [busy, silent, stale] as unknown as PingableConnection[],
-    } as never,
-    clock,
-    random: systemRandom,
-    log: silentLog,
-    metrics: createMetrics(),
-  });
-  monitor.checkAll();
-  receive(stale!.maConn);
-  await new Promise(setImmediate);
-  await clock.pass(500);
-  receive(busy!.maConn);
-  await clock.pass(500);
-  await new Promise(setImmediate);
-  expect(aborted).toEqual(["silent", "stale"]);
-});
-
-/** Bytes arrive for the first 70 seconds. */
-async function monitored(seconds: number, latenciesMs: number[] = []) {
+/** A monitor of one connection, whose pings are answered until `isCut` is set. */
+function monitored(latenciesMs: number[] = []) {
   const clock = virtualClock();
   const node = Object.assign(new EventTarget(), { getConnections: () => [] });
-  const pings: number[] = [];
-  const maConn = new EventTarget();
+  const link = { isCut: false, isSilent: false, pings: [] as number[] };
+  const maConn = Object.assign(new EventTarget(), { bytesWritten: 0 });
+  const receive = () => maConn.dispatchEvent(new MessageEvent("message", { data: Buffer.of(0) }));
   const ping = async () => {
-    pings.push(clock.monotonicMs() / 1_000);
-    return latenciesMs.shift() ?? 1;
+    link.pings.push(clock.monotonicMs() / 1_000);
+    if (link.isCut) await new Promise(() => undefined);
+    receive();
+    return latenciesMs.shift() ?? 0;
   };
   const monitor = new ConnectionMonitor({
     node: node as never,
+    peers: {
+      markSilent: () => void (link.isSilent = true),
+      markHeard: () => void (link.isSilent = false),
+    },
     clock,
     random: { ...systemRandom, float: () => 0.5 },
-    log: silentLog,
-    metrics: createMetrics(),
   });
-  const detail = { remotePeer: "a", status: "open", maConn, muxer: { ping } };
-  node.dispatchEvent(new CustomEvent("connection:open", { detail }));
-  for (let second = 0.5; second <= seconds; second += 0.5) {
-    await new Promise(setImmediate);
-    await clock.pass(500);
-    if (second <= 70) receive(maConn);
-  }
-  monitor.stop();
-  return { pings, connection: detail, monitor, clock };
+  monitor.start();
+  const connection = { remotePeer: "a", status: "open", maConn, muxer: { ping } };
+  node.dispatchEvent(new CustomEvent("connection:open", { detail: connection }));
+  const pass = async (seconds: number, everyHalfSecond?: () => unknown) => {
+    for (let half = 0; half < 2 * seconds; half++) {
+      await new Promise(setImmediate);
+      await clock.pass(500);
+      await new Promise(setImmediate);
+      everyHalfSecond?.();
+    }
+  };
+  return { link, connection, monitor, clock, pass, receive, send: () => maConn.bytesWritten++ };
 }
 
+test("after waking, a connection is silent within a second despite unread data, until something arrives", async () => {
+  const { link, monitor, pass, receive } = monitored();
+  await pass(8);
+  link.isCut = true;
+  monitor.checkAll();
+  receive();
+  await pass(1);
+  expect(link.isSilent).toBe(true);
+  receive();
+  expect(link.isSilent).toBe(false);
+});
+
+test("a connection whose answer waits behind other data is not silent", async () => {
+  const { link, monitor, pass, receive } = monitored();
+  await pass(8);
+  link.isCut = true;
+  monitor.checkAll();
+  await pass(0.5, receive);
+  await pass(4);
+  expect(link.isSilent).toBe(false);
+});
+
+test("a connection is silent three seconds after a write that nothing follows", async () => {
+  const { link, pass, send } = monitored();
+  await pass(8);
+  link.isCut = true;
+  send();
+  await pass(2.5);
+  expect(link.isSilent).toBe(false);
+  await pass(0.5);
+  expect(link.isSilent).toBe(true);
+});
+
+test("a reply to the peer needs no answer", async () => {
+  const { link, pass, receive, send } = monitored();
+  await pass(8.5);
+  receive();
+  send();
+  await pass(10);
+  expect(link.pings).toEqual([0, 0.5, 2, 6]);
+});
+
 test("a settled connection is pinged after twelve seconds of silence, or once a minute", async () => {
-  expect((await monitored(100)).pings).toEqual([0, 0.5, 2, 6, 60, 82, 94]);
+  const { link, pass, receive } = monitored();
+  await pass(70, receive);
+  await pass(30);
+  expect(link.pings).toEqual([0, 0.5, 2, 6, 60, 82, 94]);
 });
 
 test("the latency of the handshake is soon replaced", async () => {
-  expect((await monitored(8, [46, 30, 2, 9])).connection).toMatchObject({ rtt: 2 });
+  const { connection, pass } = monitored([46, 30, 2, 9]);
+  await pass(8);
+  expect(connection).toMatchObject({ rtt: 2 });
 });
 
 test("the last arrival does not advance on a silent connection", async () => {
-  const { monitor, clock } = await monitored(80);
+  const { monitor, clock, pass, receive } = monitored();
+  await pass(10, receive);
+  await pass(10);
   expect(monitor.lastArrivalAt("a")).toBe(clock.wallMs() - 10_000);
 });

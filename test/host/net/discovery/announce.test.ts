@@ -34,3 +34,16 @@ test("an announced address is the first in tickets, and others learn it", async 
     })
     .toContain(router);
 });
+
+test("a name that a member announces is remembered across a restart, though it was never dialled", async () => {
+  const network = testNetwork("remembered");
+  const listenerOf = (each: TestNode) => each.addresses().find((it) => it.startsWith("/ip4"))!;
+  const router = await startRouter(() => portOf(listenerOf(home)));
+  let home = await node(network, { announce: [`/dns4/localhost/tcp/${portOf(router)}`] });
+  const laptop = await node(network, { listen: [], bootstrap: [listenerOf(home)] });
+  await until("they are connected", () => connectedAll([home, laptop]));
+  await laptop.stop();
+  home = await home.restart();
+  const elsewhere = await laptop.restart();
+  await expect.poll(() => elsewhere.peers()[0]?.address).toBe(`${router}/p2p/${home.self}`);
+});

@@ -14,6 +14,7 @@ import {
   relayProtocol,
   sendFirstFrame,
 } from "../../../../src/host/net/nat/messages.ts";
+import { relayRates } from "../../../../src/host/net/nat/relay-service.ts";
 import { silentLog } from "../../../support/silent-log.ts";
 import { insideOf, node, testNetwork, type TestNode, until } from "../fixture.ts";
 
@@ -25,7 +26,7 @@ async function hiddenPair(
   count: number,
 ): Promise<{ relays: TestNode[]; a: TestNode; b: TestNode }> {
   const network = testNetwork(name);
-  const first = await node(network);
+  const first = await node(network, { relayRates: () => relayRates("auto", true) });
   const relays = [first];
   while (relays.length < count) relays.push(await node(network, { bootstrap: first.addresses() }));
   const options = { listen: [], bootstrap: relays.flatMap((relay) => relay.addresses()) };
@@ -52,7 +53,7 @@ test("members that nobody can reach are connected through one that can be reache
   expect(a.reachability()).toEqual({ isReachable: false, relays: [relay.self] });
   expect(relay.reachability()).toEqual({ isReachable: true, relays: [] });
 
-  // the relay slows the member down, but does not cut it off as libp2p's would
+  // a metered relay slows the member down, but does not cut it off as libp2p's would
   const [connection] = insideOf(a).getConnections(insideOf(b).peerId);
   const [sender, dialler] = connection!.direction === "inbound" ? [a, b] : [b, a];
   const bytesSent = 4_500_000; // more than libp2p's reader of frames keeps
@@ -169,4 +170,13 @@ test("nonsense sent to a relay ends only its stream", async () => {
     await expect(frames.read({ signal })).rejects.toThrow();
   }
   expect(connection!.status).toBe("open");
+});
+
+test.each([
+  ["auto", false, {}],
+  ["auto", true, { all: 16 * 2 ** 20, perPeer: 2 * 2 ** 20 }],
+  ["0", true, {}],
+  ["8mbit", false, { all: 1_000_000 }],
+])("network.relayRate %s, metered %s", (setting, isMetered, rates) => {
+  expect(relayRates(setting, isMetered)).toEqual(rates);
 });

@@ -1,0 +1,158 @@
+/** Opens a path to a member: at known addresses, through neighbours, and at addresses that others know. */
+import { CoterieError } from "../../../core/errors.ts";
+import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
+import { isRelayed, relayedAddress, relayOf } from "../addresses.ts";
+import type { ConnectedPeers } from "../connections/connections.ts";
+import {
+  type Dialer,
+  type DialLimiter,
+  isRejection,
+  mostSpecificError,
+} from "../connections/dialer.ts";
+import type { ReconnectAttempt } from "../connections/reconnect.ts";
+import type { AddressSearch } from "../discovery/address-search.ts";
+import type { KnownAddresses } from "../discovery/known-addresses.ts";
+import { netLimits } from "../limits.ts";
+import type { MemberRing } from "../neighbours/member-ring.ts";
+import { timeoutSignal } from "../timeout-signal.ts";
+import { addressesToTry, type Goal, relaysToTry } from "./choice.ts";
+import type { FailureLog } from "./failure-log.ts";
+import { type PathErrors, racePaths } from "./race.ts";
+import { probeAddress } from "./tcp-probe.ts";
+
+type PathFinderDeps = {
+  readonly self: PeerId;
+  readonly members: MemberRing;
+  readonly peers: ConnectedPeers;
+  readonly routes: KnownAddresses;
+  readonly search: AddressSearch;
+  readonly dialer: Dialer;
+  readonly budget: DialLimiter;
+  readonly failures: FailureLog;
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+  readonly stopping: AbortSignal;
+  isBlocked(peer: PeerId): boolean;
+};
+
+/** Whether to ask others when the known paths fail. A timeout may be due to load, which asking adds to. */
+type SearchPolicy = "always" | "unlessSlow" | "never";
+
+type Attempt = {
+  readonly peer: PeerId;
+  readonly goal: Goal;
+  /** Counts from 0. */
+  readonly number: number;
+  readonly errors: PathErrors;
+};
+
+/** By this attempt, a lost peer that is down has been declared failed. */
+const searchFromAttempt = 6;
+
+export class PathFinder {
+  readonly #deps: PathFinderDeps;
+
+  constructor(deps: PathFinderDeps) {
+    this.#deps = deps;
+  }
+
+  /** Dials a member that is needed now. Throws as `Dialer`. */
+  reach(peer: PeerId): Promise<void> {
+    this.#deps.failures.markNeeded(peer);
+    return this.#open(peer, 0, "always");
+  }
+
+  /** Dials a member in the background. Throws as `Dialer`. */
+  dialPeer(peer: PeerId, { attempt, wasUp }: ReconnectAttempt): Promise<void> {
+    if (attempt >= searchFromAttempt) return this.#open(peer, attempt, "always");
+    return this.#open(peer, attempt, attempt === 0 && !wasUp ? "unlessSlow" : "never");
+  }
+
+  /** Looks for a better path to a connected member. Failures only go to the log. */
+  async improve(peer: PeerId, goal: Goal, number: number): Promise<void> {
+    const attempt: Attempt = { peer, goal, number, errors: new Map() };
+    await this.#race(attempt, await this.#deps.routes.addressesOf(peer));
+    if (!this.#hasSucceeded(attempt)) this.#deps.failures.record(peer, attempt.errors);
+  }
+
+  async #open(peer: PeerId, number: number, policy: SearchPolicy): Promise<void> {
+    const { failures, members, routes } = this.#deps;
+    if (this.#deps.isBlocked(peer)) throw new CoterieError("UNREACHABLE", "the peer is blocked");
+    const attempt: Attempt = { peer, goal: "any", number, errors: new Map() };
+    const known = await routes.addressesOf(peer);
+    if (known.length > 0) await this.#race(attempt, known);
+    // The member may have other relays by now, which its neighbours know.
+    const mayHaveMoved = policy !== "never" || (number % 2 === 1 && known.some(isRelayed));
+    if (known.length === 0 || (mayHaveMoved && members.presenceOf(peer) === "live")) {
+      await this.#search(attempt, mayHaveMoved && known.some(isRelayed) ? "always" : policy);
+    }
+    if (this.#hasSucceeded(attempt)) return;
+    failures.record(peer, attempt.errors);
+    throw mostSpecificError([...attempt.errors.values()]);
+  }
+
+  async #search(attempt: Attempt, policy: SearchPolicy): Promise<void> {
+    const { budget, search } = this.#deps;
+    if (this.#isOver(attempt)) return;
+    const signal = timeoutSignal(netLimits.dialMs);
+    for await (const found of search.find(attempt.peer, signal)) {
+      const fresh = found
+        .filter((address) => !attempt.errors.has(address))
+        .slice(0, netLimits.addressesPerPeerMax)
+        .filter((address) => budget.permitUnproven(address));
+      if (fresh.length > 0) await this.#race(attempt, fresh);
+      const isSlow = [...attempt.errors.values()].some(({ code }) => code === "TIMEOUT");
+      if (this.#isOver(attempt) || signal.aborted || (isSlow && policy !== "always")) break;
+    }
+    // A relay needs no address, and the search may have connected to the member's neighbours.
+    await this.#race(attempt, []);
+  }
+
+  async #race(attempt: Attempt, addresses: readonly string[]): Promise<void> {
+    const { clock, dialer, metrics, peers } = this.#deps;
+    const { peer, goal, number, errors } = attempt;
+    const relayed = (): string[] =>
+      this.#relayedAddresses(peer, addresses).filter((address) => !errors.has(address));
+    let dials = 0;
+    const failed = await racePaths({
+      clock,
+      direct: addressesToTry(
+        addresses.filter((address) => !isRelayed(address)),
+        number,
+      ),
+      relayed: goal === "any" ? relayed : () => [],
+      probe: probeAddress,
+      // Unless it is forced, a dial joins one that libp2p has begun, or returns an open connection.
+      dial: (address) =>
+        dialer.dialPeer(peer, [address], { force: dials++ > 0 || peers.isUp(peer) }),
+      isOver: () => this.#isOver(attempt),
+    });
+    if (dials === 0 && failed.size > 0) metrics.count("net.dials_failed");
+    for (const [address, error] of failed) errors.set(address, error);
+  }
+
+  #relayedAddresses(target: PeerId, addresses: readonly string[]): string[] {
+    const { members, peers, self } = this.#deps;
+    const neighbours = peers.names().flatMap((peer) => {
+      const path = peers.directPath(peer);
+      if (path === undefined) return [];
+      const isDialled = path.direction === "outbound" && !peers.isPunched(path);
+      return { peer, isDialled, distance: members.distance(peer, target) };
+    });
+    // The relay transport dials a relay that is not connected, but cannot replace a bad path to it.
+    const advertised = addresses
+      .flatMap((address) => relayOf(address) ?? [])
+      .filter((relay) => relay !== self && (!peers.isUp(relay) || peers.directPath(relay)));
+    return relaysToTry(advertised, neighbours, members.presenceOf(target)).map(relayedAddress);
+  }
+
+  #hasSucceeded({ peer, goal }: Attempt): boolean {
+    const { peers } = this.#deps;
+    return goal === "any" ? peers.isAnswering(peer) : peers.directPath(peer) !== undefined;
+  }
+
+  #isOver(attempt: Attempt): boolean {
+    const isRejected = [...attempt.errors.values()].some(isRejection);
+    return isRejected || this.#hasSucceeded(attempt) || this.#deps.stopping.aborted;
+  }
+}

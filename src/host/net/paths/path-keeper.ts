@@ -1,0 +1,203 @@
+/** Carries out what `choice.ts` decides for connected members. `ReconnectQueue` redials the others. */
+import type { Connection, Stream } from "@libp2p/interface";
+import { settledWithin } from "../../../core/concurrency.ts";
+import { toCoterieError } from "../../../core/errors.ts";
+import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
+import { onTick } from "../../../core/ticks.ts";
+import { bulkProtocol } from "../channels/bulk-handshake.ts";
+import type { ConnectedPeers } from "../connections/connections.ts";
+import type { ConnectionMonitor } from "../connections/keep-alive.ts";
+import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { netLimits } from "../limits.ts";
+import type { HolePuncher } from "../nat/hole-punching.ts";
+import { relayedProtocol, relayProtocol } from "../nat/messages.ts";
+import {
+  type Goal,
+  goalOf,
+  type Path,
+  type PathAction,
+  pathActions,
+  searchPauseMs,
+  shouldPunch,
+} from "./choice.ts";
+import type { FailureLog } from "./failure-log.ts";
+import type { PathFinder } from "./path-finder.ts";
+
+type PathKeeperDeps = {
+  readonly self: PeerId;
+  readonly node: Libp2pNode;
+  readonly peers: ConnectedPeers;
+  readonly pulse: ConnectionMonitor;
+  readonly finder: PathFinder;
+  readonly puncher: HolePuncher;
+  readonly failures: FailureLog;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  readonly stopping: AbortSignal;
+  isTunnel(stream: Stream): boolean;
+};
+
+type OpenPath = Path & { readonly connection: Connection };
+type Search = { readonly goal: Goal; attempts: number; dueAtMs: number };
+
+/** A peer that was busy answers on all its paths within this time. */
+const answersApartMs = 200;
+
+export class PathKeeper {
+  readonly #deps: PathKeeperDeps;
+  /** Members with anything but a single direct path that answers. The others cost nothing per tick. */
+  readonly #unsettled = new Set<PeerId>();
+  readonly #searches = new Map<PeerId, Search>();
+  readonly #confirming = new WeakSet<Connection>();
+  readonly #confirmedAtMs = new WeakMap<Connection, number>();
+  /** The start of the silence for which a path was last vacated. */
+  readonly #vacated = new WeakMap<Connection, number | undefined>();
+  readonly #replacedHandlers = new Set<(peer: PeerId) => void>();
+
+  constructor(deps: PathKeeperDeps) {
+    this.#deps = deps;
+    deps.peers.onPathChange((peer) => this.#evaluate(peer));
+    deps.node.addEventListener("peer:identify", ({ detail }) => {
+      // An identify message on an older connection announces new addresses.
+      const ageMs = deps.clock.wallMs() - detail.connection.timeline.open;
+      if (ageMs > netLimits.pathSettleMs) this.#searches.delete(detail.peerId.toString());
+    });
+    deps.node.addEventListener("connection:close", ({ detail }) => {
+      if (deps.peers.silentSinceMs(detail) !== undefined) this.#reportReplaced(detail);
+    });
+  }
+
+  start(): void {
+    const cancel = onTick(this.#deps.clock, () => this.#evaluateAll());
+    this.#deps.stopping.addEventListener("abort", cancel);
+  }
+
+  /** Calls back when traffic has left a silent path for another, so that messages may be lost. */
+  onReplaced(handler: (peer: PeerId) => void): void {
+    this.#replacedHandlers.add(handler);
+  }
+
+  /** Ends all back-offs, since this machine may be in another network. */
+  searchAgain(): void {
+    this.#searches.clear();
+    this.#evaluateAll();
+  }
+
+  #evaluateAll(): void {
+    for (const peer of this.#unsettled) this.#evaluate(peer);
+  }
+
+  #evaluate(peer: PeerId): void {
+    const { clock, peers, self, stopping } = this.#deps;
+    if (stopping.aborted) return;
+    const paths = peers.allConnections(peer).map((connection) => this.#describe(connection));
+    const goal = paths.length === 0 ? undefined : goalOf(paths);
+    if (goal === undefined && paths.length <= 1) this.#unsettled.delete(peer);
+    else this.#unsettled.add(peer);
+    if (goal === undefined) this.#searches.delete(peer);
+    else void this.#search(peer, goal);
+    for (const action of pathActions(paths, self < peer, clock.monotonicMs())) this.#apply(action);
+  }
+
+  #describe(connection: Connection): OpenPath {
+    const { openedAtMs, heardAtMs } = this.#deps.pulse.activityOf(connection);
+    return {
+      connection,
+      isDirect: connection.direct,
+      openedAtMs,
+      heardAtMs,
+      silentSinceMs: this.#deps.peers.silentSinceMs(connection),
+      confirmedAtMs: this.#confirmedAtMs.get(connection) ?? -Infinity,
+      carries: this.#trafficOn(connection),
+    };
+  }
+
+  #trafficOn({ streams }: Connection): Path["carries"] {
+    if (streams.some((stream) => this.#isTunnel(stream))) return "tunnels";
+    if (streams.some(({ protocol }) => protocol === bulkProtocol)) return "transfers";
+    return streams.length > 0 ? "streams" : "nothing";
+  }
+
+  /** A relayed connection may have tunnels inside, and its own ends decide when to drop it. */
+  #isTunnel(stream: Stream): boolean {
+    return (
+      [relayProtocol, relayedProtocol].includes(stream.protocol) || this.#deps.isTunnel(stream)
+    );
+  }
+
+  #apply({ kind, path: { connection } }: PathAction<OpenPath>): void {
+    const { log, metrics, peers } = this.#deps;
+    const peer = connection.remotePeer.toString();
+    if (connection.status !== "open") return;
+    switch (kind) {
+      case "confirm":
+        return void this.#confirm(connection);
+      case "vacate":
+        for (const stream of connection.streams.filter((each) => !this.#isTunnel(each))) {
+          stream.abort(new Error("the path to the peer has changed"));
+        }
+        return this.#reportReplaced(connection);
+      case "drop":
+        metrics.count("net.ping_timeouts");
+        log.debug("a peer does not respond to pings", { peer, at: String(connection.remoteAddr) });
+        return connection.abort(new Error("no answer to a ping"));
+      case "close": {
+        const isDuplicate = peers.connections(peer).includes(connection);
+        metrics.count(isDuplicate ? "net.duplicates_closed" : "net.relayed_replaced");
+        connection.close().catch((error: Error) => connection.abort(error));
+      }
+    }
+  }
+
+  async #confirm(connection: Connection): Promise<void> {
+    const { clock, pulse } = this.#deps;
+    if (this.#confirming.has(connection)) return;
+    this.#confirming.add(connection);
+    const sentAtMs = clock.monotonicMs();
+    const hasAnswered = await pulse.check(connection);
+    await clock.sleep(answersApartMs);
+    if (hasAnswered) this.#confirmedAtMs.set(connection, sentAtMs);
+    this.#confirming.delete(connection);
+    this.#evaluate(connection.remotePeer.toString());
+  }
+
+  #reportReplaced(silent: Connection): void {
+    const { log, metrics, peers, stopping } = this.#deps;
+    const peer = silent.remotePeer.toString();
+    const isReported = this.#vacated.get(silent) === peers.silentSinceMs(silent);
+    if (isReported || stopping.aborted || !peers.isAnswering(peer)) return;
+    this.#vacated.set(silent, peers.silentSinceMs(silent));
+    metrics.count("net.paths_replaced");
+    log.debug("replaced a silent path", { peer });
+    for (const handler of this.#replacedHandlers) handler(peer);
+  }
+
+  async #search(peer: PeerId, goal: Goal): Promise<void> {
+    const { clock, finder, self } = this.#deps;
+    const startedMs = clock.monotonicMs();
+    const known = this.#searches.get(peer);
+    const search = known?.goal === goal ? known : { goal, attempts: 0, dueAtMs: startedMs };
+    if (startedMs < search.dueAtMs) return;
+    this.#searches.set(peer, search);
+    search.dueAtMs = Infinity;
+    const attempt = search.attempts++;
+    const dialling = finder.improve(peer, goal, attempt);
+    if (goal === "direct" && self < peer && shouldPunch(attempt)) await this.#punch(peer, dialling);
+    await dialling;
+    search.dueAtMs = startedMs + searchPauseMs(goal, attempt);
+  }
+
+  /** A plain dial gets a head start, since it also allows sockets for bulk transfers. */
+  async #punch(peer: PeerId, dialling: Promise<void>): Promise<void> {
+    const { clock, failures, peers, puncher } = this.#deps;
+    await settledWithin(clock, netLimits.directHeadStartMs, dialling);
+    const [connection] = peers.connections(peer);
+    if (connection === undefined || connection.direct) return;
+    try {
+      await puncher.punch(connection);
+    } catch (error) {
+      failures.recordPunch(peer, toCoterieError(error));
+    }
+  }
+}

@@ -1,0 +1,31 @@
+/** Checks whether anything listens at an address, for a tenth of the CPU time of a libp2p dial. */
+import { connect } from "node:net";
+import { CoterieError } from "../../../core/errors.ts";
+import { ipOf, needsZone, portOf } from "../addresses.ts";
+import { dialError } from "../connections/dialer.ts";
+import { netLimits } from "../limits.ts";
+
+/** Throws `UNREACHABLE` or `TIMEOUT`. A link-local address passes, since its interface is unknown. */
+export async function probeAddress(
+  address: string,
+  withinMs: number = netLimits.dialConnectMs,
+): Promise<void> {
+  if (needsZone(ipOf(address))) return;
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  const socket = connect({ host: ipOf(address), port: portOf(address) }, resolve).unref();
+  socket.on("error", (error) => reject(dialError(error)));
+  socket.setTimeout(withinMs, () => {
+    // A busy process reads an answer that arrived in time only after its timers.
+    setImmediate(() => reject(new CoterieError("TIMEOUT", "the peer did not answer in time")));
+  });
+  await promise.finally(() => socket.destroy());
+}
+
+/** Returns the addresses at which something listens. */
+export async function listeningAddresses(
+  addresses: readonly string[],
+  withinMs?: number,
+): Promise<string[]> {
+  const probes = await Promise.allSettled(addresses.map((each) => probeAddress(each, withinMs)));
+  return addresses.filter((_, index) => probes[index]?.status === "fulfilled");
+}

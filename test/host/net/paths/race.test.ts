@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { CoterieError } from "../../../../src/core/errors.ts";
+import { racePaths } from "../../../../src/host/net/paths/race.ts";
+import { virtualClock } from "../fixture.ts";
+
+/** Each address is named after what happens there. Returns the handshakes with their times. */
+async function run(direct: string[], relayed: (nowMs: number) => string[]) {
+  const clock = virtualClock();
+  const dials: string[] = [];
+  let isUp = false;
+  const race = racePaths({
+    clock,
+    direct,
+    relayed: () => relayed(clock.monotonicMs()),
+    async probe(address) {
+      if (address.startsWith("dropped")) await clock.sleep(3_000);
+      if (/^(dropped|closed)/.test(address)) throw new CoterieError("UNREACHABLE", address);
+    },
+    async dial(address) {
+      dials.push(`${address} ${clock.monotonicMs()}`);
+      await clock.sleep(address === "hangs" ? 4_000 : 100);
+      if (!address.startsWith("works"))
+        throw new CoterieError(address === "rejects" ? "REFUSED" : "UNREACHABLE", address);
+      isUp = true;
+    },
+    isOver: () => isUp,
+  });
+  for (let step = 0; step < 50; step++) {
+    await new Promise(setImmediate);
+    await new Promise(setImmediate);
+    await clock.pass(100);
+  }
+  return { dials, failed: [...(await race).keys()] };
+}
+
+test.each([
+  ["stale addresses do not delay one that works", ["dropped", "dropped-too", "works"], ["works 0"]],
+  ["one handshake is enough", ["works", "works-too"], ["works 0"]],
+  ["a relay waits briefly for direct addresses", ["dropped"], ["works-relayed 300"]],
+  ["a relay does not wait for a closed port", ["closed"], ["works-relayed 0"]],
+  ["a handshake that hangs loses its turn", ["hangs"], ["hangs 0", "works-relayed 2100"]],
+  ["a rejection ends the race", ["rejects", "works"], ["rejects 0"]],
+])("%s", async (_name, direct, dials) => {
+  expect(await run(direct, () => ["works-relayed"])).toMatchObject({ dials });
+});
+
+test("a neighbour that connects during the race is asked to relay", async () => {
+  const { dials } = await run(["dropped"], (nowMs) => (nowMs > 1_000 ? ["works"] : []));
+  expect(dials).toEqual(["works 1200"]);
+});
+
+test("a lost race names every path", async () => {
+  const { failed } = await run(["dropped", "closed", "stranger"], () => ["relay"]);
+  expect(failed).toEqual(["closed", "stranger", "relay", "dropped"]);
+});
