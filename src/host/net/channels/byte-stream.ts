@@ -240,7 +240,7 @@ export class Libp2pByteStream implements ByteStream {
     }
     this.#sent += bytes.length;
     if (hasRoom) return;
-    await this.#flow.drained(() => this.queue.failure !== undefined);
+    await this.#flow.drained();
     if (this.queue.failure !== undefined) throw this.queue.failure;
   }
 

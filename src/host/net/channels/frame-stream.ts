@@ -73,7 +73,7 @@ export class StreamChannel implements FrameChannel {
     }
     this.#sent += bytes.length;
     if (hasRoom) return;
-    await this.#flow.drained(() => this.#failure !== undefined);
+    await this.#flow.drained();
     if (this.#failure !== undefined) throw this.#failure;
   }
 
@@ -181,7 +181,6 @@ function streamLostError(reason: string): CoterieError {
 export class StreamFlowControl {
   readonly #stream: Stream;
   readonly #hasRoom: () => boolean;
-  #resuming = false;
 
   /** `hasRoom` returns whether the reader can accept more. */
   constructor(stream: Stream, hasRoom: () => boolean) {
@@ -189,36 +188,19 @@ export class StreamFlowControl {
     this.#hasRoom = hasRoom;
   }
 
-  /**
-   * Pauses or resumes the stream. `resume` delivers buffered data before it informs the muxer, which would undo a pause in
-   * between; so such a pause follows afterwards.
-   */
+  /** Pauses or resumes the stream. */
   regulate(): void {
-    if (this.#resuming) return;
-    if (this.#stream.readStatus === "paused" && this.#hasRoom()) {
-      this.#resuming = true;
-      this.#stream.resume();
-      this.#resuming = false;
-    }
-    if (this.#stream.readStatus === "readable" && !this.#hasRoom()) this.#stream.pause();
+    const { readStatus } = this.#stream;
+    if (readStatus === "paused" && this.#hasRoom()) this.#stream.resume();
+    if (readStatus === "readable" && !this.#hasRoom()) this.#stream.pause();
   }
 
-  /**
-   * Waits until the transport accepts more data, or `isOver`. The stream's own `onDrain` reuses its first promise, so later
-   * calls resolve too early (@libp2p/utils 7.4).
-   */
-  async drained(isOver: () => boolean): Promise<void> {
-    const stream = this.#stream;
-    while (stream.writableNeedsDrain && !isOver()) {
-      await new Promise<void>((resolve) => {
-        const done = (): void => {
-          stream.removeEventListener("drain", done);
-          stream.removeEventListener("close", done);
-          resolve();
-        };
-        stream.addEventListener("drain", done);
-        stream.addEventListener("close", done);
-      });
+  /** Waits until the transport accepts more data, or the stream closes. */
+  async drained(): Promise<void> {
+    try {
+      while (this.#stream.writableNeedsDrain) await this.#stream.onDrain();
+    } catch {
+      // The stream's `close` event gives its owner the reason.
     }
   }
 }

@@ -74,7 +74,7 @@ export type GossipRouter = GossipSub & {
   heartbeat(): Promise<void>;
   getMeshPeers(topic: string): string[];
   decodeRpc(bytes: Uint8Array): RPC;
-  handlePeerReadStreamError(error: Error, peer: PeerId): void;
+  handlePeerReadStreamError(error: Error, peer: PeerId, stream: unknown): void;
   handleReceivedRpc(from: PeerId, rpc: RPC): Promise<void>;
 };
 

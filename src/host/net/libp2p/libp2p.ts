@@ -38,7 +38,6 @@ import type { HandshakeMode } from "../types.ts";
 import { networkEncrypters } from "./encryption.ts";
 import { peerRecordLimits } from "./limits.ts";
 import { keepPeersAsObjects } from "./patches/peer-records.ts";
-import { skipStreamProtocols } from "./patches/peer-store.ts";
 import { skipPeerTagger } from "./patches/peer-tagger.ts";
 import { skipTableRefresh } from "./patches/table-refresh.ts";
 import { withLinkLocal } from "./patches/tcp.ts";
@@ -226,7 +225,6 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
     },
   });
   keepPeersAsObjects(node, deps.metrics);
-  skipStreamProtocols(node);
   skipPeerTagger(node.services.dht);
   skipTableRefresh(node.services.dht);
   // the interfaces declare fewer members than the classes have

@@ -37,8 +37,8 @@ export function patchRouter(router: GossipRouter, hooks: RouterHooks): void {
       throw error;
     }
   };
-  router.handlePeerReadStreamError = (error, peer) => {
-    streamFailed(error, peer);
+  router.handlePeerReadStreamError = (error, peer, stream) => {
+    streamFailed(error, peer, stream);
     if (error.name === "InvalidDataLengthError") hooks.onOversize(peer);
   };
   router.handleReceivedRpc = (from, rpc) => receive(from, hooks.filter(from, rpc));

@@ -46,15 +46,20 @@ export function keepPeersAsObjects(
   Object.assign(node.peerStore, { store: records });
 }
 
-const release = (): void => undefined;
+const doNothing = (): void => undefined;
 
 class PeerRecords {
   readonly #deps: PeerRecordsDeps;
   /** Least recently used first. */
   readonly #peers = new Map<string, Peer>();
   /** All methods are synchronous, and need no lock. */
-  readonly getReadLock = (): (() => void) => release;
+  readonly getReadLock = (): (() => void) => doNothing;
   readonly getWriteLock = this.getReadLock;
+  /** The peer store reports connections only to delay the expiry of records, and these records never expire. */
+  readonly markConnected = doNothing;
+  readonly markDisconnected = doNothing;
+  readonly connectionGeneration = doNothing;
+  readonly connectedPeers = (): never[] => [];
 
   constructor(deps: PeerRecordsDeps) {
     this.#deps = deps;
@@ -158,10 +163,10 @@ function textOf({ protocols, addresses }: Peer): string {
   return [...protocols, ...addresses.map((address) => address.multiaddr.toString())].join(" ");
 }
 
-/** A relayed address stays as it is, since its first peer is the relay. */
+/** Removes the peer's id from the end of its address; a dial adds it again. */
 function withoutPeer(address: Multiaddr, peer: PeerId): Multiaddr {
-  const first = address.getComponents().find(({ code }) => code === CODE_P2P);
-  return first?.value === peer.toString() ? address.decapsulateCode(CODE_P2P) : address;
+  const last = address.getComponents().at(-1);
+  return last?.value === peer.toString() ? address.decapsulateCode(CODE_P2P) : address;
 }
 
 /** Those that the peer signed come first, then the most recently named, so that claims displace only older claims. */
