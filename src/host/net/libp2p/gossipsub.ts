@@ -4,14 +4,13 @@
  * anyway, and under load the same bytes would be requested twice and sent in one message of any size.
  *
  * Peer scores (gossipsub v1.1 specification, "Peer scoring") suit a private network. Time in the mesh and first deliveries
- * earn a little, invalid messages cost much. Mesh delivery rates do not count, because a quiet group has none. Peers that
- * share a loopback or private IP are not penalized.
+ * earn a little, invalid messages cost much. Mesh delivery rates do not count, because a quiet group has none. The gate admits
+ * only members, so nothing else lowers a score.
  */
 import { gossipsub, type GossipSub, StrictNoSign } from "@chainsafe/libp2p-gossipsub";
 import type { RPC } from "@chainsafe/libp2p-gossipsub/message";
 import type { PeerScoreParams, TopicScoreParams } from "@chainsafe/libp2p-gossipsub/score";
 import type { PeerId } from "@libp2p/interface";
-import { isPrivateIp } from "@libp2p/utils";
 import { BinaryWriter } from "../../../core/codec.ts";
 import { sha256 } from "../../../core/identity.ts";
 import { netLimits } from "../limits.ts";
@@ -40,21 +39,15 @@ export const topicScoreParams: TopicScoreParams = {
   invalidMessageDeliveriesDecay: 0.95 ** decaySeconds,
 };
 
-/** The set of all loopback and private IPs; gossipsub only calls `has`. */
-class PrivateIps extends Set<string> {
-  override has(ip: string): boolean {
-    return isPrivateIp(ip) === true;
-  }
-}
-
 const peerScoreParams: Partial<PeerScoreParams> = {
   decayInterval: decaySeconds * 1_000,
   topicScoreCap: 20,
-  IPColocationFactorWhitelist: new PrivateIps(),
-  // a peer with a slow event loop may graft too early now and then
-  behaviourPenaltyThreshold: 6,
-  behaviourPenaltyDecay: 0.9 ** decaySeconds,
-  retainScore: 600_000,
+  // A whole office may share one public address.
+  IPColocationFactorWeight: 0,
+  // A member that restarts forgets its backoffs, and grafts too early.
+  behaviourPenaltyWeight: 0,
+  // The router resets the score of a peer that returns, so a retained one has no use.
+  retainScore: 0,
 };
 
 /** The router with members that its interface does not declare; a test checks them. */
