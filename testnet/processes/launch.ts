@@ -189,6 +189,8 @@ export type DaemonLauncherOptions = Pick<LaunchOptions, "launcher" | "env"> & {
   /** For one daemon. */
   readonly readyMs: number;
   readonly signal: AbortSignal;
+  /** What daemons in namespaces listen on; by default any port of IPv4. */
+  readonly listen?: string;
 };
 
 export class DaemonLauncher {
@@ -205,7 +207,7 @@ export class DaemonLauncher {
     signal.throwIfAborted();
     const { netns } = readRecord(dir).record;
     const within = netns === undefined ? [] : enterNamespaceWords(netns.holder.pid, node.index);
-    const listen = netns === undefined ? node.listen : anyAddress;
+    const listen = netns === undefined ? node.listen : (this.#options.listen ?? anyAddress);
     const launched = launch(
       { ...node, listen },
       { launcher, env, within, joins: ticket !== undefined },

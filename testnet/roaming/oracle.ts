@@ -1,0 +1,69 @@
+/**
+ * Decides which members must work together. It looks only at the model, so a daemon cannot lower the bar by failing to connect.
+ *
+ * 1. A member can dial another if packets get through, and it knows the address. An IP is enough, because of the rendezvous port.
+ * 2. Two members must have a direct path if one can dial the other. Hole punching may fail, so it is never required.
+ * 3. Two members must work together if they have a direct path, or both have one to the same third member.
+ * 4. Members that a chain of direct paths connects learn each other's addresses, and remember the latest. There is no mDNS.
+ */
+import {
+  allPairs,
+  announcedIp,
+  type Location,
+  type Pair,
+  partnersOf,
+  type World,
+} from "./world.ts";
+
+export type Expectation = {
+  readonly direct: readonly Pair[];
+  /** These pairs include the direct ones. */
+  readonly working: readonly Pair[];
+  /** `known[a][b]` is where member `a` last knew member `b` to be. */
+  readonly known: readonly (readonly Location[])[];
+};
+
+/** Without `before`, the group has just formed and all addresses are known. */
+export function expectationOf(world: World, before?: Pick<Expectation, "known">): Expectation {
+  const { members } = world;
+  let known = before?.known ?? members.map(() => members.map(({ at }) => at));
+  // What members learn adds paths only among those that are already connected, so one pass is enough.
+  const first = directPairs(world, known);
+  known = known.map((row, member) => {
+    const connected = connectedTo(first, member);
+    return row.map((location, other) => (connected.has(other) ? members[other]!.at : location));
+  });
+  const direct = directPairs(world, known);
+  const working = allPairs(world).filter(({ a, b }) =>
+    partnersOf(direct, a).some((next) => next === b || partnersOf(direct, b).includes(next)),
+  );
+  return { direct, working, known };
+}
+
+function directPairs(world: World, known: Expectation["known"]): Pair[] {
+  return allPairs(world).filter(
+    ({ a, b }) => canDial(world, a, b, known[a]![b]!) || canDial(world, b, a, known[b]![a]!),
+  );
+}
+
+function canDial(world: World, from: number, to: number, knownAt: Location): boolean {
+  const dialler = world.members[from]!;
+  const target = world.members[to]!;
+  if (dialler.state !== "running" || target.state !== "running") return false;
+  if (partnersOf(world.blocks, from).includes(to)) return false;
+  const isSameLan = dialler.at.place === target.at.place;
+  // Routers do not forward ports for their own LAN (no hairpinning).
+  const isHairpin = isSameLan && target.role === "forwarded";
+  if (announcedIp(world, target) !== undefined && !isHairpin) return true;
+  if (knownAt.place !== target.at.place || knownAt.host !== target.at.host) return false;
+  const here = world.places[dialler.at.place]!;
+  const there = world.places[target.at.place]!;
+  const hasIpv6 = here.ipv6 !== "none" && there.ipv6 === "open" && target.role !== "ipv4-server";
+  return isSameLan || there.nat === "none" || hasIpv6;
+}
+
+function connectedTo(direct: readonly Pair[], member: number): Set<number> {
+  const found = new Set([member]);
+  for (const each of found) for (const next of partnersOf(direct, each)) found.add(next);
+  return found;
+}
