@@ -25,6 +25,7 @@ import {
   syncProtocol,
 } from "./libp2p/libp2p.ts";
 import { ProtocolStreams } from "./channels/protocols.ts";
+import { GossipRepair } from "./libp2p/gossip-repair.ts";
 import { Libp2pPubSub } from "./libp2p/pubsub.ts";
 import { netLimits } from "./limits.ts";
 import { AddressSearch } from "./discovery/address-search.ts";
@@ -301,6 +302,7 @@ export async function createNetComponents(options: NetDeps) {
     routes,
     redial,
     gossip,
+    gossipRepair: new GossipRepair({ ...base, node, peers }),
     sync: new ProtocolStreams({
       ...base,
       node,

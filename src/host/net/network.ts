@@ -90,6 +90,7 @@ class Libp2pNet implements RunningNet {
     }
     await rendezvous?.start();
     await bulk.start();
+    this.#deps.gossipRepair.start();
     upkeep.start();
     this.#deps.pulse.start();
     this.#deps.paths.start();
@@ -112,6 +113,7 @@ class Libp2pNet implements RunningNet {
     this.#deps.interruptions.stop();
     redial.stop();
     discovery.stop();
+    this.#deps.gossipRepair.stop();
     upkeep.stop();
     pulse.stop();
     this.#deps.providers.stop();
@@ -283,7 +285,7 @@ class Libp2pNet implements RunningNet {
     return {
       unreachable: failures.unreachable(),
       silent: peers.names().filter(isSilent),
-      withoutGossip: [],
+      withoutGossip: this.#deps.gossipRepair.broken(),
     };
   }
 

@@ -38,6 +38,7 @@ export function testIdentity(): Identity {
 export async function node(
   network: NetworkKeys,
   changes: Partial<NetDeps> = {},
+  start: typeof startNet = startNet,
 ): Promise<TestNode> {
   const metrics = createMetrics();
   const options: NetDeps = {
@@ -57,11 +58,11 @@ export async function node(
     metrics,
     ...changes,
   };
-  const net = await startNet(options);
+  const net = await start(options);
   onTestFinished(() => net.stop());
   const restart = async (more: Partial<NetDeps> = {}): Promise<TestNode> => {
     await net.stop();
-    return node(network, { ...options, metrics: createMetrics(), ...more });
+    return node(network, { ...options, metrics: createMetrics(), ...more }, start);
   };
   return Object.assign(net, { metrics: options.metrics, options, restart });
 }

@@ -10,7 +10,7 @@
 import { gossipsub, type GossipSub, StrictNoSign } from "@chainsafe/libp2p-gossipsub";
 import type { RPC } from "@chainsafe/libp2p-gossipsub/message";
 import type { PeerScoreParams, TopicScoreParams } from "@chainsafe/libp2p-gossipsub/score";
-import type { PeerId } from "@libp2p/interface";
+import type { Connection, PeerId, Stream } from "@libp2p/interface";
 import { BinaryWriter } from "../../../core/codec.ts";
 import { sha256 } from "../../../core/identity.ts";
 import { netLimits } from "../limits.ts";
@@ -50,16 +50,23 @@ const peerScoreParams: Partial<PeerScoreParams> = {
   retainScore: 0,
 };
 
+type RouterStream = { readonly rawStream: Stream; close(): Promise<void> };
+
 /** The router with members that its interface does not declare; a test checks them. */
 export type GossipRouter = GossipSub & {
   readonly peers: ReadonlyMap<string, PeerId>;
-  readonly streamsOutbound: ReadonlyMap<string, unknown>;
+  readonly streamsOutbound: Map<string, RouterStream>;
+  readonly streamsInbound: ReadonlyMap<string, RouterStream>;
+  /** The subscribers of each topic. */
+  readonly topics: ReadonlyMap<string, ReadonlySet<string>>;
+  /** The time until which a peer may not be grafted, by topic and peer. */
+  readonly backoff: ReadonlyMap<string, Map<string, number>>;
   readonly score: {
     readonly params: PeerScoreParams;
     /** Called for every copy after the first; `id` comes from `msgIdToStrFn`. */
     duplicateMessage(from: string, id: string, topic: string): void;
   };
-  readonly opts: { readonly Dlo: number };
+  readonly opts: { readonly Dlo: number; Dhi: number };
   readonly mesh: ReadonlyMap<string, ReadonlySet<string>>;
   protocols: string[];
   /** Calls `heartbeat`, and sets a timer for the next one. */
@@ -67,7 +74,18 @@ export type GossipRouter = GossipSub & {
   heartbeat(): Promise<void>;
   getMeshPeers(topic: string): string[];
   decodeRpc(bytes: Uint8Array): RPC;
-  handlePeerReadStreamError(error: Error, peer: PeerId, stream: unknown): void;
+  handlePeerReadStreamError(error: Error, peer: PeerId, stream: RouterStream): void;
+  isStarted(): boolean;
+  getScore(peer: string): number;
+  /** Adds the peer, and opens a stream to it unless there is one. */
+  onPeerConnected(peer: PeerId, connection: Connection): void;
+  removePeer(peer: PeerId): void;
+  onIncomingStream(stream: Stream, connection: Connection): void;
+  createOutboundStream(peer: PeerId, connection: Connection): Promise<void>;
+  sendSubscriptions(peer: string, topics: string[], subscribe: boolean): void;
+  addToMesh(peer: string, topic: string): void;
+  sendGraft(peer: string, topics: string[]): void;
+  handleGraft(peer: string, grafts: RPC.ControlGraft[]): Promise<RPC.ControlPrune[]>;
   handleReceivedRpc(from: PeerId, rpc: RPC): Promise<void>;
 };
 

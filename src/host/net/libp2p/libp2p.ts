@@ -14,7 +14,6 @@ import {
   type PeerId,
   type PeerInfo,
   serviceCapabilities,
-  type Topology,
   type Transport,
   type Upgrader,
 } from "@libp2p/interface";
@@ -88,7 +87,6 @@ export type MappedPorts = [
 /** Components that libp2p only gives to services. */
 export type Libp2pComponents = {
   readonly upgrader: Upgrader;
-  readonly registrar: { getTopologies(protocol: string): Topology[] };
   readonly addressManager: {
     getAddresses(): Multiaddr[];
     confirmObservedAddr(address: Multiaddr, options?: { type: "transport"; ttl: number }): void;
@@ -218,7 +216,6 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
       ...mdns(deps),
       inner: (components: Libp2pComponents): Libp2pComponents => ({
         upgrader: components.upgrader,
-        registrar: components.registrar,
         addressManager: components.addressManager,
         transportManager: components.transportManager,
       }),

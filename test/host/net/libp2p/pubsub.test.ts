@@ -186,7 +186,9 @@ test("oversize, malformed and unsubscribed messages are counted, and gossip cont
   const heard = listen(receiver);
   await untilMeshed([sender, receiver], 1);
   const { gossip } = insideOf(sender).services;
-  const stream = gossip.streamsOutbound.get(receiver.self) as { push(bytes: Uint8Array): void };
+  const stream = gossip.streamsOutbound.get(receiver.self) as unknown as {
+    push(bytes: Uint8Array): void;
+  };
   const send = (bytes: Uint8Array): void => stream.push(bytes);
 
   send(Uint8Array.of(0xff, 0xff, 0xff));

@@ -8,7 +8,7 @@ type RouterHooks = {
   onDuplicate(from: string, id: string): void;
   /** The router drops these silently. */
   onMalformed(): void;
-  /** No correct peer sends these, and the router would leave the stream open without reading it. */
+  /** No correct peer sends these. */
   onOversize(peer: PeerId): void;
   /** Drops messages before they are hashed and cached. The option `allowedTopics` would neither count them nor check more than the topic. */
   filter(from: PeerId, rpc: RPC): RPC;
@@ -23,7 +23,6 @@ export function patchRouter(router: GossipRouter, hooks: RouterHooks): void {
   const { score } = router;
   const duplicate = score.duplicateMessage.bind(score);
   const decode = router.decodeRpc.bind(router);
-  const streamFailed = router.handlePeerReadStreamError.bind(router);
   const receive = router.handleReceivedRpc.bind(router);
   score.duplicateMessage = (from, id, topic) => {
     duplicate(from, id, topic);
@@ -37,8 +36,9 @@ export function patchRouter(router: GossipRouter, hooks: RouterHooks): void {
       throw error;
     }
   };
-  router.handlePeerReadStreamError = (error, peer, stream) => {
-    streamFailed(error, peer, stream);
+  // The router would forget the subscriptions of a peer that is still connected. A reset makes the peer open another stream.
+  router.handlePeerReadStreamError = (error, peer, { rawStream }) => {
+    rawStream.abort(error);
     if (error.name === "InvalidDataLengthError") hooks.onOversize(peer);
   };
   router.handleReceivedRpc = (from, rpc) => receive(from, hooks.filter(from, rpc));
