@@ -273,6 +273,7 @@ export async function createNetComponents(options: NetDeps) {
       pulse.checkAll();
       redial.restart();
       paths.searchAgain();
+      node.services.mdns?.onNetworkChanged();
       upkeep.announceAddresses();
     },
     onInterrupted: (hasSlept) => {

@@ -6,6 +6,7 @@
  * part, so two answers of one machine cannot be linked by their content. The encryption also authenticates the name, so a
  * recorded answer is refused when it is sent again later or elsewhere. Layout: docs/reference/formats.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { PeerInfo } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
@@ -21,7 +22,7 @@ import { decrypt, encrypt } from "../../aes-gcm.ts";
 import { bareAddress, ipOf } from "../addresses.ts";
 import { type InterfaceAddress, interfaceAddresses } from "../interfaces.ts";
 import { netLimits } from "../limits.ts";
-import type { MdnsSocket } from "./mdns-socket.ts";
+import type { LinkGroup, MdnsSocket } from "./mdns-socket.ts";
 
 const serviceName = "_coterie._udp.local";
 const questionName = /^[0-9a-f]{32}\._coterie\._udp\.local$/;
@@ -85,6 +86,12 @@ export class Mdns {
     perSecond: netLimits.mdnsAnswersPerSecondMax,
   });
   readonly #sockets = new Set<MdnsSocket>();
+  /** The socket code is loaded on demand; this is undefined unless the service runs. */
+  #module: typeof import("./mdns-socket.ts") | undefined;
+  /** The interfaces for which the sockets were opened. */
+  #groups: readonly LinkGroup[] = [];
+  /** Sockets are reopened after each network change, but each failure is logged once. */
+  readonly #warnings = new Set<string>();
   /** A question may arrive on several interfaces, and in both families. */
   #lastAnswered = "";
   /** The name that was asked for last. */
@@ -97,34 +104,67 @@ export class Mdns {
   }
 
   async start(): Promise<void> {
-    const { MdnsSocket: Socket } = await import("./mdns-socket.ts");
-    for (const family of ["IPv4", "IPv6"] as const) {
-      const socket = new Socket(family, this.#deps.log);
+    this.#module = await import("./mdns-socket.ts");
+    this.#queryRegularly(true);
+  }
+
+  stop(): void {
+    this.#module = undefined;
+    this.#cancelQuery();
+    this.#closeSockets();
+  }
+
+  /** Joins the multicast group anew on all interfaces, and asks for members at once. */
+  onNetworkChanged(): void {
+    if (this.#module === undefined) return;
+    this.#closeSockets();
+    this.#updateSockets();
+    this.#query();
+    // A link that has just come up may drop the first query.
+    this.#queryAfter(netLimits.mdnsFirstQueryMs);
+  }
+
+  #updateSockets(): void {
+    if (this.#module === undefined) return;
+    const groups = this.#module.linkGroups();
+    // An interface that was recreated can look the same, but needs a new membership.
+    const looksSame = isDeepStrictEqual(groups, this.#groups);
+    if (looksSame && [...this.#sockets].every((socket) => socket.join())) return;
+    this.#closeSockets();
+    this.#groups = groups;
+    for (const group of groups) {
+      const socket = new this.#module.MdnsSocket(group, this.#deps.log);
       this.#sockets.add(socket);
       socket.dns.on("error", (error) => this.#fail(socket, error));
       socket.dns.on("query", (packet, { address }) => this.#answer(packet, socket, address));
       socket.dns.on("response", (packet) => this.#receive(packet));
     }
-    this.#queryRegularly(true);
   }
 
-  stop(): void {
-    this.#cancelQuery();
+  #closeSockets(): void {
     for (const { dns } of this.#sockets) dns.destroy();
     this.#sockets.clear();
+    this.#groups = [];
   }
 
   #fail(socket: MdnsSocket, error: Error): void {
     if (!this.#sockets.delete(socket)) return; // each failure to bind is reported twice
     socket.dns.destroy();
-    if (socket.links().length === 0) return; // as on a system without IPv6
+    if (this.#warnings.has(error.message)) return;
+    this.#warnings.add(error.message);
     this.#deps.log.warn("cannot look for members on the local network", { reason: error.message });
   }
 
   #queryRegularly(isFirst: boolean): void {
+    this.#updateSockets(); // A node that does not ask must still hear the questions of others.
     const isDue = this.#deps.shouldQueryMdns?.(isFirst) ?? true;
     if (isDue) this.#query();
     const pauseMs = isFirst && !isDue ? netLimits.mdnsFirstQueryMs : netLimits.mdnsQueryIntervalMs;
+    this.#queryAfter(pauseMs);
+  }
+
+  #queryAfter(pauseMs: number): void {
+    this.#cancelQuery();
     this.#cancelQuery = this.#deps.clock.after(pauseMs, () => this.#queryRegularly(false));
   }
 
@@ -133,7 +173,7 @@ export class Mdns {
     this.#name = `${toHex(random.bytes(16))}.${serviceName}`;
     const questions = [{ name: this.#name, type: "TXT" as const }];
     for (const socket of this.#sockets) {
-      socket.sendOn(socket.links(), (done) => socket.dns.query({ questions }, done));
+      socket.sendOn(socket.links, (done) => socket.dns.query({ questions }, done));
     }
   }
 

@@ -112,6 +112,7 @@ export type Libp2pNode = Libp2p<{
   identifyPush: IdentifyPush;
   dht: Dht;
   gossip: GossipRouter;
+  mdns?: Mdns;
   inner: Libp2pComponents;
 }>;
 

@@ -95,3 +95,17 @@ test("members connect, and strangers cannot tell them apart", async (context) =>
   expect(seen.answered).toBeGreaterThan(0);
   expect(seen.answered).toBeLessThan(3 * (netLimits.mdnsAnswersBurstMax + 10));
 });
+
+test.for([
+  ["listens on a new interface after twenty have come and gone", "churn"],
+  ["listens on an interface that keeps returning with the same address", "returning"],
+  ["listens on more than twenty interfaces at once", "many"],
+  ["listens on a new interface even if it never asks", "quiet"],
+  ["finds a member as soon as it is told of a network change", "notified"],
+] as const)("a node %s", async ([, scenario], context) => {
+  context.skip(!hasNamespaces, "there are no network namespaces");
+  const script = join(import.meta.dirname, "mdns-interfaces-child.ts");
+  const words = [...inNamespace, process.execPath, script, scenario];
+  const { stdout } = await promisify(execFile)("unshare", words, { timeout: 50_000 });
+  expect(stdout).toBe("passed\n");
+});
