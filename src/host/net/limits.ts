@@ -155,6 +155,8 @@ export const netLimits = {
   pingTimeoutMs: 5_000,
   /** Time for a ping before its connection counts as silent. Two round trips come on top. */
   checkTimeoutMs: 1_000,
+  /** The same after this machine slept or changed networks, when most connections are dead. */
+  movedTimeoutMs: 250,
   /** Pings of one connection, and streams opened by the peer: burst, then per second. Beyond, the connection is closed. */
   pingsBurst: 64,
   pingsPerSecond: 8,
@@ -198,6 +200,8 @@ export const netLimits = {
   bulkHandshakeMs: 5_000,
   bulkRequestMs: 3_000,
   bulkDirectMs: 3_000,
+  /** Time for TCP, in addition to round trips. Firewalls often drop the bulk port, and the transfer waits meanwhile. */
+  bulkConnectMs: 500,
   /** From issuing a pre-shared key to the end of the TLS handshake that uses it. */
   bulkKeyMs: 10_000,
   bulkKeysPerPeerMax: 32,

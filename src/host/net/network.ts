@@ -15,7 +15,6 @@ import { TokenBuckets } from "../../core/token-bucket.ts";
 import { bareAddress, namedAddress, parseAddress, portOf, relayIn } from "./addresses.ts";
 import { createNetComponents, dropConnections, type NetComponents } from "./assemble.ts";
 import { pingConnection } from "./connections/keep-alive.ts";
-import { settledConnection } from "./channels/protocols.ts";
 import { syncProtocol, syncVersionOf, type Libp2pNode } from "./libp2p/libp2p.ts";
 import {
   bytesArrived,
@@ -263,7 +262,7 @@ class Libp2pNet implements RunningNet {
     await options.clock.sleep(this.#pings.borrow(peer, options.clock.monotonicMs(), 1), signal);
     await neighbours.connect(peer, this.#deps.stopping.signal);
     neighbours.markUsed(peer);
-    const connection = settledConnection(peers, peer, options.clock);
+    const connection = peers.pathTo(peer);
     const deadline = timeoutSignal(netLimits.pingTimeoutMs);
     try {
       return await pingConnection(connection, AbortSignal.any([signal, deadline]));

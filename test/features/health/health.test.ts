@@ -216,3 +216,34 @@ test.each<[string, Partial<DataReport>, Partial<HolderReport>, string, string]>(
   expect(judge([lena], { copies })).toMatchObject({ healthy: true, summary, problems: [] });
   expect(copies.members.map(standingText)).toEqual([standing]);
 });
+
+test.each<[string, OtherMember[], boolean, string[]]>([
+  [
+    "an unreachable member",
+    [...six, { ...lena, connected: false, linkFault: "unreachable" }],
+    false,
+    ["MEMBER_UNREACHABLE"],
+  ],
+  [
+    "one that has failed since",
+    [...six, { ...lena, ...failed, linkFault: "unreachable" }],
+    true,
+    ["MEMBER_FAILED"],
+  ],
+  [
+    "one that is full",
+    [...six, { ...lena, connected: false, linkFault: "rejected" }],
+    true,
+    ["MEMBER_REJECTS"],
+  ],
+  [
+    "no gossip with one neighbour",
+    [...six, { ...lena, linkFault: "noGossip" }],
+    true,
+    ["GOSSIP_BROKEN"],
+  ],
+  ["no gossip with any", [{ ...lena, linkFault: "noGossip" }], false, ["GOSSIP_BROKEN"]],
+])("the verdict names %s", (_name, others, healthy, codes) => {
+  const problems = codes.map((code) => ({ code, message: expect.stringContaining("lena") }));
+  expect(judge(others)).toMatchObject({ healthy, problems });
+});

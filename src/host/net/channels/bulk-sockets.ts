@@ -20,6 +20,7 @@ import type { Clock, Log, Metrics } from "../../../core/ports.ts";
 import { errnoOf } from "../../files.ts";
 import { hostOf } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
+import { untilConnected } from "../paths/tcp-probe.ts";
 import type { PresharedKey } from "./bulk-handshake.ts";
 import { SocketByteStream } from "./byte-stream.ts";
 import { FairPool } from "./fair-pool.ts";
@@ -152,6 +153,7 @@ type BulkEndpoint = {
 export async function dialBulkSocket(
   { host, port, psk: { identity, key } }: BulkEndpoint,
   signal: AbortSignal,
+  connectMs: number = netLimits.bulkDirectMs,
 ): Promise<SocketByteStream> {
   signal.throwIfAborted();
   const tcp = connectTcp({ host, port, allowHalfOpen: true });
@@ -160,7 +162,7 @@ export async function dialBulkSocket(
   const onAbort = (): void => void tcp.destroy(toCoterieError(signal.reason));
   signal.addEventListener("abort", onAbort, { once: true });
   try {
-    await once(tcp, "connect");
+    await untilConnected(tcp, connectMs);
     const tls = connectTls({
       ...tlsOptions,
       socket: tcp,

@@ -47,7 +47,6 @@ import type { Dialer } from "../connections/dialer.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import type { Neighbours } from "../neighbours/neighbours.ts";
-import { settledConnection } from "./protocols.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
 type BulkTransportDeps = {
@@ -167,7 +166,7 @@ export class BulkTransport implements BulkNet {
     const pool = this.#channels.outbound(purpose);
     if (!pool.hasRoom(peer)) throw tooManyError();
     await this.#deps.neighbours.connect(peer, signal);
-    const connection = settledConnection(this.#deps.peers, peer, this.#deps.clock);
+    const connection = this.#deps.peers.pathTo(peer);
     const hosts = transport === "libp2p" ? [] : await this.#hostsOf(peer, connection);
     const stream = await this.#request(connection, { purpose, hosts }, signal);
     const response = this.#response(stream, purpose);
@@ -243,7 +242,8 @@ export class BulkTransport implements BulkNet {
     try {
       if (host === undefined)
         throw new CoterieError("BAD_FORMAT", "the peer chose a host that was not in the request");
-      const bytes = await dialBulkSocket({ host, port, psk }, inTime);
+      const connectMs = netLimits.bulkConnectMs + 2 * peers.roundTripMs(peer);
+      const bytes = await dialBulkSocket({ host, port, psk }, inTime, connectMs);
       if (peers.connections(peer).length > 0) return this.#shaped(bytes, peer);
       bytes.abort(new CoterieError("UNREACHABLE", "the peer is no longer connected"));
     } catch (error) {

@@ -1,14 +1,12 @@
 /** Opens and accepts streams of frames with connected peers, for one protocol: sync, body requests, probes or scopes. */
-import type { Connection, Stream } from "@libp2p/interface";
+import type { Stream } from "@libp2p/interface";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import type { Clock, FrameChannel, Metrics, PeerId } from "../../../core/ports.ts";
+import type { FrameChannel, Metrics, PeerId } from "../../../core/ports.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import { netLimits } from "../limits.ts";
 import { StreamChannel, type StreamChannelDeps } from "./frame-stream.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
-
-const settledAfterMs = 500;
 
 type ProtocolStreamsDeps = StreamChannelDeps & {
   readonly node: Libp2pNode;
@@ -46,7 +44,7 @@ export class ProtocolStreams {
   /** Throws `UNREACHABLE`, `TIMEOUT`, or `ABORTED` if the signal aborts. */
   async open(peer: PeerId, signal: AbortSignal): Promise<FrameChannel> {
     await this.#deps.connect?.(peer, signal);
-    const connection = settledConnection(this.#deps.peers, peer, this.#deps.clock);
+    const connection = this.#deps.peers.pathTo(peer);
     const deadline = timeoutSignal(netLimits.dialMs);
     try {
       const stream = await connection.newStream([this.#deps.protocol], {
@@ -69,17 +67,4 @@ export class ProtocolStreams {
     }
     this.#handler(new StreamChannel(stream, peer, this.#deps));
   }
-}
-
-/**
- * Returns the newest connection with the peer, since a crash can leave a dead one behind. Very new connections may only
- * verify an address, and are used only if there is no other. Throws `UNREACHABLE`.
- */
-export function settledConnection(peers: ConnectedPeers, peer: PeerId, clock: Clock): Connection {
-  const connections = peers.connections(peer).toReversed();
-  const settledBefore = clock.wallMs() - settledAfterMs;
-  const chosen =
-    connections.find(({ timeline }) => timeline.open <= settledBefore) ?? connections.at(-1);
-  if (chosen !== undefined) return chosen;
-  throw new CoterieError("UNREACHABLE", "there is no connection with the peer");
 }

@@ -107,6 +107,13 @@ export class ConnectedPeers {
     return all.filter((connection) => rank(connection) === best);
   }
 
+  /** The connection for new streams. A newer one may only verify an address. Throws `UNREACHABLE`. */
+  pathTo(peer: PeerId): Connection {
+    const [oldest] = this.connections(peer);
+    if (oldest !== undefined) return oldest;
+    throw new CoterieError("UNREACHABLE", "there is no connection with the peer");
+  }
+
   /** True if the peer has a connection that is not silent. */
   isAnswering(peer: PeerId): boolean {
     return this.allConnections(peer).some((each) => !this.#silentSinceMs.has(each));

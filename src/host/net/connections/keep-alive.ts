@@ -76,10 +76,12 @@ export class ConnectionMonitor {
     this.#cancel?.();
   }
 
+  /** Call this when this machine has slept or changed networks. */
   checkAll(): void {
     // let the event loop read first: bytes that arrived before a sleep are no sign of life
     setImmediate(() => {
-      for (const connection of this.#activities.keys()) void this.check(connection);
+      for (const connection of this.#activities.keys())
+        void this.check(connection, netLimits.movedTimeoutMs);
     });
   }
 

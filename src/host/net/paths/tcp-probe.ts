@@ -1,5 +1,5 @@
 /** Checks whether anything listens at an address, for a tenth of the CPU time of a libp2p dial. */
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
 import { CoterieError } from "../../../core/errors.ts";
 import { ipOf, needsZone, portOf } from "../addresses.ts";
 import { dialError } from "../connections/dialer.ts";
@@ -11,14 +11,19 @@ export async function probeAddress(
   withinMs: number = netLimits.dialConnectMs,
 ): Promise<void> {
   if (needsZone(ipOf(address))) return;
+  const socket = connect({ host: ipOf(address), port: portOf(address) }).unref();
+  await untilConnected(socket, withinMs).finally(() => socket.destroy());
+}
+
+/** Waits for a new socket. Throws `UNREACHABLE` or `TIMEOUT`. */
+export async function untilConnected(socket: Socket, withinMs: number): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const socket = connect({ host: ipOf(address), port: portOf(address) }, resolve).unref();
-  socket.on("error", (error) => reject(dialError(error)));
-  socket.setTimeout(withinMs, () => {
+  socket.once("connect", resolve).on("error", (error) => reject(dialError(error)));
+  const timer = setTimeout(() => {
     // A busy process reads an answer that arrived in time only after its timers.
     setImmediate(() => reject(new CoterieError("TIMEOUT", "the peer did not answer in time")));
-  });
-  await promise.finally(() => socket.destroy());
+  }, withinMs).unref();
+  await promise.finally(() => clearTimeout(timer));
 }
 
 /** Returns the addresses at which something listens. */

@@ -56,7 +56,8 @@ test("a connection whose answer waits behind other data is not silent", async ()
   await pass(8);
   link.isCut = true;
   monitor.checkAll();
-  await pass(0.5, receive);
+  await new Promise(setImmediate);
+  receive();
   await pass(4);
   expect(link.isSilent).toBe(false);
 });
