@@ -153,11 +153,13 @@ describe.each(bySuite(["this build"], ["this build", "6784030"]))(
   },
 );
 
-test("a peer that disconnects is forgotten", async () => {
+test("a peer that disconnects is forgotten, and needs no repair", async () => {
   const [first, second] = await pair();
+  await insideOf(second).hangUp(insideOf(first).peerId);
   await second.setBlocked([first.self]);
   await until("it is forgotten", () => routerOf(first).peers.size === 0);
   expect(first.pubsub.topics()).toEqual([{ topic, meshPeers: 0, subscribers: 0 }]);
+  expect([first, second].map(repairsOf)).toEqual([0, 0]);
 });
 
 test("a server relays to more members than its mesh holds, if they have no other neighbour", async () => {
