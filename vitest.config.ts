@@ -59,8 +59,10 @@ const slowTests = [
   "test/testnet/netns/namespaces.test.ts",
   "test/testnet/netns/nat-traversal.test.ts",
   "test/testnet/netns/{program,ssh}.test.ts",
-  "test/testnet/partition-test/convergence.test.ts",
+  "test/testnet/partition-test/{convergence,gossip}.test.ts",
   "test/testnet/program-test.test.ts",
+  "test/testnet/roaming/{examples,seeds,wiring}.test.ts",
+  "test/testnet/traffic/traffic-check.test.ts",
   "test/testnet/ui.test.ts",
 ];
 

@@ -148,6 +148,8 @@ export class RoamingNet extends LiveTestnet {
         return this.#launch(step.member);
       case "start":
         return this.#launch(step.member);
+      default:
+        return step satisfies never;
     }
   }
 

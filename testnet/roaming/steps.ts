@@ -45,6 +45,8 @@ export function afterStep(world: World, step: Step): World {
     case "restart":
     case "tunnel-restart":
       return world;
+    default:
+      return step satisfies never;
   }
 }
 

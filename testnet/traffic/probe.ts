@@ -30,14 +30,14 @@ export async function retry<T>(
   const ended = AbortSignal.any([deadline, succeeded.signal]);
   setMaxListeners(0, ended);
   const results: T[] = [];
-  let reason = "no answer";
+  let message = failure;
   const tryOnce = async (): Promise<void> => {
     const signal = AbortSignal.any([ended, AbortSignal.timeout(attemptMsMax)]);
     try {
       results.push(await attempt(signal));
       succeeded.abort();
     } catch (error) {
-      if (!signal.aborted) reason = toCoterieError(error).message;
+      if (!signal.aborted) message = `${failure}: ${toCoterieError(error).message}`;
     }
   };
   const pause = (ms: number): Promise<void> =>
@@ -49,7 +49,7 @@ export async function retry<T>(
     await Promise.race([tryOnce(), pause(Math.min(overlapMsMax, overlapMs))]);
     await paced;
   }
-  if (results.length === 0) throw new Error(`${failure}: ${reason}`);
+  if (results.length === 0) throw new Error(message);
   return results[0]!;
 }
 
