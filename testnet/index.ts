@@ -16,6 +16,7 @@ import { formatNodeSet } from "./record/node-set.ts";
 import { readHistory } from "./record/history-file.ts";
 import { logPath } from "./processes/launch.ts";
 import { addressOf, type NetKind } from "./netns/namespaces.ts";
+import type { NatKind } from "./netns/nat.ts";
 import { checkHasDaemons, peersOf } from "./processes/program.ts";
 import {
   parseFaultKinds,
@@ -35,6 +36,7 @@ import type { NodeRecord } from "./record/schema.ts";
 export type { NodeClient } from "../src/client/node-client.ts";
 export type { CommandResult } from "./processes/run-command.ts";
 export type { HistoryVerdict, ModelName } from "./checkers/check.ts";
+export type { NatKind } from "./netns/nat.ts";
 export type { RandomFaultKind } from "./faults/random-faults.ts";
 export { CoterieError } from "../src/core/errors.ts";
 
@@ -183,9 +185,9 @@ export class Testnet {
     return this.#testnet.run("wake", setText(nodes));
   }
 
-  /** Gives the nodes new addresses, as in another network. */
-  roam(nodes: Nodes): Promise<void> {
-    return this.#testnet.run("roam", setText(nodes));
+  /** Gives the nodes new addresses, as in another network. With `nat`, that network has this kind of NAT. */
+  roam(nodes: Nodes, options: { readonly nat?: NatKind } = {}): Promise<void> {
+    return this.#testnet.run("roam", setText(nodes), ...flagsOf(options));
   }
 
   /** Slows down or breaks what the nodes send each other; without options, all is well again. */

@@ -8,6 +8,7 @@ import { runInterruptibly } from "../processes/interruptible.ts";
 import { applyPartition } from "../netns/firewall.ts";
 import { changeAddress, nextAddress, setCables } from "../netns/mobility.ts";
 import { addressOf } from "../netns/namespaces.ts";
+import type { NatKind } from "../netns/nat.ts";
 import { applyLinks } from "../netns/shaping.ts";
 import { changeRecord, commandFor, openTestnet } from "../record/testnet.ts";
 import { connect, nodeState, selectedNodes } from "../processes/nodes.ts";
@@ -72,14 +73,14 @@ async function announceSleep({ out }: CommandContext, node: NodeRecord): Promise
 export async function roam(
   call: CommandContext,
   set: string,
-  options: { readonly dir: string },
+  options: { readonly dir: string; readonly nat?: NatKind },
 ): Promise<void> {
   const { dir, record } = openTestnet(options.dir);
   const netns = namespacesOf(record, "roam");
   const { env, script: launcher } = call.io;
   const chosen = new Set(selectedNodes(set, record).map(({ index }) => index));
   const changed = changeRecord(dir, (current) => ({
-    ...current,
+    ...(options.nat === undefined ? current : withNat(current, chosen, options.nat)),
     nodes: current.nodes.map((node) => (chosen.has(node.index) ? withNextAddress(node) : node)),
   }));
   const moved = changed.nodes.filter(({ index }) => chosen.has(index));
@@ -93,6 +94,14 @@ export async function roam(
   for (const { node, address } of addresses) {
     await call.out.printLine(`node ${node} has the address ${address}`);
   }
+}
+
+function withNat(record: TestnetRecord, chosen: ReadonlySet<number>, kind: NatKind): TestnetRecord {
+  const netns = namespacesOf(record, "roam");
+  const nat = record.nodes.map(({ index }) =>
+    chosen.has(index) ? kind : (netns.nat?.[index] ?? "none"),
+  );
+  return { ...record, netns: { ...netns, nat } };
 }
 
 /** The daemon keeps its port. */

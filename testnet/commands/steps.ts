@@ -2,7 +2,7 @@
 import type { Command, Invocation } from "../../src/cli/command.ts";
 import { CommandContext, silent } from "../../src/cli/context.ts";
 import { createRoot } from "../../src/cli/main.ts";
-import { parseDurationOption } from "../../src/cli/options.ts";
+import { choiceOption, parseDurationOption } from "../../src/cli/options.ts";
 import { currentWords } from "../../src/compat/words.ts";
 import { exitCodes } from "../../src/core/errors.ts";
 import { clock } from "./clock.ts";
@@ -13,6 +13,7 @@ import { roam, sleep } from "./mobility.ts";
 import { kill, pause, resume, start } from "./start-stop.ts";
 import { parseClockOffset } from "../faults/clock.ts";
 import { parseProbability, parseRate } from "../faults/faults.ts";
+import { natKinds } from "../netns/nat.ts";
 import { defaultDir } from "../record/testnet.ts";
 
 export function stepCommands(testnet: Command): void {
@@ -105,7 +106,18 @@ export function stepCommands(testnet: Command): void {
   testnet
     .command("roam")
     .summary("give nodes new addresses, as in another network (--net netns)")
+    .description(
+      "A node behind NAT also gets a new router. Open connections are lost without notice.",
+    )
     .argument("<set>", setHelp)
+    .addOption(
+      choiceOption(
+        "--nat <kind>",
+        "NAT of the new network: none, easy or hard (as before)",
+        natKinds,
+      ),
+    )
+    .examples("coterie testnet roam 2", "coterie testnet roam 1-2 --nat hard")
     .run(roam);
   testnet
     .command("converge")

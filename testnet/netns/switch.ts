@@ -87,7 +87,8 @@ function readRules(forward: Forward, dir: string, before?: Rules): Rules {
     const kind = record.netns?.nat?.[node.index] ?? "none";
     const address = routerAddressOf(node);
     const known = before?.nats[node.index];
-    if (kind === "none" || known?.[0] === address) return known;
+    if (kind === "none") return undefined;
+    if (known?.[0] === address) return known;
     return [address, new Nat(kind, address)] as const;
   });
   const reachedAt = record.nodes.map((node) => nats[node.index]?.[0] ?? addressOf(node));

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { waitForConvergence, waitForMemberStatus } from "../../../testnet/checkers/convergence.ts";
+import { testnet as startTestnet } from "../../../testnet/index.ts";
 import { namespacesRefusal } from "../../support/namespaces.ts";
 import { patient, Testnet } from "../../support/testnet.ts";
 import { Model } from "../acknowledged-writes.ts";
@@ -31,5 +32,32 @@ test(
     await testnet.json("roam", "2");
     await new Model("default").put(first, "written", "in a partition");
     expect((await testnet.run("converge", "--timeout", "2s")).code).toBe(4);
+  },
+);
+
+test(
+  "a node that roams behind NAT can only dial out, until it roams out again",
+  patient,
+  async ({ skip }) => {
+    const reason = await namespacesRefusal();
+    skip(reason !== undefined, reason);
+    const node = `"${process.execPath}" -e`;
+    const program = `${node} 'net.createServer((s) => s.on("error", Boolean).end(s.remoteAddress)).listen({port}, "0.0.0.0")'`;
+    await using net = await startTestnet({ nodes: 2, net: "netns", program });
+    /** The address at which `to` sees `from`, or nothing if `from` cannot connect. */
+    const seenAt = async (from: number, to: number): Promise<string> => {
+      const port = net.peers(from)[to]!.split(":")[1];
+      const client = `net.connect(${port}, "${net.addresses[to]}").setTimeout(2000, process.exit).pipe(process.stdout)`;
+      return (await net.exec(from, `${node} '${client}'`)).stdout;
+    };
+
+    await net.roam(1, { nat: "hard" });
+    await expect.poll(() => seenAt(1, 0)).toBe("10.79.2.2");
+    expect(await seenAt(0, 1)).toBe("");
+    await net.roam(1);
+    await expect.poll(() => seenAt(1, 0)).toBe("10.79.3.2");
+    await net.roam(0, { nat: "easy" });
+    await net.roam(1, { nat: "none" });
+    await expect.poll(() => seenAt(0, 1)).toBe("10.79.2.1");
   },
 );
