@@ -15,6 +15,7 @@ import type { DataKind } from "../model/load.ts";
 import { dataOption, openSpaces } from "../model/spaces.ts";
 import { randomSeed, seededRandom, seedMax } from "../faults/random-faults.ts";
 import { type TemporaryTestnet, withTemporaryTestnet } from "../commands/temporary-testnet.ts";
+import { checkGossip, requireGossip } from "./gossip.ts";
 import {
   parsePartitionPlan,
   type PartitionKind,
@@ -34,7 +35,7 @@ export function partitionTestCommand(testnet: Command): void {
     .command("partition-test")
     .summary("partition a new testnet repeatedly under load, and check that nothing was lost")
     .description(
-      "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if no acknowledged write was lost, nothing deleted came back, and all nodes converged.",
+      "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if no acknowledged write was lost, nothing deleted came back, all nodes converged, and gossip works after the last heal.",
     )
     .option("--rounds <n>", "how many partitions (20)", countTo(100_000))
     .option("--nodes <n>", "how many nodes, from 4 (5)", countTo(nodesMax))
@@ -77,10 +78,19 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
   }
   return runInterruptibly(async (signal) => {
     out.noteUnlessJson(`seed ${seed}, ${nodes} nodes`);
-    const { rounds, later } = await withTemporaryTestnet(call, nodes, signal, async (testnet) => {
-      const all = await runRounds(call, testnet, { ...options, seed });
-      return { rounds: all, later: await checkAgain(all) };
-    });
+    const { rounds, later, gossipFailures } = await withTemporaryTestnet(
+      call,
+      nodes,
+      signal,
+      async (testnet) => {
+        const all = await runRounds(call, testnet, { ...options, seed });
+        return {
+          rounds: all,
+          later: await checkAgain(all),
+          gossipFailures: await checkGossip(testnet.live()),
+        };
+      },
+    );
     const rows = summarize(rounds);
     const acknowledged = rounds.reduce((sum, round) => sum + round.acknowledged, 0);
     if (out.json) {
@@ -89,14 +99,24 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
         words: plan.words,
         ...round,
       }));
-      await out.printJson({ seed, nodes, acknowledged, rows, rounds: results, later });
+      await out.printJson({
+        seed,
+        nodes,
+        acknowledged,
+        rows,
+        rounds: results,
+        later,
+        gossipFailures,
+      });
     } else {
       await out.printWrapped(`\n${tableText(rows, out.tty ? out.columns : Infinity)}`);
       await out.printLine(`${plural(rounds.length, "round")}, ${acknowledged} acknowledged writes`);
       for (const finding of later)
         await out.printWrapped(`after all rounds: ${findingText(finding)}`);
+      for (const failure of gossipFailures) await out.printWrapped(`after all rounds: ${failure}`);
     }
     checkRounds(rounds, later);
+    requireGossip(gossipFailures);
     out.noteUnlessJson("passed");
     return exitCodes.ok;
   });
