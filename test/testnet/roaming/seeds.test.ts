@@ -1,0 +1,42 @@
+import { beforeEach, expect, test } from "vitest";
+import { planOf } from "../../../testnet/roaming/plan.ts";
+import { runPlan } from "../../../testnet/roaming/run-plan.ts";
+import { launchersOf } from "./builds.ts";
+import {
+  checkMs,
+  needsRouters,
+  startWorkingGroup,
+  testedBuilds,
+  veryPatient,
+} from "./roaming-of-test.ts";
+import { serverAndLaptops } from "./worlds.ts";
+
+/** Three consecutive seeds have one group of each size. */
+const seeds = [1, 2, 3].map((offset) => Number(process.env["PROPERTY_SEED"]) + offset);
+
+beforeEach(needsRouters);
+
+test.for(seeds)("members work together after each step of seed %i", veryPatient, async (seed) => {
+  const lines = [
+    `replay: npm run bench -- roaming --from ${seed} --seeds 1 --builds ${testedBuilds}`,
+  ];
+  const { failure } = await runPlan(planOf(seed, 5), {
+    launchers: launchersOf(testedBuilds),
+    env: process.env,
+    timeoutMs: checkMs,
+    print: (line) => void lines.push(line),
+  });
+  expect(failure, lines.join("\n")).toBeUndefined();
+});
+
+test.for([
+  { relay: "current", builds: "current,6784030" },
+  { relay: "released", builds: "6784030,current" },
+])(
+  "a group that is half 0.3.0 carries all traffic through a $relay relay",
+  veryPatient,
+  async ({ builds }) => {
+    const net = await startWorkingGroup(serverAndLaptops("server", "home", "cafe", "flat"), builds);
+    expect(net.expected.working).toHaveLength(6);
+  },
+);

@@ -1,0 +1,50 @@
+/** Checks with plain TCP that the namespaces let through what the oracle assumes, and no more. */
+import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { runWithInput } from "../../../testnet/netns/namespaces.ts";
+import { startInBackground } from "../../../testnet/processes/background-process.ts";
+import { hostIp, hostIpv6, routerIp } from "../../../testnet/roaming/world.ts";
+import { createNet, needsRouters, veryPatient } from "./roaming-of-test.ts";
+import { places, serverAndLaptops } from "./worlds.ts";
+
+const listener = `
+net.createServer((socket) => socket.destroy()).listen(4001, () => console.log("ready"));
+process.stdin.resume().on("end", process.exit);`;
+
+beforeEach(needsRouters);
+
+test("routers, forwards and blocks let through only what they should", veryPatient, async () => {
+  const net = await createNet(serverAndLaptops("forwarded", "home", "home", "cloud"));
+  await net.wiring.build(net.world);
+  for (const member of [0, 1]) {
+    const started = await startInBackground(
+      [...net.wiring.within(member), process.execPath, "-e", listener],
+      { PATH: process.env["PATH"] },
+    );
+    onTestFinished(async () => void (await started!.stop()));
+  }
+  const connects = (from: number, ip: string, port = 4001): Promise<boolean> => {
+    const words = [...net.wiring.within(from), "timeout", "2", "bash"];
+    return runWithInput(words, `: > /dev/tcp/${ip}/${port}`, process.env).then(
+      () => true,
+      () => false,
+    );
+  };
+  const router = routerIp(net.world, places.flat);
+  const atHome = hostIp(net.world, net.world.members[1]!.at);
+  await expect.poll(() => connects(1, router, 443)).toBe(true);
+  await expect.poll(() => connects(2, atHome)).toBe(true);
+  expect(await Promise.all([connects(1, router), connects(3, atHome)])).toEqual([false, false]);
+
+  await net.take({ kind: "block", pair: { a: 0, b: 1 } });
+  await net.take({ kind: "router-address", place: places.home });
+  await expect.poll(() => connects(2, router, 443)).toBe(true);
+  expect(await connects(1, router, 443)).toBe(false);
+
+  await net.take({ kind: "move", member: 1, place: places.dualStack });
+  await net.take({ kind: "router-address", place: places.dualStack });
+  await net.take({ kind: "router-reboot", place: places.dualStack });
+  const ipv6 = hostIpv6(net.world.members[1]!.at);
+  await expect.poll(() => connects(3, ipv6)).toBe(true);
+  await net.take({ kind: "block", pair: { a: 1, b: 3 } });
+  expect(await Promise.all([connects(3, ipv6), connects(2, atHome)])).toEqual([false, false]);
+});
