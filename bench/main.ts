@@ -21,6 +21,7 @@ const measurements: Readonly<Record<string, string>> = {
   export: "export and import of a million entries: time and peak memory",
   sleep: "how fast laptops agree with the others after they wake in another network",
   roaming: "how fast all traffic is back after random events in random networks",
+  relay: "rate of a relayed transfer, and how fast a relayed pair goes direct again",
   crash: "writes lost when a daemon is killed with -9 under load",
   files: "copies of shared files after losses and partitions; many small files",
   "files-crash": "shared files of a daemon that is killed with -9",

@@ -60,6 +60,8 @@ const speed: Readonly<Record<string, Step>> = {
   network: bench("network"),
   detection: bench("detection --rounds 5 --load 2m --paused 1m"),
   sleep: bench("sleep --long 4m"),
+  roaming: bench("roaming"),
+  relay: bench("relay"),
   nat: bench("nat --runs 10"),
   "nat-traffic": bench("nat-traffic --runs 1"),
   transfer: bench("--only transfer --only transfer-many --runs 3"),
