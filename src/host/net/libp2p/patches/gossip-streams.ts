@@ -8,10 +8,12 @@
 import type { Connection, Libp2p, PeerId, Stream } from "@libp2p/interface";
 import type { Clock, Metrics } from "../../../../core/ports.ts";
 import { TokenBuckets } from "../../../../core/token-bucket.ts";
+import type { ConnectedPeers } from "../../connections/connections.ts";
 import { type GossipRouter, gossipsubProtocol } from "../gossipsub.ts";
 
 type GossipStreamsDeps = {
   readonly node: Pick<Libp2p, "getConnections">;
+  readonly peers: Pick<ConnectedPeers, "silentSinceMs">;
   readonly router: GossipRouter;
   readonly clock: Clock;
   readonly metrics: Metrics;
@@ -102,10 +104,11 @@ export class GossipStreams {
 
   /** The newest connection is the least likely to have died unnoticed. */
   #newestConnection(peer: PeerId): Connection | undefined {
-    const connections = this.#deps.node.getConnections(peer) as MuxedConnection[];
-    return connections.findLast(
+    const { node, peers } = this.#deps;
+    const open = (node.getConnections(peer) as MuxedConnection[]).filter(
       ({ status, muxer }) => status === "open" && muxer.status === "open",
     );
+    return open.findLast((each) => peers.silentSinceMs(each) === undefined) ?? open.at(-1);
   }
 }
 
