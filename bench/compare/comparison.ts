@@ -29,14 +29,16 @@ export type Comparison = {
   readonly theirs: Measure;
 };
 
+export const lastRelease = "6784030";
+
 /** The same work on this build and on the last release. */
 export function besideRelease(
   name: string,
   rows: readonly Row[],
   measureOf: (build: string) => Measure,
 ): Comparison {
-  const theirs: Measure = (...place) => measureOf(buildRelease("4a53f3e"))(...place);
-  return { name, rows, peer: "4a53f3e", ours: measureOf(root), theirs };
+  const theirs: Measure = (...place) => measureOf(buildRelease(lastRelease))(...place);
+  return { name, rows, peer: lastRelease, ours: measureOf(root), theirs };
 }
 
 export function startProgram(

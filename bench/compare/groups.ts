@@ -80,6 +80,13 @@ export async function idleCpuSeconds(pids: readonly number[], pauseMs = 10_000):
 /** Until then, V8 shrinks its heap and surplus connections close. */
 const settleMs = 60_000;
 
+export function idleInTestnet(build: string): Measure {
+  return async (folder, stack) => {
+    const pids = (await startTestnet(folder, stack, 20, build)).map(({ pid }) => pid);
+    return idleCpuSeconds(pids, settleMs);
+  };
+}
+
 const serfAddress = (index: number): string => `127.0.0.1:${firstPort + index}`;
 
 export const idle: Comparison = {
@@ -89,11 +96,7 @@ export const idle: Comparison = {
   rows: [
     { what: "Idle CPU per minute, in a settled group of 20", unit: "s", required: 2.3, goal: 1 },
   ],
-  ours: async (folder, stack) =>
-    idleCpuSeconds(
-      (await startTestnet(folder, stack, 20)).map(({ pid }) => pid),
-      settleMs,
-    ),
+  ours: idleInTestnet(root),
   async theirs(_folder, stack) {
     const pids = Array.from({ length: 20 }, (_, index) => {
       const own = [
@@ -123,8 +126,8 @@ export const testnet = besideRelease(
     {
       what: "`testnet up -n 30`, until each node lists all as alive",
       unit: "s",
-      required: 0.65,
-      goal: 0.35,
+      required: 1.15,
+      goal: 1,
     },
   ],
   (build) => async (folder, stack) => {

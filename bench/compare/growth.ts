@@ -4,12 +4,12 @@ import { median } from "../../src/core/percentile.ts";
 import { connectionsOf, cpuSecondsOf, formGroup, healingMs, untilListed } from "../daemon-group.ts";
 import { timed } from "../speed/runs.ts";
 import { besideRelease, type Comparison } from "./comparison.ts";
-import { spreadInTestnet } from "./groups.ts";
+import { idleInTestnet, spreadInTestnet } from "./groups.ts";
 
 const forty = besideRelease(
   "forty",
   [
-    { what: "CPU to form 40 members", unit: "s", required: 0.5, goal: 0.25 },
+    { what: "CPU to form 40 members", unit: "s", required: 1.15, goal: 1 },
     { what: "Median connections then", unit: "links" },
     { what: "Until all list a frozen member as failed", unit: "s", required: 1.25, goal: 1 },
     { what: "Healing a 20/20 partition", unit: "s", required: 1.25, goal: 1 },
@@ -36,4 +36,10 @@ const ten = besideRelease(
   spreadInTestnet,
 );
 
-export const growth: readonly Comparison[] = [forty, ten];
+const twenty = besideRelease(
+  "twenty",
+  [{ what: "Idle CPU per minute, in a settled group of 20", unit: "s", required: 1.15, goal: 1 }],
+  idleInTestnet,
+);
+
+export const growth: readonly Comparison[] = [forty, twenty, ten];

@@ -6,7 +6,7 @@ import { buildRelease } from "../../test/releases/build.ts";
 import { printLoad, withTemporaryFolder } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { number } from "../speed/report.ts";
-import type { Comparison, Measure, Row } from "./comparison.ts";
+import { type Comparison, lastRelease, type Measure, type Row } from "./comparison.ts";
 import { connection, encryptedBackup } from "./encryption.ts";
 import { file } from "./file.ts";
 import { folders } from "./folders.ts";
@@ -90,7 +90,7 @@ if (chosen.length < positionals.length || !(Number(values.runs) >= 1)) {
   process.exit(2);
 }
 // while the registry is in reach
-for (const release of ["94175fe", "4a53f3e"] as const)
+for (const release of ["94175fe", lastRelease] as const)
   if (chosen.some(({ peer }) => peer === release)) buildRelease(release);
 const code = withOwnLoopback();
 if (code !== undefined) process.exit(code);
