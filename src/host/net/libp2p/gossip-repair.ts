@@ -3,6 +3,8 @@
  * 1. If a stream or all subscriptions of a peer are missing, both streams are restarted, with growing pauses. Closing the connections
  *    ends users' tunnels, so it comes last and rarely.
  * 2. If a mesh is empty, the topic's subscribers are asked in turn to graft this node.
+ * 3. So is the subscriber that follows this node in key order. These links form a ring through all members. Without it, two halves whose
+ *    meshes filled up during a partition would never relay to each other.
  *
  * Time is counted in ticks, so an overloaded or sleeping machine, which skips ticks, waits longer.
  */
@@ -15,6 +17,7 @@ import { GossipStreams } from "./patches/gossip-streams.ts";
 import { requestGraft, serveGraftRequests } from "./patches/graft-requests.ts";
 
 type GossipRepairDeps = {
+  readonly self: PeerId;
   readonly node: Libp2pNode;
   readonly peers: ConnectedPeers;
   readonly clock: Clock;
@@ -27,6 +30,9 @@ type Outage = { readonly ticks: number; readonly seenMs: number };
 
 const brokenAfterTicks = 10;
 const graftRequestEveryTicks = 2;
+const ringCheckEveryTicks = 3;
+/** Older releases ignore a request, so it is repeated only after this many checks. */
+const ringRequestEveryChecks = 20;
 /** An outage outlasts a disconnection for this long, so that reconnecting does not hide it. */
 const outageKeptMs = 60_000;
 
@@ -43,6 +49,9 @@ export class GossipRepair {
   readonly #outages = new Map<PeerId, Outage>();
   /** The ticks for which each topic's mesh has been empty although it has candidates. */
   readonly #emptyMeshes = new Map<string, number>();
+  /** The successor that each topic's mesh lacks, and for how many checks it has. */
+  readonly #ringGaps = new Map<string, { readonly peer: PeerId; readonly checks: number }>();
+  #ticks = 0;
   #cancel: (() => void) | undefined;
 
   /** Call it before the node starts. */
@@ -85,6 +94,22 @@ export class GossipRepair {
       if (candidates.length === 0) this.#emptyMeshes.delete(topic);
       else this.#repairMesh(topic, candidates);
     }
+    if (++this.#ticks % ringCheckEveryTicks !== 0) return;
+    for (const [topic, mesh] of this.#router.mesh) this.#repairRing(topic, mesh);
+  }
+
+  #repairRing(topic: string, mesh: ReadonlySet<PeerId>): void {
+    const candidates = this.#candidates(topic).toSorted();
+    const peer = candidates.find((each) => each > this.#deps.self) ?? candidates[0];
+    if (peer === undefined || mesh.has(peer)) {
+      this.#ringGaps.delete(topic);
+      return;
+    }
+    const gap = this.#ringGaps.get(topic);
+    const checks = gap?.peer === peer ? gap.checks + 1 : 1;
+    this.#ringGaps.set(topic, { peer, checks });
+    // Successors change quickly while a group forms, so the first check only takes note.
+    if (checks % ringRequestEveryChecks === 2) requestGraft(this.#router, peer, topic);
   }
 
   /** One shared topic is enough, since members may run different plugins. */

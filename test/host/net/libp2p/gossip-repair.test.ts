@@ -3,12 +3,11 @@ import { once } from "node:events";
 import { join } from "node:path";
 import type { Connection } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../../../src/core/codec.ts";
 import type { Clock } from "../../../../src/core/ports.ts";
 import { onTick } from "../../../../src/core/ticks.ts";
 import { pingConnection } from "../../../../src/host/net/connections/keep-alive.ts";
-import { GossipRepair } from "../../../../src/host/net/libp2p/gossip-repair.ts";
 import { type GossipRouter, gossipsubProtocol } from "../../../../src/host/net/libp2p/gossipsub.ts";
 import { startNet } from "../../../../src/host/net/network.ts";
 import { systemClock } from "../../../../src/host/system.ts";
@@ -74,7 +73,11 @@ async function connect(from: TestNode, to: TestNode): Promise<Connection> {
   return connection;
 }
 
-async function expectDelivery(from: TestNode, receivers: readonly TestNode[]): Promise<void> {
+async function expectDelivery(
+  from: TestNode,
+  receivers: readonly TestNode[],
+  reach?: "mesh",
+): Promise<void> {
   const prefix = randomUUID();
   const reached = new Set<TestNode>();
   for (const each of receivers) {
@@ -84,7 +87,7 @@ async function expectDelivery(from: TestNode, receivers: readonly TestNode[]): P
     });
   }
   const publish = async (): Promise<number> => {
-    await from.pubsub.publish(topic, encodeUtf8(prefix + randomUUID()));
+    await from.pubsub.publish(topic, encodeUtf8(prefix + randomUUID()), reach);
     return reached.size;
   };
   await expect.poll(publish, { timeout: 8_000, interval: 20 }).toBe(receivers.length);
@@ -181,28 +184,52 @@ test("a server relays to more members than its mesh holds, if they have no other
   await expectDelivery(leaves[0]!, leaves.slice(1));
 });
 
+test("two halves whose meshes filled up during a partition relay to each other afterwards", async () => {
+  const network = testNetwork("halves");
+  const all = await Promise.all(
+    Array.from({ length: 8 }, () => node(network, { clock: tickClock() })),
+  );
+  const connectAll = async (group: TestNode[]): Promise<void> => {
+    // Every node dials one, since a mesh without an outbound peer would look for one by itself.
+    await group[0]!.dial(group.at(-1)!.addresses(), AbortSignal.timeout(20_000));
+    for (const [index, each] of group.entries()) {
+      for (const other of group.slice(0, index))
+        await each.dial(other.addresses(), AbortSignal.timeout(20_000));
+    }
+    await until("all are subscribed", () =>
+      group.every((each) => each.pubsub.topics()[0]?.subscribers === group.length - 1),
+    );
+    for (const each of group) await tick(each, 6);
+  };
+  for (const each of all) {
+    each.pubsub.subscribe(topic);
+    each.pubsub.onMessage(() => "accept");
+  }
+  await connectAll(all.slice(0, 4));
+  await connectAll(all.slice(4));
+  await connectAll(all);
+  await expectDelivery(all[0]!, all.slice(1), "mesh");
+});
+
 test("gossip that stays broken is reported across a reconnect, which is the last resort", async () => {
-  const started = vi.spyOn(GossipRepair.prototype, "start");
-  onTestFinished(() => started.mockRestore());
   const [first, second] = await pair();
-  const repair = started.mock.contexts[0] as GossipRepair;
   const [connection] = insideOf(first).getConnections();
   const mute = vi.spyOn(routerOf(second), "sendSubscriptions").mockReturnValue();
   (routerOf(first).topics as Map<string, unknown>).clear();
   await tick(first, 9);
-  expect(repair.broken()).toEqual([]);
+  expect(first.linkFaults().withoutGossip).toEqual([]);
   await tick(first, 20);
-  expect(repair.broken()).toEqual([second.self]);
+  expect(first.linkFaults().withoutGossip).toEqual([second.self]);
   expect(connection?.status).toBe("open");
   await tick(first, 1);
   expect(connection?.status).toBe("aborted");
   await until("they reconnect", () => first.connected().length === 1);
-  expect(repair.broken()).toEqual([second.self]);
+  expect(first.linkFaults().withoutGossip).toEqual([second.self]);
   mute.mockRestore();
   await tick(first, 15);
   await expectGossip(first, second);
   await tick(first, 1);
-  expect(repair.broken()).toEqual([]);
+  expect(first.linkFaults().withoutGossip).toEqual([]);
 });
 
 test("a peer that refuses every stream causes few attempts", async () => {

@@ -1,5 +1,5 @@
 /**
- * Lets a node with an empty mesh ask a neighbour to graft it. gossipsub refuses grafts when a mesh is full and for a minute after a
+ * Lets a node ask a neighbour to graft it. gossipsub refuses grafts when a mesh is full and for a minute after a
  * prune, so nothing would be relayed to the ninth member that has only a server as its neighbour.
  *
  * The request is a subscription to `graft:TOPIC`. Releases up to 0.3 ignore that, whereas they penalize a repeated GRAFT.
