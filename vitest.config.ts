@@ -61,7 +61,7 @@ const slowTests = [
   "test/testnet/netns/{program,ssh}.test.ts",
   "test/testnet/partition-test/{convergence,gossip}.test.ts",
   "test/testnet/program-test.test.ts",
-  "test/testnet/roaming/{examples,seeds,wiring}.test.ts",
+  "test/testnet/roaming/{examples,seeds,verdicts,wiring}.test.ts",
   "test/testnet/traffic/traffic-check.test.ts",
   "test/testnet/ui.test.ts",
 ];

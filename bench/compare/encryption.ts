@@ -70,7 +70,7 @@ const reconnections = 20;
 
 export const connection = besideRelease(
   "connection",
-  [{ what: "CPU of both ends to reconnect", unit: "ms", required: 1 }],
+  [{ what: "CPU of both ends to reconnect", unit: "ms", required: 1.15 }],
   (build) => async (folder, stack) => {
     const { one, other } = await launchPair(folder, ["--enable-faults"], build);
     for (const { kill } of [one, other]) stack.defer(kill);

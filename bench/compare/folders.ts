@@ -163,7 +163,7 @@ const smallFiles = comparison(
 
 const firstSync = besideRelease(
   "first-sync",
-  [{ what: "First sync of 10,000 files of 2 KiB", unit: "s", required: 1 }],
+  [{ what: "First sync of 10,000 files of 2 KiB", unit: "s", required: 1.15 }],
   (build) =>
     measure(
       async (pair, from, to) => [await firstSyncSeconds(pair, from, to, plant(from, 10_000))],

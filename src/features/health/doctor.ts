@@ -256,7 +256,7 @@ function checkReachability({ reachability, announced = [] }: DaemonDiagnostics):
   if (reachable === null) {
     return { verdict: "skip", detail: "no member has tried to connect yet", remedy: null };
   }
-  if (reachable) return ok("other members can connect to this node");
+  if (reachable) return ok("its direct neighbours can connect to this node");
   if (announced.length > 0) {
     return warn(
       `some members could not connect to this node, which announces ${announced.join(", ")}`,

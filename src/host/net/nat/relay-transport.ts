@@ -104,7 +104,7 @@ export class RelayTransport implements Transport {
       const isDeclined = stream.status === "reset" && relayed.bytesRead === 0;
       relayed.abort(error as Error);
       if (!isDeclined) throw error;
-      throw new CoterieError("UNREACHABLE", "the relay has no direct path to it, or is full");
+      throw new CoterieError("UNREACHABLE", "the relay has no direct path to the peer, or is full");
     }
   }
 

@@ -91,6 +91,8 @@ export class FailureLog {
   }
 }
 
+/** Shortens the message of a dial, since the list names the address beside it. */
 function reasonOf({ code, message }: CoterieError): string {
-  return code === "TIMEOUT" ? "no answer" : message.replace(`${unreachablePrefix}: `, "");
+  if (code === "TIMEOUT") return "no answer";
+  return message.replace(`${unreachablePrefix}: `, "").replace(/ at \S+:\d+$/, "");
 }

@@ -1,7 +1,7 @@
 /** Opens a path to a member: at known addresses, through neighbours, and at addresses that others know. */
 import { CoterieError } from "../../../core/errors.ts";
 import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
-import { isRelayed, relayedAddress, relayOf } from "../addresses.ts";
+import { ipOf, isLoopback, isRelayed, relayedAddress, relayOf } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import {
   type Dialer,
@@ -72,7 +72,7 @@ export class PathFinder {
   async improve(peer: PeerId, goal: Goal, number: number): Promise<void> {
     const attempt: Attempt = { peer, goal, number, errors: new Map() };
     await this.#race(attempt, await this.#deps.routes.addressesOf(peer));
-    if (!this.#hasSucceeded(attempt)) this.#deps.failures.record(peer, attempt.errors);
+    if (!this.#hasSucceeded(attempt)) this.#deps.failures.record(peer, tellingErrors(attempt));
   }
 
   async #open(peer: PeerId, number: number, policy: SearchPolicy): Promise<void> {
@@ -87,8 +87,9 @@ export class PathFinder {
       await this.#search(attempt, mayHaveMoved && known.some(isRelayed) ? "always" : policy);
     }
     if (this.#hasSucceeded(attempt)) return;
-    failures.record(peer, attempt.errors);
-    throw mostSpecificError([...attempt.errors.values()]);
+    const errors = tellingErrors(attempt);
+    failures.record(peer, errors);
+    throw mostSpecificError([...errors.values()]);
   }
 
   async #search(attempt: Attempt, policy: SearchPolicy): Promise<void> {
@@ -122,9 +123,11 @@ export class PathFinder {
       ),
       relayed: goal === "any" ? relayed : () => [],
       probe: probeAddress,
-      // Unless it is forced, a dial joins one that libp2p has begun, or returns an open connection.
-      dial: (address) =>
-        dialer.dialPeer(peer, [address], { force: dials++ > 0 || peers.isUp(peer) }),
+      dial: (address) => {
+        // A dial that is not forced joins one that libp2p has begun, which saves a handshake.
+        const isFirst = dials++ === 0 && !peers.isUp(peer);
+        return dialer.dialPeer(peer, [address], { force: !isFirst || isRelayed(address) });
+      },
       isOver: () => this.#isOver(attempt),
     });
     if (dials === 0 && failed.size > 0) metrics.count("net.dials_failed");
@@ -155,4 +158,12 @@ export class PathFinder {
     const isRejected = [...attempt.errors.values()].some(isRejection);
     return isRejected || this.#hasSucceeded(attempt) || this.#deps.stopping.aborted;
   }
+}
+
+/** Every member advertises loopback too. Failures there explain nothing if it has other addresses. */
+function tellingErrors({ errors }: Attempt): PathErrors {
+  const telling = [...errors].filter(
+    ([address, error]) => !isLoopback(ipOf(address)) || isRejection(error),
+  );
+  return telling.some(([address]) => !isRelayed(address)) ? new Map(telling) : errors;
 }
