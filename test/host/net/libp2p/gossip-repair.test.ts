@@ -5,6 +5,7 @@ import type { Connection } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, test, vi } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../../../src/core/codec.ts";
+import { settledWithin } from "../../../../src/core/concurrency.ts";
 import type { Clock } from "../../../../src/core/ports.ts";
 import { onTick } from "../../../../src/core/ticks.ts";
 import { pingConnection } from "../../../../src/host/net/connections/keep-alive.ts";
@@ -45,8 +46,15 @@ async function tick(each: TestNode, count: number): Promise<void> {
   for (let done = 0; done < count; done++) {
     (each.options.clock as TickClock).tick();
     const connections = insideOf(each).getConnections();
-    await Promise.all(connections.map((one) => pingConnection(one, AbortSignal.timeout(20_000))));
+    await Promise.all(connections.map(untilAnsweredOrClosed));
   }
+}
+
+/** A connection that only verifies an address can close at any time. */
+async function untilAnsweredOrClosed(connection: Connection): Promise<void> {
+  const answer = pingConnection(connection);
+  while (connection.status === "open") if (await settledWithin(systemClock, 100, answer)) return;
+  answer.catch(() => undefined);
 }
 
 async function pair(release = "this build"): Promise<[TestNode, TestNode]> {
@@ -187,7 +195,7 @@ test("a server relays to more members than its mesh holds, if they have no other
 test("two halves whose meshes filled up during a partition relay to each other afterwards", async () => {
   const network = testNetwork("halves");
   const all = await Promise.all(
-    Array.from({ length: 8 }, () => node(network, { clock: tickClock() })),
+    Array.from({ length: 10 }, () => node(network, { clock: tickClock() })),
   );
   const connectAll = async (group: TestNode[]): Promise<void> => {
     // Every node dials one, since a mesh without an outbound peer would look for one by itself.
@@ -205,10 +213,16 @@ test("two halves whose meshes filled up during a partition relay to each other a
     each.pubsub.subscribe(topic);
     each.pubsub.onMessage(() => "accept");
   }
-  await connectAll(all.slice(0, 4));
-  await connectAll(all.slice(4));
+  await connectAll(all.slice(0, 5));
+  await connectAll(all.slice(5));
+  // A sender with fewer than four mesh peers would add random others.
+  const sender = all.find((each) => each.pubsub.meshPeers(topic).length === 4)!;
   await connectAll(all);
-  await expectDelivery(all[0]!, all.slice(1), "mesh");
+  await expectDelivery(
+    sender,
+    all.filter((each) => each !== sender),
+    "mesh",
+  );
 });
 
 test("gossip that stays broken is reported across a reconnect, which is the last resort", async () => {
