@@ -16,6 +16,7 @@ const { values } = parseArgs({
     steps: { type: "string", default: "5" },
     builds: { type: "string", default: "current" },
     timeout: { type: "string", default: "60s" },
+    hold: { type: "string" },
     keep: { type: "boolean", default: false },
     json: { type: "boolean", default: false },
   },
@@ -34,12 +35,14 @@ async function runSeed(seed: number): Promise<PlanResult> {
     launchers: launchersOf(values.builds),
     env: process.env,
     timeoutMs: parseDuration(values.timeout, "--timeout"),
+    holdMs: values.hold === undefined ? undefined : parseDuration(values.hold, "--hold"),
     keepsLogs: values.keep,
     print: (line) => print(`  ${line}`),
   });
   if (result.failure !== undefined) {
+    const hold = values.hold === undefined ? "" : ` --hold ${values.hold}`;
     print(
-      `  replay: npm run bench -- roaming --from ${seed} --seeds 1 --steps ${steps} --builds ${values.builds}`,
+      `  replay: npm run bench -- roaming --from ${seed} --seeds 1 --steps ${steps} --builds ${values.builds}${hold}`,
     );
   }
   return result;

@@ -12,6 +12,8 @@ import { worldLines } from "./world.ts";
 export type RunOptions = RoamingOptions & {
   readonly timeoutMs: number;
   readonly print: (line: string) => void;
+  /** Waits this long after each step and checks again, so that timeouts and back-offs take effect. */
+  readonly holdMs?: number | undefined;
   /** Keeps the logs of a run that passes, too. */
   readonly keepsLogs?: boolean;
 };
@@ -48,6 +50,9 @@ export async function runPlan({ world, steps }: Plan, options: RunOptions): Prom
       // With no pair to check, the fault would be over before a daemon could notice it.
       if (tookMs === undefined) await delay(outageMs);
       else result.recoveriesMs.push(tookMs);
+      if (options.holdMs === undefined) continue;
+      await delay(options.holdMs);
+      await check("no change");
     }
     if (result.recoveriesMs.length === 0) throw new Error("no step required a pair to work");
   } catch (error) {
