@@ -2,7 +2,6 @@ import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, shortPeerId } from "../../cli/format.ts";
 import { countTo } from "../../cli/options.ts";
-import { isMissingRoute } from "../../compat/older-daemon.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import { pathText } from "./commands.ts";
 import type { FailedPath, Peer } from "./routes.ts";
@@ -63,7 +62,7 @@ async function failedPathsTo({ client }: CommandContext, member: string): Promis
   try {
     return (await client.request("GET /v1/failed-paths", { query: { member } })).failedPaths;
   } catch (error) {
-    if (isMissingRoute(error)) return []; // The daemon is older than 0.4.0.
+    if (toCoterieError(error).code === "NO_ROUTE") return []; // The daemon is older than 0.4.0.
     throw error;
   }
 }

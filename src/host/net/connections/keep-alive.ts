@@ -99,14 +99,17 @@ export class ConnectionMonitor {
       },
     );
     const { clock, peers } = this.#deps;
-    let timeoutMs = withinMs + 2 * (connection.rtt ?? 0);
-    while (connection.status === "open") {
+    const firstMs = withinMs + 2 * (connection.rtt ?? 0);
+    for (let waits = 0; connection.status === "open"; waits++) {
       const before = bytesArrived(connection);
-      if (await settledWithin(clock, timeoutMs, answer)) return answer;
+      // While other bytes arrive, the answer may be queued behind a transfer.
+      if (await settledWithin(clock, waits === 0 ? firstMs : netLimits.pingTimeoutMs, answer)) {
+        // A late answer may have measured an outage, which would stretch every deadline for a minute.
+        if (waits > 0 && (await answer)) void this.check(connection);
+        return answer;
+      }
       await afterPoll(); // This process may have been too busy to read.
       if (bytesArrived(connection) === before) peers.markSilent(connection, clock.monotonicMs());
-      // While other bytes arrive, the answer may be queued behind a transfer.
-      timeoutMs = netLimits.pingTimeoutMs;
     }
     return false;
   }

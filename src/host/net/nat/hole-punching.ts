@@ -75,7 +75,8 @@ export class HolePuncher {
     } catch (error) {
       metrics.count("net.punches_failed");
       this.#logFailure(relayed.remotePeer.toString(), error);
-      throw dialError(error);
+      // A stream that closes rejects with an event.
+      throw dialError(error instanceof Error ? error : new Error("the relayed connection closed"));
     }
   }
 

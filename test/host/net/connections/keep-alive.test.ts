@@ -7,12 +7,13 @@ import { virtualClock } from "../fixture.ts";
 function monitored(latenciesMs: number[] = []) {
   const clock = virtualClock();
   const node = Object.assign(new EventTarget(), { getConnections: () => [] });
+  const restored = Promise.withResolvers<void>();
   const link = { isCut: false, isSilent: false, pings: [] as number[] };
   const maConn = Object.assign(new EventTarget(), { bytesWritten: 0 });
   const receive = () => maConn.dispatchEvent(new MessageEvent("message", { data: Buffer.of(0) }));
   const ping = async () => {
     link.pings.push(clock.monotonicMs() / 1_000);
-    if (link.isCut) await new Promise(() => undefined);
+    if (link.isCut) await restored.promise;
     receive();
     return latenciesMs.shift() ?? 0;
   };
@@ -36,7 +37,16 @@ function monitored(latenciesMs: number[] = []) {
       everyHalfSecond?.();
     }
   };
-  return { link, connection, monitor, clock, pass, receive, send: () => maConn.bytesWritten++ };
+  return {
+    restore: restored.resolve,
+    link,
+    connection,
+    monitor,
+    clock,
+    pass,
+    receive,
+    send: () => maConn.bytesWritten++,
+  };
 }
 
 test("after waking, a connection is silent within a second despite unread data, until something arrives", async () => {
@@ -71,6 +81,17 @@ test("a connection is silent three seconds after a write that nothing follows", 
   expect(link.isSilent).toBe(false);
   await pass(0.5);
   expect(link.isSilent).toBe(true);
+});
+
+test("an outage does not count as latency", async () => {
+  const { link, connection, monitor, restore, pass } = monitored([1, 1, 1, 1, 3_000, 2]);
+  await pass(8);
+  link.isCut = true;
+  monitor.checkAll();
+  await pass(3);
+  restore();
+  await pass(0.5);
+  expect(connection).toMatchObject({ rtt: 2 });
 });
 
 test("a reply to the peer needs no answer", async () => {

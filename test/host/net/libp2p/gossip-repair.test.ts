@@ -198,8 +198,6 @@ test("two halves whose meshes filled up during a partition relay to each other a
     Array.from({ length: 10 }, () => node(network, { clock: tickClock() })),
   );
   const connectAll = async (group: TestNode[]): Promise<void> => {
-    // Every node dials one, since a mesh without an outbound peer would look for one by itself.
-    await group[0]!.dial(group.at(-1)!.addresses(), AbortSignal.timeout(20_000));
     for (const [index, each] of group.entries()) {
       for (const other of group.slice(0, index))
         await each.dial(other.addresses(), AbortSignal.timeout(20_000));
@@ -210,6 +208,8 @@ test("two halves whose meshes filled up during a partition relay to each other a
     for (const each of group) await tick(each, 6);
   };
   for (const each of all) {
+    // A node that happens to have dialled nobody in its half would graft across by itself.
+    Object.assign(routerOf(each).opts, { Dout: 0 });
     each.pubsub.subscribe(topic);
     each.pubsub.onMessage(() => "accept");
   }
