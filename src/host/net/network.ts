@@ -14,7 +14,7 @@ import type {
 import { TokenBuckets } from "../../core/token-bucket.ts";
 import { bareAddress, namedAddress, parseAddress, portOf, relayIn } from "./addresses.ts";
 import { createNetComponents, dropConnections, type NetComponents } from "./assemble.ts";
-import { pingConnection } from "./connections/keep-alive.ts";
+import { pingPeer } from "./connections/keep-alive.ts";
 import { syncProtocol, syncVersionOf, type Libp2pNode } from "./libp2p/libp2p.ts";
 import {
   bytesArrived,
@@ -262,10 +262,9 @@ class Libp2pNet implements RunningNet {
     await options.clock.sleep(this.#pings.borrow(peer, options.clock.monotonicMs(), 1), signal);
     await neighbours.connect(peer, this.#deps.stopping.signal);
     neighbours.markUsed(peer);
-    const connection = peers.pathTo(peer);
     const deadline = timeoutSignal(netLimits.pingTimeoutMs);
     try {
-      return await pingConnection(connection, AbortSignal.any([signal, deadline]));
+      return await pingPeer(peers, peer, AbortSignal.any([signal, deadline]));
     } catch (error) {
       if (deadline.aborted) throw new CoterieError("TIMEOUT", "the peer did not answer in time");
       throw new CoterieError("UNREACHABLE", toCoterieError(error).message, { cause: error });

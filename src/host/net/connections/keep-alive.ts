@@ -48,6 +48,23 @@ export async function pingConnection(
   return (connection.rtt = await muxer.ping(signal === undefined ? {} : { signal }));
 }
 
+/** Pings the path that traffic uses, and starts over if another takes its place meanwhile. */
+export async function pingPeer(
+  peers: ConnectedPeers,
+  peer: PeerId,
+  signal: AbortSignal,
+): Promise<number> {
+  const connection = peers.pathTo(peer);
+  const replaced = Promise.withResolvers<undefined>();
+  const forget = peers.onPathChange(() => {
+    if (peers.connections(peer)[0] !== connection) replaced.resolve(undefined);
+  });
+  const rttMs = await Promise.race([pingConnection(connection, signal), replaced.promise]).finally(
+    forget,
+  );
+  return rttMs ?? pingPeer(peers, peer, signal);
+}
+
 export class ConnectionMonitor {
   readonly #deps: ConnectionMonitorDeps;
   /** In Unix ms, since monotonic time can stand still while the machine sleeps. */
