@@ -44,8 +44,6 @@ export const netLimits = {
   silentTunnelMs: 30_000,
   /** The shortest time for which a silent path without a replacement is kept. */
   silentMsMin: 4_000,
-  /** The longest time from an unanswered write until its path counts as silent. */
-  silenceNoticedMs: 4_000,
   /** How long a new stream waits for a silent path to answer or be replaced. */
   silentWaitMs: 2_000,
   /** Time for direct addresses before relays or hole punching are tried. */

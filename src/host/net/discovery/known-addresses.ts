@@ -88,7 +88,8 @@ export class KnownAddresses {
     const signed = await dialer.signedAddresses(peer);
     const useful = signed.filter((address) => !isRelayed(address) && !isLoopback(ipOf(address)));
     const kept = useful.slice(0, rememberedAddressesMax);
-    if (kept.every((address) => advertised.has(peer, address))) return;
+    const saved = advertised.addressesOf(peer);
+    if (kept.every((address, index) => address === saved[index])) return;
     for (const address of kept.toReversed())
       advertised.recordSuccess(peer, address, clock.wallMs());
   }

@@ -73,10 +73,7 @@ export function pathActions<P extends Path>(
     const doubtedAtMs = path.silentSinceMs ?? path.openedAtMs;
     if (best.confirmedAtMs < doubtedAtMs) return [{ kind: "confirm", path: best }];
     if (isAnswering(path)) return [{ kind: "close", path }];
-    // TCP doubles its pauses, so it resumes within the length of an outage after that has ended.
-    const outageMs = best.confirmedAtMs - doubtedAtMs + netLimits.silenceNoticedMs;
-    const mayResume = nowMs < best.confirmedAtMs + outageMs && !isGivenUp(path, nowMs);
-    return [{ kind: path.carries === "tunnels" && mayResume ? "vacate" : "drop", path }];
+    return [{ kind: tunnelsMayResume(path, best, nowMs) ? "vacate" : "drop", path }];
   });
 }
 
@@ -94,6 +91,13 @@ function isSurplus(path: Path, best: Path, isLeader: boolean, nowMs: number): bo
   if (nowMs < Math.max(path.openedAtMs, best.openedAtMs) + netLimits.pathSettleMs) return false;
   if (rankOf(path) === rankOf(best)) return isLeader && path.carries === "nothing";
   return path.carries === "nothing" || path.carries === "streams";
+}
+
+/** TCP doubles its pauses, so it resumes within the length of an outage after that has ended. */
+function tunnelsMayResume(silent: Path, best: Path, nowMs: number): boolean {
+  if (silent.carries !== "tunnels" || isGivenUp(silent, nowMs)) return false;
+  const outageMs = best.confirmedAtMs - silent.heardAtMs;
+  return nowMs < best.confirmedAtMs + outageMs + netLimits.checkTimeoutMs;
 }
 
 function isGivenUp({ carries, heardAtMs, silentSinceMs = Infinity }: Path, nowMs: number): boolean {
@@ -137,7 +141,8 @@ export type Neighbour = {
 
 /**
  * The members to ask for a relayed path, the most promising first. `advertised` are the relays in the
- * wanted member's addresses. An absent member has no common neighbour, or it would be live.
+ * wanted member's addresses. Other neighbours are worth asking only for a live member, since it would be
+ * live if they were connected to it.
  */
 export function relaysToTry(
   advertised: readonly PeerId[],
@@ -149,5 +154,6 @@ export function relaysToTry(
     .map(({ peer }) => peer);
   const known = connected.filter((peer) => advertised.includes(peer));
   if (presence === "absent") return known;
-  return [...new Set([...known, ...connected.slice(0, netLimits.relaysTriedMax), ...advertised])];
+  const guessed = presence === "live" ? connected.slice(0, netLimits.relaysTriedMax) : [];
+  return [...new Set([...known, ...guessed, ...advertised])];
 }

@@ -162,4 +162,5 @@ test("any neighbour may relay to a live member, but only an advertised one to an
     "advertised server near far unconnected",
   );
   expect(relaysToTry(advertised, neighbours, "absent")).toEqual(["advertised"]);
+  expect(relaysToTry([], neighbours, undefined), "a removed member").toEqual([]);
 });
