@@ -22,12 +22,17 @@ async function expectRecorded(
 }
 
 /** Before the upgrade, Ann wrote "first" and then "second". */
-async function expectUndo(ann: DaemonProcess, ben: DaemonProcess): Promise<void> {
+async function expectUndo(ann: DaemonProcess, ben: DaemonProcess, release: string): Promise<void> {
   const kv = ({ info }: DaemonProcess, line: string) =>
     runPiped(["kv", ...line.split(" ")], info.dataDir);
   const history = async (ns: string) =>
     (await ben.client.request("GET /v1/history/{ns}/{key}", { ns, key: "edited" })).versions;
-  expect((await kv(ben, "undo edited")).err).toMatch(/run it on ann.*--to/);
+  if (release === "4a53f3e") {
+    // That release did not record whether it had missed a version.
+    expect((await kv(ben, "undo edited")).err).toMatch(/run it on ann.*--to/);
+  } else {
+    expect((await kv(ben, "undo edited --dry-run")).out).toBe("would restore edited: first\n");
+  }
   const { stamp } = (await history("default"))[1]!;
   expect((await kv(ben, `undo edited --dry-run --to ${stamp}`)).out).toBe(
     "would restore edited: first\n",
@@ -82,7 +87,7 @@ describe.each(recordedReleases())("a network of %s", { timeout: 120_000 }, (rele
     if (!hasPrivateData(surfaceOf(release))) return;
     await expectRecorded(daemons, folder, "namespaces");
     await expectRecorded(daemons, folder, "history");
-    await expectUndo(ann!, ben!);
+    await expectUndo(ann!, ben!, release);
     // unpacking has moved the folder's directories
     for (const { info } of [ann!, ben!])
       await coterieJson(["folder", "join", "notes", notesOf(folder, info.name)], info);

@@ -49,8 +49,11 @@ test.each(compatibleReleases)("nodes of %s and this build are one network", asyn
     expect(await coterieJson(["cas", "get", "leader"], info)).toMatchObject({ value: "ben" });
     expect((await client.status()).counters).not.toHaveProperty(["peers.penalized"]);
   }
-  const synced = await coterie(["sync", "-n", "default", "--timeout", "5s"], daemons[1]!.info);
-  expect(synced).toMatchObject({ code: 4, out: expect.stringMatching(/ann.*too old/) });
+  const canConfirm = surfaceOf(release).includes("command sync");
+  const sync = ["sync", "-n", "default", "--timeout", canConfirm ? "30s" : "5s"];
+  expect(await coterie(sync, daemons[1]!.info)).toMatchObject(
+    canConfirm ? { code: 0 } : { code: 4, out: expect.stringMatching(/ann.*too old/) },
+  );
   const lines = { ...daemons[0]!.info, input: "a\nb\n" };
   await coterieJson(["log", "append", "lines", "-", "--lines"], lines);
   expect((await coterie(["log", "tail", "lines"], daemons[0]!.info)).out).toMatch(/a\n.*b\n$/);

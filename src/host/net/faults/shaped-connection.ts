@@ -75,7 +75,8 @@ export class ShapedConnection {
     const { clock, random } = this.#deps;
     const step = bitsPerSecond === undefined ? data.byteLength : chunkBytes;
     for (let at = 0; at < data.byteLength; at += step) {
-      const chunk = data.subarray(at, at + step);
+      // A relayed connection delivers lists of arrays, which throw for an index past their end.
+      const chunk = data.subarray(at, Math.min(at + step, data.byteLength));
       this.#lineFreeMs = Math.max(this.#lineFreeMs, clock.monotonicMs());
       if (bitsPerSecond !== undefined) {
         this.#lineFreeMs += (chunk.byteLength * 8 * 1_000) / bitsPerSecond;

@@ -221,10 +221,10 @@ class RelayedConnection extends AbstractMultiaddrConnection {
   }
 
   sendPause(): void {
-    this.#stream.pause();
+    if (this.#stream.readStatus === "readable") this.#stream.pause();
   }
 
   sendResume(): void {
-    this.#stream.resume();
+    if (this.#stream.readStatus === "paused") this.#stream.resume();
   }
 }

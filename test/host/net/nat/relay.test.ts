@@ -110,6 +110,12 @@ test("a relay cannot change what it passes on", async () => {
   await until("there is another", () => relayBetween(a, b) === relays[0]!.self);
 });
 
+test("a relayed connection can be slowed down by an injected fault", async () => {
+  const { a, b } = await hiddenPair("shaped", 1);
+  a.setShapes(new Map([[b.self, { bitsPerSecond: 1e6, latencyMs: 50 }]]));
+  await expect.poll(() => a.ping(b.self, signal)).toBeGreaterThan(40);
+});
+
 test("blocked peers are not connected through a relay either", async () => {
   const { a, b } = await hiddenPair("block", 1);
   await a.setBlocked([b.self]);
