@@ -61,7 +61,6 @@ const slowTests = [
   "test/testnet/netns/{program,ssh}.test.ts",
   "test/testnet/partition-test/{convergence,gossip}.test.ts",
   "test/testnet/program-test.test.ts",
-  "test/testnet/roaming/{examples,seeds,verdicts,wiring}.test.ts",
   "test/testnet/traffic/traffic-check.test.ts",
   "test/testnet/ui.test.ts",
 ];
@@ -86,6 +85,8 @@ const longTests = [
   "test/testnet/{asymmetric-partition,own-node,pause,restart,up-down}.test.ts",
 ];
 
+/** Their daemons take all cores, and would make tests beside them time out. */
+const roamingTests = ["test/testnet/roaming/{examples,seeds,verdicts,wiring}.test.ts"];
 /** These need the npm registry. */
 const installTests = ["test/packaging/{install,package,release-files}.test.ts"];
 const wineTests = ["test/windows/*.test.ts"];
@@ -110,9 +111,10 @@ const suites = [
   {
     name: "fast",
     include: [allTests],
-    exclude: [...leftToSlow, ...installTests, ...wineTests, ...onlyAsRoot],
+    exclude: [...leftToSlow, ...roamingTests, ...installTests, ...wineTests, ...onlyAsRoot],
   },
   { name: "slow", include: [...slowTests, ...longTests, ...withLongVariants], env: long },
+  { name: "roaming", include: roamingTests, env: long },
   { name: "install", include: installTests },
   { name: "wine", include: wineTests },
   { name: "root", include: [...onlyAsRoot, ...alsoAsRoot], env: long },
