@@ -169,10 +169,19 @@ export class Observer {
     const ageMs = clock.wallMs() - mtimeMs;
     const isFresh = ageMs > -folderLimits.restMs && ageMs < folderLimits.restMs * 0.9;
     const msMax = awaited.paths.has(path) ? folderLimits.awaitedRestMsMax : folderLimits.restMsMax;
-    const waits = isFresh && clock.monotonicMs() - sinceMs < msMax;
-    if (waits) this.#restless.set(path, { sinceMs, size });
+    const waitedMs = clock.monotonicMs() - sinceMs;
+    const waits = isFresh && waitedMs < msMax;
+    if (waits || (isFresh && this.#staysDue(size, waitedMs)))
+      this.#restless.set(path, { sinceMs, size });
     else this.#restless.delete(path);
     return !waits;
+  }
+
+  /** A read must fit between two writes, so a small file gets several tries before it waits again. */
+  #staysDue(size: number, waitedMs: number): boolean {
+    const { restMs, restMsMax, smallFileChunks, tornReadsMax } = folderLimits;
+    const isSmall = size <= smallFileChunks * this.#deps.chunkBytes;
+    return isSmall && waitedMs >= restMsMax && waitedMs < restMsMax + tornReadsMax * restMs;
   }
 
   #request(path: string, { at, stat }: FoundFile): HashRequest {
@@ -181,6 +190,7 @@ export class Observer {
 
   #take(sighting: FileSighting, { hashed, isRacy }: Reading, seen: Map<string, Seen>): void {
     const { path, found } = sighting;
+    if (hashed.kind !== "changed") this.#restless.delete(path);
     if (hashed.kind !== "hashed" || isRacy) this.#large.delete(path);
     if (hashed.kind === "unknown") this.#changing.delete(path);
     if (hashed.kind === "unknown") return this.#backlog.report(path, "error", hashed.reason);
