@@ -89,6 +89,8 @@ export const errorCodes = {
   PARTIAL: { http: 207, exit: 5 },
   /** An expectation or a command in a testnet scenario failed. */
   SCENARIO_FAILED: { http: 500, exit: 1 },
+  /** A test found no failure, but observed too little to count as a pass. */
+  INCONCLUSIVE: { http: 500, exit: 1 },
   INTERNAL: { http: 500, exit: 1 },
 } as const satisfies Record<string, ErrorCodeInfo>;
 
