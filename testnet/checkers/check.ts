@@ -8,6 +8,7 @@ import {
   parseHistory,
   withIndependentKey,
 } from "./history.ts";
+import { countOperations, type OperationCounts, whyInconclusive } from "./inconclusive.ts";
 import { checkLeader } from "./leader.ts";
 import { checkLog } from "./log.ts";
 import { checkRegister } from "./register.ts";
@@ -20,17 +21,24 @@ type Model = {
   check(operations: readonly Operation[]): string | undefined;
   /** What the operations take; `read` returns that. */
   readonly operations: Readonly<Record<string, Shape>>;
+  /** The state before the first change, as JSON. */
+  readonly empty: string;
 };
 
 const models = {
   register: {
     check: checkRegister,
+    empty: "null",
     operations: { read: "anything", write: "anything", cas: "pair" },
   },
-  counter: { check: checkCounter, operations: { read: "number", add: "number" } },
-  set: { check: checkSet, operations: { read: "list", add: "anything", remove: "anything" } },
-  log: { check: checkLog, operations: { read: "list", append: "anything" } },
-  leader: { check: checkLeader, operations: { lead: "anything" } },
+  counter: { check: checkCounter, empty: "0", operations: { read: "number", add: "number" } },
+  set: {
+    check: checkSet,
+    empty: "[]",
+    operations: { read: "list", add: "anything", remove: "anything" },
+  },
+  log: { check: checkLog, empty: "[]", operations: { read: "list", append: "anything" } },
+  leader: { check: checkLeader, empty: "null", operations: { lead: "anything" } },
 } as const satisfies Record<string, Model>;
 
 export type ModelName = keyof typeof models;
@@ -38,8 +46,12 @@ export const modelNames = Object.keys(models) as ModelName[];
 
 export type HistoryVerdict = {
   readonly operations: number;
-  /** One for each key whose operations contradict each other. */
+  /** A `lead` that has not failed counts as ok, even while it lasts. */
+  readonly counts: OperationCounts;
+  /** One for each key with a contradiction: a headline, then one operation per line. */
   readonly problems: readonly string[];
+  /** Why the history proves nothing; null if it does, or if it has problems. */
+  readonly inconclusive: string | null;
 };
 
 export type CheckOptions = {
@@ -76,7 +88,9 @@ export function checkHistory(
     if (problem === undefined) return [];
     return [key === "" ? problem + advice : `key ${key}: ${problem}`];
   });
-  return { operations: operations.length, problems };
+  const inconclusive = problems.length > 0 ? null : whyInconclusive(considered, model.empty);
+  const counts = countOperations(operations);
+  return { operations: operations.length, counts, problems, inconclusive };
 }
 
 function checkShape(operation: Operation, name: ModelName, { operations }: Model): void {

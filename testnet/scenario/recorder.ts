@@ -76,6 +76,8 @@ export type ScenarioReport = Omit<Recording, "historySizes"> & {
   readonly title: string;
   readonly file: string;
   readonly ok: boolean;
+  /** Why the run proves nothing, although no check was contradicted. */
+  readonly inconclusive?: string;
   readonly nodes: number;
   readonly net: NetKind;
   /** Of all steps, without the start of the daemons. */

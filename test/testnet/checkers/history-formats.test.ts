@@ -106,7 +106,10 @@ test.each([
 
 test("brackets and quotes in a string do not end an event", () => {
   const value = JSON.stringify('}]";{\\');
-  expect(check([asArray(writeThenRead(value, value), 2)])).toEqual({ operations: 2, problems: [] });
+  expect(check([asArray(writeThenRead(value, value), 2)])).toMatchObject({
+    operations: 2,
+    problems: [],
+  });
 });
 
 test.each([
