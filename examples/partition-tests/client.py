@@ -9,16 +9,22 @@ import random
 import time
 from urllib.request import Request, urlopen
 
+INDEX = int(os.environ["COTERIE_INDEX"])
+# A client that stays with its own node goes on testing that node while it is cut off.
+SERVER = os.environ["COTERIE_PEERS"].split(",")[INDEX]
+# With several keys, a lost write is likely to be read before the next write hides the loss.
+KEYS = "abcdefgh"
 
-def record(kind, f, value):
-    event = {"process": os.environ["COTERIE_INDEX"], "type": kind, "f": f, "key": "x", "value": value}
+
+def record(kind, f, key, value):
+    event = {"process": INDEX, "type": kind, "f": f, "key": key, "value": value}
     with open(os.environ["COTERIE_HISTORY"], "a") as history:
         history.write(json.dumps(event) + "\n")
 
 
-def operate(f, value=None):
-    record("invoke", f, value)
-    url = f"http://{random.choice(os.environ['COTERIE_PEERS'].split(','))}/x"
+def operate(f, key, value=None):
+    record("invoke", f, key, value)
+    url = f"http://{SERVER}/{key}"
     request = Request(url, json.dumps(value).encode(), method="PUT") if f == "write" else url
     try:
         with urlopen(request, timeout=1) as response:
@@ -26,12 +32,12 @@ def operate(f, value=None):
     except Exception as error:
         # Only a refused connection proves that nothing happened. After a timeout, a reset or an error 500, nobody knows.
         was_refused = isinstance(getattr(error, "reason", None), ConnectionRefusedError)
-        record("fail" if was_refused else "info", f, value)
+        record("fail" if was_refused else "info", f, key, value)
     else:
-        record("ok", f, answer if f == "read" else value)
+        record("ok", f, key, answer if f == "read" else value)
 
 
 while True:
-    operate("write", random.getrandbits(48))  # a value of its own, so that reads tell which write they saw
-    operate("read")
-    time.sleep(0.01)
+    operate("read", random.choice(KEYS))
+    operate("write", random.choice(KEYS), random.getrandbits(48))  # a value of its own, so that reads tell which write they saw
+    time.sleep(0.1)

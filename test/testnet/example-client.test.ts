@@ -11,14 +11,14 @@ import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const client = join(import.meta.dirname, "../../examples/partition-tests/client.py");
 
-/** A register that resets the connection of every third request, after it has taken effect. */
+/** A store that resets the connection of every third request, after it has taken effect. */
 async function startStore(): Promise<number> {
-  let value = "null";
+  const values = new Map<string | undefined, string>();
   let requests = 0;
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    if (request.method === "PUT") value = await text(request);
+    if (request.method === "PUT") values.set(request.url, await text(request));
     if (++requests % 3 === 0) request.socket.resetAndDestroy();
-    else response.end(value);
+    else response.end(values.get(request.url) ?? "null");
   };
   const server = createServer((request, response) => void answer(request, response));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -31,16 +31,19 @@ test("the example of a client tells refused requests from those that may have ta
 }) => {
   skip(spawnSync("python3", ["--version"]).status !== 0, "Python is not installed");
   const history = join(temporaryFolder(), "history.jsonl");
-  const child = spawn("python3", [client], {
-    env: {
-      PATH: process.env["PATH"],
-      COTERIE_INDEX: "0",
-      COTERIE_PEERS: `127.0.0.1:${await startStore()},127.0.0.1:1`, // nothing listens on port 1
-      COTERIE_HISTORY: history,
-    },
-    stdio: ["ignore", "ignore", "inherit"],
-  });
-  onTestFinished(() => void child.kill("SIGKILL"));
+  const peers = `127.0.0.1:${await startStore()},127.0.0.1:1`; // nothing listens on port 1
+  for (const index of ["0", "1"]) {
+    const child = spawn("python3", [client], {
+      env: {
+        PATH: process.env["PATH"],
+        COTERIE_INDEX: index,
+        COTERIE_PEERS: peers,
+        COTERIE_HISTORY: history,
+      },
+      stdio: ["ignore", "ignore", "inherit"],
+    });
+    onTestFinished(() => void child.kill("SIGKILL"));
+  }
   const written = (): string => {
     const said = existsSync(history) ? readFileSync(history, "utf8") : "";
     return said.slice(0, said.lastIndexOf("\n") + 1);
