@@ -82,7 +82,7 @@ async function chaos(call: CommandContext, options: ChaosOptions): Promise<numbe
   const { dir, record } = openTestnet(options.dir);
   const nodes = record.nodes.length;
   checkHasDaemons(record, "chaos", "to test a program, see: coterie testnet test --help");
-  const drawn = randomFaults({ seed, nodes, forMs, perMinute, kinds });
+  const drawn = randomFaults({ seed, nodes, forMs, perMinute, kinds, dir });
   const only = Object.entries({ faults: kinds, data })
     .map(([name, list]) => (list === undefined ? "" : ` --${name} ${list.join(",")}`))
     .join("");

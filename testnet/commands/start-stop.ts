@@ -4,6 +4,7 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { ProgressLine } from "../../src/cli/output.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { applyFaults, faultFailuresText, leaveStartFaults } from "../faults/faults.ts";
+import { checkPower, dropUnflushed, lossLines } from "../faults/power.ts";
 import { disownTestnet } from "../processes/owned-testnets.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { keepHistory } from "../record/history-file.ts";
@@ -13,9 +14,11 @@ import { runInterruptibly } from "../processes/interruptible.ts";
 import {
   killProcess,
   hasSignals,
+  membersOf,
   pauseProcess,
   type ProcessIdentity,
   resumeProcess,
+  sendSignal,
   stopProcess,
 } from "../../src/host/process/process-tree.ts";
 import { recordKilled, startPrograms } from "../processes/program.ts";
@@ -39,6 +42,7 @@ import {
 import type { NodeRecord } from "../record/schema.ts";
 
 type DirOption = { readonly dir: string };
+type KillOptions = DirOption & { readonly power?: boolean };
 type DownOptions = DirOption & { readonly keepsHistory?: boolean };
 
 /** Removes the files only when all processes have ended: without the record, the others could not be found again. */
@@ -86,10 +90,22 @@ async function changeAll(
   return changed.every(Boolean);
 }
 
-export async function kill(call: CommandContext, set: string, options: DirOption): Promise<number> {
+/** Finding processes takes a while, so all are found before any is stopped: no node outlives another. */
+function freeze(nodes: readonly NodeRecord[]): void {
+  const members = nodes.flatMap(processesOf).flatMap((root) => membersOf(root));
+  for (const { pid } of members) sendSignal(pid, "SIGSTOP");
+}
+
+export async function kill(
+  call: CommandContext,
+  set: string,
+  options: KillOptions,
+): Promise<number> {
   const { dir, record } = openTestnet(options.dir);
   const chosen = selectedNodes(set, record);
+  if (options.power) checkPower(dir);
   const running = chosen.filter(hasProcess);
+  if (hasSignals) freeze(running);
   if (record.program !== undefined) {
     // a suspended client can add nothing to the history, and the others notice its end only after that
     if (hasSignals) await Promise.all(running.map((node) => changeAll(node, pauseProcess)));
@@ -108,15 +124,18 @@ export async function kill(call: CommandContext, set: string, options: DirOption
       },
     );
   }
+  const lost = options.power ? await dropUnflushed(dir, nodeIndexes(chosen)) : undefined;
   const before = chosen.filter((node) => !running.includes(node));
   if (call.out.json) {
     await call.out.printJson({
       killed: nodeIndexes(running),
       stoppedBefore: nodeIndexes(before),
+      ...(lost && { lost }),
     });
     return exitCodes.ok;
   }
   await call.out.printLine(`killed: ${formatNodeSet(nodeIndexes(running))}`);
+  for (const line of lost ? lossLines(dir, lost) : []) await call.out.printLine(line);
   if (before.length > 0) call.out.note(`already stopped: ${formatNodeSet(nodeIndexes(before))}`);
   return exitCodes.ok;
 }

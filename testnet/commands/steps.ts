@@ -74,7 +74,12 @@ export function stepCommands(testnet: Command): void {
   testnet
     .command("kill")
     .summary("kill -9 all processes on these nodes")
+    .description(
+      "With --power, files in the program's {folder} and the daemon's data directory lose the blocks that never reached the disk. Overwrites, appends within a flushed block, renames and deletions survive, so a real power failure can lose more.",
+    )
     .argument("<set>", setHelp)
+    .option("--power", "also drop unflushed data, as a power failure does (Linux, ext4)")
+    .examples("coterie testnet kill 1", "coterie testnet kill 0-2 --power")
     .run(kill);
   testnet.command("start").summary("restart stopped nodes").argument("<set>", setHelp).run(start);
   testnet

@@ -10,6 +10,14 @@ import { up, type UpOptions } from "./up.ts";
 import { raceSignal } from "../processes/interruptible.ts";
 import { runStep } from "./steps.ts";
 import { LiveTestnet } from "../processes/nodes.ts";
+import { checkPower, tmpdirForPower } from "../faults/power.ts";
+
+/** Makes an empty folder. With `power`, it is one where power failures work, or it throws `REFUSED`. */
+export function temporaryTestnetDir({ power = false }: { readonly power?: boolean } = {}): string {
+  const parent = realpathSync(power ? tmpdirForPower() : tmpdir());
+  if (power) checkPower(parent);
+  return mkdtempSync(join(parent, "coterie-testnet-"));
+}
 
 /** Starts a testnet, and stops it when `work` is done, has failed or is interrupted. */
 export async function withTemporaryTestnet<T>(
@@ -33,10 +41,7 @@ export class TemporaryTestnet extends LiveTestnet {
   readonly #steps = new Set<Promise<unknown>>();
   #isEnding = false;
 
-  constructor(
-    call: CommandContext,
-    dir = mkdtempSync(join(realpathSync(tmpdir()), "coterie-testnet-")),
-  ) {
+  constructor(call: CommandContext, dir = temporaryTestnetDir()) {
     super(dir);
     this.#call = call;
   }

@@ -21,3 +21,7 @@ export const soakRefusal = isWindows
 export const usageRefusal = isLinux
   ? undefined
   : "only Linux reports open files and private memory; resident memory is checked instead";
+
+export const powerFailureRefusal = isLinux
+  ? undefined
+  : "only Linux tells which data has not reached the disk";

@@ -1,0 +1,106 @@
+/** The kinds of random faults: which of them work where, and which of them a run has tried. */
+import { CoterieError } from "../../src/core/errors.ts";
+import { hasSignals } from "../../src/host/process/process-tree.ts";
+import { parseNodeSet } from "../record/node-set.ts";
+import { checkPower, tmpdirForPower } from "./power.ts";
+import { powerObstacle } from "./unflushed.ts";
+
+/** `partition`: two sides. `one-way`: one side does not hear the other. `bridge`: one node reaches both sides. */
+export const usualFaultKinds = ["partition", "one-way", "bridge", "kill", "pause", "link"] as const;
+/** Those that this system can inject. */
+export const possibleFaultKinds = usualFaultKinds.filter((kind) => hasSignals || kind !== "pause");
+/**
+ * `outage`: a majority or all nodes are killed at once. `power`: any nodes are, and lose unflushed
+ * data. `ring`: each node reaches a different majority. `clock`: programs see a wrong time.
+ */
+const faultKinds = [...usualFaultKinds, "outage", "power", "ring", "clock"] as const;
+export type SingleFaultKind = (typeof faultKinds)[number];
+export type RandomFaultKind = SingleFaultKind | "all";
+
+export const faultKindsHelp = `all, or some of ${usualFaultKinds.join(",")} (the default) and outage,power,ring,clock; all means those that work here, except clock`;
+
+/** The testnet that gets the faults. Without `dir`, it is a temporary one that is yet to be made. */
+export type FaultPlace = { readonly nodes: number; readonly dir?: string | undefined };
+
+/** Kinds such as `kill,pause` or `all`. Throws `USAGE`. */
+export function parseFaultKinds(text: string): RandomFaultKind[] {
+  return text.split(",").map((word) => {
+    const kind = word === "all" ? word : faultKinds.find((known) => known === word);
+    if (kind !== undefined) return kind;
+    const known = faultKinds.join(", ");
+    throw new CoterieError("USAGE", `"${word}" is not a kind of fault: choose from all, ${known}`);
+  });
+}
+
+/** Replaces `all` by the kinds that work. Throws `USAGE` or `REFUSED` if a named kind does not. */
+export function resolveFaultKinds(
+  wanted: readonly RandomFaultKind[],
+  place: FaultPlace,
+): SingleFaultKind[] {
+  if (place.nodes < 2) throw new CoterieError("USAGE", "random faults need at least two nodes");
+  if (wanted.includes("power")) checkPower(place.dir ?? tmpdirForPower());
+  return faultKinds.filter((kind) => {
+    if (!wanted.includes(kind)) return wanted.includes("all") && !whyLeftOut(kind, place);
+    const reason = kind === "power" || kind === "clock" ? undefined : whyLeftOut(kind, place);
+    if (reason === undefined) return true;
+    // The default list may be spelled out for two nodes too.
+    if (kind === "bridge" && wanted.some((other) => other !== kind)) return false;
+    throw new CoterieError("USAGE", reason, { hint: "--faults all uses the kinds that work here" });
+  });
+}
+
+function whyLeftOut(kind: SingleFaultKind, { nodes, dir }: FaultPlace): string | undefined {
+  if (kind === "bridge" && nodes < 3) return "a bridge needs at least three nodes";
+  if (kind === "ring" && nodes < 4) return "a ring needs at least four nodes";
+  if (kind === "pause" && !hasSignals) return "Windows cannot pause a process";
+  if (kind === "clock") return "only some programs accept a wrong clock, so it must be named";
+  return kind === "power" ? powerObstacle(dir ?? tmpdirForPower()) : undefined;
+}
+
+/** Says what `all` leaves out here, and why; undefined without `all`, or if it leaves out nothing. */
+export function leftOutText(
+  wanted: readonly RandomFaultKind[] | undefined,
+  place: FaultPlace,
+): string | undefined {
+  if (wanted?.includes("all") !== true) return undefined;
+  const left = faultKinds.flatMap((kind) => {
+    const reason = wanted.includes(kind) ? undefined : whyLeftOut(kind, place);
+    return reason === undefined ? [] : `${kind} (${reason})`;
+  });
+  return left.length === 0 ? undefined : `--faults all leaves out ${left.join(", ")}`;
+}
+
+/** The words after `coterie testnet`, as `faultCommandWords` gives them. */
+type Words = readonly string[];
+
+export function isPowerFailure(words: Words): boolean {
+  return words[0] === "kill" && words.includes("--power");
+}
+
+/** The kinds that none of these commands injects. The commands must have succeeded on `nodes` nodes. */
+export function untriedKinds(commands: readonly Words[], nodes: number): SingleFaultKind[] {
+  const tried = new Set<string>();
+  let down = new Set<number>();
+  for (const words of commands) {
+    const [verb = "", ...args] = words;
+    const sets = (): number[][] =>
+      args.filter((arg) => /^\d[\d,-]*$/.test(arg)).map((set) => parseNodeSet(set, nodes));
+    if (verb === "partition") tried.add(partitionKind(sets()));
+    else if (!args.includes("--clear")) tried.add(verb === "sleep" ? "pause" : verb);
+    if (verb === "partition" && args.some((arg) => arg.includes(">"))) tried.add("one-way");
+    if (isPowerFailure(words)) tried.add("power");
+    if (verb === "kill") down = down.union(new Set(sets().flat()));
+    if (verb === "start") down = down.difference(new Set(sets().flat()));
+    if (verb === "heal" && args.includes("--all")) down.clear();
+    if (down.size > nodes / 2) tried.add("outage");
+  }
+  return faultKinds.filter((kind) => !tried.has(kind));
+}
+
+function partitionKind(groups: readonly number[][]): SingleFaultKind {
+  if (groups.length === 0) return "one-way";
+  const members = groups.flat();
+  const shared = members.filter((node) => members.indexOf(node) !== members.lastIndexOf(node));
+  if (shared.length === 0) return "partition";
+  return shared.length === members.length ? "ring" : "bridge";
+}
