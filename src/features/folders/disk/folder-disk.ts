@@ -1,8 +1,10 @@
 /** Work on a folder's directory, in batches. Arguments and results are plain data, since they cross threads. */
 import { fileProblem, unlessFailing } from "../../../host/files.ts";
+import { folderLimits } from "../limits.ts";
 import { type Block, hashOf } from "../model/content.ts";
 import { type Noise, noiseOf } from "../model/noise.ts";
 import { childOf, ownDirectory } from "../model/paths.ts";
+import { capture } from "./capture.ts";
 import { type Change, Changes, type Outcome } from "./changes.ts";
 import { attempt, type FileStat, type FileSystem, isSameStat } from "./file-system.ts";
 import { HardLinks, tempDirectory } from "./hard-links.ts";
@@ -182,6 +184,22 @@ export class FolderDisk {
     } while (from + hashes.length * chunkBytes < to);
     if (!isSameStat(this.#fs.stat(at), stat)) return { kind: "changed" };
     return { kind: "hashed", hashes, noise, ...(wantsBytes && { bytes: chunk.slice() }) };
+  }
+
+  /** Hashes a small file as it is now, which may be later than `stat`. See `capture`. */
+  hashLatest(
+    { at, stat, wantsBytes }: HashRequest,
+    chunkBytes: number,
+  ): { stat: FileStat; hashed: Hashed } | undefined {
+    const bytesMax = chunkBytes * (wantsBytes ? 1 : folderLimits.smallFileChunks);
+    const copy = unlessFailing(() => capture(this.#fs, { at, ino: stat.ino }, bytesMax));
+    if (copy === undefined) return undefined;
+    const first = copy.bytes.subarray(0, chunkBytes);
+    const hashes = [hashOf(first)];
+    for (let from = chunkBytes; from < copy.bytes.length; from += chunkBytes)
+      hashes.push(hashOf(copy.bytes.subarray(from, from + chunkBytes)));
+    const kept = wantsBytes && { bytes: new Uint8Array(first) };
+    return { stat: copy.stat, hashed: { kind: "hashed", hashes, noise: noiseOf(first), ...kept } };
   }
 
   /** Undefined for a block that none of its places has any more. */

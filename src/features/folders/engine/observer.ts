@@ -105,11 +105,8 @@ export class Observer {
     const results = small.length === 0 ? [] : await disk.hash(requests, chunkBytes);
     for (const [at, hashed] of results.entries()) {
       const { path, found } = small[at]!;
-      this.#take(
-        small[at]!,
-        await this.#confirm(path, found, { hashed, isRacy: areRacy[at]! }),
-        seen,
-      );
+      const reading = await this.#confirm(path, found, { hashed, isRacy: areRacy[at]! });
+      await this.#takeSmall(small[at]!, reading, seen);
     }
     for (const { path, found } of sightings) {
       if (seen.has(path)) this.#changing.delete(path);
@@ -169,28 +166,36 @@ export class Observer {
     const ageMs = clock.wallMs() - mtimeMs;
     const isFresh = ageMs > -folderLimits.restMs && ageMs < folderLimits.restMs * 0.9;
     const msMax = awaited.paths.has(path) ? folderLimits.awaitedRestMsMax : folderLimits.restMsMax;
-    const waitedMs = clock.monotonicMs() - sinceMs;
-    const waits = isFresh && waitedMs < msMax;
-    if (waits || (isFresh && this.#staysDue(size, waitedMs)))
-      this.#restless.set(path, { sinceMs, size });
+    const waits = isFresh && clock.monotonicMs() - sinceMs < msMax;
+    if (waits) this.#restless.set(path, { sinceMs, size });
     else this.#restless.delete(path);
     return !waits;
-  }
-
-  /** A read must fit between two writes, so a small file gets several tries before it waits again. */
-  #staysDue(size: number, waitedMs: number): boolean {
-    const { restMs, restMsMax, smallFileChunks, tornReadsMax } = folderLimits;
-    const isSmall = size <= smallFileChunks * this.#deps.chunkBytes;
-    return isSmall && waitedMs >= restMsMax && waitedMs < restMsMax + tornReadsMax * restMs;
   }
 
   #request(path: string, { at, stat }: FoundFile): HashRequest {
     return { at, stat, from: 0, to: stat.size, wantsBytes: this.keepsBytes(path, stat.size) };
   }
 
+  /** A file that keeps changing rarely holds still from the listing to the end of hashing. */
+  async #takeSmall(
+    sighting: FileSighting,
+    reading: Reading,
+    seen: Map<string, Seen>,
+  ): Promise<void> {
+    const { chunkBytes, clock, disk } = this.#deps;
+    const { path, found } = sighting;
+    const nowMs = clock.monotonicMs();
+    const changingMs = nowMs - (this.#changing.get(path)?.firstMs ?? nowMs);
+    if (reading.hashed.kind !== "changed" || changingMs < folderLimits.editedRestMs)
+      return this.#take(sighting, reading, seen);
+    const latest = await disk.hashLatest(this.#request(path, found), chunkBytes);
+    if (latest === undefined) return this.#take(sighting, reading, seen);
+    const { stat, hashed } = latest;
+    this.#take({ ...sighting, found: { ...found, stat } }, { hashed, isRacy: true }, seen);
+  }
+
   #take(sighting: FileSighting, { hashed, isRacy }: Reading, seen: Map<string, Seen>): void {
     const { path, found } = sighting;
-    if (hashed.kind !== "changed") this.#restless.delete(path);
     if (hashed.kind !== "hashed" || isRacy) this.#large.delete(path);
     if (hashed.kind === "unknown") this.#changing.delete(path);
     if (hashed.kind === "unknown") return this.#backlog.report(path, "error", hashed.reason);
