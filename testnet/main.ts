@@ -5,6 +5,7 @@ import { chaosCommand } from "./commands/chaos.ts";
 import { checkCommand } from "./commands/check.ts";
 import { exec, logs } from "./commands/inspect.ts";
 import { run } from "./commands/run.ts";
+import { allowInconclusiveHelp } from "./scenario/summary.ts";
 import { down } from "./commands/start-stop.ts";
 import { testCommand } from "./commands/test.ts";
 import { up } from "./commands/up.ts";
@@ -100,6 +101,8 @@ export function testnetCommands(testnet: Command): void {
     .argument("<file>", "a scenario (docs/reference/scenarios.md)")
     .option("--report <dir>", "folder of the report, JSON and SVG", "./coterie-report")
     .option("--keep", "leave the testnet running")
+    .option("--repeat <n>", "run it up to this many times, until it fails (1)", countTo(10_000))
+    .option("--allow-inconclusive", allowInconclusiveHelp)
     .run(run);
   testnet.command("switch", { hidden: true }).run(runSwitch);
   testnet

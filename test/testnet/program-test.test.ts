@@ -65,7 +65,7 @@ test(
       "SCENARIO_FAILED",
     );
     expect(message).toMatch(
-      /: the program on node 1 exited unexpectedly after 0\.\d s: exit code 3: no peers \(.*without faults$/,
+      /: the program on node 1 exited unexpectedly after 0\.\d s: exit code 3: no peers \(.*without faults/,
     );
     expect(readFileSync(join(report, "seed-1.xml"), "utf8")).toContain('failures="1"');
     expect(readdirSync(testnets)).toEqual([]);
@@ -73,17 +73,21 @@ test(
 );
 
 test.each([
-  ["--model register", "model register: no client has written to the file COTERIE_HISTORY"],
-  ["--always false", "always false: exit code 1"],
-])("%s ends the test before its faults if it never holds", patient, async (check, problem) => {
-  const words = ["test", "--program", "sleep 600", "--net", "loopback", "--for", "60s"];
-  const limits = ["--timeout", "300ms", "--report", temporaryFolder()];
-  const { message } = await codedError(
-    () => runMain([...words, ...check.split(" "), ...limits], launcher),
-    "SCENARIO_FAILED",
-  );
-  expect(message).toContain(`${problem}; without faults`);
-});
+  ["--model register", "INCONCLUSIVE", "no client has written to the file COTERIE_HISTORY"],
+  ["--always false", "SCENARIO_FAILED", "always false: exit code 1; without faults"],
+] as const)(
+  "%s ends the test before its faults if it never holds",
+  patient,
+  async (check, code, problem) => {
+    const words = ["test", "--program", "sleep 600", "--net", "loopback", "--for", "60s"];
+    const limits = ["--timeout", "300ms", "--report", temporaryFolder()];
+    const { message } = await codedError(
+      () => runMain([...words, ...check.split(" "), ...limits], launcher),
+      code,
+    );
+    expect(message).toContain(problem);
+  },
+);
 
 test("a reduction that is interrupted keeps the fewest faults found", patient, async ({ skip }) => {
   const reason = await namespacesRefusal();
@@ -95,28 +99,31 @@ test("a reduction that is interrupted keeps the fewest faults found", patient, a
   onTestFinished(() => void vi.unstubAllEnvs());
   const bridge = { verb: "partition", args: ["0-1", "1-2"], options: {} } as const;
   const later = { verb: "kill", args: ["2"], options: {} } as const;
-  const failed = await testProgram(new CommandContext({ ...processIo(), script: launcher }, {}), {
-    test: {
-      nodes: 3,
-      program,
-      daemon: false,
-      always: [],
-      eventually: [hasLeader],
-      eventuallyMs: 30_000,
-      model: "leader",
+  const { failed } = await testProgram(
+    new CommandContext({ ...processIo(), script: launcher }, {}),
+    {
+      test: {
+        nodes: 3,
+        program,
+        daemon: false,
+        always: [],
+        eventually: [hasLeader],
+        eventuallyMs: 30_000,
+        model: "leader",
+      },
+      faults: [
+        { atMs: 1, command: bridge },
+        { atMs: 60_000, command: later },
+      ],
+      forMs: 90_000,
+      repeat: 5,
+      jobs: 1,
+      file,
+      signal: interrupted.signal,
+      onStep: async () => undefined,
+      onProgress: async () => interrupted.abort(),
     },
-    faults: [
-      { atMs: 1, command: bridge },
-      { atMs: 60_000, command: later },
-    ],
-    forMs: 90_000,
-    repeat: 5,
-    jobs: 1,
-    file,
-    signal: interrupted.signal,
-    onStep: async () => undefined,
-    onProgress: async () => interrupted.abort(),
-  });
+  );
   const { faults, runs } = await failed!.reduce();
   expect({ faults, runs }).toEqual({ faults: ["partition 0-1 1-2"], runs: 0 });
   expect(readFileSync(file, "utf8")).not.toContain("kill");

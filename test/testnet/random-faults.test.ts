@@ -120,5 +120,6 @@ test("faults at the same time are a valid scenario", () => {
     "heal",
     "wait 0.001 s",
     "heal --all",
+    "recovery",
   ]);
 });

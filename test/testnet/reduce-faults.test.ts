@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type FaultCommand, faultCommandText } from "../../testnet/faults/random-faults.ts";
-import { reduceFaults, type Schedule } from "../../testnet/faults/reduce-faults.ts";
+import { reduceFaults, replaysNeeded, type Schedule } from "../../testnet/faults/reduce-faults.ts";
 
 function fault(atMs: number, verb: FaultCommand["verb"], ...args: string[]) {
   return { atMs, command: { verb, args, options: {} } };
@@ -27,6 +27,7 @@ async function reduce(isWrong: (commands: readonly string[]) => boolean) {
       runs.push(schedule);
       return isWrong(schedule.faults.map(({ command }) => faultCommandText(command)));
     },
+    controlMs: failed.forMs,
     jobs: 1,
     onPhase: async ({ runsMax, forMs }) => {
       expect(runs.length).toBeLessThanOrEqual(announced);
@@ -59,8 +60,12 @@ test("faults that only together cause the failure keep their times", async () =>
   expect(cutsTwice).toEqual([]);
 });
 
-test("a test that fails without faults needs one run", async () => {
+test("a test that fails without faults needs one run, as long as the first", async () => {
   const { runs, fewest } = await reduce(() => true);
   expect(runs).toHaveLength(1);
-  expect(fewest.faults).toEqual([]);
+  expect(fewest).toEqual({ faults: [], forMs: 15_000 });
+});
+
+test("the rarer a failure, the more replays are suggested", () => {
+  expect([5, 2, 0].map((count) => replaysNeeded(count, 5))).toEqual([2, 6, 20]);
 });

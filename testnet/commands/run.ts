@@ -1,6 +1,6 @@
 import { createReadStream } from "node:fs";
 import type { CommandContext } from "../../src/cli/context.ts";
-import { escapeText, plural } from "../../src/cli/format.ts";
+import { plural } from "../../src/cli/format.ts";
 import { readInput } from "../../src/cli/input.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
 import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
@@ -10,41 +10,77 @@ import { runInterruptibly } from "../processes/interruptible.ts";
 import { parseScenario, type Scenario } from "../scenario/parse.ts";
 import { findFailure, isCheck, type ScenarioReport } from "../scenario/recorder.ts";
 import { runScenario } from "../scenario/run-scenario.ts";
+import {
+  headline,
+  inconclusiveError,
+  operationsText,
+  printLogEnds,
+  printText,
+  printUntried,
+  untriedIn,
+} from "../scenario/summary.ts";
 import { notYetText, stepText } from "../scenario/timeline.ts";
 import { figuresOf, keepFailure, writeReport } from "../scenario/write-report.ts";
 import { commandFor } from "../record/testnet.ts";
 
-type RunOptions = { readonly dir: string; readonly report: string; readonly keep?: boolean };
+type RunOptions = {
+  readonly dir: string;
+  readonly report: string;
+  readonly keep?: boolean;
+  readonly repeat?: number;
+  readonly allowInconclusive?: boolean;
+};
 
 /** Starts a testnet, runs the steps, and stops the testnet whatever their result. */
 export async function run(
   call: CommandContext,
   file: string,
-  { dir, report: folder, keep = false }: RunOptions,
+  options: RunOptions,
 ): Promise<number> {
+  const { report: folder, keep = false, repeat = 1, allowInconclusive = false } = options;
+  if (keep && repeat > 1) {
+    throw new CoterieError("USAGE", "--repeat needs a new testnet for each run", {
+      hint: "omit --keep",
+    });
+  }
   refuseDataDir("read", file);
   refuseDataDir("write", folder);
-  const scenario = await readScenario(file);
+  const written = await readScenario(file);
+  const scenario = allowInconclusive ? { ...written, allowInconclusive } : written;
   return runInterruptibly(async (signal) => {
-    const { title, nodes } = scenario;
-    let isUp = false;
-    const report = await runScenario(call, scenario, {
-      dir,
-      signal,
-      keep,
-      onUp: (ms) => {
-        isUp = true;
-        const text = `${title}: ${plural(nodes, "node")} up after ${(ms / 1_000).toFixed(1)} s`;
-        return printLine(call, text);
-      },
-      onDone: async (result) => {
-        if (!signal.aborted) await printLine(call, stepText(result));
-      },
-      onNotYet: (check, seen) => printLine(call, notYetText(check, seen)),
-    }).finally(() => {
-      if (keep && isUp) noteKept(call, dir);
-    });
-    return reportResult(call, folder, report);
+    for (let runs = 1; ; runs++) {
+      if (repeat > 1) await printText(call, `run ${runs} of ${repeat}`);
+      const report = await runOnce(call, scenario, options, signal);
+      if (report.history !== null) await printText(call, operationsText(report));
+      const isLast = runs === repeat || !report.ok || signal.aborted;
+      if (isLast) return reportResult(call, folder, report, signal);
+    }
+  });
+}
+
+function runOnce(
+  call: CommandContext,
+  scenario: Scenario,
+  { dir, keep = false }: RunOptions,
+  signal: AbortSignal,
+): Promise<ScenarioReport> {
+  const { title, nodes } = scenario;
+  let isUp = false;
+  return runScenario(call, scenario, {
+    dir,
+    signal,
+    keep,
+    onUp: (ms) => {
+      isUp = true;
+      const text = `${title}: ${plural(nodes, "node")} up after ${(ms / 1_000).toFixed(1)} s`;
+      return printText(call, text);
+    },
+    onDone: async (result) => {
+      if (!signal.aborted) await printText(call, stepText(result));
+    },
+    onNotYet: (check, seen) => printText(call, notYetText(check, seen)),
+  }).finally(() => {
+    if (keep && isUp) noteKept(call, dir);
   });
 }
 
@@ -67,6 +103,7 @@ async function reportResult(
   call: CommandContext,
   folder: string,
   report: ScenarioReport,
+  signal: AbortSignal,
 ): Promise<number> {
   refuseDataDir("write", folder); // it may be inside a node that this run has made and kept
   const kept = keepFailure(folder, report.file);
@@ -74,12 +111,23 @@ async function reportResult(
   const paths = writeReport(folder, report);
   if (call.out.json) await call.out.printJson({ ...figuresOf(report), paths });
   const expected = report.steps.filter(isCheck);
-  const held = expected.filter(({ ok }) => ok).length;
-  await printLine(call, `${held} of ${plural(expected.length, "check")} held; see ${paths.html}`);
+  const held = expected.filter(({ ok, inconclusive }) => ok && !inconclusive).length;
+  const { file, inconclusive } = report;
+  if (!signal.aborted) await printLogEnds(call, report);
+  // chaos draws its own faults, which the steps do not show
+  if (!report.steps.some(({ text }) => text.startsWith("chaos")))
+    await printUntried(call, untriedIn(report));
+  const doubt = inconclusive === undefined ? "" : `; inconclusive: ${headline(inconclusive)}`;
+  await printText(
+    call,
+    `${held} of ${plural(expected.length, "check")} held${doubt}; see ${paths.html}`,
+  );
+  signal.throwIfAborted();
   const failed = findFailure(report.steps);
   if (failed === undefined) return exitCodes.ok;
-  const message = `${report.file}:${failed.line}: ${failed.text}: ${escapeText(failed.seen)}`;
-  throw new CoterieError("SCENARIO_FAILED", message, { hint: `the full report: ${paths.json}` });
+  if (inconclusive !== undefined) throw inconclusiveError(file, inconclusive, paths.html);
+  const message = `${file}:${failed.line}: ${failed.text}: ${headline(failed.seen)}`;
+  throw new CoterieError("SCENARIO_FAILED", message, { hint: `see ${paths.html}` });
 }
 
 function noteKept(call: CommandContext, dir: string): void {
@@ -87,8 +135,4 @@ function noteKept(call: CommandContext, dir: string): void {
   for (const next of ["status", "down"]) {
     call.out.noteUnlessJson(`  ${call.runnable(commandFor(dir, next))}`);
   }
-}
-
-async function printLine({ out }: CommandContext, line: string): Promise<void> {
-  if (!out.json) await out.printWrapped(escapeText(line));
 }

@@ -2,7 +2,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
-import { escapeText, plural } from "../../src/cli/format.ts";
+import { plural } from "../../src/cli/format.ts";
 import { quote } from "../../src/cli/next-steps.ts";
 import {
   choiceOption,
@@ -21,15 +21,29 @@ import { type FailedTest, type ProgramTestOptions, testProgram } from "../scenar
 import {
   parseFaultKinds,
   type RandomFaultKind,
-  usualFaultKinds,
+  faultKindsHelp,
+  type ScheduledFault,
   randomFaults,
   randomSeed,
   seedMax,
 } from "../faults/random-faults.ts";
 import type { ProgramTest } from "../scenario/random-scenario.ts";
+import { replaysNeeded } from "../faults/reduce-faults.ts";
+import {
+  allowInconclusiveHelp,
+  headline,
+  inconclusiveError,
+  operationsText,
+  printLogEnds,
+  printText,
+  printUntried,
+  untriedIn,
+} from "../scenario/summary.ts";
 import { notYetText, stepText } from "../scenario/timeline.ts";
 
 const runsMax = 10_000;
+const forUsualMs = 30_000;
+const outageKinds: ReadonlySet<RandomFaultKind> = new Set(["all", "outage", "power"]);
 const jobsMax = 8;
 /** Programs under test need some of the machine, too. */
 const jobsUsual = Math.min(jobsMax, Math.max(1, Math.floor(availableParallelism() / 2)));
@@ -46,7 +60,11 @@ export function testCommand(testnet: Command): void {
       "required: what runs on each node; {index}, {port} and {peers} are replaced, among others",
     )
     .option("-n <n>", "how many nodes (3)", countTo(nodesMax))
-    .option("--always <command>", "must exit with 0 at all times; may be repeated", collectOption)
+    .option(
+      "--always <command>",
+      "must exit with 0 at all times, even in an outage; may be repeated",
+      collectOption,
+    )
     .option(
       "--eventually <command>",
       "must exit with 0 within --timeout (30s), before and after the faults; may be repeated",
@@ -55,6 +73,8 @@ export function testCommand(testnet: Command): void {
     .addOption(
       choiceOption("--model <model>", "consistency model to check the history against", modelNames),
     )
+    .option("--last-reads", "only the last read of each process must be right")
+    .option("--allow-inconclusive", allowInconclusiveHelp)
     .option("--seed <n>", "the same seed gives the same faults (random)", countTo(seedMax))
     .option(
       "--runs <n>",
@@ -63,11 +83,7 @@ export function testCommand(testnet: Command): void {
     )
     .option("--for <time>", "how long to inject faults, for each seed (30s)", parseDurationOption)
     .option("--rate <n>", "faults per minute (30)", countTo(6_000))
-    .option(
-      "--faults <kinds>",
-      `only these: ${usualFaultKinds.join(",")} (all of them), or clock (needs libfaketime)`,
-      parseFaultKinds,
-    )
+    .option("--faults <kinds>", faultKindsHelp, parseFaultKinds)
     .option("--repeat <n>", "how often the reduced test is repeated (5)", countTo(1_000))
     .option(
       "--jobs <n>",
@@ -94,6 +110,8 @@ type TestOptions = {
   readonly always?: readonly string[];
   readonly eventually?: readonly string[];
   readonly model?: ModelName;
+  readonly lastReads?: boolean;
+  readonly allowInconclusive?: boolean;
   readonly seed?: number;
   readonly runs?: number;
   readonly for?: number;
@@ -114,17 +132,44 @@ async function test(call: CommandContext, options: TestOptions): Promise<number>
   const { seed: first = randomSeed(seedMax - runs + 1) } = options;
   if (first + runs - 1 > seedMax) throw new CoterieError("USAGE", `the last seed is ${seedMax}`);
   const seeds = Array.from({ length: runs }, (_, run) => first + run);
+  if (program.always.length > 0 && options.faults?.some((kind) => outageKinds.has(kind))) {
+    call.out.noteUnlessJson(
+      "--always also runs while all nodes are down; use --eventually for a check that needs an answer",
+    );
+  }
+  // a seed without faults proves nothing, but takes nothing from what the others prove
+  const hasFaults = (seed: number): boolean => faultsOf(seed, program, options).length > 0;
+  const skipsEmpty = seeds.some(hasFaults);
   return runInterruptibly(async (signal) => {
-    const failed = await findInBatches(seeds, jobs, (seed) => {
+    const tested: TestedSeed[] = [];
+    await findInBatches(seeds, jobs, async (seed) => {
+      if (skipsEmpty && !hasFaults(seed)) {
+        await printText(call, `seed ${seed}: no faults, skipped`);
+        return undefined;
+      }
       const file = join(report, `seed-${seed}.toml`);
-      return testSeed(call, { ...options, jobs, program, seed, file, signal });
+      const result = await testSeed(call, { ...options, jobs, program, seed, file, signal });
+      tested.push(result);
+      return result.ok ? undefined : result;
+    }).catch((error: unknown) => {
+      if (!signal.aborted || tested.length === 0) throw error;
     });
-    if (failed !== undefined) return reportFailure(call, failed, signal);
-    if (call.out.json) await call.out.printJson({ seeds, failure: null });
-    const tested = runs === 1 ? "" : ` with seeds ${first} to ${first + runs - 1}`;
-    await printLine(call, `all checks held${tested}; the reports are in ${report}`);
-    return exitCodes.ok;
+    return reportResult(
+      call,
+      tested.toSorted((a, b) => a.seed - b.seed),
+      report,
+      signal,
+    );
   });
+}
+
+function faultsOf(
+  seed: number,
+  { nodes }: ProgramTest,
+  options: Pick<TestOptions, "for" | "rate" | "faults">,
+): ScheduledFault[] {
+  const { for: forMs = forUsualMs, rate: perMinute = 30, faults: kinds } = options;
+  return randomFaults({ seed, nodes, forMs, perMinute, kinds });
 }
 
 /** What is the same for all seeds. */
@@ -148,8 +193,23 @@ function programTest(options: TestOptions): ProgramTest {
       hint: "add --always, --eventually or --model",
     });
   }
+  const { lastReads, allowInconclusive } = options;
+  if (lastReads === true && model === undefined) {
+    throw new CoterieError("USAGE", "--last-reads needs a model", { hint: "add --model" });
+  }
   const eventuallyMs = options.timeout ?? 30_000;
-  return { nodes, program, daemon, net, always, eventually, eventuallyMs, model };
+  return {
+    nodes,
+    program,
+    daemon,
+    net,
+    always,
+    eventually,
+    eventuallyMs,
+    model,
+    lastReads,
+    allowInconclusive,
+  };
 }
 
 type SeedOptions = Omit<TestOptions, "program"> &
@@ -158,20 +218,29 @@ type SeedOptions = Omit<TestOptions, "program"> &
     readonly seed: number;
   };
 
-type FailedSeed = { readonly seed: number; readonly file: string; readonly failed: FailedTest };
+type TestedSeed = {
+  readonly seed: number;
+  /** The paths of the scenario and of the report's page. */
+  readonly file: string;
+  readonly page: string;
+  readonly untried: readonly string[];
+  readonly ok: boolean;
+  readonly inconclusive: string | undefined;
+  readonly failed: FailedTest | undefined;
+};
 
 /** Prints each step if there is only one seed, or else one line. */
 async function testSeed(
   call: CommandContext,
   { program, seed, file, jobs, signal, runs = 1, ...options }: SeedOptions,
-): Promise<FailedSeed | undefined> {
-  const { for: forMs = 30_000, rate: perMinute = 30, repeat = 5 } = options;
+): Promise<TestedSeed> {
+  const { for: forMs = forUsualMs, repeat = 5 } = options;
   const { nodes } = program;
-  const faults = randomFaults({ seed, nodes, forMs, perMinute, kinds: options.faults });
-  const text = `seed ${seed}: ${countOf(faults.length)} in ${forMs / 1_000} s on ${nodes} nodes`;
+  const faults = faultsOf(seed, program, options);
+  const text = `seed ${seed}: ${plural(faults.length, "fault")} in ${forMs / 1_000} s on ${nodes} nodes`;
   const isAlone = runs === 1;
-  if (isAlone) await printLine(call, text);
-  const failed = await testProgram(call, {
+  if (isAlone) await printText(call, text);
+  const { report, failed } = await testProgram(call, {
     test: program,
     faults,
     forMs,
@@ -179,42 +248,84 @@ async function testSeed(
     jobs,
     file,
     signal,
-    onProgress: (line) => printLine(call, isAlone ? line : `seed ${seed}: ${line}`),
+    onProgress: (line) => printText(call, isAlone ? line : `seed ${seed}: ${line}`),
     onStep: async (result) => {
       const isShown = isAlone && result.kind !== "wait" && !signal.aborted;
-      if (isShown) await printLine(call, stepText(result));
+      if (isShown) await printText(call, stepText(result));
     },
     onNotYet: async (check, seen) => {
-      if (isAlone) await printLine(call, notYetText(check, seen));
+      if (isAlone) await printText(call, notYetText(check, seen));
     },
   });
-  const result = failed === undefined ? "all checks held" : `FAILED ${failed.failure.text}`;
-  if (!isAlone) await printLine(call, `${text}: ${result}`);
-  return failed && { seed, file, failed };
+  const { ok, inconclusive } = report;
+  const held = inconclusive === undefined ? "all checks held" : "inconclusive";
+  const result = failed === undefined ? held : `FAILED ${failed.failure.text}`;
+  const operations = operationsText(report);
+  await printText(call, isAlone ? operations : `${text}: ${result}; ${operations}`);
+  if (!signal.aborted) await printLogEnds(call, report);
+  return {
+    seed,
+    file,
+    page: file.replace(/toml$/, "html"),
+    ok,
+    inconclusive,
+    untried: untriedIn(report),
+    failed,
+  };
+}
+
+/** The last line names the report, whatever the result. */
+async function reportResult(
+  call: CommandContext,
+  tested: readonly TestedSeed[],
+  folder: string,
+  signal: AbortSignal,
+): Promise<number> {
+  const untried = (tested[0]?.untried ?? []).filter((kind) =>
+    tested.every((each) => each.untried.includes(kind)),
+  );
+  await printUntried(call, untried);
+  const wrong = tested.find(({ failed }) => failed !== undefined);
+  if (wrong?.failed !== undefined) return reportFailure(call, wrong, wrong.failed, signal);
+  const only = tested.length === 1 ? tested[0] : undefined;
+  const where = only === undefined ? `the reports are in ${folder}` : `see ${only.page}`;
+  if (signal.aborted) await printText(call, `interrupted; ${where}`);
+  signal.throwIfAborted();
+  const seeds = tested.map(({ seed }) => seed);
+  const doubtful = tested.find(({ inconclusive }) => inconclusive !== undefined);
+  if (call.out.json) {
+    const inconclusive = doubtful?.inconclusive ?? null;
+    await call.out.printJson({ seeds, failure: null, inconclusive, untried });
+  }
+  if (doubtful?.inconclusive === undefined) {
+    const range = only === undefined ? ` with seeds ${seeds[0]} to ${seeds.at(-1)}` : "";
+    await printText(call, `all checks held${range}; ${where}`);
+    return exitCodes.ok;
+  }
+  const error = inconclusiveError(`seed ${doubtful.seed}`, doubtful.inconclusive, doubtful.page);
+  if (!doubtful.ok) throw error;
+  await printText(call, `no check failed, but ${error.message}; ${where}`);
+  return exitCodes.ok;
 }
 
 /** Reduces it first. Always throws. */
 async function reportFailure(
   call: CommandContext,
-  { seed, file, failed }: FailedSeed,
+  { seed, file, page }: TestedSeed,
+  failed: FailedTest,
   signal: AbortSignal,
 ): Promise<never> {
   const failure = await failed.reduce();
   if (call.out.json) await call.out.printJson({ failure: { seed, file, ...failure } });
   const { check, seen, faults, runs } = failure;
+  // these lines refer to the history that is kept, which is that of the last failed run
+  if (seen.includes("\n")) await printText(call, `${check}: ${seen}`);
   const cause = faults.length === 0 ? "without faults" : `with ${faults.join(" and ")}`;
   const repeated = runs === 0 ? "" : `, ${failure.failed} of ${plural(runs, "run")} failed`;
-  const message = `seed ${seed}: ${check}: ${escapeText(seen)}; ${cause}${repeated}`;
-  const hint = `repeat it with: coterie testnet run ${quote(file)}`;
+  const message = `seed ${seed}: ${check}: ${headline(seen)}; ${cause}${repeated}`;
+  const replay = `coterie testnet run ${quote(file)} --repeat ${replaysNeeded(failure.failed, runs)}`;
+  const hint = `see ${page}, or repeat it with: ${replay}`;
   // after a signal, the exit code is all that the shell is told
   if (signal.aborted) call.out.noteUnlessJson(call.runnable(`${message}; ${hint}`));
   throw new CoterieError("SCENARIO_FAILED", message, { hint });
-}
-
-function countOf(faults: number): string {
-  return faults === 1 ? "1 fault" : `${faults} faults`;
-}
-
-async function printLine({ out }: CommandContext, line: string): Promise<void> {
-  if (!out.json) await out.printWrapped(escapeText(line));
 }

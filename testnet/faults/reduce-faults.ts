@@ -21,6 +21,8 @@ export type ReductionPhase = {
 export type ReductionOptions = {
   /** Runs the test with this schedule. */
   readonly fails: (schedule: Schedule) => Promise<boolean>;
+  /** How long the run without faults lasts: a shorter one than the failed run proves nothing. */
+  readonly controlMs: number;
   /** How many runs may go on at the same time. */
   readonly jobs: number;
   readonly onPhase: (phase: ReductionPhase) => Promise<void>;
@@ -33,12 +35,18 @@ const leavingOutRunsMax = 40;
 
 /** `failed` is the schedule until the failure. */
 export async function reduceFaults(failed: Schedule, options: ReductionOptions): Promise<Schedule> {
-  const forMs = Math.min(failed.forMs, aloneAtMsMax + aloneForMsMax);
+  const forMs = options.controlMs;
   const healthy = { faults: [], forMs };
   await options.onPhase({ what: "trying it without faults", runsMax: 1, jobs: 1, forMs });
   if (await options.fails(healthy)) return healthy;
   if (failed.faults.length === 1) return failed;
   return (await findSingleCause(failed, options)) ?? leaveOut(failed, options);
+}
+
+/** How many replays show a failure with a probability of 95%, if `failed` of `runs` showed it. */
+export function replaysNeeded(failed: number, runs: number): number {
+  const probability = (failed + 1) / (runs + 2); // Laplace's rule of succession
+  return Math.ceil(Math.log(0.05) / Math.log(1 - probability));
 }
 
 async function findSingleCause(

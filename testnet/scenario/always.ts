@@ -9,7 +9,8 @@ import { programExit } from "../processes/program.ts";
 import { readRecord } from "../record/testnet.ts";
 import { nodeState } from "../processes/nodes.ts";
 import type { CheckResult } from "./expect.ts";
-import type { StepAction } from "./parse.ts";
+import type { Evidence } from "./evidence.ts";
+import type { ModelAction } from "./parse.ts";
 
 const pauseMsMin = 100;
 /** Checks take a quarter of the time at most: those of long histories keep this process busy. */
@@ -27,22 +28,29 @@ export async function runAlways(
   for (let runs = 1; ; runs++) {
     const startedAt = performance.now();
     const isLast = done.aborted;
-    const { ok, seen } = await check(isLast);
-    if (!ok) return { ok, seen: `${seen} (${faultsText(dir)})` };
+    const result = await check(isLast);
+    const { ok, seen } = result;
+    if (result.inconclusive) return result;
+    if (!ok) return { ok, seen: seen.replace(/:?$/m, (end) => ` (${faultsText(dir)})${end}`) };
     if (isLast) return { ok, seen: seen === "" ? `held ${plural(runs, "time")}` : seen };
-    const pauseMs = Math.max(pauseMsMin, pausePerCheck * (performance.now() - startedAt));
-    await sleep(pauseMs, undefined, { signal: done }).catch(() => undefined); // one more run follows
+    await sleep(pauseAfter(startedAt), undefined, { signal: done }).catch(() => undefined); // one more run follows
   }
 }
 
-function faultsText(dir: string): string {
+/** How many milliseconds to pause after a check that began at `startedAt`. */
+export function pauseAfter(startedAt: number): number {
+  return Math.max(pauseMsMin, pausePerCheck * (performance.now() - startedAt));
+}
+
+export function injectedFaultTexts(dir: string): string[] {
   const { record } = readRecord(dir);
-  const injected = activeFaults(record, record.nodes.map(nodeState)).filter(
-    ({ kind }) => kind !== "ended",
-  );
-  return injected.length === 0
-    ? "no fault at that time"
-    : `during ${injected.map(faultText).join(", ")}`;
+  const faults = activeFaults(record, record.nodes.map(nodeState));
+  return faults.filter(({ kind }) => kind !== "ended").map(faultText);
+}
+
+function faultsText(dir: string): string {
+  const faults = injectedFaultTexts(dir);
+  return faults.length === 0 ? "no fault at that time" : `during ${faults.join(", ")}`;
 }
 
 /** Fails when the program on a node has ended, though no command has killed it. `startedAt` is that of the scenario. */
@@ -60,23 +68,15 @@ export function programCheck(dir: string, startedAt: number): RepeatedCheck {
   };
 }
 
-type ModelAction = Extract<StepAction, { kind: "model" }>;
-
-export function checkModel({ model, lastReads }: ModelAction, dir: string): CheckResult {
-  const { operations, problems } = checkHistory(readHistory(dir), model, { lastReads });
-  const seen = problems.length === 0 ? plural(operations, "operation") : problems.join("; ");
-  return { ok: problems.length === 0, seen };
-}
-
 /**
  * Checks the history while clients still write it. What contradicts a model does so whatever follows, but for one case: two
  * attempts to `lead` at once, of which one will `fail`. So a contradiction counts when the next check finds it too.
  */
-export function growingHistoryCheck(action: ModelAction, dir: string): RepeatedCheck {
+export function growingHistoryCheck(action: ModelAction, evidence: Evidence): RepeatedCheck {
   let wasWrong = false;
   return async (isLast) => {
-    if (isLast) return checkModel(action, dir);
-    const result = checkSoFar(action, dir);
+    if (isLast) return evidence.checkModel(action);
+    const result = checkSoFar(action, evidence.dir);
     const isWrong = !result.ok;
     if (isWrong && wasWrong) return result;
     wasWrong = isWrong;
@@ -87,7 +87,8 @@ export function growingHistoryCheck(action: ModelAction, dir: string): RepeatedC
 /** A history without a verdict, such as an empty one, may have one later. The last check reports it otherwise. */
 function checkSoFar(action: ModelAction, dir: string): CheckResult {
   try {
-    return checkModel(action, dir);
+    const { problems } = checkHistory(readHistory(dir), action.model);
+    return { ok: problems.length === 0, seen: problems.join("\n") };
   } catch {
     return { ok: true, seen: "" };
   }

@@ -7,6 +7,8 @@ import type { CheckResult } from "./expect.ts";
 const pauseMs = 100;
 /** Most programs are ready by then. Later, people wonder what the test is waiting for. */
 const quietMs = 1_000;
+/** A program may create the command of a check while it starts. */
+const cannotRunMs = 2_000;
 
 export type EventualOptions = {
   readonly withinMs: number;
@@ -24,7 +26,7 @@ export async function runEventually(
   const passedMs = (): number => performance.now() - startedAt;
   let last: CheckResult = { ok: false, seen: "" };
   let isTold = false;
-  const holds = async (): Promise<boolean> => {
+  const isOver = async (): Promise<boolean> => {
     const result = await check(Math.max(1, Math.ceil(withinMs - passedMs()))).catch(notFound);
     // one that the deadline cuts short says less than the one before
     if (result.ok || last.seen === "" || passedMs() < withinMs) last = result;
@@ -32,9 +34,9 @@ export async function runEventually(
       isTold = true;
       await onNotYet(result.seen);
     }
-    return result.ok;
+    return result.ok || (result.cannotRun === true && passedMs() > cannotRunMs);
   };
-  await waitUntil(holds, { timeoutMs: withinMs, everyMs: pauseMs, signal });
+  await waitUntil(isOver, { timeoutMs: withinMs, everyMs: pauseMs, signal });
   return last;
 }
 

@@ -19,7 +19,18 @@ const valuePollMs = 200;
 const lossesPollMs = 500;
 const examplesMax = 3;
 
-export type CheckResult = { readonly ok: boolean; readonly seen: string };
+export type CheckResult = {
+  readonly ok: boolean;
+  readonly seen: string;
+  /** The check found nothing wrong, but saw too little to hold. */
+  readonly inconclusive?: true;
+  /** The command of the check does not exist, so waiting will hardly help. */
+  readonly cannotRun?: true;
+};
+
+export function inconclusive(seen: string): CheckResult {
+  return { ok: false, seen, inconclusive: true };
+}
 
 export type CheckTarget = {
   /** Nodes that are looked at. */
@@ -142,6 +153,7 @@ async function checkNoLosses(
     { everyMs: lossesPollMs, ...wait },
   );
   const all = `${plural(workload.acknowledged, "acknowledged write")} on ${plural(on.length, "node")}`;
+  if (ok && workload.acknowledged === 0) return inconclusive("no write was acknowledged");
   if (ok) return { ok, seen: `all ${all}` };
   const examples = lost.slice(0, examplesMax).join("; ");
   return { ok, seen: `of ${all}, ${lost.length} lost or wrong: ${examples}` };

@@ -13,6 +13,7 @@ import { nodesMax } from "../processes/launch.ts";
 import { type DataType, dataTypes } from "../model/snapshot.ts";
 import { type NetKind, netKinds } from "../netns/namespaces.ts";
 import { parseStep as parseTestnetWords, stepCommands } from "../commands/steps.ts";
+import { injectsFault, type RecoveryAction, withRecoveryStep } from "./recovery-step.ts";
 import { parseTable, type TomlTable } from "./toml-table.ts";
 
 export const memberStatuses = ["alive", "suspect", "failed", "offline"] as const;
@@ -70,7 +71,12 @@ export type StepAction =
     } & Repetition)
   /** The program must not end by itself. Every scenario with a program begins with this step. */
   | { readonly kind: "program" }
+  /** Waits until an operation of a client has succeeded. */
+  | { readonly kind: "ready" }
+  | RecoveryAction
   | { readonly kind: "parallel"; readonly steps: readonly Step[] };
+
+export type ModelAction = Extract<StepAction, { kind: "model" }>;
 
 export type Step = {
   /** Of the file, from 1. */
@@ -97,6 +103,8 @@ export type Scenario = {
   readonly daemon: boolean;
   /** Whether a step changes clocks. */
   readonly clocks: boolean;
+  /** Whether a run that proves nothing passes. */
+  readonly allowInconclusive: boolean;
   /** For all steps together. */
   readonly timeoutMs: number;
   readonly steps: readonly Step[];
@@ -187,7 +195,17 @@ const withinDefaultMs = 30_000;
 const writesMax = 100_000;
 const stepsMax = 1_000;
 
-const fileKeys = ["title", "nodes", "net", "program", "daemon", "timeout", "step"];
+const fileKeys = [
+  "title",
+  "nodes",
+  "net",
+  "program",
+  "daemon",
+  "timeout",
+  "recovery",
+  "allow-inconclusive",
+  "step",
+];
 const commonKeys = ["on", "within"];
 /** The actions of steps, by their key, and the other keys that each takes. */
 const stepKeys: Readonly<Record<string, readonly string[]>> = {
@@ -196,6 +214,7 @@ const stepKeys: Readonly<Record<string, readonly string[]>> = {
   write: ["count", ...commonKeys],
   load: [],
   wait: [],
+  ready: [],
   expect: ["type", "key", "value", "missing", "who", "are", ...commonKeys],
   run: ["always", "eventually", ...commonKeys],
   model: ["last-reads", "always", "eventually"],
@@ -227,6 +246,9 @@ export function parseScenario(file: string, text: string): Scenario {
   const daemon = table.flag("daemon") || program === undefined;
   const context = { nodes, daemon, hasProgram: program !== undefined };
   const steps = table.tables("step").map((step) => parseStep(step, context, true));
+  const recoveryMs = readDuration(table, "recovery");
+  const recovers = recoveryMs !== undefined || (context.hasProgram && steps.some(injectsFault));
+  const all = recovers ? withRecoveryStep(steps, recoveryMs ?? withinDefaultMs) : steps;
   const scenario = {
     file,
     title: table.text("title") ?? basename(file, ".toml"),
@@ -236,7 +258,8 @@ export function parseScenario(file: string, text: string): Scenario {
     daemon,
     timeoutMs: readDuration(table, "timeout") ?? timeoutDefaultMs,
     clocks: steps.some(({ action }) => changesClock(action)),
-    steps: program === undefined ? steps : [programStep(table.lineOf("program")), ...steps],
+    allowInconclusive: table.flag("allow-inconclusive"),
+    steps: program === undefined ? all : [programStep(table.lineOf("program")), ...all],
   };
   table.end(fileKeys);
   if (steps.length === 0) return table.fail("there is no [[step]]");
@@ -269,7 +292,10 @@ function parseStep(table: TomlTable, context: ParseContext, mayBranch: boolean):
   }
   const on = readNodes(table, "on", context.nodes) ?? null;
   const withinMs =
-    readDuration(table, "eventually") ?? readDuration(table, "within") ?? withinDefaultMs;
+    readDuration(table, "ready") ??
+    readDuration(table, "eventually") ??
+    readDuration(table, "within") ??
+    withinDefaultMs;
   const { action, text } = actionParsers[kind]!(table, { ...context, mayBranch });
   const known = [kind, ...(stepKeys[kind] ?? [])];
   const misplaced = commonKeys.find((key) => table.keys.includes(key) && !known.includes(key));
@@ -323,6 +349,7 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
     const ms = readDuration(table, "wait") ?? 0;
     return { action: { kind: "wait", ms }, text: `wait ${ms / 1_000} s` };
   },
+  ready: () => ({ action: { kind: "ready" }, text: "wait for the clients" }),
   expect: (table, { nodes }) => {
     const that = table.choice("expect", ["converged", "value", "members", "nothing lost"]);
     const { expectation, text } = expectationParsers[that ?? "converged"](table, nodes);

@@ -1,17 +1,10 @@
 /** Tests a program under random faults, and reduces a failure to the fewest faults that still cause it. */
-import {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  realpathSync,
-  rmdirSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { existsSync, readdirSync, rmdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { humanDuration } from "../../src/cli/format.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
+import { temporaryTestnetDir } from "../commands/temporary-testnet.ts";
 import { findInBatches } from "../faults/batches.ts";
 import { faultCommandText, type ScheduledFault } from "../faults/random-faults.ts";
 import { type ReductionPhase, reduceFaults, type Schedule } from "../faults/reduce-faults.ts";
@@ -52,11 +45,17 @@ export type Failure = {
   readonly runs: number;
 };
 
-/** Runs the test once, and writes its scenario and report. Resolves with undefined if all checks held. */
+export type TestedProgram = {
+  readonly report: ScenarioReport;
+  /** Undefined if the run passed or is inconclusive. */
+  readonly failed?: FailedTest;
+};
+
+/** Runs the test once, and writes its scenario and report. */
 export async function testProgram(
   call: CommandContext,
   options: ProgramTestOptions,
-): Promise<FailedTest | undefined> {
+): Promise<TestedProgram> {
   const startedAt = performance.now();
   const { onStep: onDone, onNotYet } = options;
   const report = await runSchedule(call, options, options, { onDone, onNotYet });
@@ -66,16 +65,16 @@ export async function testProgram(
   }
   save(options, options, report);
   const failure = findFailure(report.steps);
-  if (failure === undefined) return undefined;
+  const injected = injectedFaults(options.faults, report);
+  if (failure === undefined || failure.inconclusive) return { report };
 
-  const begunMs = report.steps.find(({ kind }) => kind === "wait")?.fromMs ?? failure.toMs;
-  const lastedMs = Math.min(options.forMs, failure.toMs - begunMs);
-  const schedule = {
-    faults: injectedFaults(options.faults, report),
-    forMs: Math.min(options.forMs, lastedMs + laterMs),
-  };
-  const otherMs = performance.now() - startedAt - lastedMs;
-  return new FailedTest(call, options, { failure, schedule, otherMs });
+  const begunMs = report.steps.find(({ kind }) => kind === "wait")?.fromMs ?? 0;
+  const lastedMs = (failure.kind === "recovery" ? failure.fromMs : failure.toMs) - begunMs;
+  const controlMs = Math.max(0, lastedMs) + laterMs;
+  const schedule = { faults: injected, forMs: Math.min(options.forMs, controlMs) };
+  const otherMs = performance.now() - startedAt - Math.min(options.forMs, lastedMs);
+  const failed = new FailedTest(call, options, { failure, schedule, controlMs, otherMs });
+  return { report, failed };
 }
 
 /** Those that had begun when the test ended: a wait precedes each. */
@@ -83,13 +82,15 @@ function injectedFaults(
   faults: readonly ScheduledFault[],
   { steps }: ScenarioReport,
 ): readonly ScheduledFault[] {
-  return faults.slice(0, steps.filter(({ kind }) => kind === "wait").length);
+  return faults.slice(0, steps.filter(({ kind, ok }) => kind === "wait" && ok).length);
 }
 
 type FirstRun = {
   readonly failure: StepResult;
   /** Until the failure. */
   readonly schedule: Schedule;
+  /** See `ReductionOptions`. */
+  readonly controlMs: number;
   /** How long it took besides its faults. */
   readonly otherMs: number;
 };
@@ -100,6 +101,7 @@ export class FailedTest {
   readonly #call: CommandContext;
   readonly #options: ProgramTestOptions;
   readonly #otherMs: number;
+  readonly #controlMs: number;
   #fewest: Schedule;
   #seen: string;
   /** Of the repetitions. */
@@ -111,6 +113,7 @@ export class FailedTest {
     this.#options = options;
     this.failure = first.failure;
     this.#otherMs = first.otherMs;
+    this.#controlMs = first.controlMs;
     this.#fewest = first.schedule;
     this.#seen = first.failure.seen;
   }
@@ -120,7 +123,6 @@ export class FailedTest {
     const { signal, file, onProgress } = this.#options;
     try {
       if (this.#fewest.faults.length > 0) await this.#search();
-      if (this.#fewest.faults.length > 0) await this.#repeat();
     } catch (error) {
       // the failure is known all the same
       if (!signal.aborted) await onProgress(`the search ended: ${toCoterieError(error).message}`);
@@ -137,9 +139,27 @@ export class FailedTest {
     await onProgress("looking for the fewest faults that cause it; Ctrl-C keeps the best result");
     await reduceFaults(this.#fewest, {
       fails: (schedule) => this.#fails(schedule),
+      controlMs: this.#controlMs,
       jobs,
       onPhase: (phase) => this.#announce(phase),
     });
+    await this.#repeat();
+    const isDoubtful = this.#failed < this.#runs && this.#fewest.faults.length > 0;
+    if (isDoubtful && (await this.#failsWithoutFaults())) await this.#repeat();
+  }
+
+  /** A failure that comes and goes may have spared the first run without faults by chance. */
+  async #failsWithoutFaults(): Promise<boolean> {
+    const { repeat, jobs } = this.#options;
+    const forMs = this.#controlMs;
+    await this.#announce({ what: "trying it without faults again", runsMax: repeat, jobs, forMs });
+    const found = await findInBatches(Array.from({ length: repeat }), jobs, async () => {
+      if (!(await this.#fails({ faults: [], forMs }))) return undefined;
+      this.#runs = 0;
+      this.#failed = 0;
+      return true;
+    });
+    return found === true;
   }
 
   async #repeat(): Promise<void> {
@@ -156,14 +176,17 @@ export class FailedTest {
   async #fails(schedule: Schedule): Promise<boolean> {
     const startedAt = performance.now();
     const report = await runSchedule(this.#call, this.#options, schedule);
-    const failure = report.steps.find(({ ok, text }) => !ok && text === this.failure.text);
+    this.#options.signal.throwIfAborted();
+    const wrong = report.steps.filter(({ ok, inconclusive }) => !ok && !inconclusive);
+    const failure = wrong.find(({ text }) => text === this.failure.text);
     if (failure !== undefined) {
       save(this.#options, schedule, report);
       this.#fewest = schedule;
       this.#seen = failure.seen;
     }
     const took = humanDuration(performance.now() - startedAt);
-    const verdict = failure === undefined ? "holds" : "fails";
+    const otherwise = wrong.length === 0 ? "no failure" : "fails differently";
+    const verdict = failure === undefined ? otherwise : "fails";
     await this.#options.onProgress(`  ${verdict} after ${took}: ${faultsText(schedule)}`);
     return failure !== undefined;
   }
@@ -196,7 +219,9 @@ async function runSchedule(
   const { file, signal } = options;
   signal.throwIfAborted();
   const scenario = parseScenario(file, scenarioText(options, schedule));
-  const dir = mkdtempSync(join(realpathSync(tmpdir()), "coterie-testnet-"));
+  // the runs of a reduction use the same file system as the first one
+  const power = options.faults.some(({ command }) => command.options["power"] === true);
+  const dir = temporaryTestnetDir({ power });
   try {
     return await runScenario(call, scenario, { dir, signal, ...listeners });
   } finally {

@@ -15,6 +15,8 @@ export type ProgramTest = {
   readonly eventually: readonly string[];
   readonly eventuallyMs: number;
   readonly model: ModelName | undefined;
+  readonly lastReads?: boolean | undefined;
+  readonly allowInconclusive?: boolean | undefined;
 };
 
 /** `faults` are injected within `forMs`; then all of them end. */
@@ -23,7 +25,7 @@ export function randomScenario(
   faults: readonly ScheduledFault[],
   forMs: number,
 ): string {
-  const { nodes, program, daemon, net, always, model } = test;
+  const { nodes, program, daemon, net, always, model, lastReads = false } = test;
   const eventually = durationText(test.eventuallyMs);
   const healthy = test.eventually.map((run) => ({ run, eventually }));
   const times = [0, ...faults.map(({ atMs }) => atMs), forMs];
@@ -38,11 +40,15 @@ export function randomScenario(
     timeout: durationText(
       forMs + (2 * healthy.length + always.length + 1) * test.eventuallyMs + marginMs,
     ),
+    recovery: eventually,
+    ...(test.allowInconclusive === true && { "allow-inconclusive": true }),
     step: [
       ...healthy,
       // the program and its clients may need a moment until they are ready
       ...always.map((run) => ({ run, eventually, always: true })),
-      ...(model === undefined ? [] : [{ model, eventually, always: true }]),
+      ...(model === undefined
+        ? []
+        : [lastReads ? { ready: eventually } : { model, eventually, always: true }]),
       ...faults.flatMap(({ command }, index) => [
         waits[index]!,
         { testnet: faultCommandText(command) },
@@ -50,6 +56,7 @@ export function randomScenario(
       waits.at(-1)!,
       { testnet: "heal --all" },
       ...healthy,
+      ...(lastReads ? [{ model, "last-reads": true, eventually }] : []),
     ],
   });
 }

@@ -59,17 +59,20 @@ export type StepResult = {
   readonly ok: boolean;
   /** What was seen, in words. */
   readonly seen: string;
+  /** The step saw too little to hold. It is `ok` only if the scenario allows that. */
+  readonly inconclusive?: true;
 };
 
 /** True for steps that say something about the network or the program, and not only do something. */
 export function isCheck({ kind }: Pick<StepResult, "kind">): boolean {
-  return ["expect", "run", "model", "program"].includes(kind);
+  return ["expect", "run", "model", "program", "recovery"].includes(kind);
 }
 
 /** What failed, if anything. If a program has ended, that explains what else did. */
 export function findFailure(steps: readonly StepResult[]): StepResult | undefined {
   const failed = steps.filter(({ ok }) => !ok);
-  return failed.find(({ kind }) => kind === "program") ?? failed[0];
+  const wrong = failed.filter(({ inconclusive }) => !inconclusive);
+  return wrong.find(({ kind }) => kind === "program") ?? wrong[0] ?? failed[0];
 }
 
 export type ScenarioReport = Omit<Recording, "historySizes"> & {

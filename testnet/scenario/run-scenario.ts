@@ -12,7 +12,7 @@ import { readRecord } from "../record/testnet.ts";
 import { liveNodes } from "../processes/nodes.ts";
 import { type HistorySize, operationSpans, type OperationSpan } from "./operations.ts";
 import type { Scenario } from "./parse.ts";
-import { Recorder, type ScenarioReport, type StepResult } from "./recorder.ts";
+import { findFailure, Recorder, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { runSteps, ScenarioContext } from "./run.ts";
 
 export type ScenarioOptions = {
@@ -27,7 +27,7 @@ export type ScenarioOptions = {
   readonly onNotYet?: ((check: string, seen: string) => Promise<void>) | undefined;
 };
 
-/** Rejects if the testnet does not start, and when the signal aborts. */
+/** Rejects if the testnet does not start. Interrupted steps leave an inconclusive report. */
 export async function runScenario(
   call: CommandContext,
   scenario: Scenario,
@@ -48,9 +48,7 @@ export async function runScenario(
     if (daemon) await waitForAll(dir, signal);
     const upMs = Math.round(performance.now() - startedAt);
     await options.onUp?.(upMs);
-    const report = await runInTestnet(call, scenario, { ...options, upMs });
-    signal.throwIfAborted();
-    return report;
+    return await runInTestnet(call, scenario, { ...options, upMs });
   } finally {
     if (!keep) await down(silent(call), { dir });
   }
@@ -68,7 +66,7 @@ async function waitForAll(dir: string, signal: AbortSignal): Promise<void> {
 /** Runs the steps in a testnet that is up. */
 export async function runInTestnet(
   call: CommandContext,
-  { file, title, nodes, steps, timeoutMs }: Scenario,
+  scenario: Scenario,
   {
     dir: folder,
     signal: interrupted,
@@ -77,19 +75,23 @@ export async function runInTestnet(
     upMs = 0,
   }: ScenarioOptions & { readonly upMs?: number },
 ): Promise<ScenarioReport> {
+  const { file, title, nodes, steps, timeoutMs } = scenario;
   const { dir, record } = readRecord(folder);
   const late = new AbortController();
   const timer = setTimeout(() => {
     const message = `the scenario took longer than its ${timeoutMs / 1_000} s`;
     late.abort(new CoterieError("TIMEOUT", message));
   }, timeoutMs);
-  const context = new ScenarioContext(call, dir);
+  const context = new ScenarioContext(call, dir, scenario);
   const startedAt = performance.now();
   const recorder = new Recorder(dir, startedAt);
   const results = await runSteps(steps, {
     context,
     startedAt,
     signal: AbortSignal.any([interrupted, late.signal]),
+    onBegin: ({ action }) => {
+      if (action.kind === "recovery") clearTimeout(timer); // it has a deadline of its own
+    },
     onDone: async (result) => {
       recorder.recordFaults();
       await onDone?.(result);
@@ -108,7 +110,9 @@ export async function runInTestnet(
   const writes = countByType(context.workload.segments);
   const net: NetKind = record.netns === undefined ? "loopback" : "netns";
   const run = { title, file, ok, nodes, net, tookMs, upMs, steps: results, writes };
-  return { ...run, history, operations, logs, ...recording };
+  const decisive = findFailure(results) ?? results.find((each) => each.inconclusive);
+  const verdict = decisive?.inconclusive && { inconclusive: decisive.seen };
+  return { ...run, ...verdict, history, operations, logs, ...recording };
 }
 
 /** None if the history is invalid, which the checks of models report. */

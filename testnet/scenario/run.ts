@@ -12,17 +12,13 @@ import { Workload } from "../model/workload.ts";
 import { seededRandom } from "../faults/random-faults.ts";
 import { runStep as runTestnetWords } from "../commands/steps.ts";
 import { type LiveNode, LiveTestnet } from "../processes/nodes.ts";
-import {
-  checkModel,
-  growingHistoryCheck,
-  programCheck,
-  type RepeatedCheck,
-  runAlways,
-} from "./always.ts";
+import { growingHistoryCheck, programCheck, type RepeatedCheck, runAlways } from "./always.ts";
 import { runEventually } from "./eventually.ts";
-import { checkExpectation, type CheckResult } from "./expect.ts";
-import { scenarioCommands, type Step, type StepAction } from "./parse.ts";
+import { Evidence } from "./evidence.ts";
+import { checkExpectation, type CheckResult, inconclusive } from "./expect.ts";
+import { type Scenario, scenarioCommands, type Step, type StepAction } from "./parse.ts";
 import type { StepResult } from "./recorder.ts";
+import { watchRecovery } from "./recovery.ts";
 import { runUserCheck } from "./user-check.ts";
 
 /** The same writes in every run. */
@@ -39,10 +35,12 @@ export class ScenarioContext {
   readonly dir: string;
   readonly testnet: LiveTestnet;
   readonly workload: Workload<KeyLoad>;
+  readonly evidence: Evidence;
 
-  constructor(call: CommandContext, dir: string) {
+  constructor(call: CommandContext, dir: string, scenario: Scenario) {
     this.call = call;
     this.dir = dir;
+    this.evidence = new Evidence(dir, scenario);
     this.testnet = new LiveTestnet(dir);
     this.workload = new Workload(this.testnet, publicSpace("workload"), {
       random: seededRandom(seed),
@@ -99,14 +97,18 @@ const actionRunners: {
     return eventually ? runEventually(check, doing) : check(withinMs);
   },
   model: (action, doing) => {
-    const check = async (): Promise<CheckResult> => {
-      const result = checkModel(action, doing.context.dir);
-      // there is a history now, and the repeated check that follows finds what is wrong in it
-      return action.always ? { ok: true, seen: "" } : result;
-    };
+    // the repeated check that follows finds what is wrong in the history
+    if (action.always) return waitUntilReady(doing);
+    const check = async (): Promise<CheckResult> => doing.context.evidence.checkModel(action);
     return action.eventually ? runEventually(check, doing) : check();
   },
+  ready: (_action, doing) => waitUntilReady(doing),
+  recovery: (action, doing) => watchRecovery(action, doing.context.evidence, doing),
 };
+
+function waitUntilReady(doing: StepContext): Promise<CheckResult> {
+  return runEventually(async () => doing.context.evidence.checkReady(), doing);
+}
 
 /** Rejects, or resolves with `ok: false`, when it fails. */
 export function runAction(action: SingleAction, doing: StepContext): Promise<CheckResult> {
@@ -122,6 +124,7 @@ async function runTestnetCommand(
   { context }: StepContext,
 ): Promise<CheckResult> {
   const code = await runTestnetWords(context.call, context.dir, words, scenarioCommands);
+  context.evidence.noteCommand(words);
   return { ok: code === 0, seen: code === 0 ? "" : `exit code ${code}` };
 }
 
@@ -226,6 +229,7 @@ export type RunStepsOptions = {
   readonly startedAt: number;
   /** Ends the step that is under way. */
   readonly signal: AbortSignal;
+  readonly onBegin: (step: Step) => void;
   /** After each step, those that run at once included. */
   readonly onDone: (result: StepResult) => Promise<void>;
   readonly onNotYet: (step: Step, seen: string) => Promise<void>;
@@ -245,6 +249,7 @@ export async function runSteps(
   const signal = AbortSignal.any([options.signal, broken.signal]);
   const results: StepResult[] = [];
   for (const step of steps) {
+    options.onBegin(step);
     const check = repeatedCheck(step, options);
     if (check === undefined || isEventual(step)) {
       const { action } = step;
@@ -280,7 +285,7 @@ function repeatedCheck(
 ): RepeatedCheck | undefined {
   if (action.kind === "program") return programCheck(context.dir, startedAt);
   if (!("always" in action) || !action.always) return undefined;
-  if (action.kind === "model") return growingHistoryCheck(action, context.dir);
+  if (action.kind === "model") return growingHistoryCheck(action, context.evidence);
   const { command } = action;
   return () => runUserCheck({ command, on }, { ...context.surroundings, signal }, withinMs);
 }
@@ -300,15 +305,27 @@ async function runStep(
 async function reportStep(
   { line, text, action }: Step,
   work: Promise<CheckResult>,
-  { startedAt, signal, onDone }: RunStepsOptions,
+  { context, startedAt, signal, onDone }: RunStepsOptions,
 ): Promise<StepResult> {
   const now = (): number => Math.round(performance.now() - startedAt);
   const fromMs = now();
-  const { ok, seen } = await raceSignal(work, signal).catch((error: unknown): CheckResult => {
+  const checked = await raceSignal(work, signal).catch((error: unknown): CheckResult => {
+    const isInterrupted = signal.aborted && !(signal.reason instanceof CoterieError);
+    if (isInterrupted) return inconclusive("interrupted");
     const { message } = toCoterieError(signal.aborted ? signal.reason : error);
     return { ok: false, seen: message };
   });
-  const result = { line, kind: action.kind, text, fromMs, toMs: now(), ok, seen };
+  const isExcused = checked.inconclusive === true && context.evidence.isOptional && !signal.aborted;
+  const result: StepResult = {
+    line,
+    kind: action.kind,
+    text,
+    fromMs,
+    toMs: now(),
+    ok: checked.ok || isExcused,
+    seen: checked.seen,
+    ...(checked.inconclusive && { inconclusive: true }),
+  };
   if (signal.reason !== checkFailed) await onDone(result);
   return result;
 }

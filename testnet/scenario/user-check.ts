@@ -4,6 +4,11 @@ import { runCommand } from "../processes/run-command.ts";
 import type { CheckResult } from "./expect.ts";
 
 const outputCharsMax = 4_000;
+/** The exit codes of a shell for a command that is not executable, or not found. */
+const cannotRunCodes: ReadonlySet<number | null> = new Set([126, 127]);
+/** What Python, Node.js, dash and cmd.exe say about a script that does not exist. */
+const missingScript =
+  /: can't open file '|Cannot find module .*requireStack: \[\]|sh: 0: cannot open |is not recognized as an internal/s;
 
 export type UserCheck = {
   readonly command: string;
@@ -35,9 +40,11 @@ export async function runUserCheck(
       const end = code === null ? `no result after ${timeoutMs / 1_000} s` : `exit code ${code}`;
       const said = `${stdout}${stderr}`.trim().slice(-outputCharsMax);
       const seen = said === "" ? end : `${end}: ${said}`;
-      return node === undefined ? seen : `node ${node}: ${seen}`;
+      const cannotRun = cannotRunCodes.has(code) || missingScript.test(said);
+      return [{ seen: node === undefined ? seen : `node ${node}: ${seen}`, cannotRun }];
     }),
   );
   const wrong = results.flat();
-  return { ok: wrong.length === 0, seen: wrong.join("; ") };
+  const result = { ok: wrong.length === 0, seen: wrong.map(({ seen }) => seen).join("; ") };
+  return wrong.some(({ cannotRun }) => cannotRun) ? { ...result, cannotRun: true } : result;
 }

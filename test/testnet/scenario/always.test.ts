@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { growingHistoryCheck } from "../../../testnet/scenario/always.ts";
+import { Evidence } from "../../../testnet/scenario/evidence.ts";
 import { historyPath } from "../../../testnet/record/history-file.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
@@ -23,7 +24,10 @@ function writeHistory(dir: string, ...events: readonly string[]): void {
 
 test("a contradiction in a growing history is found while it is written", async () => {
   const dir = temporaryFolder();
-  const check = growingHistoryCheck(leader, dir);
+  const check = growingHistoryCheck(
+    leader,
+    new Evidence(dir, { steps: [], allowInconclusive: false }),
+  );
   expect(await check(false)).toMatchObject({ ok: true }); // nothing is written yet
   writeHistory(dir, "0 invoke", "1 invoke");
   await check(false);
@@ -34,7 +38,10 @@ test("a contradiction in a growing history is found while it is written", async 
 
 test("an attempt to lead that fails contradicts nothing", async () => {
   const dir = temporaryFolder();
-  const check = growingHistoryCheck(leader, dir);
+  const check = growingHistoryCheck(
+    leader,
+    new Evidence(dir, { steps: [], allowInconclusive: false }),
+  );
   writeHistory(dir, "0 invoke", "1 invoke");
   expect(await check(false)).toMatchObject({ ok: true });
   writeHistory(dir, "0 invoke", "1 invoke", "1 fail");

@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { type Operation, parseHistory } from "../../../testnet/checkers/history.ts";
+import { parseScenario } from "../../../testnet/scenario/parse.ts";
+import { Recovery } from "../../../testnet/scenario/recovery.ts";
+
+/** Parses operations such as `0 read ok, 1 lead`; one without an outcome is still open. */
+function operationsOf(text: string): Operation[] {
+  const events = text
+    .split(", ")
+    .filter(Boolean)
+    .flatMap((operation) => {
+      const [process, f, ...outcome] = operation.split(" ");
+      return ["invoke", ...outcome].map((type) => JSON.stringify({ process, f, type, value: 1 }));
+    });
+  return parseHistory(events.join("\n"));
+}
+
+/** The clients do `once` when the faults end, and `again` every second. */
+function verdictOf(before: string, once: string, again: string): string {
+  const all = operationsOf(before);
+  const recovery = new Recovery(all.length, "required", 30_000);
+  all.push(...operationsOf(once));
+  for (let nowMs = 0; nowMs <= 30_000; nowMs += 1_000) {
+    all.push(...operationsOf(again));
+    const { result, isSettled } = recovery.judge(all, nowMs);
+    if (isSettled && result.ok) return "passed";
+    if (isSettled) return result.inconclusive ? "inconclusive" : "failed";
+  }
+  return "unsettled";
+}
+
+const healthy = "0 write ok, 0 read ok, 1-a read ok";
+
+test.each([
+  ["all clients succeed", "passed", healthy, "", healthy],
+  ["one client has finished", "passed", healthy, "", "0 read ok"],
+  ["one client ends with a timeout", "passed", healthy, "1-a read info", "0 read ok"],
+  ["comparisons fail", "passed", "0 read ok, 1 cas ok", "", "0 read ok, 1 cas fail"],
+  ["the leader stays", "passed", "1 lead ok, 0 lead", "", "1 lead fail"],
+  ["nothing is answered", "failed", healthy, "", "0 write info, 0 read info"],
+  ["one node never serves again", "failed", healthy, "", "0 read ok, 1-b read fail"],
+  ["only writes are stuck", "failed", healthy, "", "0 write info, 0 read ok"],
+  ["all clients are gone", "inconclusive", healthy, "", ""],
+  ["nobody reads", "inconclusive", healthy, "", "0 write ok"],
+  ["nobody leads", "inconclusive", "0 lead ok", "", ""],
+])("after the faults, %s: %s", (_what, verdict, before, once, again) => {
+  expect(verdictOf(before, once, again)).toBe(verdict);
+});
+
+test("a final model also checks the operations of the recovery", () => {
+  const text = `nodes = 2\nprogram = "server"
+    step = [{ testnet = "kill 1" }, { testnet = "start 1" }, { model = "set" }]`;
+  const kinds = parseScenario("file.toml", text).steps.map(({ action }) => action.kind);
+  expect(kinds).toEqual(["program", "testnet", "testnet", "recovery", "model"]);
+});

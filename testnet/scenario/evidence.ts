@@ -1,0 +1,86 @@
+/** Decides whether the clients' operations prove anything: a history without answers fits every model. */
+import { statSync } from "node:fs";
+import { plural } from "../../src/cli/format.ts";
+import { checkHistory } from "../checkers/check.ts";
+import { type Operation, parseHistory } from "../checkers/history.ts";
+import { countOperations, countsText, hasSucceeded } from "../checkers/inconclusive.ts";
+import { hasHistory, historyPath, readHistory } from "../record/history-file.ts";
+import { type CheckResult, inconclusive } from "./expect.ts";
+import type { ModelAction, Scenario } from "./parse.ts";
+import { effectOf, lastModel } from "./recovery-step.ts";
+
+const noHistory = "no client has written to the file COTERIE_HISTORY";
+
+/** A moment of the run, on the clock of `performance.now` and as the size of the history. */
+export type Moment = { readonly at: number; readonly historyBytes: number };
+
+export function outcomesText(operations: readonly Operation[]): string {
+  return countsText(countOperations(operations));
+}
+
+export class Evidence {
+  readonly dir: string;
+  /** Whether the scenario passes without evidence, and so does not wait for any. */
+  readonly isOptional: boolean;
+  firstFault: Moment | undefined;
+  /** When a fault last began or ended. */
+  lastChange: Moment;
+  readonly #lastModel: ModelAction | undefined;
+
+  constructor(dir: string, scenario: Pick<Scenario, "steps" | "allowInconclusive">) {
+    this.dir = dir;
+    this.isOptional = scenario.allowInconclusive;
+    this.lastChange = this.#now();
+    this.#lastModel = lastModel(scenario.steps);
+  }
+
+  /** Records that a `coterie testnet` command has finished. */
+  noteCommand(words: readonly string[]): void {
+    const effect = effectOf(words);
+    if (effect !== "none") this.lastChange = this.#now();
+    if (effect === "fault") this.firstFault ??= this.lastChange;
+  }
+
+  /** All operations so far, in the order of their beginnings. */
+  operations(): Operation[] {
+    return parseHistory(this.#history());
+  }
+
+  /** How many operations had begun at that moment. */
+  countAt({ historyBytes }: Moment): number {
+    const text = Buffer.from(this.#history()).toString("utf8", 0, historyBytes);
+    return parseHistory(text.slice(0, text.lastIndexOf("\n") + 1)).length;
+  }
+
+  /** Holds once faults may begin. */
+  checkReady(): CheckResult {
+    const operations = this.operations();
+    if (operations.length === 0) return inconclusive(noHistory);
+    if (this.isOptional || operations.some(hasSucceeded)) return { ok: true, seen: "" };
+    return inconclusive(`no operation succeeded among ${outcomesText(operations)}`);
+  }
+
+  /** Only the scenario's last model needs evidence: an earlier one may precede the first read. */
+  checkModel(action: ModelAction): CheckResult {
+    const history = this.#history();
+    const operations = parseHistory(history);
+    if (operations.length === 0) return inconclusive(noHistory);
+    const verdict = checkHistory(history, action.model, { lastReads: action.lastReads });
+    if (verdict.problems.length > 0) return { ok: false, seen: verdict.problems.join("\n") };
+    const held = { ok: true, seen: plural(operations.length, "operation") };
+    if (action !== this.#lastModel) return held;
+    if (verdict.inconclusive !== null) return inconclusive(verdict.inconclusive);
+    if (this.firstFault === undefined || action.model === "leader") return held;
+    if (operations.slice(this.countAt(this.firstFault)).some(hasSucceeded)) return held;
+    return inconclusive("no operation succeeded after the first fault");
+  }
+
+  #history(): string {
+    return hasHistory(this.dir) ? readHistory(this.dir) : "";
+  }
+
+  #now(): Moment {
+    const historyBytes = statSync(historyPath(this.dir), { throwIfNoEntry: false })?.size ?? 0;
+    return { at: performance.now(), historyBytes };
+  }
+}

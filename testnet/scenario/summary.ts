@@ -1,0 +1,67 @@
+/** What `testnet test` and `testnet run` print about a run. */
+import type { CommandContext } from "../../src/cli/context.ts";
+import { escapeBlock } from "../../src/cli/format.ts";
+import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
+import { parseHistory } from "../checkers/history.ts";
+import { type SingleFaultKind, untriedKinds } from "../faults/fault-kinds.ts";
+import { formatNodeSet } from "../record/node-set.ts";
+import { outcomesText } from "./evidence.ts";
+import { shellWords } from "./parse.ts";
+import { findFailure, type ScenarioReport } from "./recorder.ts";
+
+const logsMax = 5;
+const logLinesMax = 6;
+const logLineCharsMax = 300;
+
+export const allowInconclusiveHelp = "pass even if the run shows no progress or recovery";
+
+export async function printText({ out }: CommandContext, text: string): Promise<void> {
+  if (!out.json) await out.printWrapped(escapeBlock(text));
+}
+
+export function operationsText({ history }: ScenarioReport): string {
+  try {
+    const operations = parseHistory(history ?? "");
+    return operations.length === 0 ? "no operations recorded" : outcomesText(operations);
+  } catch (error) {
+    return `operations not counted: ${toCoterieError(error).message}`;
+  }
+}
+
+export function untriedIn({ steps, nodes }: ScenarioReport): SingleFaultKind[] {
+  const commands = steps.filter(({ kind, ok }) => kind === "testnet" && ok);
+  return untriedKinds(
+    commands.map(({ text }) => shellWords(text)),
+    nodes,
+  );
+}
+
+export async function printUntried(call: CommandContext, kinds: readonly string[]): Promise<void> {
+  if (kinds.length > 0) await printText(call, `faults not tried: ${kinds.join(", ")}`);
+}
+
+/** Prints the ends of the logs if only they can explain the result. Equal ones are shown once. */
+export async function printLogEnds(call: CommandContext, report: ScenarioReport): Promise<void> {
+  const failure = findFailure(report.steps);
+  if (failure?.inconclusive !== true && failure?.kind !== "recovery") return;
+  const ends = report.logs.map((log) =>
+    log.trimEnd().split(/\r?\n/).slice(-logLinesMax).join("\n"),
+  );
+  const groups = Map.groupBy(ends.keys(), (node) => ends[node] ?? "");
+  for (const [end, nodes] of [...groups].slice(0, logsMax)) {
+    const log = `log of ${nodes.length === 1 ? "node" : "nodes"} ${formatNodeSet(nodes)}`;
+    const lines = end.split("\n").map((line) => `  ${line.slice(0, logLineCharsMax)}`);
+    await printText(call, end === "" ? `${log}: empty` : [`${log}:`, ...lines].join("\n"));
+  }
+}
+
+/** What a one-line error repeats of a result that has been printed whole. */
+export function headline(seen: string): string {
+  return seen.replace(/:?\r?\n.*/s, "");
+}
+
+export function inconclusiveError(what: string, reason: string, page: string): CoterieError {
+  return new CoterieError("INCONCLUSIVE", `${what} is inconclusive: ${headline(reason)}`, {
+    hint: `--allow-inconclusive accepts such a run; see ${page}`,
+  });
+}
