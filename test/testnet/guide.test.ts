@@ -67,7 +67,7 @@ test(
     await until("the client adds rows", async () => rows() > 1);
     run("coterie testnet partition 0,2 1,2"); // the client reaches both
     const check = "coterie testnet check set";
-    await until("rows are missing", async () => run(check).code === 1);
+    await until("rows are missing", async () => run(check).said.includes("1 contradiction"));
     expect(run(check).said).toContain("is missing from what process 2 read");
   },
 );

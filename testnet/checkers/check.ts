@@ -1,4 +1,5 @@
 /** Checks a history against a model of what was tested. */
+import { escapeText } from "../../src/cli/format.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { checkCounter } from "./counter.ts";
 import {
@@ -11,6 +12,7 @@ import {
 import { countOperations, type OperationCounts, whyInconclusive } from "./inconclusive.ts";
 import { checkLeader } from "./leader.ts";
 import { checkLog } from "./log.ts";
+import { type Order, putInOrder } from "./order.ts";
 import { checkRegister } from "./register.ts";
 import { checkSet } from "./set.ts";
 
@@ -52,6 +54,8 @@ export type HistoryVerdict = {
   readonly problems: readonly string[];
   /** Why the history proves nothing; null if it does, or if it has problems. */
   readonly inconclusive: string | null;
+  /** What was assumed about the order of the events, if that was not obvious. */
+  readonly note?: string;
 };
 
 export type CheckOptions = {
@@ -59,6 +63,8 @@ export type CheckOptions = {
   readonly lastReads?: boolean;
   /** Each value is `[key, value]`. */
   readonly independent?: boolean;
+  /** What orders the events. The default, `lines`, is right for a file that all clients append to. */
+  readonly order?: Order;
 };
 
 /**
@@ -68,7 +74,7 @@ export type CheckOptions = {
 export function checkHistory(
   text: string,
   name: ModelName,
-  { lastReads = false, independent = false }: CheckOptions = {},
+  { lastReads = false, independent = false, order = "lines" }: CheckOptions = {},
 ): HistoryVerdict {
   const model: Model = models[name];
   const parsed = parseHistory(text);
@@ -82,15 +88,24 @@ export function checkHistory(
   checkValuesPresent(operations);
   const looksIndependent = operations.some((one) => one.name === "read" && isPair(one.input));
   const advice = looksIndependent ? "; if each value is [key, value], use --independent" : "";
-  const considered = lastReads ? withoutEarlierReads(operations) : operations;
+  const ordering = putInOrder(operations, order);
+  const considered = lastReads ? withoutEarlierReads(ordering.operations) : ordering.operations;
   const problems = [...Map.groupBy(considered, ({ key }) => key)].flatMap(([key, ofKey]) => {
     const problem = model.check(ofKey);
     if (problem === undefined) return [];
-    return [key === "" ? problem + advice : `key ${key}: ${problem}`];
+    return [
+      key === "" ? problem.replace("\n", `${advice}\n`) : `key ${escapeText(key)}: ${problem}`,
+    ];
   });
-  const inconclusive = problems.length > 0 ? null : whyInconclusive(considered, model.empty);
-  const counts = countOperations(operations);
-  return { operations: operations.length, counts, problems, inconclusive };
+  const hasProblems = problems.length > 0;
+  const note = ordering.note ?? (hasProblems ? ordering.doubt : undefined);
+  return {
+    operations: operations.length,
+    counts: countOperations(operations),
+    problems,
+    inconclusive: hasProblems ? null : (ordering.doubt ?? whyInconclusive(considered, model.empty)),
+    ...(note !== undefined && { note }),
+  };
 }
 
 function checkShape(operation: Operation, name: ModelName, { operations }: Model): void {

@@ -9,8 +9,10 @@
  *
  * The outcome is `ok`, `fail` (it did certainly not happen) or `info` (it may have happened, or may still happen, as after a
  * timeout). `{"process": 0, "type": "info", "f": "killed"}` says that client 0 was killed, and all whose names begin with `0-`.
- * Lines are in the order of the events, so no clock is needed: clients append to one file.
+ * Lines are in the order of the events, so no clock is needed: clients append to one file. For files that were
+ * joined afterwards, see `order.ts`.
  */
+import { escapeText } from "../../src/cli/format.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { type LargeInteger, parseLine } from "./history-line.ts";
 import { splitEvents } from "./split-events.ts";
@@ -32,6 +34,11 @@ export type Operation = {
   /** Positions of its events, from 1. Without an outcome, the end is Infinity, unless the client was killed. */
   readonly startedAt: number;
   endedAt: number;
+  /** The `time` of its events, in the client's unit. */
+  readonly startTime?: number | undefined;
+  endTime?: number | undefined;
+  /** Its positions in the file, if the events were reordered. */
+  readonly inFile?: Pick<Operation, "startedAt" | "endedAt">;
 };
 
 type HistoryEvent = {
@@ -41,6 +48,7 @@ type HistoryEvent = {
   readonly f: string;
   readonly key: string;
   readonly value?: unknown;
+  readonly time: number | undefined;
 };
 
 /** Operations in the order of their beginnings. Throws `BAD_REQUEST` with the number of a line that is not an event. */
@@ -48,14 +56,15 @@ export function parseHistory(text: string): Operation[] {
   const operations: Operation[] = [];
   const open = new Map<string, Operation>();
   const { events, unit } = parseEvents(text);
-  for (const [index, { line, process: client, type, f: name, key, value }] of events.entries()) {
+  for (const [index, event] of events.entries()) {
+    const { line, process: client, type, f: name, key, value, time } = event;
     const at = unit === "line" ? line : index + 1;
     if (client === "nemesis") continue; // Jepsen's fault injector
     if (type === "invoke") {
       const last = open.get(client); // left open by a client that was killed and started again
-      if (last !== undefined) last.endedAt = at;
+      if (last !== undefined) endAt(last, at, time);
       const begun = { process: client, name, key, input: value, output: undefined, unit };
-      const operation: Operation = { ...begun, outcome: "unknown", ...span(at) };
+      const operation: Operation = { ...begun, outcome: "unknown", ...span(at), startTime: time };
       open.set(client, operation);
       operations.push(operation);
       continue;
@@ -63,7 +72,7 @@ export function parseHistory(text: string): Operation[] {
     if (name === "killed") {
       for (const [other, operation] of open) {
         if (other !== client && !other.startsWith(`${client}-`)) continue;
-        operation.endedAt = at;
+        endAt(operation, at, time);
         open.delete(other);
       }
       continue;
@@ -76,9 +85,14 @@ export function parseHistory(text: string): Operation[] {
     if (type === "info") continue;
     operation.outcome = type;
     operation.output = value;
-    operation.endedAt = at;
+    endAt(operation, at, time);
   }
   return operations;
+}
+
+function endAt(operation: Operation, at: number, time: number | undefined): void {
+  operation.endedAt = at;
+  operation.endTime = time;
 }
 
 function span(startedAt: number): Pick<Operation, "startedAt" | "endedAt"> {
@@ -115,7 +129,18 @@ function parseEvent(text: string, unit: Unit, at: number): Omit<HistoryEvent, "l
   if (value === undefined && misspelt !== undefined) {
     throw historyError(unit, at, `"${f}" has no "value"; rename "${misspelt}"`);
   }
-  return { process, type, f, key, value };
+  return { process, type, f, key, value, time: timeOf(event?.time) };
+}
+
+/** Accepts numbers, also in quotes, and ISO 8601 dates. Rounding can only make two times equal. */
+function timeOf(value: unknown): number | undefined {
+  const text = nameOf(value)?.trim() ?? "";
+  if (text === "") return undefined;
+  const date = /^(\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d)(?:[.,](\d+))?(.*)$/.exec(text);
+  const [, whole, fraction = "0", zone] = date ?? [];
+  const time =
+    date === null ? Number(text) : Date.parse(`${whole}${zone}`) / 1_000 + Number(`0.${fraction}`);
+  return Number.isFinite(time) ? time : undefined;
 }
 
 function nameOf(value: unknown): string | undefined {
@@ -142,16 +167,26 @@ export function historyError(unit: Unit, at: number, problem: string): CoterieEr
   return new CoterieError("BAD_REQUEST", `${unit} ${at} of the history: ${problem}`);
 }
 
-/** Such as `process 3 read 5 (lines 17-20)`. */
-export function operationText(operation: Operation): string {
-  const { process, name, input, output, outcome } = operation;
-  const value = outcome === "ok" && name === "read" ? output : input;
-  const text = value === undefined ? "" : ` ${JSON.stringify(value)}`;
-  const end = outcome === "unknown" ? ", outcome unknown" : "";
-  return `process ${process} ${name}${text} (${spanText(operation)}${end})`;
+const valueCharsMax = 48;
+
+/** Shortens long JSON in the middle, since lists and generated values tend to differ at the end. */
+export function abridge(json: string): string {
+  if (json.length <= valueCharsMax) return json;
+  return `${json.slice(0, valueCharsMax / 2)}…${json.slice(-valueCharsMax / 2)}`.toWellFormed();
 }
 
-/** Such as `lines 17-20`. */
-export function spanText({ unit, startedAt, endedAt }: Operation): string {
-  return Number.isFinite(endedAt) ? `${unit}s ${startedAt}-${endedAt}` : `${unit} ${startedAt}`;
+/** Such as `read 5`. */
+export function operationLabel({ name, input, output, outcome }: Operation): string {
+  if (name === "read" && outcome !== "ok") return name;
+  const value = name === "read" ? (output ?? null) : input;
+  return value === undefined ? name : `${name} ${abridge(JSON.stringify(value))}`;
+}
+
+/** Such as `process 3 read 5 (lines 17-20)`. */
+export function operationText(operation: Operation): string {
+  const { process, name, outcome, unit } = operation;
+  const { startedAt, endedAt } = operation.inFile ?? operation;
+  const place = endedAt === Infinity ? `${unit} ${startedAt}` : `${unit}s ${startedAt}-${endedAt}`;
+  const end = outcome === "unknown" && name !== "lead" ? ", outcome unknown" : "";
+  return escapeText(`process ${process} ${operationLabel(operation)} (${place}${end})`);
 }

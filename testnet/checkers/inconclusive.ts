@@ -1,4 +1,5 @@
 /** Recognizes histories that even a program which does nothing could have produced. */
+import { humanCount, plural } from "../../src/cli/format.ts";
 import type { Operation } from "./history.ts";
 
 export type OperationCounts = {
@@ -20,8 +21,8 @@ export function countOperations(operations: readonly Operation[]): OperationCoun
 
 /** Such as `12 operations (9 ok, 1 failed, 2 unknown)`. */
 export function countsText({ ok, failed, unknown }: OperationCounts): string {
-  const all = ok + failed + unknown;
-  return `${all} operation${all === 1 ? "" : "s"} (${ok} ok, ${failed} failed, ${unknown} unknown)`;
+  const outcomes = `${humanCount(ok)} ok, ${humanCount(failed)} failed, ${humanCount(unknown)} unknown`;
+  return `${plural(ok + failed + unknown, "operation")} (${outcomes})`;
 }
 
 /** Says why the operations prove nothing, or returns null. `empty` is the initial value as JSON. */

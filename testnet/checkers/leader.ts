@@ -1,4 +1,5 @@
-import { type Operation, operationText } from "./history.ts";
+import { cite, contradictionText } from "./contradiction.ts";
+import type { Operation } from "./history.ts";
 
 /**
  * Checks that there is one leader at a time. A process writes `invoke` of `lead` before it begins to act as the leader, and `ok`
@@ -9,7 +10,11 @@ export function checkLeader(operations: readonly Operation[]): string | undefine
   for (const next of operations) {
     if (next.name !== "lead" || next.outcome === "fail") continue;
     if (current !== undefined && next.startedAt < current.endedAt) {
-      return `two leaders at once: ${operationText(current)} and ${operationText(next)}`;
+      return contradictionText(
+        "two leaders at once",
+        cite(current, "had not stepped down"),
+        cite(next, "began to lead meanwhile"),
+      );
     }
     current = next;
   }

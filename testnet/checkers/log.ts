@@ -1,4 +1,5 @@
-import { type Operation, operationText } from "./history.ts";
+import { cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts";
+import { abridge, type Operation } from "./history.ts";
 
 /**
  * Checks a log with `append` and `read` (a list of all items): there is one order of the items that all reads agree on, and each
@@ -15,32 +16,55 @@ export function checkLog(operations: readonly Operation[]): string | undefined {
     const order = items.get(longest!)!;
     const differs = found.findIndex((item, index) => item !== order[index]);
     if (differs >= 0) {
-      const [here, there] = [found[differs], order[differs]];
-      return `${operationText(read)} has ${here} at position ${differs}, where ${operationText(longest!)} has ${there}`;
+      const both = [found, order].map((list) => abridge(list[differs] ?? "")).join(" or ");
+      const headline = `two reads disagree about position ${differs} of the log: ${both}`;
+      return contradictionText(headline, cite(read), cite(longest));
     }
     const present = new Set(found);
-    if (present.size < found.length) return `${operationText(read)} has an item twice`;
+    if (present.size < found.length) {
+      const twice = found.toSorted().find((item, at, all) => item === all[at + 1]) ?? "";
+      const headline = `item ${abridge(twice)} is in the log twice`;
+      return contradictionText(headline, cite(appendOf.get(twice)), cite(read, "has it twice"));
+    }
     const unknown = found.find(
       (item) => (appendOf.get(item)?.startedAt ?? Infinity) > read.endedAt,
     );
     if (unknown !== undefined) {
-      return `${operationText(read)} has ${unknown}, which nobody had appended`;
+      const attempt = operations.find(
+        ({ name, input }) => name === "append" && nameOf(input) === unknown,
+      );
+      const headline = `item ${abridge(unknown)} was read, but nobody had appended it`;
+      return contradictionText(headline, citeImpossibleWrite(attempt), cite(read, "has it"));
     }
     const lost = appends.find(({ input, outcome, endedAt }) => {
       return outcome === "ok" && endedAt < read.startedAt && !present.has(nameOf(input));
     });
-    if (lost !== undefined) return `${operationText(read)} lacks what ${operationText(lost)} wrote`;
+    if (lost !== undefined) {
+      const headline = `item ${abridge(nameOf(lost.input))} is missing from the log`;
+      return contradictionText(headline, cite(lost), cite(read, "began after that, but lacks it"));
+    }
   }
-  return longest && checkOrder(items.get(longest)!.map((item) => appendOf.get(item)!));
+  return (
+    longest &&
+    checkOrder(
+      longest,
+      items.get(longest)!.map((item) => appendOf.get(item)!),
+    )
+  );
 }
 
 /** An append that was acknowledged before another began comes before it. That of a killed client may have come late. */
-function checkOrder(appends: readonly Operation[]): string | undefined {
+function checkOrder(read: Operation, appends: readonly Operation[]): string | undefined {
   let latest: Operation | undefined;
   for (const append of appends) {
     const isDone = append.outcome === "ok";
     if (latest !== undefined && isDone && append.endedAt < latest.startedAt) {
-      return `${operationText(append)} had ended before ${operationText(latest)} began, but comes after it in the log`;
+      return contradictionText(
+        "the log is out of order",
+        cite(append),
+        cite(latest, "began after the other append had ended"),
+        cite(read, "has the later item first"),
+      );
     }
     if (latest === undefined || append.startedAt > latest.startedAt) latest = append;
   }
@@ -48,5 +72,5 @@ function checkOrder(appends: readonly Operation[]): string | undefined {
 }
 
 function nameOf(item: unknown): string {
-  return JSON.stringify(item);
+  return JSON.stringify(item ?? null);
 }

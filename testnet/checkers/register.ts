@@ -1,205 +1,33 @@
-/**
- * Checks that a register with `read`, `write` and `cas` (compare and set, `[old, new]`) is linearizable: each operation took
- * effect at one moment between its beginning and its end.
- *
- * Goes through the history once and keeps all configurations that explain it so far: a value of the register, and which of the
- * pending operations have taken effect. When an operation ends, pending ones take effect in every order that lets it have taken
- * effect too. This is "just-in-time linearization" of Lowe, "Testing for linearizability" (2017), section 4.
- *
- * Operations without an outcome stay pending for good, and there may be many. They need never take effect, so a configuration is left
- * out if another one explains as much with fewer of them; and of equal ones, the earliest takes effect first.
- */
-import { CoterieError } from "../../src/core/errors.ts";
-import { type Operation, operationText } from "./history.ts";
+import { cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts";
+import type { Operation } from "./history.ts";
+import { findConflict } from "./register-conflict.ts";
 
-type Configuration = {
-  /** As JSON. */
-  readonly value: string;
-  /** Pending operations that have taken effect: those that will end, and those without an outcome. A bit for each. */
-  readonly done: bigint;
-  readonly unknown: bigint;
-};
-
-type Pending = {
-  readonly operation: Operation;
-  readonly bit: bigint;
-  /** The bit of the equal operation without an outcome before this one, or 0. */
-  readonly after: bigint;
-};
-
-const configurationsMax = 500_000;
-/** Comparisons of configurations with each other: some seconds of work. */
-const comparisonsMax = 30_000_000;
-const initialValue = "null";
-
-/** Returns what is wrong with the operations of one key, or undefined. Throws `TOO_LARGE` if there is no verdict. */
+/** Returns why the operations of one key are not linearizable. Throws `TOO_LARGE` without a verdict. */
 export function checkRegister(operations: readonly Operation[]): string | undefined {
-  let pending: Pending[] = [];
-  let configurations: Configuration[] = [{ value: initialValue, done: 0n, unknown: 0n }];
-  const work: Work = { comparisons: 0 };
-  for (const { operation, isEnd } of eventsOf(operations)) {
-    if (!isEnd) {
-      pending.push(toPending(operation, pending));
-      continue;
-    }
-    const ending = pending.find((candidate) => candidate.operation === operation)!;
-    const next = takeEffect(configurations, ending, pending, work);
-    if (next.length === 0) {
-      const problem = contradiction(operation, configurations, pending);
-      return `${problem}${causeHint(operation, configurations, operations)}`;
-    }
-    configurations = next;
-    pending = pending.filter((other) => other !== ending);
+  const conflict = findConflict(operations);
+  if (conflict === undefined) return undefined;
+  const { reader, writer } = conflict;
+  if (conflict.kind === "unwritten") {
+    const headline = `a ${reader.name} found a value that nobody had written`;
+    return contradictionText(headline, citeImpossibleWrite(writer), cite(reader));
   }
-  return undefined;
-}
-
-/** Operations that did not happen, and reads without a result, say nothing. */
-function eventsOf(operations: readonly Operation[]): { operation: Operation; isEnd: boolean }[] {
-  const relevant = operations.filter(({ name, outcome }) => {
-    return outcome === "ok" || (outcome === "unknown" && name !== "read");
-  });
-  const events = relevant.flatMap((operation) => [
-    { at: operation.startedAt, operation, isEnd: false },
-    ...(operation.outcome === "ok" ? [{ at: operation.endedAt, operation, isEnd: true }] : []),
-  ]);
-  return events.toSorted((a, b) => a.at - b.at);
-}
-
-function toPending(operation: Operation, pending: readonly Pending[]): Pending {
-  const used = pending.reduce((bits, { bit }) => bits | bit, 0n);
-  let bit = 1n;
-  while ((used & bit) !== 0n) bit <<= 1n;
-  const isTwin = (other: Operation): boolean =>
-    other.outcome === "unknown" &&
-    other.name === operation.name &&
-    JSON.stringify(other.input) === JSON.stringify(operation.input);
-  const twin =
-    operation.outcome === "unknown"
-      ? pending.findLast((other) => isTwin(other.operation))
-      : undefined;
-  return { operation, bit, after: twin?.bit ?? 0n };
-}
-
-/** All configurations in which the ending operation has taken effect; it is no longer marked in them. */
-function takeEffect(
-  configurations: readonly Configuration[],
-  ending: Pending,
-  pending: readonly Pending[],
-  work: Work,
-): Configuration[] {
-  const seen = new Explained(work);
-  const found = new Explained(work);
-  let level = [...configurations];
-  while (level.length > 0) {
-    const nextLevel: Configuration[] = []; // with one more operation without an outcome
-    for (let next = level.pop(); next !== undefined; next = level.pop()) {
-      if (!seen.add(next)) continue;
-      if ((next.done & ending.bit) !== 0n) {
-        found.add({ ...next, done: next.done & ~ending.bit });
-        continue;
-      }
-      for (const { operation, bit, after } of pending) {
-        const { done, unknown } = next;
-        if (((done | unknown) & bit) !== 0n || (unknown & after) !== after) continue;
-        const value = valueAfter(next.value, operation);
-        if (value === undefined) continue;
-        if (operation.outcome === "ok") level.push({ value, done: done | bit, unknown });
-        else if (value !== next.value) nextLevel.push({ value, done, unknown: unknown | bit });
-      }
-    }
-    level = nextLevel;
+  if (conflict.kind === "unordered") {
+    return contradictionText(
+      conflict.others === undefined
+        ? `no order of the many earlier operations explains this ${reader.name}`
+        : "no order of these operations explains their results",
+      cite(writer, "wrote the value"),
+      (conflict.others ?? []).flatMap((other) => cite(other)),
+      cite(reader, "found the value, which is impossible here"),
+    );
   }
-  return found.all();
-}
-
-/** Of the whole check so far. */
-type Work = { comparisons: number };
-
-/** Configurations without those that another one makes superfluous. */
-class Explained {
-  readonly #work: Work;
-  readonly #groups = new Map<string, Configuration[]>();
-  #added = 0;
-
-  constructor(work: Work) {
-    this.#work = work;
-  }
-
-  /** Returns false if the configuration explains nothing new. */
-  add(configuration: Configuration): boolean {
-    const { value, done, unknown } = configuration;
-    const name = `${done} ${value}`;
-    const group = this.#groups.get(name) ?? [];
-    this.#work.comparisons += group.length;
-    if (group.some((other) => (other.unknown & unknown) === other.unknown)) return false;
-    if (++this.#added > configurationsMax || this.#work.comparisons > comparisonsMax) {
-      throw new CoterieError("TOO_LARGE", "too many concurrent operations for a verdict", {
-        hint: "use fewer clients, or more keys",
-      });
-    }
-    const others = group.filter((other) => (other.unknown & unknown) !== unknown);
-    this.#groups.set(name, [...others, configuration]);
-    return true;
-  }
-
-  all(): Configuration[] {
-    return [...this.#groups.values()].flat();
-  }
-}
-
-/** The value of the register after an operation; undefined if its result does not allow it here. */
-function valueAfter(
-  value: string,
-  { name, input, output, outcome }: Operation,
-): string | undefined {
-  if (name === "read") return JSON.stringify(output ?? null) === value ? value : undefined;
-  if (name === "write") return JSON.stringify(input ?? null);
-  const [from, to] = input as [unknown, unknown];
-  if (JSON.stringify(from) === value) return JSON.stringify(to);
-  return outcome === "unknown" ? value : undefined;
-}
-
-function contradiction(
-  operation: Operation,
-  before: readonly Configuration[],
-  pending: readonly Pending[],
-): string {
-  const values = new Set(before.map(({ value }) => value));
-  const meanwhile = pending
-    .filter((other) => other.operation !== operation)
-    .map((other) => operationText(other.operation));
-  const rest =
-    meanwhile.length === 0 ? "" : `, and only these were pending: ${meanwhile.join(", ")}`;
-  const possible = [...values].join(" or ");
-  return `${operationText(operation)} contradicts what came before: the value was ${possible}${rest}`;
-}
-
-/** Why the operation needed another value than there was, as far as the history tells. */
-function causeHint(
-  operation: Operation,
-  before: readonly Configuration[],
-  operations: readonly Operation[],
-): string {
-  const needed = operation.name === "read" ? operation.output : (operation.input as unknown[])[0];
-  const value = JSON.stringify(needed ?? null);
-  const earlier = operations.filter(({ startedAt }) => startedAt < operation.endedAt);
-  const writer = earlier.findLast((other) => other !== operation && valueWritten(other) === value);
-  if (writer === undefined && value !== initialValue) return `; nothing had written ${value}`;
-  if (writer?.outcome === "fail") {
-    return `; ${operationText(writer)} ended with "fail": if it may have taken effect, its outcome is "info"`;
-  }
-  const newer = new Set(before.map((configuration) => configuration.value));
-  const proof = earlier.findLast((other) => {
-    const known =
-      other.name === "read" ? JSON.stringify(other.output ?? null) : valueWritten(other);
-    return other.outcome === "ok" && other.endedAt < operation.startedAt && newer.has(known);
-  });
-  return proof === undefined ? "" : `; the newer value is known from ${operationText(proof)}`;
-}
-
-/** As JSON; empty for a read. */
-function valueWritten({ name, input }: Operation): string {
-  if (name === "read") return "";
-  return JSON.stringify((name === "cas" ? (input as unknown[])[1] : input) ?? null);
+  const { newer, witness } = conflict;
+  const old = writer === undefined ? "the initial value" : "the old value";
+  return contradictionText(
+    `stale ${reader.name}: the value had already been replaced`,
+    cite(writer, "wrote the old value"),
+    cite(witness, "saw the old value"),
+    cite(newer, newer.name === "read" ? "saw a newer value" : `replaced ${old}`),
+    cite(reader, `began after that, but found ${old}`),
+  );
 }

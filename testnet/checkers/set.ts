@@ -1,5 +1,7 @@
-import { type Operation, operationText, spanText } from "./history.ts";
-import { checkRegister } from "./register.ts";
+import { escapeText } from "../../src/cli/format.ts";
+import { type Citation, cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts";
+import { abridge, type Operation } from "./history.ts";
+import { type Conflict, findConflict } from "./register-conflict.ts";
 
 /**
  * Checks a set with `add`, `remove` and `read` (a list of all elements): each element by itself is a linearizable register that
@@ -22,26 +24,42 @@ export function checkSet(operations: readonly Operation[]): string | undefined {
     const lookups = read.map(({ operation, elements: all }) => {
       return { ...operation, output: all.has(element) ? true : null };
     });
-    const problem = checkRegister([...writes, ...lookups]);
-    if (problem === undefined) continue;
-    const lost = findLoss(changes.get(element) ?? [], lookups);
-    if (lost !== undefined) return lost;
-    return `element ${element}, as true or null: ${problem}`;
+    const conflict = findConflict([...writes, ...lookups]);
+    if (conflict !== undefined) return conflictText(conflict, abridge(element), operations);
   }
   return undefined;
 }
 
-/** The usual contradiction in plain words: the element was added once, never removed, and is missing later. */
-function findLoss(
-  [added, ...others]: readonly Operation[],
-  lookups: readonly Operation[],
-): string | undefined {
-  if (added?.name !== "add" || added.outcome !== "ok" || others.length > 0) return undefined;
-  const loss = lookups.find(({ startedAt, output }) => {
-    return output === null && added.endedAt < startedAt;
-  });
-  if (loss === undefined) return undefined;
-  return `${operationText(added)} is missing from what process ${loss.process} read (${spanText(loss)})`;
+/** Translates the conflict of an element's register back into the operations of the set. */
+function conflictText(
+  conflict: Conflict,
+  element: string,
+  operations: readonly Operation[],
+): string {
+  const { reader, writer } = conflict;
+  const original = (step: Operation | undefined): Operation | undefined =>
+    operations.find(({ startedAt }) => startedAt === step?.startedAt);
+  const citeStep = (step: Operation | undefined): Citation[] => {
+    if (step?.name !== "read") return cite(original(step));
+    return cite(original(step), step.output === null ? "lacks it" : "has it");
+  };
+  if (conflict.kind === "unwritten") {
+    const headline = `element ${element} was read, but nobody had added it`;
+    return contradictionText(headline, citeImpossibleWrite(original(writer)), citeStep(reader));
+  }
+  if (conflict.kind === "unordered") {
+    const which = conflict.others === undefined ? "the many earlier" : "these";
+    const headline = `no order of ${which} operations explains element ${element}`;
+    return contradictionText(
+      headline,
+      [writer, ...(conflict.others ?? []), reader].flatMap(citeStep),
+    );
+  }
+  const what = reader.output === null ? "is missing from" : "is back in";
+  return contradictionText(
+    `element ${element} ${what} what process ${escapeText(reader.process)} read`,
+    [writer, conflict.witness, conflict.newer, reader].flatMap(citeStep),
+  );
 }
 
 function nameOf(element: unknown): string {

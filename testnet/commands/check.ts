@@ -1,10 +1,13 @@
-import { Argument } from "commander";
+import { Argument, Option } from "commander";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
+import { plural } from "../../src/cli/format.ts";
 import { readChunks, readInput } from "../../src/cli/input.ts";
-import { exitCodes } from "../../src/core/errors.ts";
+import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { decodeTextFile } from "../../src/core/text-file.ts";
 import { checkHistory, type CheckOptions, type ModelName, modelNames } from "../checkers/check.ts";
+import { countsText } from "../checkers/inconclusive.ts";
+import { orders } from "../checkers/order.ts";
 import { testnetLimits } from "../limits.ts";
 import { historyPath } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";
@@ -14,31 +17,48 @@ export function checkCommand(testnet: Command): void {
     .command("check")
     .summary("check a client history against a consistency model")
     .description(
-      "Reads a history in Jepsen's format, as lines or an array of JSON or EDN, and names operations that contradict each other. The exit code is 1 if there are any.",
+      "Reads a history in Jepsen's format, as lines or an array of JSON or EDN, and names operations that contradict each other. The exit code is 1 if there are any, or if the history is inconclusive, as when no read succeeded.",
     )
     .addArgument(new Argument("<model>", "consistency model").choices(modelNames))
     .argument("[file]", "the history; - reads it from stdin; by default, that of the testnet")
     .option("--last-reads", "only the last read of each process must be right")
     .option("--independent", "each value is [key, value], as jepsen.independent writes it")
+    .addOption(
+      new Option(
+        "--order <by>",
+        'what orders the events; auto uses "time" if the file looks like joined files',
+      ).choices(orders),
+    )
+    .option("--allow-inconclusive", "exit with 0 even if the history proves nothing")
     .examples("coterie testnet check leader", "coterie testnet check register history.jsonl")
     .run(check);
 }
+
+type CommandOptions = CheckOptions & { readonly dir: string; readonly allowInconclusive?: boolean };
 
 async function check(
   { io, out }: CommandContext,
   model: ModelName,
   file: string | undefined,
-  { dir, ...options }: { readonly dir: string } & CheckOptions,
+  { dir, allowInconclusive = false, ...options }: CommandOptions,
 ): Promise<number> {
   const chunks = readChunks(file ?? historyPath(readRecord(dir).dir), io.stdin);
   const history = await readInput(chunks, testnetLimits.historyBytesMax, "a history");
-  const verdict = checkHistory(decodeTextFile(history), model, options);
-  const { operations, problems } = verdict;
+  // A testnet's clients append to one file, and their clocks may be skewed on purpose.
+  const order = options.order ?? (file === undefined ? "lines" : "auto");
+  const verdict = checkHistory(decodeTextFile(history), model, { ...options, order });
+  const { counts, problems, inconclusive, note } = verdict;
+  const found =
+    problems.length === 0 ? "no contradiction" : plural(problems.length, "contradiction");
   if (out.json) await out.printJson(verdict);
-  else if (problems.length === 0)
-    await out.printWrapped(
-      `${operations} ${operations === 1 ? "operation" : "operations"}, no contradiction`,
-    );
-  else for (const problem of problems) await out.printWrapped(problem);
-  return problems.length === 0 ? exitCodes.ok : exitCodes.error;
+  else await out.printWrapped([...problems, `${countsText(counts)}, ${found}`].join("\n"));
+  if (note !== undefined) out.noteUnlessJson(note);
+  if (inconclusive === null) return problems.length === 0 ? exitCodes.ok : exitCodes.error;
+  if (!allowInconclusive) {
+    throw new CoterieError("INCONCLUSIVE", `inconclusive: ${inconclusive}`, {
+      hint: "check what the clients record, or accept this with --allow-inconclusive",
+    });
+  }
+  out.noteUnlessJson(`inconclusive: ${inconclusive}`);
+  return exitCodes.ok;
 }

@@ -1,18 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { checkHistory, type ModelName } from "../../../testnet/checkers/check.ts";
-
-/** Each line is `PROCESS TYPE OPERATION VALUE`, and the value is JSON. */
-function historyOf(lines: string): string {
-  return lines
-    .trim()
-    .split("\n")
-    .map((line) => {
-      const [process, type, f, ...value] = line.trim().split(" ");
-      const json = value.join(" ");
-      return JSON.stringify({ process, type, f, value: json === "" ? null : JSON.parse(json) });
-    })
-    .join("\n");
-}
+import { historyOf } from "./history-of.ts";
 
 function problemsOf(model: ModelName, lines: string, options = {}): readonly string[] {
   return checkHistory(historyOf(lines), model, options).problems;
@@ -28,12 +16,12 @@ describe("a register", () => {
       c ok read
       a ok write 1`;
     expect(problemsOf("register", overlapping)).toEqual([
-      expect.stringContaining("process c read null (lines 4-5) contradicts"),
+      expect.stringContaining("process c read null (lines 4-5): began after"),
     ]);
     expect(problemsOf("register", overlapping.replace("c ok read", "c ok read 1"))).toEqual([]);
   });
 
-  test("has no value that was overwritten before the read began, and the problem names what could be", () => {
+  test("has no value that was overwritten before the read began, and the problem names its writer", () => {
     const stale = `
       a invoke write 1
       a ok write 1
@@ -42,7 +30,10 @@ describe("a register", () => {
       b invoke read
       b ok read 1`;
     expect(problemsOf("register", stale)).toEqual([
-      "process b read 1 (lines 5-6) contradicts what came before: the value was 2; the newer value is known from process a cas [1,2] (lines 3-4)",
+      `stale read: the value had already been replaced
+  process a write 1 (lines 1-2): wrote the old value
+  process a cas [1,2] (lines 3-4): replaced the old value
+  process b read 1 (lines 5-6): began after that, but found the old value`,
     ]);
   });
 
@@ -56,7 +47,7 @@ describe("a register", () => {
       b ok read 1`;
     expect(problemsOf("register", late("info"))).toEqual([]);
     expect(problemsOf("register", late("fail"))).toEqual([
-      expect.stringMatching(/; process a write 1 \(lines 1-2\) ended with "fail": .* is "info"$/),
+      expect.stringMatching(/process a write 1 \(lines 1-2\): ended with "fail"; .* is "info"/),
     ]);
   });
 
@@ -79,7 +70,7 @@ describe("a register", () => {
     });
     expect(problemsOf("register", writes.join("\n"))).toEqual([]);
     expect(problemsOf("register", `${writes.join("\n")}\nr invoke read\nr ok read 11`)).toEqual([
-      expect.stringMatching(/; nothing had written 11$/),
+      expect.stringMatching(/nobody had written\n  process r read 11 .*$/),
     ]);
   });
 
@@ -107,7 +98,7 @@ test("a counter is between the least and the greatest sum", () => {
     d ok read ${value}`;
   for (const value of [4, 5, 6, 7]) expect(problemsOf("counter", sum(value))).toEqual([]);
   expect(problemsOf("counter", sum(8))).toEqual([
-    "process d read 8 (lines 5-6): the sum of the additions was from 4 to 7",
+    "wrong count: 3 additions made a sum from 4 to 7\n  process d read 8 (lines 5-6): 1 too high",
   ]);
 });
 
@@ -124,7 +115,9 @@ test("a set loses no element, and none comes back", () => {
   expect(problemsOf("set", read('["y"]'))).toEqual([]);
   expect(problemsOf("set", read('["x", "y"]'))).toEqual([expect.stringContaining('element "x"')]);
   expect(problemsOf("set", read("[]"))).toEqual([
-    'process a add "y" (lines 3-4) is missing from what process b read (lines 7-8)',
+    `element "y" is missing from what process b read
+  process a add "y" (lines 3-4)
+  process b read [] (lines 7-8): lacks it`,
   ]);
   expect(problemsOf("set", read('["y", "z"]'))).toEqual([expect.stringContaining('element "z"')]);
 });
@@ -142,11 +135,9 @@ describe("a log", () => {
   test("has one order", () => {
     expect(problemsOf("log", read("[1,2]", "[1,2,3]"))).toEqual([]);
     expect(problemsOf("log", read("[1,2]", "[1,3,2]"))).toEqual([
-      expect.stringContaining(
-        "has 2 at position 1, where process d read [1,3,2] (lines 8-9) has 3",
-      ),
+      expect.stringContaining("two reads disagree about position 1 of the log: 2 or 3"),
     ]);
-    expect(problemsOf("log", read("[2,1]"))).toEqual([expect.stringContaining("had ended before")]);
+    expect(problemsOf("log", read("[2,1]"))).toEqual([expect.stringContaining("out of order")]);
   });
 
   test("may get the item of a killed client late", () => {
@@ -162,7 +153,7 @@ describe("a log", () => {
 
   test("has every item once", () => {
     expect(problemsOf("log", read("[1]"))).toEqual([
-      expect.stringContaining("lacks what process b"),
+      expect.stringContaining("item 2 is missing from the log\n  process b"),
     ]);
     expect(problemsOf("log", read("[1,2,2]"))).toEqual([expect.stringContaining("twice")]);
     expect(problemsOf("log", read("[1,2,4]"))).toEqual([expect.stringContaining("nobody")]);
@@ -174,7 +165,7 @@ test("there is one leader at a time, until it stops or is killed", () => {
   expect(problemsOf("leader", then("a ok lead"))).toEqual([]);
   expect(problemsOf("leader", then("a info killed"))).toEqual([]);
   expect(problemsOf("leader", then("c invoke lead\nc fail lead"))).toEqual([
-    expect.stringContaining("process a lead null (line 1, outcome unknown) and process b"),
+    expect.stringContaining("process a lead null (line 1): had not stepped down\n  process b"),
   ]);
 });
 
@@ -190,7 +181,7 @@ test("keys are checked by themselves, and only the last reads if that is wanted"
     event(1, "ok", "read", "y"),
   ];
   expect(checkHistory(text.join("\n"), "register").problems).toEqual([
-    expect.stringContaining("key x: process 1 read"),
+    expect.stringContaining("key x: stale read"),
   ]);
   const later = [...text, event(1, "invoke", "read", "x"), event(1, "ok", "read", "x", 1)];
   expect(checkHistory(later.join("\n"), "register", { lastReads: true }).problems).toEqual([]);
