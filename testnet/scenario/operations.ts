@@ -1,11 +1,19 @@
 /** Finds out when the operations of a history took place, for the picture. Histories have an order, and no times. */
-import { type Operation, operationText, parseHistory } from "../checkers/history.ts";
+import { citedLines } from "../checkers/contradiction.ts";
+import {
+  type Operation,
+  operationLabel,
+  operationText,
+  parseHistory,
+} from "../checkers/history.ts";
+import { hasSucceeded } from "../checkers/inconclusive.ts";
 
 /** The size of the history at a time. */
 export type HistorySize = { readonly atMs: number; readonly bytes: number };
 
 export type OperationSpan = {
   readonly process: string;
+  readonly name: string;
   /** Such as `write 3`. */
   readonly label: string;
   readonly text: string;
@@ -25,32 +33,27 @@ export function operationSpans(
 ): OperationSpan[] {
   const times = lineTimes(history, sizes);
   const endMs = sizes.at(-1)?.atMs ?? 0;
-  const wrong = new Set(problems.flatMap(linesNamedIn));
+  const wrong = new Set(problems.flatMap(citedLines));
   const goesOnAtMs = new Map<string, number>();
   const spans = parseHistory(history)
     .toReversed()
     .map((operation): OperationSpan => {
-      const { process, name, input, output, outcome, startedAt, endedAt } = operation;
-      const value = name === "read" ? output : input;
+      const { process, name, outcome, startedAt, endedAt } = operation;
       const fromMs = times[startedAt - 1] ?? endMs;
       const toMs = times[endedAt - 1] ?? goesOnAtMs.get(process) ?? endMs;
       goesOnAtMs.set(process, fromMs);
       return {
         process,
-        label: value === undefined ? name : `${name} ${JSON.stringify(value)}`,
+        name,
+        label: operationLabel(operation),
         text: operationText(operation),
-        outcome,
+        outcome: hasSucceeded(operation) ? "ok" : outcome,
         isWrong: wrong.has(startedAt),
         fromMs,
         toMs,
       };
     });
   return spans.toReversed();
-}
-
-/** Where the operations begin that a problem names by `operationText`. */
-function linesNamedIn(problem: string): number[] {
-  return [...problem.matchAll(/\((?:line|event)s? (\d+)/g)].map(([, line]) => Number(line));
 }
 
 /** Of each line, evenly between two looks at the file. */

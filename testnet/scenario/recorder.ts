@@ -101,7 +101,8 @@ const recordMsMin = 250;
 const recordMsPerNode = 20;
 /** A node that takes longer is silent. */
 const recordTimeoutMs = 1_500;
-const historyMs = 50;
+/** How often the size of the history is sampled, which is the resolution of latencies. */
+export const historyMs = 10;
 
 type ShownState = Pick<StateSpan, "state" | "digest" | "entries" | "version" | "group">;
 type OngoingFault = ActiveFault & { readonly fromMs: number };

@@ -4,6 +4,7 @@ import { type Bar, bars } from "./picture/bars.ts";
 import { lanes } from "./picture/lanes.ts";
 import { legend, marks, marksOf } from "./picture/marks.ts";
 import { operations } from "./picture/operations.ts";
+import { plots } from "./picture/plots.ts";
 import {
   axis,
   element,
@@ -25,6 +26,7 @@ const faultColours: Readonly<Record<FaultKind, string>> = {
   ended: "#e58c8a",
 };
 const writeColour = "#a9cbe8";
+const contradictionColour = "#f08088";
 const axisPx = 30;
 const marginPx = 8;
 
@@ -33,17 +35,22 @@ export type TimelineReport = Pick<
   "tookMs" | "steps" | "lanes" | "faults" | "operations"
 >;
 
-/** The whole time, or a part of it. */
-export function timelineSvg(
-  report: TimelineReport,
-  span: Span = { fromMs: 0, toMs: report.tookMs },
-): string {
-  const scale = new Scale(span);
+/** The whole time, or a part of it without the plots. */
+export function timelineSvg(report: TimelineReport, span?: Span): string {
+  const scale = new Scale(span ?? { fromMs: 0, toMs: report.tookMs });
   const shown = <T extends Span>(all: readonly T[]): T[] => all.filter((each) => scale.shows(each));
   const found = marksOf(report.steps).filter(({ toMs }) => scale.shows({ fromMs: toMs, toMs }));
-  const faults = bars("faults", shown(report.faults.map(faultBar)), scale);
+  const faultBars = shown(report.faults.map(faultBar));
+  const faults = bars("faults", faultBars, scale);
   const writes = bars("writes", shown(writeBars(report)), scale);
-  const plot = [lanes(report.lanes, scale), operations(report.operations, scale)];
+  const plot = [
+    lanes(report.lanes, scale),
+    operations(report.operations, scale),
+    bars("contradiction", shown(contradictionBars(report)), scale),
+    ...(span === undefined
+      ? [plots(report.operations, report.lanes.length, faultBars, scale)]
+      : []),
+  ];
   const markRows = marks(found, scale, 0).heightPx;
   const parts = [faults, writes, marks(found, scale, markRows + heightOf(plot)), ...plot];
   const bottom = marginPx + heightOf(parts);
@@ -59,6 +66,15 @@ export function timelineSvg(
 
 function faultBar({ kind, label, fromMs, toMs }: TimelineReport["faults"][number]): Bar {
   return { label, colour: faultColours[kind], fromMs, toMs };
+}
+
+/** Names the marked operations, which are mostly too short for a label in their client's row. */
+function contradictionBars(report: TimelineReport): Bar[] {
+  return report.operations
+    .filter(({ isWrong }) => isWrong)
+    .map(({ process, label, fromMs, toMs }) => {
+      return { label: `client ${process}: ${label}`, colour: contradictionColour, fromMs, toMs };
+    });
 }
 
 /** Load lasts until it is stopped. */

@@ -8,12 +8,13 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, join } from "node:path";
-import { plural } from "../../src/cli/format.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { timeInName } from "../record/history-file.ts";
-import { marksOf, markText } from "./picture/marks.ts";
-import { element, escapeXml, seconds, type Span } from "./picture/svg.ts";
-import { findFailure, isCheck, type ScenarioReport, type StepResult } from "./recorder.ts";
+import { type Activity, activityOf } from "./activity.ts";
+import { element, escapeXml } from "./picture/svg.ts";
+import { isCheck, type ScenarioReport } from "./recorder.ts";
+import { type RecoveryTime, recoveryTimes } from "./recovery-times.ts";
+import { reportPage } from "./report-page.ts";
 import { timelineSvg } from "./timeline.ts";
 
 export type ReportPaths = {
@@ -65,12 +66,16 @@ export function writeReport(dir: string, report: ScenarioReport): ReportPaths {
   return paths;
 }
 
+type Figures = Omit<ScenarioReport, "operations" | "logs" | "history"> & {
+  readonly activity: readonly Activity[];
+  readonly recoveries: readonly RecoveryTime[];
+};
+
 /** Without what the other files have. */
-export function figuresOf(
-  report: ScenarioReport,
-): Omit<ScenarioReport, "operations" | "logs" | "history"> {
-  const { operations: _operations, logs: _logs, history: _history, ...figures } = report;
-  return figures;
+export function figuresOf(report: ScenarioReport): Figures {
+  const { operations, logs: _logs, history: _history, ...figures } = report;
+  const activity = activityOf(operations, report.nodes);
+  return { ...figures, activity, recoveries: recoveryTimes(report) };
 }
 
 /** In the schema that Jenkins, GitLab and others read. */
@@ -85,69 +90,4 @@ export function junitXml({ title, file, tookMs, steps }: ScenarioReport): string
   const time = (tookMs / 1_000).toFixed(3);
   const suite = { name: title, tests: cases.length, failures, errors: 0, time };
   return `<?xml version="1.0" encoding="UTF-8"?>\n${element("testsuite", suite, "\n", elements.join("\n"), "\n")}\n`;
-}
-
-const style = `
-  body { font: 15px/1.5 system-ui, sans-serif; color: #24292f; max-width: 1200px; margin: 2rem auto; padding: 0 1rem; }
-  h1 { font-size: 1.4rem; margin-bottom: 0; } h2 { font-size: 1.1rem; margin: 2rem 0 0.5rem; }
-  svg { width: 100%; height: auto; } .failed { color: #cf222e; } .facts { color: #57606a; margin-top: 0; }
-  li, pre { overflow-wrap: anywhere; white-space: pre-wrap; } pre { font-size: 12px; }
-  summary { cursor: pointer; }`;
-
-function reportPage(report: ScenarioReport): string {
-  const { title, file, nodes, tookMs, ok, steps, logs } = report;
-  const moment = failureSpan(report);
-  const checks = marksOf(steps).map((mark) => {
-    const attributes = mark.ok ? {} : { class: "failed" };
-    return element("li", attributes, escapeXml(markText(mark)));
-  });
-  const body = [
-    element("h1", {}, escapeXml(title)),
-    element(
-      "p",
-      { class: ok ? "facts" : "failed" },
-      escapeXml(
-        `${ok ? "All checks held" : "Failed"}: ${file}, ${plural(nodes, "node")}, ${seconds(tookMs)}`,
-      ),
-    ),
-    timelineSvg(report),
-    element("h2", {}, "Checks"),
-    element("ol", {}, ...checks),
-    ...(moment === undefined
-      ? []
-      : [element("h2", {}, "Around the failure"), timelineSvg(report, moment)]),
-    element("h2", {}, "Steps"),
-    section(plural(steps.length, "step"), steps.map(stepLine).join("\n")),
-    element("h2", {}, "Logs"),
-    ...logs.map((log, node) => section(`node ${node}`, log)),
-  ];
-  const head = `<meta charset="utf-8"><title>${escapeXml(title)}</title><style>${style}</style>`;
-  return `<!doctype html>\n<html lang="en"><head>${head}</head><body>\n${body.join("\n")}\n</body></html>\n`;
-}
-
-function stepLine({ fromMs, text, seen }: StepResult): string {
-  return `${seconds(fromMs).padStart(8)}  ${text}${seen === "" ? "" : `: ${seen}`}`;
-}
-
-function section(name: string, text: string): string {
-  return element(
-    "details",
-    {},
-    element("summary", {}, escapeXml(name)),
-    element("pre", {}, escapeXml(text)),
-  );
-}
-
-const aroundMs = 500;
-
-/** Of the contradictory operations, or else of the first step that failed; undefined if that is most of the time. */
-function failureSpan({ steps, operations, tookMs }: ScenarioReport): Span | undefined {
-  const wrong = operations.filter(({ isWrong }) => isWrong);
-  const failed = findFailure(steps);
-  if (failed === undefined) return undefined;
-  // an operation that never ends says nothing of when it went wrong
-  const times = wrong.length > 0 ? wrong.map(({ fromMs }) => fromMs) : [failed.toMs];
-  const fromMs = Math.max(0, Math.min(...times) - aroundMs);
-  const toMs = Math.min(tookMs, Math.max(...times) + aroundMs);
-  return toMs - fromMs < tookMs / 2 ? { fromMs, toMs } : undefined;
 }

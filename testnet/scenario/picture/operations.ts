@@ -31,7 +31,7 @@ export function operations(all: readonly OperationSpan[], scale: Scale): Picture
   const shown = all.filter((operation) => scale.shows(operation));
   const clients = [...Map.groupBy(shown, ({ process }) => process)]
     .toSorted(([a], [b]) => a.localeCompare(b, "en", { numeric: true }))
-    .slice(0, clientsMax);
+    .filter(([, ofClient], at) => at < clientsMax || ofClient.some(({ isWrong }) => isWrong));
   if (clients.length === 0) return { heightPx: 0, svg: "" };
   const height = clients.length <= 12 ? 18 : 10;
   const rows = clients.map(([client, ofClient], at) => {

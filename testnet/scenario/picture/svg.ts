@@ -127,7 +127,7 @@ export function axis(scale: Scale, topPx: number, bottomPx: number): string {
 
 /** To the left of the plot. */
 export function caption(content: string, middlePx: number, fontPx = smallPx): string {
-  return text(content, {
+  return text(truncateToWidth(content, fontPx, leftPx - 10), {
     x: leftPx - 10,
     y: middlePx + fontPx * 0.36,
     "font-size": fontPx,

@@ -1,0 +1,143 @@
+/** The report of a scenario as a page for people. */
+import { basename } from "node:path";
+import { plural } from "../../src/cli/format.ts";
+import { activityOf } from "./activity.ts";
+import { marksOf, markText } from "./picture/marks.ts";
+import { element, escapeXml, seconds, type Span } from "./picture/svg.ts";
+import { findFailure, historyMs, type ScenarioReport, type StepResult } from "./recorder.ts";
+import { recoveryCriterion, type RecoveryTime, recoveryTimes } from "./recovery-times.ts";
+import { timelineSvg } from "./timeline.ts";
+
+const style = `
+  body { font: 15px/1.5 system-ui, sans-serif; color: #24292f; max-width: 1200px; margin: 2rem auto; padding: 0 1rem; }
+  h1 { font-size: 1.4rem; margin-bottom: 0; } h2 { font-size: 1.1rem; margin: 2rem 0 0.5rem; }
+  svg { width: 100%; height: auto; } .failed { color: #cf222e; } .facts { color: #57606a; margin-top: 0; }
+  li, pre { overflow-wrap: anywhere; white-space: pre-wrap; } pre { font-size: 12px; }
+  summary { cursor: pointer; }
+  .verdict { border-left: 4px solid; padding: 0.5rem 1rem; margin: 0.5rem 0 1rem; }
+  .verdict pre { color: #24292f; font-size: 13px; margin: 0.25rem 0 0; max-height: 20rem; overflow: auto; }
+  .verdict.failed { background: #fff5f5; } .passed { color: #1a7f37; background: #f0fbf3; }
+  .inconclusive { color: #7d4e00; background: #fff8e1; }
+  table { border-collapse: collapse; font-variant-numeric: tabular-nums; }
+  th, td { text-align: left; padding: 0.2rem 2rem 0.2rem 0; border-bottom: 1px solid #d8dee4; }`;
+
+export function reportPage(report: ScenarioReport): string {
+  const { title, file, nodes, tookMs, steps, logs } = report;
+  const moment = failureSpan(report);
+  const checks = marksOf(steps).map((mark) => {
+    const attributes = mark.ok ? {} : { class: "failed" };
+    return element("li", attributes, escapeXml(markText(mark)));
+  });
+  const body = [
+    element("h1", {}, escapeXml(title)),
+    facts(`${basename(file)}, ${plural(nodes, "node")}, ${seconds(tookMs)}`),
+    verdict(report),
+    timelineSvg(report),
+    ...(moment === undefined
+      ? []
+      : [element("h2", {}, "Around the failure"), timelineSvg(report, moment)]),
+    element("h2", {}, "Checks"),
+    element("ol", {}, checks.join("")),
+    ...recoverySection(report),
+    ...activitySection(report),
+    element("h2", {}, "Steps"),
+    section(plural(steps.length, "step"), steps.map(stepLine).join("\n")),
+    element("h2", {}, "Logs"),
+    ...logs.map((log, node) => section(`node ${node}`, log)),
+  ];
+  const head = `<meta charset="utf-8"><title>${escapeXml(title)}</title><style>${style}</style>`;
+  return `<!doctype html>\n<html lang="en"><head>${head}</head><body>\n${body.join("\n")}\n</body></html>\n`;
+}
+
+function verdict({ ok, inconclusive, steps }: ScenarioReport): string {
+  if (inconclusive !== undefined) return banner("inconclusive", "Inconclusive", inconclusive);
+  if (ok) return banner("passed", "All checks held", "");
+  const failure = findFailure(steps);
+  return banner("failed", failure ? `Failed: ${failure.text}` : "Failed", failure?.seen ?? "");
+}
+
+function banner(kind: string, headline: string, details: string): string {
+  return element(
+    "div",
+    { class: `verdict ${kind}` },
+    element("strong", {}, escapeXml(headline)),
+    details === "" ? "" : element("pre", {}, escapeXml(details)),
+  );
+}
+
+function recoverySection(report: ScenarioReport): string[] {
+  if (report.faults.length === 0) return [];
+  const heading = element("h2", {}, "Recovery");
+  const criterion = recoveryCriterion(report);
+  if (criterion === undefined) return [heading, facts("Not measured: no client wrote a history.")];
+  const rows = recoveryTimes(report).map((recovery) => {
+    const { label, fromMs, toMs, during } = recovery;
+    return [label, seconds(fromMs), seconds(toMs), recoveryText(recovery), during.join("; ")];
+  });
+  return [
+    heading,
+    facts(`The time from the end of each fault until ${criterion.text}.`),
+    table(["Fault", "From", "To", "Time to recover", "Other faults meanwhile"], rows),
+  ];
+}
+
+function recoveryText({ state, recoveryMs }: RecoveryTime): string {
+  if (recoveryMs !== null) return seconds(recoveryMs);
+  return state === "ongoing" ? "still active at the end" : "not before the run ended";
+}
+
+function activitySection({ operations, nodes }: ScenarioReport): string[] {
+  if (operations.length === 0) return [];
+  const rows = activityOf(operations, nodes).map(
+    ({ name, ok, failed, unknown, medianMs, maxMs }) => {
+      const latencies = [medianMs, maxMs].map((ms) => (ms === null ? "–" : `${ms} ms`));
+      return [name, ...[ok, failed, unknown].map(String), ...latencies];
+    },
+  );
+  return [
+    element("h2", {}, "Operations"),
+    facts(`Latencies are estimates: the history is sampled about every ${historyMs} ms.`),
+    table(["Clients", "OK", "Failed", "Unknown", "Median latency", "Highest latency"], rows),
+  ];
+}
+
+function facts(text: string): string {
+  return element("p", { class: "facts" }, escapeXml(text));
+}
+
+function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  return element("table", {}, tableRow("th", head), ...rows.map((row) => tableRow("td", row)));
+}
+
+function tableRow(tag: "th" | "td", cells: readonly string[]): string {
+  return element("tr", {}, ...cells.map((cell) => element(tag, {}, escapeXml(cell))));
+}
+
+function stepLine({ fromMs, text, seen }: StepResult): string {
+  return `${seconds(fromMs).padStart(8)}  ${text}${seen === "" ? "" : `: ${seen}`}`;
+}
+
+function section(name: string, text: string): string {
+  return element(
+    "details",
+    {},
+    element("summary", {}, escapeXml(name)),
+    element("pre", {}, escapeXml(text)),
+  );
+}
+
+const aroundOperationsMs = 150;
+const aroundStepMs = 500;
+
+/** Of the contradictory operations, or else of the first step that failed; undefined if that is most of the time. */
+function failureSpan({ steps, operations, tookMs }: ScenarioReport): Span | undefined {
+  const wrong = operations.filter(({ isWrong }) => isWrong);
+  const failed = findFailure(steps);
+  if (failed === undefined) return undefined;
+  // an operation that never ends says nothing of when it went wrong
+  const times = wrong.length > 0 ? wrong.map(({ fromMs }) => fromMs) : [failed.toMs];
+  const aroundMs = wrong.length > 0 ? aroundOperationsMs : aroundStepMs;
+  const fromMs = Math.max(0, Math.min(...times) - aroundMs);
+  const toMs = Math.min(tookMs, Math.max(...times) + aroundMs);
+  return toMs - fromMs < tookMs / 2 ? { fromMs, toMs } : undefined;
+}
