@@ -45,6 +45,24 @@ export function currentWords(words: readonly string[]): readonly string[] {
   return [...words.filter(isCommand), ...respelled, ...words.slice(end)];
 }
 
+/** Warnings about plain numbers that were probably meant as milliseconds or as a percentage. */
+export function unitWarnings(words: readonly string[]): string[] {
+  if (currentWords(words) === words) return []; // newer commands refuse plain numbers
+  const own = words.includes("--") ? words.slice(0, words.indexOf("--")) : words;
+  return own.flatMap((word, index) => {
+    const [, option = own[index - 1] ?? "", value = word] = /^(--\w+)=(.*)$/s.exec(word) ?? [];
+    const means = `warning: ${option} ${value} means`;
+    if (["--loss", "--reset"].includes(option) && value === "1")
+      return `${means} 100%; write 1% or 100%`;
+    const isPlain =
+      optionValues.get(option) === currentDuration && currentDuration(value) !== value;
+    const doubtfulFrom = ["--latency", "--jitter"].includes(option) ? 1 : 500;
+    return isPlain && Number(value) >= doubtfulFrom
+      ? `${means} ${value} s; write ${value}ms or ${value}s`
+      : [];
+  });
+}
+
 /** The index of the next word that is neither an option nor its value. */
 function nextOperand(words: readonly string[], from: number): number {
   let at = from;

@@ -3,7 +3,7 @@ import type { Command, Invocation } from "../../src/cli/command.ts";
 import { CommandContext, silent } from "../../src/cli/context.ts";
 import { createRoot } from "../../src/cli/main.ts";
 import { choiceOption, parseDurationOption } from "../../src/cli/options.ts";
-import { currentWords } from "../../src/compat/words.ts";
+import { currentWords, unitWarnings } from "../../src/compat/words.ts";
 import { exitCodes } from "../../src/core/errors.ts";
 import { clock } from "./clock.ts";
 import { heal } from "./heal.ts";
@@ -153,5 +153,6 @@ export async function runStep(
   declare = stepCommands,
 ): Promise<number> {
   const invocation = parseStep([...words, "--dir", dir], declare);
+  for (const line of unitWarnings(["testnet", ...words])) call.out.noteUnlessJson(line);
   return (await invocation.run(silent(call))) ?? exitCodes.ok;
 }
