@@ -5,6 +5,7 @@ import { ProgressLine } from "../../src/cli/output.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { applyFaults, faultFailuresText, leaveStartFaults } from "../faults/faults.ts";
 import { checkPower, dropUnflushed, lossLines } from "../faults/power.ts";
+import { recordKilledPids, waitUntilReaped } from "../faults/zombies.ts";
 import { disownTestnet } from "../processes/owned-testnets.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { keepHistory } from "../record/history-file.ts";
@@ -92,8 +93,12 @@ async function changeAll(
 
 /** Finding processes takes a while, so all are found before any is stopped: no node outlives another. */
 function freeze(nodes: readonly NodeRecord[]): void {
-  const members = nodes.flatMap(processesOf).flatMap((root) => membersOf(root));
-  for (const { pid } of members) sendSignal(pid, "SIGSTOP");
+  const found = nodes.map((node) => {
+    const members = processesOf(node).flatMap((root) => membersOf(root));
+    return { node, pids: members.map(({ pid }) => pid) };
+  });
+  for (const pid of found.flatMap(({ pids }) => pids)) sendSignal(pid, "SIGSTOP");
+  for (const { node, pids } of found) if (node.program !== null) recordKilledPids(node, pids);
 }
 
 export async function kill(
@@ -235,6 +240,7 @@ export async function start(
   const chosen = selectedNodes(set, record);
   const wanted = chosen.filter((node) => ["stopped", "ended"].includes(nodeState(node)));
   await Promise.all(wanted.map((node) => changeAll(node, killProcess))); // what one that ended has left
+  await Promise.all(wanted.map(waitUntilReaped));
   if (record.netns !== undefined) await setCables(record.netns, wanted, "up", call.io.env); // one may have slept
   const tell = (state: NodeState, what: string): void => {
     const found = chosen.filter((node) => !wanted.includes(node) && nodeState(node) === state);

@@ -12,6 +12,7 @@ import { CoterieError } from "../../src/core/errors.ts";
 import { logPath } from "../processes/launch.ts";
 import { nodeDir, programDir, workloadDir } from "../record/testnet.ts";
 import { type Extent, powerObstacle, readExtents } from "./unflushed.ts";
+import { killedPidsFile } from "./zombies.ts";
 
 export type PowerLoss = { readonly node: number; readonly path: string; readonly bytes: number };
 
@@ -63,6 +64,8 @@ export function lossLines(dir: string, losses: readonly PowerLoss[]): string[] {
 /** The testnet itself writes these into a node's data directory. */
 const testnetFiles = [
   "config.toml",
+  "hosts",
+  killedPidsFile,
   "start-faults.json",
   "program-exit",
   "clock-offset",

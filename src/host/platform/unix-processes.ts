@@ -51,8 +51,13 @@ export function isPaused({ pid, startedAt }: ProcessIdentity): boolean {
   return found?.startedAt === startedAt && found.state.startsWith("T");
 }
 
+/** True for a process that has ended, but whose id is still taken. */
+export function isZombie(pid: number): boolean {
+  return sendSignal(pid, 0) && !exists(pid);
+}
+
 /** As kill(2). Returns false if the process is gone or belongs to another user. */
-export function sendSignal(pid: number, signal: NodeJS.Signals): boolean {
+export function sendSignal(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, signal);
   } catch (error) {

@@ -10,6 +10,7 @@ import { waitUntil } from "../wait.ts";
 
 export type { ProcessIdentity };
 export {
+  isZombie,
   pauseProcess,
   resumeProcess,
   sendSignal,
