@@ -7,7 +7,7 @@ import {
   faultCommandWords,
   parseFaultKinds,
   randomFaults,
-  usualFaultKinds,
+  possibleFaultKinds,
 } from "../../testnet/faults/random-faults.ts";
 import { parseStep } from "../../testnet/commands/steps.ts";
 import { parseScenario } from "../../testnet/scenario/parse.ts";
@@ -45,7 +45,7 @@ test("every fault can be done: only what is there is killed or paused, only what
         ...options,
         seed,
         nodes,
-        kinds: [...usualFaultKinds, "clock"],
+        kinds: [...possibleFaultKinds, "clock"],
       })) {
         const { verb, args } = command;
         const [node = ""] = args;
@@ -69,7 +69,7 @@ test("only the chosen kinds are drawn, and what ends them", () => {
   const drawn = (kinds: string) => randomFaults({ ...options, kinds: parseFaultKinds(kinds) });
   const verbs = (kinds: string) => new Set(drawn(kinds).map(({ command }) => command.verb));
   expect(verbs("kill,link")).toEqual(new Set(["kill", "start", "link"]));
-  expect(verbs("pause")).toEqual(new Set(["pause", "resume"]));
+  if (!isWindows) expect(verbs("pause")).toEqual(new Set(["pause", "resume"]));
   const groups = (kinds: string) =>
     drawn(kinds).flatMap(({ command: { verb, args } }) => {
       return verb === "partition" ? [parsePartition(args, options.nodes)] : [];

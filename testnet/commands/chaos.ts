@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { plural } from "../../src/cli/format.ts";
+import { escapeText, plural } from "../../src/cli/format.ts";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
@@ -21,15 +21,27 @@ import { checkHasDaemons } from "../processes/program.ts";
 import {
   faultCommandText,
   faultCommandWords,
-  parseFaultKinds,
   type RandomFaultKind,
-  usualFaultKinds,
   randomFaults,
   randomSeed,
   seededRandom,
   type ScheduledFault,
   seedMax,
 } from "../faults/random-faults.ts";
+import {
+  allowInconclusiveOption,
+  countWrites,
+  crashesOf,
+  inconclusiveError,
+  whyNoProgress,
+} from "../model/evidence.ts";
+import { countsText as operationsText } from "../checkers/inconclusive.ts";
+import {
+  daemonFaultsOption,
+  leftOutText,
+  refuseClock,
+  untriedKinds,
+} from "../faults/fault-kinds.ts";
 import { findLeaks, readResourceUsage, type ResourceUsage } from "./status-report.ts";
 import { runStep } from "./steps.ts";
 import { commandFor, openTestnet, readRecord } from "../record/testnet.ts";
@@ -47,9 +59,10 @@ export function chaosCommand(testnet: Command): void {
     .option("--seed <n>", "the same seed gives the same faults (random)", countTo(seedMax))
     .option("--for <time>", "how long to inject faults (60s)", parseDurationOption)
     .option("--rate <n>", "faults per minute (30)", countTo(6_000))
-    .option("--faults <kinds>", `only these: ${usualFaultKinds.join(",")} (all)`, parseFaultKinds)
+    .addOption(daemonFaultsOption())
     .addOption(dataOption())
-    .examples("coterie testnet chaos --seed 7 --for 60s")
+    .addOption(allowInconclusiveOption())
+    .examples("coterie testnet chaos --seed 7 --for 60s", "coterie testnet chaos --faults all")
     .run(chaos);
 }
 
@@ -60,6 +73,7 @@ type ChaosOptions = {
   readonly rate?: number;
   readonly faults?: readonly RandomFaultKind[];
   readonly data?: readonly DataKind[];
+  readonly allowInconclusive?: boolean;
   readonly timeout?: number;
 };
 
@@ -82,7 +96,10 @@ async function chaos(call: CommandContext, options: ChaosOptions): Promise<numbe
   const { dir, record } = openTestnet(options.dir);
   const nodes = record.nodes.length;
   checkHasDaemons(record, "chaos", "to test a program, see: coterie testnet test --help");
+  if (record.program?.clockLibrary === undefined) refuseClock(kinds);
   const drawn = randomFaults({ seed, nodes, forMs, perMinute, kinds, dir });
+  const leftOut = leftOutText(kinds, { nodes, dir });
+  if (leftOut !== undefined) call.out.noteUnlessJson(leftOut);
   const only = Object.entries({ faults: kinds, data })
     .map(([name, list]) => (list === undefined ? "" : ` --${name} ${list.join(",")}`))
     .join("");
@@ -99,7 +116,10 @@ async function chaos(call: CommandContext, options: ChaosOptions): Promise<numbe
     const loads = spaces.map(
       (space) => new Workload(testnet, space, { random: seededRandom(seed), writesPerSecond }),
     );
-    const faults = await underLoad(loads, () => inject(run, drawn, forMs)).catch(
+    const wait = { timeoutMs, signal };
+    const unready = await whyNoProgress(testnet, loads, "before", wait);
+    if (unready !== null && !options.allowInconclusive) throw inconclusiveError(unready);
+    const injected = await underLoad(loads, () => inject(run, drawn, forMs)).catch(
       (error: unknown) => {
         call.out.noteUnlessJson(
           call.runnable(`the faults remain; see them with: ${commandFor(dir, "status")}`),
@@ -108,8 +128,8 @@ async function chaos(call: CommandContext, options: ChaosOptions): Promise<numbe
       },
     );
     await healAll(run);
+    const inconclusive = unready ?? (await whyNoProgress(testnet, loads, "after", wait));
     const live = liveNodes(readRecord(dir).record.nodes);
-    const wait = { timeoutMs, signal };
     const [{ agreedMs, difference }, members] = await Promise.all([
       waitForAgreement(spaces, live, wait),
       waitForMemberStatus(
@@ -122,8 +142,11 @@ async function chaos(call: CommandContext, options: ChaosOptions): Promise<numbe
     const lost = await lossesOf(dir, loads);
     const { after, leaked } = await waitForRelease(dir, before, signal);
     const convergedMs = agreedMs && Math.round(agreedMs);
-    await report(run, { seed, faults, loads, convergedMs, members, lost, before, after, leaked });
-    checkResult({ dir, convergedMs, difference, members, timeoutMs, lost, leaked });
+    const checked = { convergedMs, members, lost, leaked };
+    await report(run, { seed, ...injected, ...checked, loads, before, after, inconclusive });
+    checkResult({ dir, ...checked, difference, timeoutMs });
+    if (injected.crashes.length > 0) throw new CoterieError("PARTIAL", injected.crashes.join("; "));
+    if (inconclusive !== null && !options.allowInconclusive) throw inconclusiveError(inconclusive);
     return exitCodes.ok;
   });
 }
@@ -133,13 +156,17 @@ async function inject(
   run: ChaosRun,
   faults: readonly ScheduledFault[],
   forMs: number,
-): Promise<InjectedFault[]> {
+): Promise<Pick<ChaosResult, "faults" | "untried" | "crashes">> {
+  const testnet = new LiveTestnet(run.dir);
   const startedAt = performance.now();
   const until = (atMs: number): Promise<void> =>
     sleep(Math.max(0, startedAt + atMs - performance.now()), undefined, { signal: run.signal });
   const injected: InjectedFault[] = [];
+  const tried: string[][] = [];
+  const crashes: string[] = [];
   for (const { atMs, command } of faults) {
     await until(atMs);
+    crashes.push(...crashesOf(testnet));
     const line = commandFor(run.dir, faultCommandText(command));
     await printLine(run, `${line}  # ${(atMs / 1_000).toFixed(1)} s`);
     const error = await runStep(run.call, run.dir, faultCommandWords(command)).then(
@@ -147,11 +174,13 @@ async function inject(
       messageOf,
     );
     run.signal.throwIfAborted();
-    if (error !== null) run.call.out.noteUnlessJson(`this failed: ${error}`);
+    if (error === null) tried.push(faultCommandWords(command));
+    else run.call.out.noteUnlessJson(`this failed: ${error}`);
     injected.push({ atMs, line, error });
   }
   await until(forMs);
-  return injected;
+  const untried = untriedKinds(tried, testnet.record().nodes.length);
+  return { faults: injected, untried, crashes: [...new Set([...crashes, ...crashesOf(testnet)])] };
 }
 
 function messageOf(error: unknown): string {
@@ -194,6 +223,9 @@ async function waitForRelease(
 type ChaosResult = {
   readonly seed: number;
   readonly faults: readonly InjectedFault[];
+  readonly untried: readonly string[];
+  readonly crashes: readonly string[];
+  readonly inconclusive: string | null;
   readonly loads: readonly Workload[];
   readonly convergedMs: number | null;
   readonly members: MemberStatusResult;
@@ -209,7 +241,8 @@ async function report(run: ChaosRun, { loads, ...result }: ChaosResult): Promise
   const data = countByKind(loads);
   const writes = { acknowledged, unanswered, ...counts, data };
   const { out } = run.call;
-  if (out.json) return out.printJson(withOldChaosFields({ ...result, writes }));
+  if (out.json)
+    return out.printJson(withOldChaosFields({ ...result, writes, counts: countWrites(loads) }));
   const failed = result.faults.filter(({ error }) => error !== null).length;
   const { convergedMs, members, before, after, lost } = result;
   const agreed = convergedMs === null ? "no agreement" : `agreement after ${convergedMs} ms`;
@@ -217,6 +250,10 @@ async function report(run: ChaosRun, { loads, ...result }: ChaosResult): Promise
     run,
     `# ${plural(result.faults.length, "fault")}, ${failed} of them failed; ${agreed}`,
   );
+  await printLine(run, `# faults not tried: ${result.untried.join(", ") || "none"}`);
+  await printLine(run, `# ${operationsText(countWrites(loads))}`);
+  if (result.inconclusive !== null)
+    await printLine(run, `# inconclusive: ${escapeText(result.inconclusive)}`);
   await printLine(run, `# ${membersText(members)}`);
   await printLine(
     run,

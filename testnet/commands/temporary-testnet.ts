@@ -25,9 +25,9 @@ export async function withTemporaryTestnet<T>(
   nodes: number,
   signal: AbortSignal,
   work: (testnet: TemporaryTestnet) => Promise<T>,
-  config = "",
+  { config = "", power = false } = {},
 ): Promise<T> {
-  const testnet = new TemporaryTestnet(call);
+  const testnet = new TemporaryTestnet(call, temporaryTestnetDir({ power }));
   await testnet.up(nodes, { config });
   try {
     return await raceSignal(work(testnet), signal);

@@ -1,4 +1,5 @@
 /** The kinds of random faults: which of them work where, and which of them a run has tried. */
+import { Option } from "commander";
 import { CoterieError } from "../../src/core/errors.ts";
 import { hasSignals } from "../../src/host/process/process-tree.ts";
 import { parseNodeSet } from "../record/node-set.ts";
@@ -32,6 +33,28 @@ export function parseFaultKinds(text: string): RandomFaultKind[] {
   });
 }
 
+/** `--faults` of the commands that test Coterie's own daemons. */
+export function daemonFaultsOption(): Option {
+  const help = `all, or some of ${usualFaultKinds.join(",")} (the default) and outage,power,ring`;
+  return new Option("--faults <kinds>", help).argParser(parseFaultKinds);
+}
+
+/** Throws `USAGE` for `clock`, in a testnet whose clocks cannot be changed. */
+export function refuseClock(wanted: readonly RandomFaultKind[] = []): void {
+  if (!wanted.includes("clock")) return;
+  throw new CoterieError(
+    "USAGE",
+    "only the clock of a program can be changed, not that of a daemon",
+    {
+      hint: "see: coterie testnet test --help",
+    },
+  );
+}
+
+export function isOutage(kind: SingleFaultKind): boolean {
+  return kind === "outage" || kind === "power";
+}
+
 /** Replaces `all` by the kinds that work. Throws `USAGE` or `REFUSED` if a named kind does not. */
 export function resolveFaultKinds(
   wanted: readonly RandomFaultKind[],
@@ -53,7 +76,7 @@ function whyLeftOut(kind: SingleFaultKind, { nodes, dir }: FaultPlace): string |
   if (kind === "bridge" && nodes < 3) return "a bridge needs at least three nodes";
   if (kind === "ring" && nodes < 4) return "a ring needs at least four nodes";
   if (kind === "pause" && !hasSignals) return "Windows cannot pause a process";
-  if (kind === "clock") return "only some programs accept a wrong clock, so it must be named";
+  if (kind === "clock") return "it works only for some programs";
   return kind === "power" ? powerObstacle(dir ?? tmpdirForPower()) : undefined;
 }
 

@@ -12,7 +12,8 @@ import { type LiveNode, liveNodes } from "../processes/nodes.ts";
 import type { Link, LinkShape, NodeRecord, TestnetRecord } from "../record/schema.ts";
 import { parseOneWay, partitionedFrom, blockedSenders } from "./partition.ts";
 
-const faultsTimeoutMs = 5_000;
+/** After an outage, all daemons start at once and answer slowly. */
+const faultsTimeoutMs = 30_000;
 
 type FaultPlan = Pick<TestnetRecord, "nodes" | "partition" | "oneWay" | "links" | "netns">;
 

@@ -6,6 +6,7 @@ import { quote } from "../../src/cli/next-steps.ts";
 import { type FaultCommand, FaultGenerator } from "./fault-generator.ts";
 import {
   type FaultPlace,
+  isOutage,
   possibleFaultKinds,
   type RandomFaultKind,
   resolveFaultKinds,
@@ -53,7 +54,7 @@ export function randomFaults(options: RandomFaultsOptions): ScheduledFault[] {
   const kinds = resolveFaultKinds(options.kinds ?? possibleFaultKinds, options);
   const random = seededRandom(seed);
   const drawn = new FaultGenerator(nodes, random, new Set(kinds));
-  const others = kinds.filter((kind) => kind !== "outage" && kind !== "power");
+  const others = kinds.filter((kind) => !isOutage(kind));
   const hasOutages = others.length < kinds.length;
   const steps = hasOutages ? inRounds(drawn, random, others.length > 0) : steadily(drawn, random);
   const faults: ScheduledFault[] = [];

@@ -42,7 +42,7 @@ export function fileCells(rootOf: (node: number) => string): Cells {
     write: async ({ node }, path, value = "") => {
       const root = rootOf(node.index);
       mkdirSync(dirname(join(root, path)), { recursive: true });
-      writeFileSync(`${root}.new`, value);
+      writeFileSync(`${root}.new`, value, { flush: true });
       renameSync(`${root}.new`, join(root, path));
     },
     read: async ({ node }) => readFiles(rootOf(node.index), prefix),

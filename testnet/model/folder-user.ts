@@ -87,7 +87,8 @@ export class FolderUser {
   #create(root: string): void {
     const tokens = Array.from({ length: lines }, () => this.#newToken());
     const path = this.#newPath(root);
-    fs.writeFileSync(`${root}.new`, `${tokens.join("\n")}\n`);
+    // A power failure would empty an unflushed file, through no fault of the daemon.
+    fs.writeFileSync(`${root}.new`, `${tokens.join("\n")}\n`, { flush: true });
     fs.renameSync(`${root}.new`, join(root, path));
     for (const token of tokens) this.#wanted.set(token, originOf(root, path));
   }

@@ -2,6 +2,7 @@
  * Writes to one space on all nodes while faults happen, and checks that no acknowledged write was lost. Every 30 s it
  * begins a segment with new keys and a new history, so that histories stay small however long it runs.
  */
+import { waitUntil } from "../../src/host/wait.ts";
 import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
 import type { Finding } from "./check-history.ts";
 import { type DataKind, type Load, type Space, tally } from "./load.ts";
@@ -64,6 +65,19 @@ export class Workload<Segment extends Load = Load> {
     this.#running = undefined;
     running?.stop.abort();
     await running?.done;
+  }
+
+  /** Retries until the node acknowledges a write; false at the timeout. The workload must not be running. */
+  async writeOne(node: number, wait: { timeoutMs: number; signal: AbortSignal }): Promise<boolean> {
+    const segment = this.current;
+    const before = segment.acknowledged;
+    const timeout = AbortSignal.timeout(wait.timeoutMs);
+    const isAcknowledged = async (): Promise<boolean> => {
+      const signal = AbortSignal.any([wait.signal, timeout]);
+      await segment.writeMany(this.#testnet, node, { count: 1, forMs: wait.timeoutMs, signal });
+      return segment.acknowledged > before;
+    };
+    return waitUntil(isAcknowledged, { ...wait, everyMs: 100 });
   }
 
   /** What the node shows that contradicts the acknowledged writes. */

@@ -4,7 +4,6 @@
  */
 import { execFileSync } from "node:child_process";
 import { resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
@@ -22,30 +21,30 @@ import { countByKind, type DataKind, tally } from "../model/load.ts";
 import { dataOption, openSpaces, waitForAgreement } from "../model/spaces.ts";
 import { checkAll, underLoad, Workload } from "../model/workload.ts";
 import {
-  type FaultCommand,
-  faultCommandText,
-  faultCommandWords,
-  randomFaults,
-  randomSeed,
-  seededRandom,
-  seedMax,
-} from "../faults/random-faults.ts";
-import { type TemporaryTestnet, withTemporaryTestnet } from "../commands/temporary-testnet.ts";
+  allowInconclusiveOption,
+  countWrites,
+  crashesOf,
+  inconclusiveError,
+  whyNoProgress,
+} from "../model/evidence.ts";
 import {
-  failures,
-  type InjectedFault,
-  reportText,
-  type SoakResult,
-  writeReport,
-} from "./report.ts";
+  daemonFaultsOption,
+  isOutage,
+  leftOutText,
+  possibleFaultKinds,
+  type RandomFaultKind,
+  refuseClock,
+  resolveFaultKinds,
+  type SingleFaultKind,
+} from "../faults/fault-kinds.ts";
+import { randomSeed, seededRandom, seedMax } from "../faults/random-faults.ts";
+import { type TemporaryTestnet, withTemporaryTestnet } from "../commands/temporary-testnet.ts";
+import { failures, reportText, type SoakResult, writeReport } from "./report.ts";
+import { injectFaults } from "./inject.ts";
 import { growthOf, Sampler } from "./samples.ts";
 
 const sampleMs = 5_000;
 const convergeTimeoutMs = 120_000;
-/** One node in so many runs all the time: only there can growth be seen. */
-const steadyNodesShare = 4;
-/** Times between random faults vary, so a few more than wanted are drawn. */
-const surplus = 1.1;
 /** They fill within minutes. */
 const smallHistories = '[state]\nhistorySize = "256KiB"\n[folders]\nhistory = "16KiB"\n';
 
@@ -54,7 +53,7 @@ export function soakCommand(testnet: Command): void {
     .command("soak")
     .summary("inject faults into a new testnet for hours, and check that nothing is lost or leaked")
     .description(
-      "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if no acknowledged write was lost, nothing deleted came back, all nodes agreed at the end, no memory, disk space or file descriptor leaked, no process was left, and there were as many faults as wanted.",
+      "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if no acknowledged write was lost, nothing deleted came back, all nodes agreed at the end, no memory, disk space or file descriptor leaked, no process was left, and there were as many faults as wanted. Every node must take writes before and after the faults, and none may crash. Outages and power failures restart all nodes, so leaks are not checked with them.",
     )
     .option("--for <time>", "how long to inject faults (1h)", parseDurationOption)
     .option("--nodes <n>", "how many nodes (8)", countTo(nodesMax))
@@ -64,7 +63,9 @@ export function soakCommand(testnet: Command): void {
       "writes per second on each node, to each kind of data (2)",
       countTo(1_000),
     )
+    .addOption(daemonFaultsOption())
     .addOption(dataOption())
+    .addOption(allowInconclusiveOption())
     .option("--fixed-data", "overwrite the same keys and files, so that any growth is a leak")
     .option("--seed <n>", "the same seed gives the same faults (random)", countTo(seedMax))
     .option("--report <dir>", "folder of the report, JSON, text and SVG", "./soak-report")
@@ -78,6 +79,8 @@ type SoakOptions = {
   readonly faultsPerHour?: number;
   readonly writesPerSecond?: number;
   readonly data?: readonly DataKind[];
+  readonly faults?: readonly RandomFaultKind[];
+  readonly allowInconclusive?: boolean;
   readonly fixedData?: boolean;
   readonly seed?: number;
   readonly report: string;
@@ -90,14 +93,18 @@ async function soak(call: CommandContext, options: SoakOptions): Promise<number>
   refuseDataDir("write", options.report);
   if (soakRefusal !== undefined) throw new CoterieError("REFUSED", soakRefusal);
   if (usageRefusal !== undefined) out.noteUnlessJson(usageRefusal);
+  refuseClock(options.faults);
+  const kinds = resolveFaultKinds(options.faults ?? possibleFaultKinds, { nodes });
+  const leftOut = leftOutText(options.faults, { nodes });
+  if (leftOut !== undefined) out.noteUnlessJson(leftOut);
   return runInterruptibly(async (signal) => {
     out.noteUnlessJson(`seed ${seed}, ${nodes} nodes`);
     const { dir, daemons, logs, ...measured } = await withTemporaryTestnet(
       call,
       nodes,
       signal,
-      (testnet) => measure(testnet, { ...options, nodes, seed }),
-      options.fixedData ? smallHistories : "",
+      (testnet) => measure(testnet, { ...options, nodes, seed, kinds, signal }),
+      { config: options.fixedData ? smallHistories : "", power: kinds.includes("power") },
     );
     const result: SoakResult = { ...measured, leftProcesses: leftProcesses(dir, daemons) };
     writeReport(options.report, result, logs);
@@ -110,13 +117,20 @@ async function soak(call: CommandContext, options: SoakOptions): Promise<number>
       await out.printLine(`plots: ${resolve(options.report, "soak.svg")}`);
     }
     if (failed.length > 0) throw new CoterieError("PARTIAL", failed.join("; "));
+    if (result.inconclusive !== null && !options.allowInconclusive)
+      throw inconclusiveError(result.inconclusive);
     return exitCodes.ok;
   });
 }
 
 async function measure(
   testnet: TemporaryTestnet,
-  options: SoakOptions & { readonly nodes: number; readonly seed: number },
+  options: SoakOptions & {
+    readonly nodes: number;
+    readonly seed: number;
+    readonly kinds: readonly SingleFaultKind[];
+    readonly signal: AbortSignal;
+  },
 ): Promise<
   Omit<SoakResult, "leftProcesses"> & {
     readonly dir: string;
@@ -124,30 +138,31 @@ async function measure(
     readonly logs: string[];
   }
 > {
-  const { nodes, seed, for: forMs = 3_600_000 } = options;
+  const { nodes, seed, kinds, signal, for: forMs = 3_600_000 } = options;
   const { faultsPerHour: perHourWanted = 1_000, writesPerSecond = 2 } = options;
   const spaces = await openSpaces(testnet, "workload", options.data);
   const loads = (options.fixedData ? spaces.map(withFixedData) : spaces).map(
     (space) => new Workload(testnet, space, { random: seededRandom(seed), writesPerSecond }),
   );
+  const wait = { timeoutMs: convergeTimeoutMs, signal };
+  const unready = await whyNoProgress(testnet, loads, "before", wait);
+  if (unready !== null && !options.allowInconclusive) throw inconclusiveError(unready);
   const sampler = new Sampler(testnet, sampleMs);
   const over = new AbortController();
   const sampling = sampler.run(over.signal);
-  const steady = Math.max(1, Math.floor(nodes / steadyNodesShare));
-  const faults = await underLoad(loads, () =>
-    injectFaults(testnet, sampler, { seed, forMs, perHour: perHourWanted, steady }),
+  const { faults, untried, crashes } = await underLoad(loads, () =>
+    injectFaults(testnet, sampler, { seed, forMs, perHour: perHourWanted, kinds }),
   ).finally(() => over.abort());
   await sampling;
-  const errors: string[] = [];
+  const errors = [...new Set([...crashes, ...crashesOf(testnet)])];
   // an error at the end must not cost the report of hours
   const noted = (step: string) => (error: unknown) => {
     errors.push(`${step}: ${toCoterieError(error).message}`);
     return [];
   };
   await testnet.run("heal", "--all").catch(noted("could not heal"));
-  const agreement = await waitForAgreement(spaces, testnet.live(), {
-    timeoutMs: convergeTimeoutMs,
-  });
+  const unrecovered = await whyNoProgress(testnet, loads, "after", wait);
+  const agreement = await waitForAgreement(spaces, testnet.live(), wait);
   const findings: Finding[] = [];
   for (const live of testnet.live()) {
     const unread = noted(`could not read node ${live.node.index}`);
@@ -162,6 +177,10 @@ async function measure(
     forMs,
     perHourWanted,
     faults,
+    untried,
+    hasOutages: kinds.some(isOutage),
+    inconclusive: unready ?? unrecovered,
+    counts: countWrites(loads),
     ...tally(loads),
     data: countByKind(loads),
     ...agreement,
@@ -170,47 +189,6 @@ async function measure(
     growth: growthOf(sampler.samples, forMs, spaces.length, options.fixedData),
     samples: sampler.samples,
   };
-}
-
-type FaultOptions = {
-  readonly seed: number;
-  readonly forMs: number;
-  readonly perHour: number;
-  /** So many nodes, from 0 on, are paused instead of killed. */
-  readonly steady: number;
-};
-
-/** At regular times, or at once when those before took longer. */
-async function injectFaults(
-  testnet: TemporaryTestnet,
-  sampler: Sampler,
-  { seed, forMs, perHour, steady }: FaultOptions,
-): Promise<InjectedFault[]> {
-  const nodes = testnet.record().nodes.length;
-  const perMinute = (perHour * surplus) / 60;
-  const startedAt = performance.now();
-  const done: InjectedFault[] = [];
-  for (const { command: drawn } of randomFaults({ seed, nodes, forMs, perMinute })) {
-    const dueMs = (done.length * 60_000) / perMinute;
-    await sleep(Math.max(0, startedAt + dueMs - performance.now()));
-    const atMs = performance.now() - startedAt;
-    if (atMs > forMs) break;
-    const command = spareSteadyNodes(drawn, steady);
-    if (command.verb === "pause") sampler.paused(Number(command.args[0]));
-    const error = await testnet.run(...faultCommandWords(command)).then(
-      () => null,
-      (thrown: unknown) => toCoterieError(thrown).message,
-    );
-    done.push({ atMs, line: faultCommandText(command), error });
-  }
-  return done;
-}
-
-function spareSteadyNodes(command: FaultCommand, steady: number): FaultCommand {
-  const { verb, args } = command;
-  if (Number(args[0]) >= steady) return command;
-  if (verb === "kill") return { ...command, verb: "pause" };
-  return verb === "start" ? { ...command, verb: "resume" } : command;
 }
 
 /** Command lines of daemons that still run. Each names its data directory, unless it hides a ticket. */

@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { plural } from "../../src/cli/format.ts";
+import { countsText as operationsText, type OperationCounts } from "../checkers/inconclusive.ts";
 import type { Finding } from "../model/check-history.ts";
 import { findingText } from "../model/check-history.ts";
 import { type CountsByKind, countsText } from "../model/load.ts";
@@ -23,6 +24,13 @@ export type SoakResult = {
   readonly forMs: number;
   readonly perHourWanted: number;
   readonly faults: readonly InjectedFault[];
+  /** Kinds of fault. */
+  readonly untried: readonly string[];
+  /** With outages, no node runs long enough to show growth. */
+  readonly hasOutages: boolean;
+  /** Why the run proves nothing; null if it does. */
+  readonly inconclusive: string | null;
+  readonly counts: OperationCounts;
   readonly acknowledged: number;
   readonly unanswered: number;
   readonly data: CountsByKind;
@@ -30,7 +38,7 @@ export type SoakResult = {
   readonly agreedMs: number | null;
   readonly difference: string | undefined;
   readonly findings: readonly Finding[];
-  /** What failed after the last fault, and so left the check incomplete. */
+  /** Crashes, and what failed after the last fault and so left the check incomplete. */
   readonly errors: readonly string[];
   readonly growth: readonly Growth[];
   /** Command lines of processes that were left behind. */
@@ -52,7 +60,9 @@ export function failures(result: SoakResult): string[] {
     ...(findings.length > 0
       ? [`${plural(findings.length, "finding")} about acknowledged writes`]
       : []),
-    ...(growth.length === 0 ? ["too short to tell whether anything grew"] : []),
+    ...(growth.length === 0 && !result.hasOutages
+      ? ["too short to tell whether anything grew"]
+      : []),
     ...growth
       .filter(hasGrown)
       .map(({ node, what, after, most }) => `node ${node}: ${what} ${after}, over ${most}`),
@@ -70,16 +80,22 @@ export function reportText(result: SoakResult): string {
     const verdict = after > most ? "GREW" : "ok";
     return `  node ${node}  ${what.padEnd(16)} ${before} -> ${after} ${unit} (at most ${most})  ${verdict}`;
   });
+  const otherwise =
+    result.inconclusive === null ? "passed" : `inconclusive: ${result.inconclusive}`;
   const wrong = failures(result);
   return [
     `soak of ${nodes} nodes for ${Math.round(forMs / 1_000)} s, seed ${seed}`,
     `${faults.length} faults (${verbs}), ${failed} of them failed: ${perHour(result)} an hour`,
     `${acknowledged} acknowledged writes (${countsText(result.data)}), ${unanswered} unanswered, ${plural(result.findings.length, "finding")}`,
+    operationsText(result.counts),
+    `faults not tried: ${result.untried.join(", ")}`,
     agreedMs === null ? "no agreement at the end" : `agreement after ${Math.round(agreedMs)} ms`,
-    "medians of the second and the last quarter, for nodes that ran throughout:",
+    rows.length === 0
+      ? "leaks were not checked: no node ran long enough"
+      : "medians of the second and the last quarter, for nodes that ran throughout:",
     ...rows,
     ...[...new Set(result.findings.map(findingText))].slice(0, 20),
-    wrong.length === 0 ? "passed" : `FAILED: ${wrong.join("; ")}`,
+    wrong.length === 0 ? otherwise : `FAILED: ${wrong.join("; ")}`,
   ].join("\n");
 }
 

@@ -40,4 +40,6 @@ test("a soak fails if a node could not be checked, even without findings", () =>
   const errors = ["could not read node 5: no answer"];
   expect(failures(passed)).toEqual([]);
   expect(failures({ ...passed, errors })).toEqual(errors);
+  expect(failures({ ...passed, growth: [] })).toHaveLength(1);
+  expect(failures({ ...passed, growth: [], hasOutages: true })).toEqual([]);
 });
