@@ -23,6 +23,7 @@ const measurements: Readonly<Record<string, string>> = {
   roaming: "how fast all traffic is back after random events in random networks",
   relay: "rate of a relayed transfer, and how fast a relayed pair goes direct again",
   crash: "writes lost when a daemon is killed with -9 under load",
+  power: "what Coterie, Redis, etcd and PostgreSQL lose in power failures",
   files: "copies of shared files after losses and partitions; many small files",
   "files-crash": "shared files of a daemon that is killed with -9",
   "files-quota": "disk use and write latency close to the file quota",
@@ -52,7 +53,9 @@ const [name = "compare", ...options] = words[0]?.startsWith("-") ? ["speed", ...
 if (Object.hasOwn(measurements, name)) {
   const script = join(
     import.meta.dirname,
-    ["all", "compare", "speed", "scale"].includes(name) ? `${name}/run.ts` : `scenarios/${name}.ts`,
+    ["all", "compare", "speed", "scale", "power"].includes(name)
+      ? `${name}/run.ts`
+      : `scenarios/${name}.ts`,
   );
   const line = [...(nodeOptions[name] ?? []), script, ...options];
   const child = spawn(process.execPath, line, { stdio: "inherit" });

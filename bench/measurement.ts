@@ -64,9 +64,13 @@ export async function withTemporaryFolder<T>(work: (folder: string) => Promise<T
   }
 }
 
+export function commandContext(): CommandContext {
+  return new CommandContext({ ...processIo(), script }, {});
+}
+
 /** Not started yet. It is stopped when this process is interrupted. */
 export function createTestnet(dir?: string): TemporaryTestnet {
-  const testnet = new TemporaryTestnet(new CommandContext({ ...processIo(), script }, {}), dir);
+  const testnet = new TemporaryTestnet(commandContext(), dir);
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     process.once(signal, () => void testnet.down().finally(() => process.exit(1)));
   }

@@ -86,6 +86,7 @@ const speed: Readonly<Record<string, Step>> = {
 const faults: Readonly<Record<string, Step>> = {
   crash: bench("crash --rounds 200 --seed 1226"),
   "files-crash": bench("files-crash --seed 1226"),
+  power: { ...bench("power"), minutesMax: 60 },
   watch: bench("watch"),
   hostile: bench("hostile"),
   council: bench("council"),

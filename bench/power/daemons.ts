@@ -1,0 +1,114 @@
+/**
+ * Three daemons under `--faults all`. Each seed ends with a power failure of all nodes right after a
+ * `sync`. The member that confirmed then starts alone, so that no other can make up for its losses.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  type TemporaryTestnet,
+  temporaryTestnetDir,
+} from "../../testnet/commands/temporary-testnet.ts";
+import { isPowerFailure } from "../../testnet/faults/fault-kinds.ts";
+import type { PowerLoss } from "../../testnet/faults/power.ts";
+import {
+  faultCommandWords,
+  randomFaults,
+  seededRandom,
+} from "../../testnet/faults/random-faults.ts";
+import { findingText } from "../../testnet/model/check-history.ts";
+import { tally } from "../../testnet/model/load.ts";
+import { openSpaces, waitForAgreement } from "../../testnet/model/spaces.ts";
+import { checkAll, underLoad, Workload } from "../../testnet/model/workload.ts";
+import { createTestnet } from "../measurement.ts";
+import { Confirmed, coterie } from "./confirmed.ts";
+
+const nodes = 3;
+
+export type SeedOptions = { readonly seed: number; readonly forMs: number };
+export type SeedResult = {
+  readonly problems: readonly string[];
+  readonly counts: Readonly<Record<string, number>>;
+};
+
+type DaemonOptions = SeedOptions & { readonly flushes: boolean };
+
+export async function testDaemons(options: DaemonOptions): Promise<SeedResult> {
+  const testnet = createTestnet(temporaryTestnetDir({ power: true }));
+  await testnet.up(nodes);
+  return test(testnet, options).finally(() => testnet.down());
+}
+
+async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<SeedResult> {
+  const { seed } = options;
+  const witness = (seed + 1) % nodes;
+  const confirmed = new Confirmed(testnet, seed % nodes, witness);
+  await confirmed.open();
+  const spaces = await openSpaces(testnet, "workload", ["public", "private", "sharded"]);
+  const loads = spaces.map(
+    (space) => new Workload(testnet, space, { random: seededRandom(seed), writesPerSecond: 2 }),
+  );
+  const failures = await underLoad(loads, async () => {
+    const over = new AbortController();
+    const adding = confirmed.addUntil(over.signal);
+    const injected = await injectFaults(testnet, options).finally(() => over.abort());
+    await testnet.run("heal", "--all");
+    await adding;
+    if (!options.flushes) await restartWithoutFsync(testnet);
+    await confirmed.addOne();
+    return [...injected, await cutPower(testnet, ["kill", "0-2", "--power"])];
+  });
+  await testnet.run("start", String(witness));
+  const problems = await confirmed.missingOn(witness);
+  await testnet.run("heal", "--all");
+  const wait = { timeoutMs: 60_000, everyMs: 250 };
+  const { difference } = await waitForAgreement(spaces, testnet.live(), wait);
+  if (difference !== undefined) problems.push(`no agreement: ${difference}`);
+  for (const live of testnet.live()) {
+    await coterie("sync", "--all", "--data-dir", live.node.dataDir).catch((error: unknown) =>
+      problems.push(String(error)),
+    );
+    problems.push(...(await checkAll(loads, live)).map(findingText));
+    problems.push(...(await confirmed.missingOn(live.node.index)));
+  }
+  const counts = {
+    "acknowledged writes": tally(loads).acknowledged,
+    "confirmed syncs": confirmed.names.length,
+    "power failures": failures.length,
+    "files that lost unflushed data": failures.flat().length,
+  };
+  return { problems, counts };
+}
+
+/** Resolves with what each power failure dropped. */
+async function injectFaults(
+  testnet: TemporaryTestnet,
+  options: SeedOptions,
+): Promise<PowerLoss[][]> {
+  const failures: PowerLoss[][] = [];
+  let lastMs = 0;
+  for (const { atMs, command } of randomFaults({
+    ...options,
+    nodes,
+    perMinute: 30,
+    kinds: ["all"],
+  })) {
+    await sleep(atMs - lastMs);
+    lastMs = atMs;
+    const words = faultCommandWords(command);
+    if (isPowerFailure(words)) failures.push(await cutPower(testnet, words));
+    else await testnet.run(...words);
+  }
+  await sleep(options.forMs - lastMs);
+  return failures;
+}
+
+async function cutPower({ dir }: TemporaryTestnet, words: readonly string[]): Promise<PowerLoss[]> {
+  const output = await coterie("testnet", ...words, "--dir", dir, "--json");
+  return (JSON.parse(output) as { lost: PowerLoss[] }).lost;
+}
+
+/** The control, which has to lose data: libeatmydata turns fsync into a no-op. */
+async function restartWithoutFsync(testnet: TemporaryTestnet): Promise<void> {
+  await testnet.run("kill", "0-2");
+  process.env["LD_PRELOAD"] = "libeatmydata.so";
+  await testnet.run("start", "0-2").finally(() => delete process.env["LD_PRELOAD"]);
+}
