@@ -38,7 +38,7 @@ test(
 
     await press("partition", 2);
     expect(testnet.record.partition).toEqual([[0, 1], [2]]);
-    const alone = page.getByRole("group", { name: "Group 2" });
+    const alone = page.getByRole("group", { name: "Group 1" });
     await alone.getByText("sees 1 node", { exact: true }).waitFor();
     await press("heal");
     expect(testnet.record.partition).toBeNull();
@@ -102,6 +102,24 @@ test("a key diverges in a partition and merges, by keyboard", patient, async (co
   await write("k".repeat(1_025), "lost", 0);
   await page.locator(".problem").getByText("a key must be at most 1024 bytes").waitFor();
 });
+
+test(
+  "the page opens on a key that differs, and keeps it after the heal",
+  patient,
+  async (context) => {
+    context.skip(chromiumProblem !== undefined, chromiumProblem);
+    const testnet = await startTestnet(2);
+    await testnet.run("exec", "0", "--", "kv", "put", "agreed", "yes");
+    await testnet.json("converge");
+    await testnet.json("partition", "0", "1");
+    await testnet.run("exec", "1", "--", "kv", "put", "colour", "blue");
+    const page = await openPage(testnet);
+    await page.getByRole("group", { name: "Group 1" }).getByText("blue").waitFor();
+    await testnet.json("heal");
+    await page.getByText("Every node has the same value.").waitFor();
+    expect(await page.getByRole("textbox", { name: "Key" }).inputValue()).toBe("colour");
+  },
+);
 
 test("nodes are cut off from their own side of a partition", () => {
   const nodes = Array.from({ length: 6 }, (_, index) => ({ index })) as never;

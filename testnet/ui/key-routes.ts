@@ -7,6 +7,7 @@ import { defineRoute } from "../../src/api/route.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { defaultNamespace as ns, keyProblem } from "../../src/core/ids.ts";
 import { type LiveNode, LiveTestnet } from "../processes/nodes.ts";
+import { findDifferingKey } from "./differing-key.ts";
 import type { NodeValue } from "./messages.ts";
 import { answerMsMax } from "./watch-testnet.ts";
 
@@ -23,6 +24,7 @@ const KeyValues = Type.Object({
     }),
   ),
 });
+const FoundKey = Type.Object({ key: Type.Union([Type.String(), Type.Null()]) });
 const PutRequest = Type.Object(
   { node: Type.Integer({ minimum: 0 }), key: Type.String(), value: Type.String() },
   { additionalProperties: false },
@@ -40,6 +42,11 @@ export function keyRoutes(dir: string) {
         const values = await Promise.all(testnet.live().map((live) => valueOn(live, key)));
         return jsonReply({ key, nodes: values.filter((value) => value !== undefined) });
       },
+    }),
+    defineRoute("GET /v1/differing-key", {
+      summary: "Find a key on which the nodes disagree",
+      response: { as: "json", schema: FoundKey },
+      handle: async () => jsonReply({ key: await findDifferingKey(testnet.live()) }),
     }),
     defineRoute("POST /v1/put", {
       summary: "Write a key on one node",

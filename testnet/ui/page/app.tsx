@@ -7,7 +7,7 @@ import { Actions } from "./actions.tsx";
 import { Groups } from "./groups.tsx";
 import { KeyForm } from "./key-form.tsx";
 import { dataVersions, summarize } from "./summary.ts";
-import { useValues } from "./values.tsx";
+import { useShownKey, useValues } from "./values.tsx";
 
 export function App(): JSX.Element {
   const { state: testnet, connection } = useUpdates<TestnetView | undefined>(
@@ -15,7 +15,7 @@ export function App(): JSX.Element {
     (_before, update) => update as TestnetView,
   );
   const [selected, setSelected] = useState<ReadonlySet<number>>(new Set());
-  const [key, setKey] = useState("greeting");
+  const [key, setKey] = useShownKey(testnet?.nodes ?? []);
   const values = useValues(key, testnet?.nodes ?? []);
   const summary = testnet === undefined ? undefined : summarize(testnet);
   return (

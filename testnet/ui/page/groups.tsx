@@ -48,7 +48,7 @@ export function Groups({ testnet, versions, values, selected, select }: Props): 
 
 function groupName(group: number, isPartitioned: boolean): string {
   if (!isPartitioned) return "Nodes";
-  return group < 0 ? "Not cut off" : `Group ${group + 1}`;
+  return group < 0 ? "Not cut off" : `Group ${group}`;
 }
 
 function isInSeveral(partition: TestnetView["partition"], index: number): boolean {

@@ -30,6 +30,7 @@ export function KeyForm({ nodes, shownKey, showKey, verdict }: Props): JSX.Eleme
     <form
       class="panel key"
       aria-label="Write a key"
+      onFocusIn={() => showKey(shownKey)} // the key must not change under a user who is writing
       onInput={() => setResult(undefined)}
       onSubmit={(event) => {
         event.preventDefault();

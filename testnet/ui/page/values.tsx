@@ -1,5 +1,6 @@
 /** The value of one key on every node. */
 import type { JSX } from "preact";
+import { useRef, useState } from "preact/hooks";
 import { useRequest } from "../../../src/pages/shared/use-request.ts";
 import type { NodeValue, NodeView } from "../messages.ts";
 import { client } from "./client.ts";
@@ -7,6 +8,24 @@ import { client } from "./client.ts";
 /** `colour` is the same for equal values; those beyond the palette of style.css are grey. */
 export type ShownValue = NodeValue & { readonly colour: number };
 export type Values = { readonly byNode: ReadonlyMap<number, ShownValue>; readonly verdict: string };
+
+const searchEveryMs = 5_000;
+
+/** Until the user chooses a key, shows one that differs, and keeps it when the nodes have merged. */
+export function useShownKey(nodes: readonly NodeView[]): [string, (key: string) => void] {
+  const [chosen, choose] = useState<string>();
+  const suggested = useRef("greeting");
+  const digests = new Set(nodes.flatMap(({ report }) => report?.digest ?? []));
+  const isSearching = chosen === undefined && digests.size > 1;
+  const { reply } = useRequest(
+    async (signal) =>
+      isSearching ? client.request("GET /v1/differing-key", { signal }) : undefined,
+    [isSearching],
+    searchEveryMs,
+  );
+  suggested.current = reply?.key ?? suggested.current;
+  return [chosen ?? suggested.current, choose];
+}
 
 /** Reads the key again whenever the data of a node changes. */
 export function useValues(key: string, nodes: readonly NodeView[]): Values {
