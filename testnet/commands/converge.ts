@@ -1,6 +1,7 @@
 import type { CommandContext } from "../../src/cli/context.ts";
 import { escapeText } from "../../src/cli/format.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
+import { checkDaemons } from "../processes/crashes.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { type LiveNode, liveNodes, nodeState, selectedNodes } from "../processes/nodes.ts";
 import { checkHasDaemons } from "../processes/program.ts";
@@ -23,10 +24,12 @@ export async function converge(
     "converge",
     "to run a check of your own, see: coterie testnet exec --help",
   );
+  if (set === undefined) checkNoCrash(dir);
   const live = nodesToCompare(dir, record, set);
   return runInterruptibly(async (signal) => {
     const verdict = await waitForVerdict(live, { timeoutMs, signal });
     if (!verdict.agree) {
+      if (set === undefined) checkNoCrash(dir);
       const message = `no agreement within ${timeoutMs / 1_000} s: ${escapeText(verdictLines(verdict).join("; "))}`;
       throw new CoterieError("TIMEOUT", message, {
         hint: `is the network partitioned? see: ${commandFor(dir, "status")}`,
@@ -45,6 +48,12 @@ export async function converge(
     if (compared.length > 1) out.noteUnlessJson(`compared: ${escapeText(compared.join(", "))}`);
     for (const line of uncheckedLines({ unchecked })) out.noteUnlessJson(escapeText(line));
     return exitCodes.ok;
+  });
+}
+
+function checkNoCrash(dir: string): void {
+  checkDaemons(openTestnet(dir).record.nodes, {
+    hint: `restart it with: ${commandFor(dir, "start NODE")}; or name the nodes to compare`,
   });
 }
 

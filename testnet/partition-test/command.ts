@@ -8,6 +8,8 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { plural } from "../../src/cli/format.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
+import { countsText } from "../checkers/inconclusive.ts";
+import { checkDaemons } from "../processes/crashes.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { nodesMax } from "../processes/launch.ts";
 import { type Finding, findingText } from "../model/check-history.ts";
@@ -15,6 +17,7 @@ import type { DataKind } from "../model/load.ts";
 import { dataOption, openSpaces } from "../model/spaces.ts";
 import { randomSeed, seededRandom, seedMax } from "../faults/random-faults.ts";
 import { type TemporaryTestnet, withTemporaryTestnet } from "../commands/temporary-testnet.ts";
+import { evidenceOf } from "./evidence.ts";
 import { checkGossip, requireGossip } from "./gossip.ts";
 import {
   parsePartitionPlan,
@@ -35,7 +38,7 @@ export function partitionTestCommand(testnet: Command): void {
     .command("partition-test")
     .summary("partition a new testnet repeatedly under load, and check that nothing was lost")
     .description(
-      "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if no acknowledged write was lost, nothing deleted came back, all nodes converged, and gossip works after the last heal.",
+      "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if writes were acknowledged in each partition, none of them was lost, no daemon crashed, nothing deleted came back, all nodes converged, and gossip works after the last heal.",
     )
     .option("--rounds <n>", "how many partitions (20)", countTo(100_000))
     .option("--nodes <n>", "how many nodes, from 4 (5)", countTo(nodesMax))
@@ -49,6 +52,7 @@ export function partitionTestCommand(testnet: Command): void {
       "write only registers, each under a key of its own; --data then defaults to public",
     )
     .option("--seed <n>", "the same seed gives the same partitions (random)", countTo(seedMax))
+    .option("--allow-inconclusive", "pass even if no write was acknowledged during a partition")
     .examples(
       "coterie testnet partition-test --rounds 7 --nodes 6",
       "coterie testnet partition-test --kinds ring,bridge --seed 11",
@@ -67,6 +71,7 @@ type PartitionTestOptions = {
   readonly data?: readonly DataKind[];
   readonly plain?: boolean;
   readonly seed?: number;
+  readonly allowInconclusive?: boolean;
 };
 
 async function partitionTest(call: CommandContext, options: PartitionTestOptions): Promise<number> {
@@ -83,16 +88,20 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
       nodes,
       signal,
       async (testnet) => {
-        const all = await runRounds(call, testnet, { ...options, seed });
-        return {
-          rounds: all,
-          later: await checkAgain(all),
-          gossipFailures: await checkGossip(testnet.live()),
-        };
+        try {
+          const all = await runRounds(call, testnet, { ...options, seed });
+          return {
+            rounds: all,
+            later: await checkAgain(all),
+            gossipFailures: await checkGossip(testnet.live()),
+          };
+        } finally {
+          checkDaemons(testnet.record().nodes); // a crash also explains other errors
+        }
       },
     );
     const rows = summarize(rounds);
-    const acknowledged = rounds.reduce((sum, round) => sum + round.acknowledged, 0);
+    const evidence = evidenceOf(rounds, nodes);
     if (out.json) {
       const results = rounds.map(({ plan, check: _check, ...round }) => ({
         kind: plan.kind,
@@ -102,7 +111,8 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
       await out.printJson({
         seed,
         nodes,
-        acknowledged,
+        acknowledged: evidence.counts.ok,
+        ...evidence,
         rows,
         rounds: results,
         later,
@@ -110,14 +120,22 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
       });
     } else {
       await out.printWrapped(`\n${tableText(rows, out.tty ? out.columns : Infinity)}`);
-      await out.printLine(`${plural(rounds.length, "round")}, ${acknowledged} acknowledged writes`);
+      await out.printLine(`${plural(rounds.length, "round")}, ${countsText(evidence.counts)}`);
+      await out.printWrapped(`faults not tried: ${evidence.untried.join(", ")}`);
       for (const finding of later)
         await out.printWrapped(`after all rounds: ${findingText(finding)}`);
       for (const failure of gossipFailures) await out.printWrapped(`after all rounds: ${failure}`);
     }
     checkRounds(rounds, later);
     requireGossip(gossipFailures);
-    out.noteUnlessJson("passed");
+    const verdict =
+      evidence.inconclusive === null ? "passed" : `inconclusive: ${evidence.inconclusive}`;
+    if (evidence.inconclusive !== null && !options.allowInconclusive) {
+      throw new CoterieError("INCONCLUSIVE", verdict, {
+        hint: "raise --writes or --for; to accept such a run, add --allow-inconclusive",
+      });
+    }
+    out.noteUnlessJson(verdict);
     return exitCodes.ok;
   });
 }

@@ -16,6 +16,7 @@ import {
 import { verdictLines, waitForVerdict } from "../verdict/verdict.ts";
 import { requireAgreement, waitForAgreement } from "../model/spaces.ts";
 import type { TemporaryTestnet } from "../commands/temporary-testnet.ts";
+import { checkDaemons } from "../processes/crashes.ts";
 import type { LiveNode } from "../processes/nodes.ts";
 import type { PartitionPlan } from "./partitions.ts";
 import { hasSignals } from "../../src/host/process/process-tree.ts";
@@ -57,6 +58,8 @@ export type Round = {
   readonly acknowledged: number;
   readonly unanswered: number;
   readonly data: CountsByKind;
+  /** The part of `data` that was acknowledged during the partition. */
+  readonly whileCut: CountsByKind;
   /** Number of keys, set elements and files that were checked on each node. */
   readonly subjects: number;
   readonly findings: readonly Finding[];
@@ -64,28 +67,47 @@ export type Round = {
   readonly check: () => Promise<Finding[]>;
 };
 
-/** Throws when the nodes do not agree before the cut. */
+/** Throws when the nodes do not agree before the cut, or a daemon has crashed. */
 export async function runRound(options: RoundOptions): Promise<Round> {
   const { testnet, spaces, prefix, plan, outage, random, plain = false } = options;
   const loads = spaces.map((space) => space.begin({ prefix, random, plain }));
+  checkDaemons(testnet.record().nodes);
   const nodes = testnet.live();
   await Promise.all(loads.map((load) => load.prepare(nodes)));
   await requireAgreement(spaces, nodes);
   for (const load of loads) load.agreed(nodes.map(({ node }) => node.index));
   await testnet.run("partition", ...plan.words);
   for (const load of loads) load.cut(plan.hears);
+  const before = countByKind(loads);
   await Promise.all([
     ...spaces.map((space, at) => writeWhileCut(options, space, loads[at]!)),
     outage === undefined ? undefined : injectOutage(testnet, outage, options.forMs, random),
     plan.flaps ? flapPartition(testnet, plan, options.forMs) : undefined,
   ]);
+  checkDaemons(testnet.record().nodes);
+  const whileCut = countByKind(
+    loads.map(({ kind, acknowledged, unanswered }) => ({
+      kind,
+      acknowledged: acknowledged - (before[kind] ?? 0),
+      unanswered,
+    })),
+  );
   const healed = await healAndWait(options, loads);
   const check = async (): Promise<Finding[]> => {
     const views = await Promise.all(loads.map((load) => viewsOf(load, testnet.live())));
     return views.flat().flatMap(({ findings }) => findings);
   };
   const subjects = loads.reduce((sum, load) => sum + load.subjects, 0);
-  return { plan, outage, ...healed, ...tally(loads), data: countByKind(loads), subjects, check };
+  return {
+    plan,
+    outage,
+    ...healed,
+    ...tally(loads),
+    data: countByKind(loads),
+    whileCut,
+    subjects,
+    check,
+  };
 }
 
 /** In two halves; between them each side agrees, if it can, so that what it had seen by then is sure. */
@@ -236,6 +258,7 @@ async function injectOutage(
   const second = (first + 1 + Math.floor(random() * (nodes.length - 1))) % nodes.length;
   const hit = async (verbs: readonly [string, string], node: number): Promise<void> => {
     await sleep(forMs * (0.1 + random() * 0.2));
+    checkDaemons(nodes.filter(({ index }) => index === node)); // a restart would hide a crash
     await testnet.run(verbs[0], String(node));
     await sleep(forMs * 0.4);
     await testnet.run(verbs[1], String(node));
