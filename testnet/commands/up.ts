@@ -26,7 +26,12 @@ import { holdNamespaces, namespaceAddresses, type NetKind } from "../netns/names
 import type { NatKind } from "../netns/nat.ts";
 import { applyLinks } from "../netns/shaping.ts";
 import { killProcess } from "../../src/host/process/process-tree.ts";
-import { checkLoopbackCommand, checkPlaceholders, startPrograms } from "../processes/program.ts";
+import {
+  checkLoopbackCommand,
+  checkPlaceholders,
+  checkVariables,
+} from "../processes/placeholders.ts";
+import { startPrograms } from "../processes/program.ts";
 import { printNodes, reportNodes } from "./status-report.ts";
 import {
   changeRecord,
@@ -128,7 +133,10 @@ async function createTestnet(
   options: UpOptions,
 ): Promise<CreatedTestnet> {
   const { program: command, daemon = true, clocks = false, net, nat } = options;
-  if (command !== undefined) checkPlaceholders(command);
+  if (command !== undefined) {
+    checkPlaceholders(command);
+    checkVariables(command, call.io.env);
+  }
   if (command === undefined && !daemon) {
     throw new CoterieError("USAGE", "--no-daemon needs a --program");
   }

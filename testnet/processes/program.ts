@@ -14,7 +14,6 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { CoterieError } from "../../src/core/errors.ts";
-import { suggest } from "../../src/core/suggest.ts";
 import { signalOf, startRecorded } from "../../src/host/process/supervisor.ts";
 import { preloadClock, prepareClock } from "../faults/clock.ts";
 import { waitUntil } from "../../src/host/wait.ts";
@@ -23,6 +22,7 @@ import { historyPath } from "../record/history-file.ts";
 import { logPath, nodeEnvironment, sharedAddress } from "./launch.ts";
 import { addressOf, enterNamespaceWords, type Env, withoutRoot } from "../netns/namespaces.ts";
 import { lastLogLine, limitedLogScript } from "./log-end.ts";
+import { checkLoopbackCommand, checkVariables, fillPlaceholders } from "./placeholders.ts";
 import { hasMembers } from "../../src/host/process/process-tree.ts";
 import { changeNodes, nodeDir, programDir, readRecord } from "../record/testnet.ts";
 import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
@@ -86,51 +86,27 @@ function valuesFor(dir: string, record: TestnetRecord, node: NodeRecord | undefi
   };
 }
 
-const placeholders = ["index", "address", "port", "peers", "addresses", "folder", "history"];
-
-/** Throws `USAGE` for what is nearly a placeholder, such as `{prot}`. Other words in braces are for the shell. */
-export function checkPlaceholders(command: string): void {
-  for (const [written, word = ""] of command.matchAll(/(?<!\$)\{([a-z]+)\}/g)) {
-    const meant = placeholders.includes(word) ? undefined : suggest(word, placeholders);
-    if (meant === undefined) continue;
-    throw new CoterieError("USAGE", `unknown placeholder ${written} in "${command}"`, {
-      hint: `did you mean {${meant}}?`,
-    });
-  }
-}
-
-/** Throws `USAGE` for a command that tells nodes apart by their addresses: on loopback they have the same. */
-export function checkLoopbackCommand(command: string): void {
-  const usesPorts = /\{(?:port|peers)\}/.test(command);
-  if (!command.includes("{addresses}") && (usesPorts || !command.includes("{address}"))) return;
-  throw new CoterieError("USAGE", "on loopback all nodes have the same address", {
-    hint: "instead of {address} and {addresses}, use {port}, on which the program listens, and {peers}, a list of HOST:PORT of all nodes",
-  });
-}
-
 /** The words that run a shell command on a node, and its environment. Without a node, it reaches all programs, and the daemon of node 0. */
 export function programCommand(
   dir: string,
   node: NodeRecord | undefined,
   command: string,
   env: Env,
-  exitFile?: string,
+  toWords: (filled: string) => string[] = shellCommand,
 ): { words: string[]; env: Env } {
   const { record } = readRecord(dir);
   if (record.forwarder !== undefined) checkLoopbackCommand(command);
+  checkVariables(command, env);
   const values = Object.entries(valuesFor(dir, record, node));
   const variables = values.map(([name, value]) => [`COTERIE_${name.toUpperCase()}`, value]);
-  const filled = values.reduce(
-    (text, [name, value]) => text.replaceAll(`{${name}}`, () => value),
-    command,
-  );
+  const filled = fillPlaceholders(command, new Map(values));
   const { netns, program } = record;
   const within = netns === undefined ? [] : enterNamespaceWords(netns.holder.pid, node?.index);
   const named = netns && node ? hostNameWords(node, record.nodes) : [];
   const clock = preloadClock(node, program?.clockLibrary !== undefined);
   const dataDir = nodeDir(dir, node?.index ?? 0);
   return {
-    words: [...within, ...named, ...clock.words, ...shellCommand(filled, exitFile)],
+    words: [...within, ...named, ...clock.words, ...toWords(filled)],
     env: { ...nodeEnvironment(env, dataDir), ...Object.fromEntries(variables), ...clock.env },
   };
 }
@@ -149,7 +125,6 @@ export async function startPrograms(
 ): Promise<void> {
   const { program, netns } = readRecord(dir).record;
   if (program === undefined) return;
-  const command = netns === undefined ? program.command : withoutRoot(program.command);
   const children = nodes.map((node) => {
     for (const path of [node.dataDir, programFolder(dir, node)]) {
       mkdirSync(path, { recursive: true, mode: 0o700 });
@@ -157,9 +132,12 @@ export async function startPrograms(
     if (program.clockLibrary !== undefined) prepareClock(node, program.clockLibrary);
     rmSync(exitPath(node), { force: true });
     const log = openSync(logPath(node.dataDir), "a", 0o600);
-    const script = isWindows ? command : `${limitedLogScript(node)}\n${command}`;
-    // this process will not be there to learn the exit code
-    const { words, env: variables } = programCommand(dir, node, script, env, exitPath(node));
+    const { words, env: variables } = programCommand(dir, node, program.command, env, (filled) => {
+      const command = netns === undefined ? filled : withoutRoot(filled);
+      const script = isWindows ? command : `${limitedLogScript(node)}\n${command}`;
+      // this process will not be there to learn the exit code
+      return shellCommand(script, exitPath(node));
+    });
     const place = { cwd: program.folder, env: variables, stdio: ["ignore", log, log] } as const;
     const { child, tree } = startRecorded(words, place, (started) =>
       changeNodes(dir, [node.index], { program: started }),
