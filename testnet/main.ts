@@ -10,6 +10,7 @@ import { down } from "./commands/start-stop.ts";
 import { testCommand } from "./commands/test.ts";
 import { up } from "./commands/up.ts";
 import { nodesMax } from "./processes/launch.ts";
+import { runReaper } from "./processes/reaper.ts";
 import { runForwarder } from "./loopback/forwarder.ts";
 import { parseNat } from "./netns/nat.ts";
 import { netKinds } from "./netns/namespaces.ts";
@@ -104,6 +105,7 @@ export function testnetCommands(testnet: Command): void {
     .option("--repeat <n>", "run it up to this many times, until it fails (1)", countTo(10_000))
     .option("--allow-inconclusive", allowInconclusiveHelp)
     .run(run);
+  testnet.command("reaper", { hidden: true }).run(runReaper);
   testnet.command("switch", { hidden: true }).run(runSwitch);
   testnet
     .command("forwarder", { hidden: true })

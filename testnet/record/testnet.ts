@@ -29,7 +29,7 @@ const appliedLinksFileName = "applied-links.json";
 /** The lock of the record, and what a command that was killed was writing. */
 const remains = /^testnet\.(?:json\.\d+|lock)$/;
 
-function recordPath(dir: string): string {
+export function recordPath(dir: string): string {
   return join(dir, recordFileName);
 }
 
