@@ -10,6 +10,7 @@ import { down } from "./commands/start-stop.ts";
 import { testCommand } from "./commands/test.ts";
 import { up } from "./commands/up.ts";
 import { nodesMax } from "./processes/launch.ts";
+import { runDriver } from "./library/driver.ts";
 import { runReaper } from "./processes/reaper.ts";
 import { runForwarder } from "./loopback/forwarder.ts";
 import { parseNat } from "./netns/nat.ts";
@@ -105,6 +106,7 @@ export function testnetCommands(testnet: Command): void {
     .option("--repeat <n>", "run it up to this many times, until it fails (1)", countTo(10_000))
     .option("--allow-inconclusive", allowInconclusiveHelp)
     .run(run);
+  testnet.command("driver", { hidden: true }).run(runDriver);
   testnet.command("reaper", { hidden: true }).run(runReaper);
   testnet.command("switch", { hidden: true }).run(runSwitch);
   testnet

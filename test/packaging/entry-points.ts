@@ -37,10 +37,16 @@ const response = { as: "json", schema: Type.Object({}) };
 assert.ok(defineRoute("GET /v1/own", { summary: "", response, handle: () => jsonReply({}) }));
 
 if (process.version.startsWith("v20.")) {
-  for (const start of [openNode, runDaemon, testnet])
+  for (const start of [openNode, runDaemon])
     await assert.rejects(start({ dataDir: "c" }), { code: "BAD_RUNTIME", message: /needs Node.js 22.19/ });
 } else {
   await (await openNode({ dataDir: "c" })).stop();
-  await (await testnet({ nodes: 1 })).stop();
 }
+
+const net = await testnet({ nodes: 2 });
+await net.client(0).put("default", "key", "value");
+await net.converge({ nodes: [0, 1] });
+assert.equal(await net.client(1).get("default", "key"), "value");
+assert.throws(() => net.check("register"), { code: "NOT_FOUND" });
+await net.stop();
 `;
