@@ -101,6 +101,8 @@ const recordMsMin = 250;
 const recordMsPerNode = 20;
 /** A node that takes longer is silent. */
 const recordTimeoutMs = 1_500;
+/** A killed node seems to have ended by itself for up to this long, until `kill` records it. */
+const killMs = 1_000;
 /** How often the size of the history is sampled, which is the resolution of latencies. */
 export const historyMs = 10;
 
@@ -148,6 +150,8 @@ export class Recorder {
     for (const [key, begun] of this.#holding) {
       if (found.has(key)) continue;
       this.#holding.delete(key);
+      const isStopped = begun.node !== null && this.#states[begun.node] === "stopped";
+      if (begun.kind === "ended" && isStopped && now - begun.fromMs < killMs) continue;
       this.#ended.push({ ...begun, toMs: now });
     }
     for (const [key, fault] of found) {
@@ -161,6 +165,7 @@ export class Recorder {
     await Promise.all(this.#loops);
     this.recordFaults();
     await Promise.all(this.#stretches.map((_, index) => this.#ask(index)));
+    this.#sampleHistory();
     const endMs = this.#now();
     const faults = [
       ...this.#ended,
@@ -186,11 +191,13 @@ export class Recorder {
   }
 
   async #measureHistory(): Promise<void> {
-    const path = historyPath(this.#dir);
-    do {
-      const bytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-      this.#historySizes.push({ atMs: this.#now(), bytes });
-    } while (await this.#pause(historyMs));
+    do this.#sampleHistory();
+    while (await this.#pause(historyMs));
+  }
+
+  #sampleHistory(): void {
+    const bytes = statSync(historyPath(this.#dir), { throwIfNoEntry: false })?.size ?? 0;
+    this.#historySizes.push({ atMs: this.#now(), bytes });
   }
 
   /** All nodes are asked at the same times, so that those that agree are seen to. */

@@ -3,6 +3,7 @@ import {
   caption,
   element,
   ink,
+  leftPx,
   type PicturePart,
   rightPx,
   type Scale,
@@ -64,14 +65,18 @@ export function bars(name: string, all: readonly Bar[], scale: Scale): PicturePa
   return { heightPx: heightPx + barsGapPx, svg: [caption(name, middle), ...drawn].join("") };
 }
 
-/** A label goes on beyond the end of a short bar, and is moved left where the picture ends. */
+/** A label is inside its bar if it fits, or else beside it, where the picture has room. */
 function placeBar(bar: Bar, scale: Scale, labelled: boolean): PlacedBar {
   const x = scale.x(bar.fromMs);
   const width = Math.max(widthMinPx, scale.x(bar.toMs) - x);
   const label = labelled
     ? truncateToWidth(bar.label, smallPx, rightPx - scale.x(0) - 2 * padPx)
     : "";
-  const textX = Math.min(x + padPx, rightPx - padPx - textWidth(label, smallPx));
+  const needed = textWidth(label, smallPx) + padPx;
+  const places = needed <= width ? [x + padPx] : [x + width + padPx, x - needed];
+  const textX =
+    places.find((at) => at >= leftPx && at + needed <= rightPx + padPx) ??
+    Math.min(x + padPx, rightPx - needed);
   return { bar, x, width, textX, label };
 }
 
