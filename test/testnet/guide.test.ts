@@ -27,7 +27,10 @@ function shellBesideExamples(): (command: string) => { code: number | null; said
   return run;
 }
 
-test("the commands of the guide work, and find the bug", patient, async ({ skip }) => {
+/** The guide has three randomized tests, one of which is shrunk and repeated. */
+const wholeGuide = { timeout: 3 * patient.timeout };
+
+test("the commands of the guide work, and find the bug", wholeGuide, async ({ skip }) => {
   const reason = await namespacesRefusal();
   skip(reason !== undefined, reason);
   const guide = readFileSync(join(root, "docs/guides/partition-tests.md"), "utf8");

@@ -14,6 +14,7 @@ import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
 import { type ModelName, modelNames } from "../checkers/check.ts";
 import { findInBatches } from "../faults/batches.ts";
+import { leftOutText } from "../faults/fault-kinds.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { nodesMax } from "../processes/launch.ts";
 import { type NetKind, netKinds } from "../netns/namespaces.ts";
@@ -137,6 +138,8 @@ async function test(call: CommandContext, options: TestOptions): Promise<number>
       "--always also runs while all nodes are down; use --eventually for a check that needs an answer",
     );
   }
+  const leftOut = leftOutText(options.faults, { nodes: program.nodes });
+  if (leftOut !== undefined) call.out.noteUnlessJson(leftOut);
   // a seed without faults proves nothing, but takes nothing from what the others prove
   const hasFaults = (seed: number): boolean => faultsOf(seed, program, options).length > 0;
   const skipsEmpty = seeds.some(hasFaults);

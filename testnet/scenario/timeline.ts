@@ -128,11 +128,18 @@ function svgDocument(report: TimelineReport, heightPx: number, parts: readonly s
 }
 
 /** `12.3 s  line 7   ok      expect converged: ...`. */
-export function stepText({ line, kind, text: step, toMs, ok, seen }: StepResult): string {
-  const verdict = ok ? (isCheck({ kind }) ? "ok" : "") : "FAILED";
+export function stepText(result: StepResult): string {
+  const { line, text: step, toMs, seen } = result;
+  const verdict = verdictWord(result);
   const at = `${(toMs / 1_000).toFixed(1)} s`.padStart(8);
   const head = `${at}  ${`line ${line}`.padEnd(9)} ${verdict.padEnd(6)}  ${step}`;
   return seen === "" ? head : `${head}: ${seen}`;
+}
+
+function verdictWord(result: StepResult): string {
+  if (result.inconclusive) return "UNSURE";
+  if (!result.ok) return "FAILED";
+  return isCheck(result) ? "ok" : "";
 }
 
 export function notYetText(check: string, seen: string): string {
