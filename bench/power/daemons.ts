@@ -2,6 +2,7 @@
  * Three daemons under `--faults all`. Each seed ends with a power failure of all nodes right after a
  * `sync`. The member that confirmed then starts alone, so that no other can make up for its losses.
  */
+import { spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   type TemporaryTestnet,
@@ -18,6 +19,7 @@ import { findingText } from "../../testnet/model/check-history.ts";
 import { tally } from "../../testnet/model/load.ts";
 import { openSpaces, waitForAgreement } from "../../testnet/model/spaces.ts";
 import { checkAll, underLoad, Workload } from "../../testnet/model/workload.ts";
+import { nodeDir } from "../../testnet/record/testnet.ts";
 import { createTestnet } from "../measurement.ts";
 import { Confirmed, coterie } from "./confirmed.ts";
 
@@ -42,6 +44,7 @@ async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<
   const witness = (seed + 1) % nodes;
   const confirmed = new Confirmed(testnet, seed % nodes, witness);
   await confirmed.open();
+  // The folder workload is left to `testnet chaos`: its constant renames can keep `sync` waiting.
   const spaces = await openSpaces(testnet, "workload", ["public", "private", "sharded"]);
   const loads = spaces.map(
     (space) => new Workload(testnet, space, { random: seededRandom(seed), writesPerSecond: 2 }),
@@ -111,4 +114,7 @@ async function restartWithoutFsync(testnet: TemporaryTestnet): Promise<void> {
   await testnet.run("kill", "0-2");
   process.env["LD_PRELOAD"] = "libeatmydata.so";
   await testnet.run("start", "0-2").finally(() => delete process.env["LD_PRELOAD"]);
+  // What the start wrote is flushed for them, or their stores would not even open.
+  await coterie("sync", "--all", "--data-dir", nodeDir(testnet.dir, 0));
+  spawnSync("find", [testnet.dir, "-type", "f", "-exec", "sync", "{}", "+"]);
 }

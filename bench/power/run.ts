@@ -49,7 +49,7 @@ async function measure(name: string, { test, must, ...subject }: Subject): Promi
   let value = 0;
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
     const { problems, counts } = await test({ seed, forMs });
-    const lines = [`${name}, seed ${seed}: ${countsText(counts)}`, ...problems.slice(0, 10)];
+    const lines = [`${name}, seed ${seed}: ${countsText(counts)}`, ...problems.slice(0, 20)];
     process.stderr.write(`${lines.join("\n  ")}\n`);
     for (const [what, count] of Object.entries(counts))
       details[what] = (details[what] ?? 0) + count;

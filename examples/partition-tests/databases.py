@@ -117,7 +117,8 @@ if database.serves_here:
     if os.fork() != 0:  # the server takes this process's place, so that the test notices if it exits
         os.execvp(command[0], command)
 while True:
-    added = random.getrandbits(48)
-    operate("add", added, lambda: database.add(str(added)))
     operate("read", None, database.read)
-    time.sleep(0.25)
+    for _ in range(3):  # reads return the whole set, so many of them make the check slow
+        added = random.getrandbits(48)
+        operate("add", added, lambda: database.add(str(added)))
+        time.sleep(0.5)
