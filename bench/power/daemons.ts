@@ -36,7 +36,11 @@ type DaemonOptions = SeedOptions & { readonly flushes: boolean };
 export async function testDaemons(options: DaemonOptions): Promise<SeedResult> {
   const testnet = createTestnet(temporaryTestnetDir({ power: true }));
   await testnet.up(nodes);
-  return test(testnet, options).finally(() => testnet.down());
+  try {
+    return await test(testnet, options);
+  } finally {
+    await testnet.down();
+  }
 }
 
 async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<SeedResult> {
@@ -44,7 +48,7 @@ async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<
   const witness = (seed + 1) % nodes;
   const confirmed = new Confirmed(testnet, seed % nodes, witness);
   await confirmed.open();
-  // The folder workload is left to `testnet chaos`: its constant renames can keep `sync` waiting.
+  // The folder workload is left to `testnet chaos`: on a busy machine it keeps `sync` waiting.
   const spaces = await openSpaces(testnet, "workload", ["public", "private", "sharded"]);
   const loads = spaces.map(
     (space) => new Workload(testnet, space, { random: seededRandom(seed), writesPerSecond: 2 }),

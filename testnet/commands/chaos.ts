@@ -242,7 +242,10 @@ async function report(run: ChaosRun, { loads, ...result }: ChaosResult): Promise
   const writes = { acknowledged, unanswered, ...counts, data };
   const { out } = run.call;
   if (out.json)
-    return out.printJson(withOldChaosFields({ ...result, writes, counts: countWrites(loads) }));
+    return out.printJson({
+      ...withOldChaosFields({ ...result, writes }),
+      counts: countWrites(loads),
+    });
   const failed = result.faults.filter(({ error }) => error !== null).length;
   const { convergedMs, members, before, after, lost } = result;
   const agreed = convergedMs === null ? "no agreement" : `agreement after ${convergedMs} ms`;

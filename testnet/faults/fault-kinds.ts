@@ -103,7 +103,7 @@ export function isPowerFailure(words: Words): boolean {
 /** The kinds that none of these commands injects. The commands must have succeeded on `nodes` nodes. */
 export function untriedKinds(commands: readonly Words[], nodes: number): SingleFaultKind[] {
   const tried = new Set<string>();
-  let down = new Set<number>();
+  const down = new Set<number>();
   for (const words of commands) {
     const [verb = "", ...args] = words;
     const sets = (): number[][] =>
@@ -112,8 +112,8 @@ export function untriedKinds(commands: readonly Words[], nodes: number): SingleF
     else if (!args.includes("--clear")) tried.add(verb === "sleep" ? "pause" : verb);
     if (verb === "partition" && args.some((arg) => arg.includes(">"))) tried.add("one-way");
     if (isPowerFailure(words)) tried.add("power");
-    if (verb === "kill") down = down.union(new Set(sets().flat()));
-    if (verb === "start") down = down.difference(new Set(sets().flat()));
+    if (verb === "kill") for (const node of sets().flat()) down.add(node);
+    if (verb === "start") for (const node of sets().flat()) down.delete(node);
     if (verb === "heal" && args.includes("--all")) down.clear();
     if (down.size > nodes / 2) tried.add("outage");
   }

@@ -18,7 +18,6 @@ export {
   parseFaultKinds,
   possibleFaultKinds,
   untriedKinds,
-  usualFaultKinds,
 } from "./fault-kinds.ts";
 
 export type ScheduledFault = { readonly atMs: number; readonly command: FaultCommand };
