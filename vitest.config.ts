@@ -54,7 +54,7 @@ const slowTests = [
   "test/sim/planted-bugs.test.ts",
   "test/testnet/clock.test.ts",
   "test/testnet/converge.test.ts",
-  "test/testnet/{evidence,example-store,guide}.test.ts",
+  "test/testnet/{evidence,example-store,guide,library,reaper}.test.ts",
   "test/testnet/netns/mobility.test.ts",
   "test/testnet/netns/namespaces.test.ts",
   "test/testnet/netns/nat-traversal.test.ts",

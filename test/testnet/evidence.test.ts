@@ -140,3 +140,14 @@ test("the last line names the report after Ctrl-C", patient, async () => {
   expect(readFileSync(`${seed}.json`, "utf8")).toContain('"inconclusive": "interrupted"');
   expect(code).toBe(130);
 });
+
+test("a daemon that crashed fails the scenario before a step restarts it", patient, async () => {
+  const crash = { run: 'kill -9 $(cat "$COTERIE_DATA_DIR/lock.pid")' };
+  const gone = {
+    run: `! ps -o stat= -p $(cat "$COTERIE_DATA_DIR/lock.pid") | grep -qv Z`,
+    eventually: "60s",
+  };
+  const steps = [crash, gone, { testnet: "heal --all" }];
+  const { last } = await runFile("exec sleep 600", steps, { nodes: 1, daemon: true });
+  expect(last).toMatch(/the daemon on node.0 crashed/);
+});

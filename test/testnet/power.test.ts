@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryTestnetDir } from "../../testnet/commands/temporary-testnet.ts";
-import { dropUnflushed, tmpdirForPower } from "../../testnet/faults/power.ts";
+import { dropUnflushed, mapFiles, tmpdirForPower } from "../../testnet/faults/power.ts";
 import { powerObstacle } from "../../testnet/faults/unflushed.ts";
 import { hasProcess } from "../../testnet/processes/nodes.ts";
 import { programDir } from "../../testnet/record/testnet.ts";
@@ -38,7 +38,7 @@ test("only unflushed data of the node's own files is lost", despiteWriteback, as
   fs.linkSync(at("../hard"), at("hard"));
   fs.symlinkSync(at("../soft"), at("soft"));
 
-  const lost = await dropUnflushed(dir, [0]);
+  const lost = await dropUnflushed(await mapFiles(dir, [0]));
   const losses = ["appended", odd, "reserved"].map((name) => ({
     node: 0,
     path: at(name),
@@ -69,6 +69,17 @@ test(
     await testnet.json("start", "0-1");
   },
 );
+
+test("an open file that was once truncated loses its data too", despiteWriteback, async () => {
+  const testnet = new Testnet(ownDir());
+  const server = 'cd "$COTERIE_FOLDER"; echo old >log; exec >log; echo written; exec sleep 999';
+  await testnet.json("up", ...programOnly, server);
+  const log = join(programDir(testnet.dir, 0), "log");
+  // Only the size is polled, since a reader's close would flush the file.
+  await expect.poll(() => fs.statSync(log).size).toBe("written\n".length);
+  await testnet.json("kill", "0", "--power");
+  expect(fs.statSync(log).size).toBe(0);
+});
 
 test("on tmpfs it is refused, and nothing is killed", patient, async () => {
   const testnet = new Testnet(ownDir(fs.mkdtempSync("/dev/shm/coterie-")));

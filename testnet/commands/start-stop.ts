@@ -4,7 +4,7 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { ProgressLine } from "../../src/cli/output.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { applyFaults, faultFailuresText, leaveStartFaults } from "../faults/faults.ts";
-import { checkPower, dropUnflushed, lossLines } from "../faults/power.ts";
+import { checkPower, dropUnflushed, lossLines, mapFiles } from "../faults/power.ts";
 import { recordKilledPids, waitUntilReaped } from "../faults/zombies.ts";
 import { disownTestnet } from "../processes/owned-testnets.ts";
 import { formatNodeSet } from "../record/node-set.ts";
@@ -111,11 +111,11 @@ export async function kill(
   if (options.power) checkPower(dir);
   const running = chosen.filter(hasProcess);
   if (hasSignals) freeze(running);
-  if (record.program !== undefined) {
-    // a suspended client can add nothing to the history, and the others notice its end only after that
-    if (hasSignals) await Promise.all(running.map((node) => changeAll(node, pauseProcess)));
-    recordKilled(dir, running);
-  }
+  if (hasSignals && (options.power || record.program !== undefined))
+    await Promise.all(running.map((node) => changeAll(node, pauseProcess)));
+  // a suspended client can add nothing to the history, and the others notice its end only after that
+  if (record.program !== undefined) recordKilled(dir, running);
+  const files = options.power ? await mapFiles(dir, nodeIndexes(chosen)) : undefined;
   await Promise.all(running.map((node) => changeAll(node, killProcess)));
   const left = chosen.filter(hasProcess);
   const stopped = chosen.filter((node) => !left.includes(node));
@@ -129,7 +129,7 @@ export async function kill(
       },
     );
   }
-  const lost = options.power ? await dropUnflushed(dir, nodeIndexes(chosen)) : undefined;
+  const lost = files && (await dropUnflushed(files));
   const before = chosen.filter((node) => !running.includes(node));
   if (call.out.json) {
     await call.out.printJson({

@@ -17,6 +17,7 @@ import { killedPidsFile } from "./zombies.ts";
 export type PowerLoss = { readonly node: number; readonly path: string; readonly bytes: number };
 
 type NodeFile = { readonly node: number; readonly path: string; readonly stats: Stats };
+type MappedFile = NodeFile & { readonly extents: readonly Extent[] };
 
 /** Throws `REFUSED` if power failures cannot be simulated in this folder. */
 export function checkPower(folder: string): void {
@@ -33,14 +34,21 @@ export function tmpdirForPower(): string {
   return [usual, "/var/tmp"].find((folder) => powerObstacle(folder) === undefined) ?? usual;
 }
 
-/** Resolves with the files that lost something. */
-export async function dropUnflushed(dir: string, nodes: readonly number[]): Promise<PowerLoss[]> {
+/**
+ * Call it while the nodes' processes are suspended, before they are killed: ext4 flushes a file
+ * that was once truncated when it is closed, for which a power failure leaves no time.
+ */
+export async function mapFiles(dir: string, nodes: readonly number[]): Promise<MappedFile[]> {
   const files = nodes.flatMap((node) => filesOf(dir, node));
-  // All maps are read first, since changing one file can flush others.
   const extents = await readExtents(files.map(({ path }) => path));
+  return files.map((file) => ({ ...file, extents: extents.get(file.path) ?? [] }));
+}
+
+/** Resolves with the files that lost something. */
+export async function dropUnflushed(files: readonly MappedFile[]): Promise<PowerLoss[]> {
   const losses: PowerLoss[] = [];
   for (const file of files) {
-    const bytes = await dropExtents(file, extents.get(file.path) ?? []);
+    const bytes = await dropExtents(file);
     if (bytes > 0) losses.push({ node: file.node, path: file.path, bytes });
   }
   return losses;
@@ -89,7 +97,7 @@ function filesOf(dir: string, node: number): NodeFile[] {
 }
 
 /** Cuts off what was appended, and zeroes the other unflushed ranges. Resolves with the bytes lost. */
-async function dropExtents({ path, stats }: NodeFile, extents: readonly Extent[]): Promise<number> {
+async function dropExtents({ path, stats, extents }: MappedFile): Promise<number> {
   const unflushed = extents.filter(({ state }) => state !== "flushed");
   if (unflushed.length === 0) return 0;
   await chmod(path, stats.mode | 0o600); // programs make finished files read-only

@@ -9,12 +9,12 @@ import {
   randomSeed,
 } from "../faults/random-faults.ts";
 import { leftOutText } from "../faults/fault-kinds.ts";
-import { findCrashes } from "../processes/crashes.ts";
 import { readRecord } from "../record/testnet.ts";
 import { parseScenario } from "../scenario/parse.ts";
 import { randomScenario } from "../scenario/random-scenario.ts";
-import { findFailure, type StepResult } from "../scenario/recorder.ts";
+import { findFailure } from "../scenario/recorder.ts";
 import { runInTestnet } from "../scenario/run-scenario.ts";
+import { operationsText, untriedIn } from "../scenario/summary.ts";
 import type { ChaosOptions } from "./options.ts";
 
 const eventuallyMs = 30_000;
@@ -44,17 +44,11 @@ export async function runChaos(
   if (leftOut !== undefined) call.out.note(leftOut);
   const scenario = parseScenario(`seed ${seed}`, randomScenario(test, faults, forMs));
   const signal = new AbortController().signal;
-  const crashes = new Set<string>();
-  // A wait precedes each fault, which could restart a crashed daemon.
-  const onDone = async ({ kind }: StepResult): Promise<void> => {
-    if (kind !== "wait") return;
-    for (const { text } of findCrashes(readRecord(dir).record.nodes)) crashes.add(text);
-  };
-  const { steps } = await runInTestnet(call, scenario, { dir, signal, onDone });
+  const report = await runInTestnet(call, scenario, { dir, signal });
+  const untried = untriedIn(report).join(", ") || "none";
+  call.out.note(`seed ${seed}: ${operationsText(report)}; faults not tried: ${untried}`);
+  const { steps } = report;
   const failed = findFailure(steps);
-  if (crashes.size > 0 && failed?.kind !== "program") {
-    throw new CoterieError("SCENARIO_FAILED", `seed ${seed}: ${[...crashes].join("; ")}`);
-  }
   if (failed === undefined) return;
   const injected = steps.filter(({ kind }) => kind === "testnet").map(({ text }) => text);
   const message = `seed ${seed}: ${failed.text}: ${failed.seen}; faults before: ${injected.join("; ") || "none"}`;

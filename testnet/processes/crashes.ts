@@ -15,10 +15,16 @@ export function findCrashes(nodes: readonly NodeRecord[]): Crash[] {
   return nodes.flatMap((node) => [...daemonCrash(node), ...programCrash(node)]);
 }
 
+/** Describes the daemons of these nodes that have crashed, or returns undefined. */
+export function daemonCrashText(nodes: readonly NodeRecord[]): string | undefined {
+  const texts = nodes.flatMap(daemonCrash).map(({ text }) => text);
+  return texts.length === 0 ? undefined : texts.join("; ");
+}
+
 /** Throws `SCENARIO_FAILED` if the daemon of one of these nodes has crashed. */
 export function checkDaemons(nodes: readonly NodeRecord[], options?: { hint: string }): void {
-  const texts = nodes.flatMap(daemonCrash).map(({ text }) => text);
-  if (texts.length > 0) throw new CoterieError("SCENARIO_FAILED", texts.join("; "), options);
+  const text = daemonCrashText(nodes);
+  if (text !== undefined) throw new CoterieError("SCENARIO_FAILED", text, options);
 }
 
 /** A daemon that stops in an orderly way, as on `coterie down`, removes its `lock.pid`. */

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
+import { daemonCrashText } from "../processes/crashes.ts";
 import { raceSignal } from "../processes/interruptible.ts";
 import { nodeEnvironment } from "../processes/launch.ts";
 import type { KeyLoad } from "../model/key-load.ts";
@@ -261,6 +262,11 @@ export async function runSteps(
       const isOk = ended.every(({ ok }) => ok);
       if (check === undefined || !isOk) results.push(...ended);
       if (!isOk) break;
+      const crash = await reportDaemonCrash(step, options);
+      if (crash !== undefined) {
+        results.push(crash);
+        break;
+      }
     }
     if (check === undefined) continue;
     const work = runAlways(check, options.context.dir, done.signal);
@@ -272,6 +278,17 @@ export async function runSteps(
   }
   done.abort();
   return [...results, ...(await Promise.all(always))];
+}
+
+/** Daemons are checked between steps, when no `kill` is under way and before `start` hides a crash. */
+async function reportDaemonCrash(
+  after: Step,
+  options: RunStepsOptions,
+): Promise<StepResult | undefined> {
+  const seen = daemonCrashText(options.context.testnet.record().nodes);
+  if (seen === undefined) return undefined;
+  const step: Step = { ...after, text: "the daemons keep running", action: { kind: "program" } };
+  return reportStep(step, Promise.resolve({ ok: false, seen }), options);
 }
 
 function isEventual({ action }: Step): boolean {
