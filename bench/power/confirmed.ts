@@ -27,8 +27,11 @@ export async function coterie(...words: readonly string[]): Promise<string> {
   return output;
 }
 
-/** It spans several blocks, since an append within one survives a simulated power failure. */
-const contentOf = (name: string, kind: string): string => `${kind}:${name};`.repeat(800);
+/** Overwrites survive a simulated power failure, so a value must outgrow the journal's padding. */
+const contentBytes = 144 * 1024;
+
+export const contentOf = (name: string, kind: string): string =>
+  "".padEnd(contentBytes, `${kind}:${name};`);
 
 export class Confirmed {
   /** Each is a public key, a private key, a file and a share. */

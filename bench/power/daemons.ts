@@ -21,7 +21,7 @@ import { openSpaces, waitForAgreement } from "../../testnet/model/spaces.ts";
 import { checkAll, underLoad, Workload } from "../../testnet/model/workload.ts";
 import { nodeDir } from "../../testnet/record/testnet.ts";
 import { createTestnet } from "../measurement.ts";
-import { Confirmed, coterie } from "./confirmed.ts";
+import { Confirmed, contentOf, coterie } from "./confirmed.ts";
 
 const nodes = 3;
 
@@ -47,6 +47,9 @@ async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<
   const { seed } = options;
   const witness = (seed + 1) % nodes;
   const confirmed = new Confirmed(testnet, seed % nodes, witness);
+  // The last put goes to the third node, since it would flush the journal of the witness.
+  const onThird = ["--data-dir", nodeDir(testnet.dir, (seed + 2) % nodes)];
+  const lastValue = contentOf("last", "put");
   await confirmed.open();
   // The folder workload is left to `testnet chaos`: on a busy machine it keeps `sync` waiting.
   const spaces = await openSpaces(testnet, "workload", ["public", "private", "sharded"]);
@@ -61,11 +64,23 @@ async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<
     await adding;
     if (!options.flushes) await restartWithoutFsync(testnet);
     await confirmed.addOne();
+    await coterie("kv", "put", "last", lastValue, ...onThird);
     return [...injected, await cutPower(testnet, ["kill", "0-2", "--power"])];
   });
-  await testnet.run("start", String(witness));
-  const problems = await confirmed.missingOn(witness);
-  await testnet.run("heal", "--all");
+  const counts = {
+    "acknowledged writes": tally(loads).acknowledged,
+    "confirmed syncs": confirmed.names.length,
+    "power failures": failures.length,
+    "files that lost unflushed data": failures.flat().length,
+  };
+  const problems: string[] = [];
+  try {
+    await testnet.run("start", String(witness));
+    problems.push(...(await confirmed.missingOn(witness)));
+    await testnet.run("heal", "--all");
+  } catch (error) {
+    return { problems: [...problems, String(error)], counts };
+  }
   const wait = { timeoutMs: 60_000, everyMs: 250 };
   const { difference } = await waitForAgreement(spaces, testnet.live(), wait);
   if (difference !== undefined) problems.push(`no agreement: ${difference}`);
@@ -76,12 +91,8 @@ async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<
     problems.push(...(await checkAll(loads, live)).map(findingText));
     problems.push(...(await confirmed.missingOn(live.node.index)));
   }
-  const counts = {
-    "acknowledged writes": tally(loads).acknowledged,
-    "confirmed syncs": confirmed.names.length,
-    "power failures": failures.length,
-    "files that lost unflushed data": failures.flat().length,
-  };
+  const last = await coterie("kv", "get", "last", ...onThird).catch(String);
+  if (last.trim() !== lastValue) problems.push("the last acknowledged put is lost");
   return { problems, counts };
 }
 
