@@ -5,7 +5,6 @@ import { Obstacle } from "../../../durability/data-set.ts";
 import type { Wait } from "../engine/awaited.ts";
 import type { Engine } from "../engine/engine.ts";
 import { checkMarker, UnknownDirectory } from "../engine/marker.ts";
-import { changingReason } from "../engine/observer.ts";
 import { folderLimits } from "../limits.ts";
 import type { AuditDeps } from "./parts.ts";
 import { type Difference, survey } from "./survey.ts";
@@ -151,6 +150,7 @@ export class Barrier {
 function whyStuck(engine: Engine, path: string, wait: Wait): string | undefined {
   if (!wait.isExamined) return undefined;
   if (wait.tornReads >= folderLimits.tornReadsMax) return restless;
-  const reason = engine.heldPaths.has(path) ? heldReason : engine.problemOf(path)?.reason;
-  return reason === changingReason ? undefined : reason; // it may just have come to rest
+  if (engine.heldPaths.has(path)) return heldReason;
+  const problem = engine.problemOf(path);
+  return problem?.cause === "changing" ? undefined : problem?.reason; // it may just have come to rest
 }

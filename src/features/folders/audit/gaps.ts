@@ -5,7 +5,6 @@
 import { createYielder, settledWithin } from "../../../core/concurrency.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
 import { durabilityLimits } from "../../../durability/limits.ts";
-import { caseReason } from "../disk/changes.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, hasSameBytes, isSameContent, stateId } from "../model/content.ts";
 import type { IgnoreRules } from "../model/ignore-rules.ts";
@@ -187,7 +186,7 @@ export class Gaps implements Answerer {
     const engine = this.#deps.engine();
     if (engine === undefined) return false;
     for (let at = path; at !== ""; at = parentOf(at))
-      if (engine.problemOf(at)?.reason === caseReason) return true;
+      if (engine.problemOf(at)?.cause === "caseTwin") return true;
     const kind = engine.problemOf(path)?.kind;
     const isDirectory = live.some(({ content }) => content.kind === "directory");
     return kind === "impossible" || kind === "local" || engine.rules.ignores(path, isDirectory);

@@ -1,6 +1,7 @@
 /** The only code that changes the user's files. Each change first checks that the path is as the planner saw it. */
 import { errnoOf, fileProblem } from "../../../host/files.ts";
 import { childOf, nameOf, parentOf } from "../model/paths.ts";
+import type { Cause } from "./causes.ts";
 import {
   attempt,
   type FileStat,
@@ -50,9 +51,9 @@ export type Change = Protection & { readonly path: string } & (
 export type Outcome =
   | { kind: "done"; stat?: FileStat; isRacy?: boolean; bytes?: Uint8Array }
   | { kind: "stale" | "not-empty" | "no-download" }
-  | { kind: "failed"; reason: string };
+  | { kind: "failed"; reason: string; cause?: Cause };
 
-export const caseReason = "its name collides with another that differs in case";
+const caseReason = "its name collides with another that differs in case";
 
 export const isCaseTwin = (a: string, b: string): boolean =>
   a !== b && a.toLowerCase().toUpperCase() === b.toLowerCase().toUpperCase();
@@ -286,7 +287,7 @@ export class Changes {
   /** `stat` has found something that the planner did not know of. */
   #occupied(path: string): Outcome {
     if (new Listings(this.#fs).find(path).kind !== "absent") return stale;
-    return { kind: "failed", reason: caseReason };
+    return { kind: "failed", reason: caseReason, cause: "caseTwin" };
   }
 
   /** False on file systems without hard links, among other causes. */

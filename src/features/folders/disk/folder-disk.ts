@@ -5,6 +5,7 @@ import { type Block, hashOf } from "../model/content.ts";
 import { type Noise, noiseOf } from "../model/noise.ts";
 import { childOf, ownDirectory } from "../model/paths.ts";
 import { capture } from "./capture.ts";
+import { type Cause, causeOf } from "./causes.ts";
 import { type Change, Changes, type Outcome } from "./changes.ts";
 import { attempt, type FileStat, type FileSystem, isSameStat } from "./file-system.ts";
 import { HardLinks, tempDirectory } from "./hard-links.ts";
@@ -44,10 +45,15 @@ export type Hashed =
       readonly noise: Noise | undefined;
     }
   | { readonly kind: "changed" }
-  | { readonly kind: "unknown"; readonly reason: string };
+  | { readonly kind: "unknown"; readonly reason: string; readonly cause?: Cause | undefined };
 
 /** What is in a directory. `twins` are names that differ from another one only in their Unicode form. */
-export type Scanned = { children: [string, Found][]; twins: string[]; problem?: string };
+export type Scanned = {
+  children: [string, Found][];
+  twins: string[];
+  problem?: string;
+  cause?: Cause | undefined;
+};
 
 type BlockPlace = { readonly path: string; readonly offset: number };
 export type BlockRequest = Omit<Block, "offset"> & {
@@ -154,7 +160,8 @@ export class FolderDisk {
   #scan(path: string): Scanned {
     const listing = this.#listings.list(path);
     if (listing.kind === "absent") return { children: [], twins: [] };
-    if (listing.kind === "unknown") return { children: [], twins: [], problem: listing.reason };
+    if (listing.kind === "unknown")
+      return { children: [], twins: [], problem: listing.reason, cause: listing.cause };
     const paths = Array.from(listing.names.keys(), (name) => childOf(path, name));
     const twins = [...listing.names.values()].flatMap((spellings) => spellings.slice(1));
     return { children: paths.map((child) => [child, this.#listings.find(child)]), twins };
@@ -166,7 +173,11 @@ export class FolderDisk {
         return this.#hash(request, chunkBytes);
       } catch (error) {
         if (!isSameStat(this.#fs.stat(request.at), request.stat)) return { kind: "changed" };
-        return { kind: "unknown", reason: `cannot read it: ${fileProblem(error)}` };
+        return {
+          kind: "unknown",
+          reason: `cannot read it: ${fileProblem(error)}`,
+          cause: causeOf(error),
+        };
       }
     });
   }

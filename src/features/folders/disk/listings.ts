@@ -5,6 +5,7 @@
 import { fileProblem } from "../../../host/files.ts";
 import { dataDirReason } from "../../../host/data-dir/guard.ts";
 import { childOf, linkProblem, nameOf, ownDirectory, parentOf } from "../model/paths.ts";
+import { type Cause, causeOf } from "./causes.ts";
 import { type FileStat, type FileSystem, type Inode, statOf } from "./file-system.ts";
 
 /** Nothing is known about a path that is `unknown`, nor about what is below it. `at` is its spelling on the disk. */
@@ -13,6 +14,7 @@ export type Found =
   | {
       readonly kind: "unknown";
       readonly reason: string;
+      readonly cause?: Cause | undefined;
       readonly isInherited?: true;
       /** The data directory that it is in. */
       readonly dataDir?: string;
@@ -26,9 +28,10 @@ type Listing =
   | { readonly kind: "listing"; readonly at: string; readonly names: Map<string, string[]> }
   | Extract<Found, { kind: "absent" | "unknown" }>;
 
-const unknown = (reason: string): Extract<Found, { kind: "unknown" }> => ({
+const unknown = (reason: string, cause?: Cause): Extract<Found, { kind: "unknown" }> => ({
   kind: "unknown",
   reason,
+  cause,
 });
 
 export class Listings {
@@ -82,14 +85,15 @@ export class Listings {
     try {
       const names = Map.groupBy(this.#fs.list(found.at), (name) => name.normalize());
       // after listing, so that no key that appears meanwhile is among the names
-      if (this.#fs.isInDataDir?.(found.at)) return { ...unknown(dataDirReason), dataDir: path };
+      if (this.#fs.isInDataDir?.(found.at))
+        return { ...unknown(dataDirReason, "unsupported"), dataDir: path };
       for (const [name, spellings] of names) {
         spellings.sort((a, b) => Number(b === name) - Number(a === name) || (a < b ? -1 : 1));
         for (const twin of spellings.slice(1)) this.#twins.push(childOf(found.at, twin));
       }
       return { kind: "listing", at: found.at, names };
     } catch (error) {
-      return unknown(`cannot list its directory: ${fileProblem(error)}`);
+      return unknown(`cannot list its directory: ${fileProblem(error)}`, causeOf(error));
     }
   }
 
@@ -98,23 +102,27 @@ export class Listings {
       this.#device ??= this.#fs.stat("")?.dev;
       const inode = this.#fs.stat(at);
       if (inode !== undefined) return this.#describe(path, at, inode);
-      return at.includes("\ufffd") ? unknown("its name is not valid UTF-8") : { kind: "absent" };
+      return at.includes("\ufffd")
+        ? unknown("its name is not valid UTF-8", "unsupported")
+        : { kind: "absent" };
     } catch (error) {
-      return unknown(`cannot read it: ${fileProblem(error)}`);
+      return unknown(`cannot read it: ${fileProblem(error)}`, causeOf(error));
     }
   }
 
   #describe(path: string, at: string, inode: Inode): Found {
     const { kind, mode, dev } = inode;
     const stat = statOf(inode);
-    if (inode.isNodeFile) return unknown(dataDirReason);
+    if (inode.isNodeFile) return unknown(dataDirReason, "unsupported");
     if (kind === "file") return { kind, at, stat, mode };
-    if (kind === "other") return unknown("it is a socket, pipe or device");
+    if (kind === "other") return unknown("it is a socket, pipe or device", "unsupported");
     if (kind === "directory") {
-      return dev === this.#device ? { kind, at, stat } : unknown("it is on another file system");
+      return dev === this.#device
+        ? { kind, at, stat }
+        : unknown("it is on another file system", "unsupported");
     }
     const target = this.#fs.readLink(at);
     const problem = linkProblem(path, target, this.#fs.isWindows);
-    return problem === undefined ? { kind, at, stat, target } : unknown(problem);
+    return problem === undefined ? { kind, at, stat, target } : unknown(problem, "unsupported");
   }
 }

@@ -148,7 +148,7 @@ export class Applier {
     if (outcome.kind !== "failed") return backlog.add(path, folderLimits.restMs);
     // its directory may be missing; only once, since examining that can bring the path back at once
     if (!backlog.problems.has(path)) backlog.addParentOf(path);
-    backlog.reportIncoming(path, "error", outcome.reason);
+    backlog.reportIncoming(path, "error", outcome.reason, outcome.cause);
   }
 
   #finish(

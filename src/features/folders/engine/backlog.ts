@@ -1,4 +1,5 @@
 import type { Clock } from "../../../core/ports.ts";
+import type { Cause } from "../disk/causes.ts";
 import { parentOf } from "../model/paths.ts";
 import { type Problem, retryDelayMs } from "./parts.ts";
 import { Timetable } from "./timetable.ts";
@@ -55,16 +56,16 @@ export class Backlog {
     }
   }
 
-  report(path: string, kind: Problem["kind"], reason: string): undefined {
+  report(path: string, kind: Problem["kind"], reason: string, cause?: Cause): undefined {
     const failures = (this.problems.get(path)?.failures ?? 0) + 1;
-    this.problems.set(path, { kind, reason, failures });
+    this.problems.set(path, { kind, reason, cause, failures });
     this.#doubtful.delete(path);
     if (kind === "error") this.#retries.add(path, retryDelayMs(failures));
   }
 
   /** For a problem with another member's version, and not with what is on this disk. */
-  reportIncoming(path: string, kind: Problem["kind"], reason: string): undefined {
-    this.report(path, kind, reason);
+  reportIncoming(path: string, kind: Problem["kind"], reason: string, cause?: Cause): undefined {
+    this.report(path, kind, reason, cause);
     this.problems.get(path)!.isIncoming = true;
   }
 

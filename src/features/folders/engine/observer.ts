@@ -25,7 +25,7 @@ type Reading = { readonly hashed: Hashed; readonly isRacy: boolean };
 /** A second write within one tick of the file system's clock leaves the time as it is. FAT counts in steps of 2 s. */
 const tickMs = ({ mtimeMs }: FileStat): number => (mtimeMs % 1_000 === 0 ? 2_000 : 20);
 
-export const changingReason = "it changes faster than it can be read";
+const changingReason = "it changes faster than it can be read";
 
 export class Observer {
   /** Without them, the executable bit is carried over from the base. */
@@ -125,7 +125,8 @@ export class Observer {
   }
 
   #withoutReading({ path, found, base }: Sighting): Seen | undefined {
-    if (found.kind === "unknown") return this.#backlog.report(path, "error", found.reason);
+    if (found.kind === "unknown")
+      return this.#backlog.report(path, "error", found.reason, found.cause);
     if (found.kind === "absent") return { content: absent };
     const { stat } = found;
     if (found.kind === "directory")
@@ -155,7 +156,7 @@ export class Observer {
     const lastMs = isSameStat(known.stat, stat) ? known.lastMs : nowMs;
     this.#changing.set(path, { ...known, stat, lastMs });
     if (lastMs - known.firstMs < restMsMax + editedRestMs || nowMs - lastMs >= editedRestMs) return;
-    this.#backlog.report(path, "waiting", changingReason);
+    this.#backlog.report(path, "waiting", changingReason, "changing");
     this.#backlog.add(path, editedRestMs);
   }
 
@@ -198,7 +199,8 @@ export class Observer {
     const { path, found } = sighting;
     if (hashed.kind !== "hashed" || isRacy) this.#large.delete(path);
     if (hashed.kind === "unknown") this.#changing.delete(path);
-    if (hashed.kind === "unknown") return this.#backlog.report(path, "error", hashed.reason);
+    if (hashed.kind === "unknown")
+      return this.#backlog.report(path, "error", hashed.reason, hashed.cause);
     if (hashed.kind === "changed") this.#deps.awaited.onTornRead(path);
     if (hashed.kind === "changed") return this.#backlog.add(path, folderLimits.restMs);
     if (isRacy) this.#backlog.add(path, tickMs(found.stat));

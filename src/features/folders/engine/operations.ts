@@ -1,5 +1,5 @@
 /** Chooses the change of the disk that brings a path closer to its winner. A change of kind takes two: removing, then creating. */
-import { caseReason, type Change, type Displaced, type Protection } from "../disk/changes.ts";
+import { type Change, type Displaced, type Protection } from "../disk/changes.ts";
 import { folderLimits } from "../limits.ts";
 import {
   absent,
@@ -133,7 +133,7 @@ export class Operations {
 
   #makeDirectory(task: Task): Change {
     const { path } = task;
-    const isOccupied = this.#deps.backlog.problems.get(path)?.reason === caseReason;
+    const isOccupied = this.#deps.backlog.problems.get(path)?.cause === "caseTwin";
     const leftover = isOccupied ? this.#predecessors.leftoverAt(path) : undefined;
     return { kind: "mkdir", path, leftover, ...this.#protection(task) };
   }

@@ -3,6 +3,7 @@ import { backoffDelayMs } from "../../../core/backoff.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
 import type { Replication } from "../../../state/local-writes.ts";
 import type { State } from "../../../state/state.ts";
+import type { Cause } from "../disk/causes.ts";
 import type { FileStat } from "../disk/file-system.ts";
 import type { Disk } from "../disk/folder-disk.ts";
 import type { Watcher, WatchListener } from "../disk/watcher.ts";
@@ -80,6 +81,7 @@ export type Task = {
 export type Problem = {
   readonly kind: "error" | "impossible" | "local" | "unconfirmed" | "waiting";
   readonly reason: string;
+  readonly cause?: Cause | undefined;
 };
 
 export function retryDelayMs(failures: number): number {

@@ -178,12 +178,12 @@ export class Scanner {
 
   async #compare(
     directory: string,
-    { children, twins, problem }: Scanned,
+    { children, twins, problem, cause }: Scanned,
     breathe: () => Promise<void>,
   ): Promise<void> {
     const { backlog, disk, index, rules } = this.#deps;
     if (problem !== undefined) {
-      this.#problems.set(directory, [[directory, { kind: "error", reason: problem }]]);
+      this.#problems.set(directory, [[directory, { kind: "error", reason: problem, cause }]]);
       return this.#deps.wake(); // the next pass notices if the whole disk is gone
     }
     const impossible = twins.map((name) => [childOf(directory, name), twinReason] as const);

@@ -1,0 +1,12 @@
+import { errnoOf } from "../../../host/files.ts";
+
+/**
+ * The code of a path's problem, where a decision depends on it. `unsupported`: folders cannot carry
+ * what is there, such as a socket or a link that leads out.
+ */
+export type Cause = "caseTwin" | "changing" | "denied" | "unsupported";
+
+/** `EPERM` has no code, since Windows also reports it for a file that is briefly in use. */
+export function causeOf(error: unknown): Cause | undefined {
+  return errnoOf(error) === "EACCES" ? "denied" : undefined;
+}
