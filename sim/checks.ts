@@ -45,7 +45,7 @@ export function checkAll(nodes: readonly Checked[], model: Model, trusted: boole
   const { state } = first.checked.process;
   for (const put of model.unsigned) report(`lost: an acknowledged write was never signed: ${put}`);
   checkCollected(state, report);
-  const horizons = nodes.map(({ process }) => readHorizon(process.state.store));
+  const horizons = nodes.map(({ process }) => readHorizon(process.state.signed));
   const horizon = horizons.reduce((most, one) => (one > most ? one : most));
   checkOrder(first.live, horizon, model, report);
   checkRegisters(state, model, report);

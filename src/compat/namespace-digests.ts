@@ -21,12 +21,13 @@ export function digestOf(name: string, sum: Accumulator): NamespaceDigest {
  * equal states have equal digests.
  */
 export function namespaceDigests(state: State): NamespaceDigest[] {
+  state.trySeal();
   const names = state.namespaces(limits.namespacesMax);
   const digests = [...Map.groupBy(names, shardOf)].flatMap(([shard, sharing]) => {
-    const sum = rangeFingerprint(state.store, shard, startBound, endBound);
+    const sum = rangeFingerprint(state.signed, shard, startBound, endBound);
     return sharing.map((name) => {
       if (sum.count <= scannedPerShardMax)
-        return digestOf(name, namespaceFingerprint(state.store, name));
+        return digestOf(name, namespaceFingerprint(state.signed, name));
       return {
         ...digestOf(name, sum),
         entries: sharing.length === 1 ? sum.count : state.valueCount(name),

@@ -21,7 +21,8 @@ const knownTypes: Readonly<Record<MergeClass, readonly string[]>> = {
 export function typesOfClass(state: State, namespace: string, entryClass: MergeClass): Set<string> {
   const types = new Set(knownTypes[entryClass]);
   let left = crdtLimits.otherTypesMax;
-  for (const type of liveTypes(state.store, namespace, entryClass)) {
+  // The open batch has only registers, which are a known type.
+  for (const type of liveTypes(state.signed, namespace, entryClass)) {
     if (left-- === 0) break;
     types.add(type);
   }

@@ -282,7 +282,7 @@ function logPage(state: State, keyRef: KeyRef, size: LogPageSize, after?: LogIte
     }
   };
   for (const rows of ["checkpoints", "items"] as const) {
-    for (const writer of writersOf(state.store, keyRef, rows)) {
+    for (const writer of writersOf(state.reader(keyRef.namespace, keyRef.type), keyRef, rows)) {
       for (const row of state.live(keyRef, { rows, writer, from: after?.stamp ?? 0n })) {
         if (end !== undefined && (row.range?.from ?? row.stamp) > end.stamp) break;
         for (const item of itemsOf(row).filter(isWithin)) {
@@ -313,7 +313,7 @@ export type TailOptions = {
  */
 export function* readLogTail(state: State, keyRef: KeyRef, tail: LogTail): Generator<void> {
   for (const rows of ["items", "checkpoints"] as const) {
-    for (const writer of writersOf(state.store, keyRef, rows)) {
+    for (const writer of writersOf(state.reader(keyRef.namespace, keyRef.type), keyRef, rows)) {
       for (const row of entriesBackwards(state, keyRef, { rows, writer }, tail.before?.stamp)) {
         yield;
         if (!tail.add(row)) break;
@@ -324,7 +324,7 @@ export function* readLogTail(state: State, keyRef: KeyRef, tail: LogTail): Gener
 
 /** Yields the items after each writer's last checkpoint. No others will be in its next one. */
 export function* uncompactedEntries(state: State, keyRef: KeyRef): Generator<LiveEntry> {
-  for (const writer of writersOf(state.store, keyRef, "items")) {
+  for (const writer of writersOf(state.reader(keyRef.namespace, keyRef.type), keyRef, "items")) {
     const [last] = state.live(keyRef, { rows: "checkpoints", writer, reverse: true, limit: 1 });
     const from = (last?.range?.to ?? 0n) + 1n;
     yield* state.live(keyRef, { rows: "items", writer, from });

@@ -179,7 +179,7 @@ export function recordChange(
   let bytes = encodeUtf8(key).length + entryOverheadBytesMax;
   bytes += encodeFields(changes.map((change) => toEncodedField(change, 0n))).length;
   for (const { encoded } of state.live(recordKeyRef(namespace, key), own)) bytes += encoded.length;
-  const horizon = readHorizon(state.store);
+  const horizon = readHorizon(state.signed);
   const make: DeferredWrite["make"] = (live, at) => {
     const body = changedBody(live, changes, at, horizon);
     return body && { ...recordEntry(key), body, epoch: epochField(epochOf(live)) };

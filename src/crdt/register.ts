@@ -22,7 +22,7 @@ export type RegisterRecord = {
 /** Yields the keys of the registers that begin with `prefix`. */
 export function registerKeys(state: State, namespace: string, prefix: string): Iterable<string> {
   const registers = { namespace, class: mergeClasses.lastWriterWins, type: registerType };
-  return liveKeys(state.store, registers, { prefix });
+  return liveKeys(state.reader(namespace), registers, { prefix });
 }
 
 export function registerKeyRef(namespace: string, key: string): KeyRef {
@@ -40,7 +40,6 @@ export function getRegister(
   namespace: string,
   key: string,
 ): RegisterRecord | undefined {
-  if (namespace === state.openNamespace) state.seal(); // fails rather than miss an acknowledged put
   for (const row of state.live(registerKeyRef(namespace, key))) {
     return recordOf(key, decodeEntry(row.encoded), row);
   }
@@ -68,7 +67,11 @@ export function listRegisters(
   let key: string | undefined;
   const keyRefOf = (rowKey: Uint8Array): KeyRef =>
     registerKeyRef(namespace, decodeUtf8(keyTextOf(rowKey, base.length)));
-  for (const row of liveEntriesBetween(state.store, { from, to: prefixEnd(within) }, keyRefOf)) {
+  for (const row of liveEntriesBetween(
+    state.reader(namespace),
+    { from, to: prefixEnd(within) },
+    keyRefOf,
+  )) {
     if (items.length >= options.limit || rows >= rowsPerPageMax) return { items, next: key };
     rows++;
     ({ key } = row.keyRef);

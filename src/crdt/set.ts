@@ -113,7 +113,10 @@ export function listSets(
   const items: string[] = [];
   let next = after;
   for (let keys = 0; ; keys++) {
-    const [key] = liveKeys(state.store, space, { prefix, after: next && afterElements(next) });
+    const [key] = liveKeys(state.reader(namespace, setType), space, {
+      prefix,
+      after: next && afterElements(next),
+    });
     if (key === undefined) return { items, next: undefined };
     if (items.length >= limit || keys >= keysPerPageMax) return { items, next };
     const name = setKeyParts(key)?.name;

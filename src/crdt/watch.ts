@@ -119,7 +119,7 @@ function parseCursor(state: State, namespace: string, cursor: string): bigint {
   const [, storeId, revision] = /^([0-9a-f]{16})-([0-9a-f]{1,16})$/.exec(cursor) ?? [];
   if (storeId !== undefined && equals(fromHex(storeId), state.storeId)) {
     const after = BigInt(`0x${revision}`);
-    if (after < collectedRevision(state.store, namespace)) {
+    if (after < collectedRevision(state.signed, namespace)) {
       throw wrongCursor("this cursor is too old: later deletions are no longer recorded");
     }
     if (state.hasRevision(after)) return after;

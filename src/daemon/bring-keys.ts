@@ -129,7 +129,9 @@ const typeNames = new Map([
 function otherData(state: State, namespaces: readonly string[], paths: DataDirPaths): string[] {
   const types = namespaces
     .flatMap((namespace) =>
-      Object.values(mergeClasses).flatMap((kind) => [...liveTypes(state.store, namespace, kind)]),
+      Object.values(mergeClasses).flatMap((kind) => [
+        ...liveTypes(state.reader(namespace), namespace, kind),
+      ]),
     )
     .filter((type) => type !== registerType);
   const others = {

@@ -55,7 +55,7 @@ function countBatches(state: State, after: bigint): Counted {
   const batches: CountedBatch[] = [];
   const counted = { version: versionOf(state), after, batches };
   const from = batchRecordKey(Number((after + 1n) >> 7n));
-  const rows = state.store.range({ from, to: Uint8Array.of(tables.batches + 1), reverse: true });
+  const rows = state.signed.range({ from, to: Uint8Array.of(tables.batches + 1), reverse: true });
   let readBytes = 0;
   for (const { key, value } of rows) {
     const [number, batch] = [batchNumberOf(key), new BatchRecord(value)];
@@ -64,7 +64,7 @@ function countBatches(state: State, after: bigint): Counted {
       return { ...counted, uncounted: revision };
     readBytes += value.length;
     if (batch.namespace === "sys") continue;
-    const live = [...readLiveIndexes(state.store, number, batch.present)];
+    const live = [...readLiveIndexes(state.signed, number, batch.present)];
     batches.push({
       revision,
       author: peerIdOf(batch.writer.subarray(0, authorBytes)),

@@ -31,7 +31,7 @@ export function stateData(
     answer: async (_peer, question) => {
       // a write that overwrites the asker's now could still move behind it
       if (!deps.isReady()) throw new CoterieError("OVERLOADED", notCompared);
-      const answer = await answerQuestion(state.store, question, createYielder(clock));
+      const answer = await answerQuestion(state.signed, question, createYielder(clock));
       await store.flushed();
       return answer;
     },

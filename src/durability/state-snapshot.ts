@@ -43,7 +43,8 @@ export class StateSnapshot {
   #overwrittenBytes = 0;
 
   constructor(state: State, clock: Clock) {
-    const store = (this.#store = state.store);
+    state.seal();
+    const store = (this.#store = state.signed);
     this.#clock = clock;
     this.#revision = state.revision();
     this.#ranges = [...shardsOf(store)].flatMap((shard) => {

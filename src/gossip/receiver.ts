@@ -85,7 +85,7 @@ export class GossipReceiver {
       accepted !== undefined && wallMs - timestampMs(accepted.header.stamp) <= gossipLimits.freshMs;
     // Its deletion may have been collected. Only reconciliation can tell that from an entry that never arrived.
     const isBeforeHorizon =
-      accepted !== undefined && !isFresh && accepted.header.stamp < readHorizon(state.store);
+      accepted !== undefined && !isFresh && accepted.header.stamp < readHorizon(state.signed);
     if (isBeforeHorizon && !result.invalid) return this.#ignore("stale");
     const bytes = bundle.length;
     const isQueued =

@@ -267,8 +267,11 @@ const stateHashTag = domainTag("coterie/digest");
 /** Equal digests mean equal live entries. `digest` is hexadecimal. */
 export type StateHash = { readonly entries: number; readonly digest: string };
 
-export function stateHash({ store }: { readonly store: StoreReader }): StateHash {
-  const sum = stateFingerprint(store);
+type Sealable = { readonly signed: StoreReader; trySeal(): void };
+
+export function stateHash(source: Sealable | { readonly store: StoreReader }): StateHash {
+  if ("signed" in source) source.trySeal();
+  const sum = stateFingerprint("signed" in source ? source.signed : source.store);
   const digest = sha256(concatBytes(stateHashTag, sum.encode()));
   return { entries: sum.count, digest: toHex(digest) };
 }

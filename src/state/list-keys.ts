@@ -129,7 +129,7 @@ export function listKeys<T>(
   const items: T[] = [];
   let keys = 0;
   let last: string | undefined;
-  for (const key of liveKeys(state.store, space, options)) {
+  for (const key of liveKeys(state.reader(space.namespace, space.type), space, options)) {
     if (items.length >= limit || keys >= keysMax) return { items, next: last };
     keys++;
     last = key;

@@ -7,7 +7,9 @@ import { limits } from "../core/limits.ts";
 import type { Store, StoreReader, StoreWriter } from "../core/ports.ts";
 import { decodeEntry, encodeEntry, type Entry, entryBytesUpperBound } from "./entry.ts";
 import { stateLimits } from "./limits.ts";
-import { metaKey, prefixEnd } from "./tables.ts";
+import { liveEntries } from "./live-entries.ts";
+import { keyRefOf, metaKey, prefixEnd } from "./tables.ts";
+import { anyBody } from "./write.ts";
 import type { UnsignedBatch } from "./writer.ts";
 
 const rowPrefix = metaKey("open/");
@@ -34,6 +36,25 @@ export class OpenBatch {
 
   get batch(): UnsignedBatch | undefined {
     return this.#batch;
+  }
+
+  /** True if the batch has a put to the namespace, of the type and key if those are given. */
+  affects(namespace: string, type?: string, key?: string): boolean {
+    if (this.#batch?.namespace !== namespace) return false;
+    return this.#batch.entries.some(
+      (entry) => entry.type === (type ?? entry.type) && entry.key === (key ?? entry.key),
+    );
+  }
+
+  /** Returns how many values the batch adds to a namespace, less those that it deletes. */
+  addedValues(namespace: string): number {
+    if (this.#batch?.namespace !== namespace) return 0;
+    let added = 0;
+    for (const entry of this.#batch.entries) {
+      if (entry.body !== undefined) added++;
+      if (anyBody(liveEntries(this.#store, keyRefOf(namespace, entry)))) added--;
+    }
+    return added;
   }
 
   fits(namespace: string, entry: Entry): boolean {

@@ -209,13 +209,30 @@ export class State {
     return readStoreId(this.#store);
   }
 
-  /** With all acknowledged puts, unless the disk refuses their seal. A reader that must not miss them calls `seal` first. */
+  /**
+   * @deprecated It misses acknowledged puts while the disk refuses their seal. Use `live`,
+   * `getRegister` or `listRegisters`, which throw instead.
+   */
   get store(): StoreReader {
-    try {
-      this.seal();
-    } catch (error) {
-      if (!(error instanceof CoterieError)) throw error; // `PutStream` retries, and reports it
-    }
+    this.trySeal();
+    return this.#store;
+  }
+
+  /**
+   * Returns the store with all acknowledged puts to a namespace, or to one of its types or keys.
+   * It seals the open batch only if that has such a put, and then throws errors of the store.
+   * @internal
+   */
+  reader(namespace: string, type?: string, key?: string): StoreReader {
+    if (this.#open.affects(namespace, type, key)) this.seal();
+    return this.#store;
+  }
+
+  /**
+   * The store without the open batch, for what only signed batches affect, such as reconciliation.
+   * @internal
+   */
+  get signed(): StoreReader {
     return this.#store;
   }
 
@@ -239,16 +256,22 @@ export class State {
 
   /** Returns the first `limit` namespaces that have values, in order. */
   namespaces(limit = Number.MAX_SAFE_INTEGER): string[] {
-    return listNamespaces(this.store, limit);
+    this.trySeal();
+    const names = listNamespaces(this.#store, limit);
+    const open = this.openNamespace;
+    if (open === undefined || names.includes(open) || this.valueCount(open) === 0) return names;
+    return [...names, open].toSorted().slice(0, limit);
   }
 
   /** Returns the number of live entries of a namespace that are not deletions. */
   valueCount(namespace: string): number {
-    return countValues(this.store, namespace);
+    if (namespace === this.openNamespace) this.trySeal();
+    return countValues(this.#store, namespace) + this.#open.addedValues(namespace);
   }
 
   revision(): bigint {
-    return lastRevision(this.store);
+    this.trySeal();
+    return lastRevision(this.#store);
   }
 
   /** False for a revision that never was, or that a power failure undid before this start. */
@@ -257,7 +280,8 @@ export class State {
   }
 
   changesAfter(after: bigint, limit: number): Change[] {
-    return changesAfter(this.store, after, limit);
+    this.trySeal();
+    return changesAfter(this.#store, after, limit);
   }
 
   /**
@@ -341,6 +365,19 @@ export class State {
     this.#signings.committed++;
     for (const listener of this.#sealListeners) listener(sealed.batch);
     this.#afterCommit(sealed.signed, sealed.outcomes);
+  }
+
+  /**
+   * Seals unless the disk refuses, which `PutStream` retries and reports. That suits digests and
+   * the change feed, where a put that is sealed later gets a later revision.
+   * @internal
+   */
+  trySeal(): void {
+    try {
+      this.seal();
+    } catch (error) {
+      if (!(error instanceof CoterieError)) throw error;
+    }
   }
 
   /**
@@ -548,10 +585,9 @@ export class State {
     return removed.length;
   }
 
-  /** Yields the live entries of a key, or those that the filter selects. */
+  /** Yields the live entries of a key, or those that the filter selects. Throws as `reader`. */
   live(keyRef: KeyRef, filter?: EntryFilter): Generator<LiveEntry> {
-    const store = keyRef.namespace === this.openNamespace ? this.store : this.#store;
-    return liveEntries(store, keyRef, filter);
+    return liveEntries(this.reader(keyRef.namespace, keyRef.type, keyRef.key), keyRef, filter);
   }
 
   #signer(): Signer {

@@ -43,7 +43,7 @@ export class LocalReplica implements Replica {
   ) {
     this.#state = state;
     this.#recentBatches = recentBatches;
-    this.#store = state.store;
+    this.#store = state.signed;
     this.#onStoreError = onStoreError;
   }
 

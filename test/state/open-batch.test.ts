@@ -1,8 +1,15 @@
 import { describe, expect, test, vi } from "vitest";
+import { namespaceDigests } from "../../src/compat/namespace-digests.ts";
 import { decodeUtf8 } from "../../src/core/codec.ts";
 import { toHex } from "../../src/core/hex.ts";
 import type { Store } from "../../src/core/ports.ts";
-import { getRegister } from "../../src/crdt/register.ts";
+import { getCounter, listCounters } from "../../src/crdt/counter.ts";
+import {
+  getRegister,
+  listRegisters,
+  registerKeyRef,
+  registerKeys,
+} from "../../src/crdt/register.ts";
 import { stateLimits } from "../../src/state/limits.ts";
 import { readOpenRows } from "../../src/state/open-batch.ts";
 import type { LocalBatch, State } from "../../src/state/state.ts";
@@ -84,6 +91,46 @@ test("a seal that the disk refuses loses nothing", () => {
   store.failAfter(Infinity);
   expect([read(state, "a")?.text, read(state, "refused")]).toEqual(["v", undefined]);
   checkTables(store, [toHex(state.writer)]);
+});
+
+describe("while the disk refuses a seal", () => {
+  const page = { prefix: "", after: undefined, limit: 10 };
+
+  function refusing() {
+    const store = failingStore(memoryStore());
+    const { state, put } = watched(store);
+    state.write([{ namespace: "other", entries: [register("c", "v")] }], wallMs);
+    put("a");
+    store.failAfter(0);
+    return { store, state };
+  }
+
+  test.each<[string, (state: State) => Iterable<unknown>]>([
+    ["a list", (state) => listRegisters(state, "default", page).items],
+    ["a list of keys", (state) => registerKeys(state, "default", "")],
+    ["a read of entries", (state) => state.live(registerKeyRef("default", "a"))],
+  ])("%s fails rather than miss an acknowledged put", (_what, list) => {
+    const { store, state } = refusing();
+    expect(() => [...list(state)]).toThrow(/./);
+    store.failAfter(Infinity);
+    expect([...list(state)]).toHaveLength(1);
+  });
+
+  test("the list of namespaces and their counts include the put", () => {
+    const { state } = refusing();
+    expect(state.namespaces()).toEqual(["default", "other"]);
+    expect(state.valueCount("default")).toBe(1);
+  });
+
+  test("reads that the put cannot affect are served", () => {
+    const { state } = refusing();
+    expect(listRegisters(state, "other", page).items).toHaveLength(1);
+    expect(listCounters(state, "default", page).items).toEqual([]);
+    expect(getCounter(state, "default", "a")).toBeUndefined();
+    expect(state.changesAfter(0n, 10)).toHaveLength(1);
+    expect(namespaceDigests(state)).not.toEqual([]);
+    expect(readOpenRows(state.store)).toHaveLength(1);
+  });
 });
 
 /** Time stands still, so that a slow machine cannot end a run or a batch. */

@@ -335,7 +335,7 @@ async function migrateBundles(
 /** Removes deletions that the node collected after they were written to the backup. It collects the oldest first. */
 function removeCollected(state: State, entries: number): void {
   for (let left = stateHash(state).entries - entries; left > 0; left -= removedAtOnce) {
-    const oldest = oldestDeletions(state.store, Math.min(left, removedAtOnce));
+    const oldest = oldestDeletions(state.signed, Math.min(left, removedAtOnce));
     if (state.remove(oldest) === 0) return;
   }
 }

@@ -81,7 +81,7 @@ export class Documents {
     for (;;) {
       signal?.throwIfAborted();
       // a new iterator for each key, because others may write while its updates are read
-      const [key] = liveKeys(state.store, space, { prefix, after });
+      const [key] = liveKeys(state.reader(namespace, docType), space, { prefix, after });
       if (key === undefined) return { items, next: undefined };
       if (items.length >= limit) return { items, next: after };
       const { exists, ...size } = await readDocSize(state, clock, namespace, key);

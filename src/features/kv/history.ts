@@ -95,12 +95,12 @@ function follows(
   later: PastEntry,
   since = Infinity,
 ): boolean {
-  const { history, store } = state;
+  const { history, signed } = state;
   if (history.precededAt(namespace, later) > (earlier?.stamp ?? 0n)) return false;
   // a key also looks new once its deletion is collected
-  const horizon = readHorizon(store);
+  const horizon = readHorizon(signed);
   if (earlier !== undefined) return later.predecessor !== 0n || earlier.stamp >= horizon;
-  if (since < timestampMs(horizon) && collectedRevision(store, namespace) > 0n) return false;
+  if (since < timestampMs(horizon) && collectedRevision(signed, namespace) > 0n) return false;
   return timestampMs(later.stamp) >= history.completeSinceMs;
 }
 
@@ -114,7 +114,7 @@ export function registersAfter(
   const within = concatBytes(base, encodeUtf8(prefix));
   const next = after === undefined ? within : concatBytes(base, encodeUtf8(`${after}\u0001`));
   const range = { from: compareBytes(next, within) > 0 ? next : within, to: prefixEnd(within) };
-  return liveEntriesBetween(state.store, range, (row) =>
+  return liveEntriesBetween(state.reader(namespace), range, (row) =>
     registerKeyRef(namespace, decodeUtf8(keyTextOf(row, base.length))),
   );
 }

@@ -108,7 +108,10 @@ async function* readKeys(
   let after: string | undefined;
   do {
     keys = [];
-    for (const key of liveKeys(state.store, space, { prefix, after })) {
+    for (const key of liveKeys(state.reader(space.namespace, space.type), space, {
+      prefix,
+      after,
+    })) {
       if (keys.push(key) === pageItems) break;
     }
     yield* eventPages(keys, async (key) => {

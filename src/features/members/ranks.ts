@@ -218,7 +218,7 @@ export async function removeMember(
 function writtenLately({ clock, members, state }: RanksContext, peer: PeerId): string[] {
   const nowMs = clock.wallMs();
   const sinceMs = Math.min(members.get(peer, nowMs)?.lastHeardAt ?? nowMs, nowMs - dayMs);
-  const keys = keysWrittenSince(state.store, publicKeyOf(peer), timestampAt(sinceMs), writtenMax);
+  const keys = keysWrittenSince(state.signed, publicKeyOf(peer), timestampAt(sinceMs), writtenMax);
   const names = keys
     .filter(({ namespace }) => !systemNamespaces.includes(namespace))
     .map(({ namespace, key }) => `${namespace}/${key}`);

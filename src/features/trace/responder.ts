@@ -14,7 +14,7 @@ export function answerFor(
   encodedHeader: Uint8Array,
 ): TraceAnswer {
   return {
-    isStored: hasLiveEntries(state.store, encodedHeader),
+    isStored: hasLiveEntries(state.signed, encodedHeader),
     arrival: node.recentBatches.find(encodedHeader),
     clockMs: clock.wallMs(),
   };

@@ -49,7 +49,7 @@ async function traceKey(
 ): Promise<Static<typeof Trace>> {
   const { clock, members, net, state } = context;
   const latest = await latestEntry(context, namespace, key, signal);
-  const record = latest && readBatchRecord(state.store, latest.batchNumber);
+  const record = latest && readBatchRecord(state.signed, latest.batchNumber);
   if (latest === undefined || record === undefined) {
     throw new CoterieError("NOT_FOUND", `this node has no write to ${JSON.stringify(key)}`, {
       hint: "choose another namespace with --namespace, or an element of a set with --element",

@@ -39,7 +39,8 @@ export const isPathKey = (key: KeyRef): boolean =>
 
 export type Edit = Pick<Version, "content" | "mtimeMs" | "isMerge" | "editor" | "formerPaths">;
 
-export function hasOnlyPaths({ store }: State): boolean {
+export function hasOnlyPaths(state: State): boolean {
+  const store = state.reader(scopeNamespace);
   return Object.values(mergeClasses).every((each) =>
     liveTypes(store, scopeNamespace, each).every((type) => type === pathType),
   );
@@ -58,7 +59,9 @@ export function liveOf(state: State, path: string): Pick<Situation, "live" | "ha
   const live = liveVersions(state, path);
   if (live.some(({ content }) => content.kind === "directory"))
     return { live, hasLiveChild: false };
-  const children = liveKeys(state.store, space, { prefix: `${path}/` });
+  const children = liveKeys(state.reader(space.namespace, space.type), space, {
+    prefix: `${path}/`,
+  });
   const isLive = (child: string): boolean => contendersOf(liveVersions(state, child)).length > 0;
   return { live, hasLiveChild: children.some(isLive) };
 }
