@@ -1,3 +1,5 @@
+import type { ReasonCode } from "./reasons.ts";
+
 /** How much data: changes of a state, paths of a folder, or shares. */
 export type Amount = {
   readonly items: number;
@@ -14,6 +16,8 @@ export type Lack = Amount & {
   readonly declined?: number | undefined;
   /** Why waiting may not help, such as `the folder is paused`. */
   readonly reason?: string | undefined;
+  /** The code of `reason`. */
+  readonly code?: ReasonCode | undefined;
   /** A few of the paths. */
   readonly examples?: readonly string[] | undefined;
 };
@@ -38,6 +42,7 @@ export function sumOf(parts: Iterable<Lack>): Lack {
       isAtLeast: sum.isAtLeast || part.isAtLeast,
       declined: (sum.declined ?? 0) + (part.declined ?? 0) || undefined,
       reason: sum.reason ?? part.reason,
+      code: sum.reason === undefined ? part.code : sum.code,
       examples: sum.examples ?? part.examples,
     };
   }

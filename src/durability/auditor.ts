@@ -5,7 +5,7 @@ import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, MemberCalls, Metrics, PeerId, Random } from "../core/ports.ts";
 import type { MemberList } from "../membership/members.ts";
 import { type Amount, type Lack, nothing, sumOf } from "./amount.ts";
-import { type Ask, type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
+import { type Answerer, type Ask, type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
 import { decodeLack, decodeResponse, encodeRequest, PeerObstacle } from "./messages.ts";
 import { type Receipt, Receipts, type Standing } from "./receipts.ts";
@@ -25,6 +25,8 @@ export type DurabilityHost = {
   /** For asking a member to audit this node. These wait for questions, so they must not share a queue with them. */
   readonly reverseAudits: MemberCalls;
   dataSets(): readonly DataSet[];
+  /** Those that are not data sets, and so are never reported. */
+  answerers?(): readonly Answerer[];
   /** By the version that the member has announced. */
   isTooOld?(peer: PeerId): boolean;
   /** Those of an earlier run. */
@@ -72,6 +74,11 @@ export class Auditor {
 
   find(id: string): DataSet | undefined {
     return this.#host.dataSets().find((data) => data.id === id);
+  }
+
+  /** @internal */
+  answererOf(id: string): Answerer | undefined {
+    return this.#host.answerers?.().find((each) => each.id === id) ?? this.find(id);
   }
 
   contactOf(peer: PeerId): Contact {
@@ -131,16 +138,16 @@ export class Auditor {
       return this.#call(this.#host.questions, peer, encodeRequest(dataSet, question), signal);
     };
     metrics.count("durability.audits");
-    let lack = await this.#unlessFailed(peer, raceSignal(snapshot.audit(ask), signal));
+    let lack = await this.#unlessFailed(peer, raceSignal(snapshot.audit(ask, peer), signal));
     if (lack instanceof PeerObstacle) {
       if (this.find(data.id) === undefined) return undefined; // its store is closed
       const last = this.receipts.get(data.id, peer);
       if (lack.isPause && last !== undefined && last.copy === copy) {
-        const kept = { ...last.lack, reason: lack.message };
+        const kept = { ...last.lack, ...lack.why };
         this.receipts.add({ ...last, lack: kept });
         return sumOf([kept, ...data.changesSince(last.version).values()]);
       }
-      lack = { ...sumOf(data.changesSince(undefined).values()), reason: lack.message };
+      lack = { ...sumOf(data.changesSince(undefined).values()), ...lack.why };
     }
     if (lack === undefined || copy === undefined) return lack;
     const { version } = snapshot;
@@ -165,7 +172,7 @@ export class Auditor {
   ): Promise<Lack | undefined> {
     const asked = this.#call(this.#host.reverseAudits, peer, encodeRequest(data.id, token), signal);
     const lack = await this.#unlessFailed(peer, asked.then(decodeLack));
-    return lack instanceof PeerObstacle ? { ...nothing, reason: lack.message } : lack;
+    return lack instanceof PeerObstacle ? { ...nothing, ...lack.why } : lack;
   }
 
   async #unlessFailed(peer: PeerId, work: Promise<Lack>): Promise<Lack | PeerObstacle | undefined> {

@@ -5,9 +5,26 @@
 import { CoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { Amount, Lack } from "./amount.ts";
+import type { Reason } from "./reasons.ts";
 
 /** Data that is replicated as a unit: the public state, a private namespace, a folder or a share. */
-export interface DataSet {
+export interface DataSet extends ReportedData, Answerer {}
+
+/** Answers the audits of other members. */
+export interface Answerer {
+  /** What questions are addressed to. */
+  readonly id: string;
+  /** Members without access get the same answer as if it did not exist here. */
+  mayAsk(peer: PeerId): boolean;
+  /**
+   * Answers a question of `Snapshot.audit`. What it confirms must survive a power cut. Rejects with
+   * an `Obstacle` or `BAD_FORMAT`.
+   */
+  answer(peer: PeerId, question: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+}
+
+/** Tells this node's own audits and reports what is here, and who should have it. */
+export interface ReportedData {
   /** The same on all members. */
   readonly id: string;
   /** `state`, `namespace`, `folder`, `share`, or a plugin's word. */
@@ -21,8 +38,6 @@ export interface DataSet {
 
   /** The other members that should keep it, each with a name for its copy. A receipt is void once that name changes. */
   holders(): ReadonlyMap<PeerId, string>;
-  /** Members without access get the same answer as if it did not exist here. */
-  mayAsk(peer: PeerId): boolean;
   /**
    * What is newer than a snapshot's version, by author; everything if the version is undefined or unknown. Cheap if nothing is. `isRough`
    * is for callers that show no amounts.
@@ -38,8 +53,6 @@ export interface DataSet {
   catchUp?(): Promise<void>;
   /** With `scan`, it first looks for changes that it has not noticed. Rejects with an `Obstacle`. */
   snapshot(options: { readonly scan: boolean; readonly signal: AbortSignal }): Promise<Snapshot>;
-  /** Answers a question of `Snapshot.audit`. What it confirms must survive a power cut. Rejects with an `Obstacle` or `BAD_FORMAT`. */
-  answer(peer: PeerId, question: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
   /** A user waits for this member to catch up: skip any back-off. */
   hurry?(peer: PeerId): void;
 }
@@ -51,8 +64,11 @@ export interface Snapshot {
   readonly isEmpty: boolean;
   /** What was not on offer. Audits leave that out. */
   withheld?(): Lack;
-  /** Finds what a member has not on disk, neither itself nor as something that replaces it. Several can run at once. */
-  audit(ask: Ask): Promise<Lack>;
+  /**
+   * Finds what a member has not on disk, neither itself nor as something that replaces it. Several
+   * can run at once. Only callers that were written for 0.3.0 leave out the peer.
+   */
+  audit(ask: Ask, peer?: PeerId): Promise<Lack>;
   release(): void;
 }
 
@@ -63,9 +79,13 @@ export type Ask = (dataSet: string, question: Uint8Array) => Promise<Uint8Array>
 export class Obstacle extends CoterieError {
   /** True if it still has what it confirmed earlier, like a member that is offline. */
   readonly isPause: boolean;
+  /** @internal */
+  readonly why: Reason;
 
-  constructor(message: string, { isPause = false } = {}) {
-    super("CONFLICT", message);
+  constructor(given: Reason | string, { isPause = false } = {}) {
+    const why = typeof given === "string" ? { reason: given } : given;
+    super("CONFLICT", why.reason);
+    this.why = { reason: why.reason, code: why.code };
     this.isPause = isPause;
   }
 }

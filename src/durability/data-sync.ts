@@ -7,9 +7,10 @@ import { toCoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
 import { isNothing, isSettled, type Lack, nothing } from "./amount.ts";
 import type { Auditor, Contact, DurabilityDeps } from "./auditor.ts";
-import type { DataSet, Snapshot } from "./data-set.ts";
-import { durabilityLimits } from "./limits.ts";
-import { stillScanning, tokenBytes } from "./responder.ts";
+import { type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
+import { because, type Reason } from "./reasons.ts";
+import { tokenBytes } from "./responder.ts";
+import { chooseForSync } from "./selection.ts";
 
 export type SyncGoal = {
   /** Other members that must have all of each data set. */
@@ -63,8 +64,6 @@ type Exchange = {
   rounds: number;
 };
 
-/** Each time this passes, one more member is asked than the goal needs. */
-const widenMs = 250;
 const pollMs = 25;
 const pollMsMax = 1_000;
 const transferMsMax = 5_000;
@@ -86,7 +85,7 @@ export class DataSync {
   readonly #token: Uint8Array;
   readonly #exchanges = new Map<PeerId, Exchange>();
   #snapshot: Snapshot | undefined;
-  #obstacle: string | undefined;
+  #obstacle: Reason | undefined;
   /** When the snapshot was taken, or when to try next. */
   #snapshotMs = -Infinity;
   #restarts = 0;
@@ -112,7 +111,9 @@ export class DataSync {
     const progress = this.#progress(data);
     if (progress.phase === "scanning") this.advancedMs = nowMs;
     if (this.#snapshot === undefined || progress.phase === "done") return progress;
-    for (const peer of this.#choose(progress, nowMs).filter((each) => holders.has(each))) {
+    const isConnected = (peer: PeerId): boolean => this.#deps.members.isConnected(peer);
+    const chosen = chooseForSync(progress, nowMs - this.#snapshotMs, isConnected);
+    for (const peer of chosen.filter((each) => holders.has(each))) {
       const exchange = this.#exchanges.get(peer) ?? {
         copy: holders.get(peer)!,
         nextMs: nowMs,
@@ -153,7 +154,8 @@ export class DataSync {
       [this.#obstacle, this.#snapshotMs] = [undefined, clock.monotonicMs()];
       if (this.#isReleased) this.release();
     } catch (error) {
-      this.#obstacle = toCoterieError(error).message;
+      this.#obstacle =
+        error instanceof Obstacle ? error.why : { reason: toCoterieError(error).message };
       this.#snapshotMs = clock.monotonicMs() + snapshotRetryMs;
     }
     onProgress();
@@ -166,7 +168,7 @@ export class DataSync {
     const hasAll = (member: MemberProgress): boolean => member.isDone && isNothing(member.lacks);
     const copies = members.filter(hasAll).length;
     const copiesWanted = snapshot?.isEmpty ? Math.min(goal.copies, members.length) : goal.copies;
-    const withheld = snapshot?.withheld?.() ?? { ...nothing, reason: this.#obstacle };
+    const withheld = snapshot?.withheld?.() ?? { ...nothing, ...this.#obstacle };
     const isMet =
       snapshot !== undefined &&
       isNothing(withheld) &&
@@ -198,26 +200,10 @@ export class DataSync {
         isRequired: goal.members === "all" || goal.members.includes(peer),
         isDone: isDone(exchange),
         isChecked: exchange?.lacks !== undefined,
-        lacks: exchange?.lacks ?? known.get(peer) ?? { ...nothing, reason: "it keeps no copy" },
+        lacks: exchange?.lacks ?? known.get(peer) ?? { ...nothing, ...because("notKept") },
         offers: exchange?.offers,
       };
     });
-  }
-
-  /** The required members, and the most promising others. */
-  #choose({ members, copies, copiesWanted }: DataProgress, nowMs: number): PeerId[] {
-    const open = members.filter((each) => !each.isDone && each.contact !== "offline");
-    const required = open.filter(({ isRequired }) => isRequired);
-    const spare = Math.min(durabilityLimits.spareMembersMax, (nowMs - this.#snapshotMs) / widenMs);
-    const wanted = copies >= copiesWanted ? 0 : copiesWanted - copies - required.length + spare;
-    const rankOf = ({ peer, contact, lacks }: MemberProgress): number =>
-      contact !== "online" || lacks.reason !== undefined
-        ? 2
-        : Number(!this.#deps.members.isConnected(peer));
-    const others = open
-      .filter(({ isRequired }) => !isRequired)
-      .toSorted((a, b) => rankOf(a) - rankOf(b) || a.lacks.items - b.lacks.items);
-    return [...required, ...others.slice(0, Math.max(0, wanted))].map(({ peer }) => peer);
   }
 
   /** The member is audited last: by then it has scanned its own copy. */
@@ -236,7 +222,7 @@ export class DataSync {
     const isCloser =
       lacks && (hasShrunk(exchange.lacks, lacks) || hasShrunk(exchange.offers, offers));
     if (lacks !== undefined) Object.assign(exchange, { lacks, offers });
-    if (isCloser || answered?.reason === stillScanning) this.advancedMs = nowMs;
+    if (isCloser || answered?.code === "scanning") this.advancedMs = nowMs;
     else if (!signal.aborted) data.hurry?.(peer);
     // on a slow link, most of the time is left to the transfer
     const transferMs = lacks === undefined ? 0 : Math.min(transferMsMax, 2 * (nowMs - beganMs));

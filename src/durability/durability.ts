@@ -9,6 +9,7 @@ import { durabilityLimits } from "./limits.ts";
 import { pairKey, type Receipt } from "./receipts.ts";
 import { Refresher } from "./refresher.ts";
 import { Responder, retraction } from "./responder.ts";
+import { chooseForFarewell } from "./selection.ts";
 import { memberTurns, runSync, type SyncProgress, type SyncRequest } from "./sync-run.ts";
 
 type Selection = (data: DataSet) => boolean;
@@ -113,8 +114,10 @@ export class Durability {
         const isDue = (peer: PeerId): boolean => asksAll === true || members.isConnected(peer);
         let isConfirmed = false;
         const audit = async (peer: PeerId): Promise<void> => {
-          if (this.#auditor.contactOf(peer) === "offline") return;
-          if (isConfirmed && !isDue(peer)) return void skipped.add(pairKey(data.id, peer));
+          const contact = this.#auditor.contactOf(peer);
+          const choice = chooseForFarewell({ contact, isDue: isDue(peer) }, isConfirmed);
+          if (choice === "skip") skipped.add(pairKey(data.id, peer));
+          if (choice !== "ask") return;
           const lack = await this.#auditor.audit(data, snapshot, peer, signal);
           if (lack === undefined) return;
           answered.add(pairKey(data.id, peer));

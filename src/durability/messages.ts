@@ -4,6 +4,7 @@ import { CoterieError } from "../core/errors.ts";
 import type { Lack } from "./amount.ts";
 import { Obstacle } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
+import { because, codeOf, type Reason } from "./reasons.ts";
 
 const outcomes = { answer: 0, obstacle: 1, busy: 2, pause: 3 } as const;
 
@@ -30,7 +31,7 @@ export function encodeResponse(result: Uint8Array | CoterieError): Uint8Array {
     ).finish();
   if (!result.code.startsWith("STORE_"))
     return writeText(out.u8(outcomes.busy), result.code).finish();
-  return writeText(out.u8(outcomes.obstacle), `its disk is failing (${result.code})`).finish();
+  return writeText(out.u8(outcomes.obstacle), because("diskFailing", result.code).reason).finish();
 }
 
 /** Throws a `PeerObstacle`, `OVERLOADED` if the member has no answer yet, or `BAD_FORMAT`. */
@@ -40,7 +41,7 @@ export function decodeResponse(bytes: Uint8Array): Uint8Array {
   if (outcome === outcomes.answer) return reader.bytes(reader.remaining);
   const isPause = outcome === outcomes.pause;
   if (isPause || outcome === outcomes.obstacle)
-    throw new PeerObstacle(readText(reader), { isPause });
+    throw new PeerObstacle(readReason(reader), { isPause });
   if (outcome !== outcomes.busy) badFormat("an unknown response");
   throw new CoterieError("OVERLOADED", `the member has no answer yet (${readText(reader)})`);
 }
@@ -56,10 +57,16 @@ export function encodeLack(lack: Lack): Uint8Array {
 export function decodeLack(encoded: Uint8Array): Lack {
   const reader = new BinaryReader(encoded);
   const [items, bytes, declined] = [reader.u48(), reader.u48(), reader.u48()];
-  const [isAtLeast, reason] = [reader.u8() === 1, readText(reader)];
+  const isAtLeast = reader.u8() === 1;
+  const { reason, code } = readReason(reader);
   const length = Math.min(reader.u8(), durabilityLimits.examplesMax);
   const examples = length === 0 ? undefined : Array.from({ length }, () => readText(reader));
-  return { items, bytes, declined, isAtLeast, reason: reason || undefined, examples };
+  return { items, bytes, declined, isAtLeast, reason: reason || undefined, code, examples };
+}
+
+function readReason(reader: BinaryReader): Reason {
+  const reason = readText(reader);
+  return { reason, code: codeOf(reason) };
 }
 
 /** A UTF-16 code unit takes at most three bytes. */

@@ -1,7 +1,7 @@
 /** What the last audit of each member found, and what follows from that for the data as it is now. */
 import type { PeerId } from "../core/ports.ts";
 import { isNothing, type Lack, nothing, sumOf } from "./amount.ts";
-import type { DataSet } from "./data-set.ts";
+import type { ReportedData } from "./data-set.ts";
 
 export type Receipt = {
   readonly dataSet: string;
@@ -36,7 +36,7 @@ export class Receipts {
   }
 
   /** Forgets those of other data sets and of former holders, and returns the rest. */
-  prune(dataSets: readonly DataSet[]): Receipt[] {
+  prune(dataSets: readonly ReportedData[]): Receipt[] {
     const holders = new Map(dataSets.map((data) => [data.id, data.holders()]));
     for (const [key, { dataSet, peer }] of this.#receipts)
       if (holders.get(dataSet)?.has(peer) !== true) this.#receipts.delete(key);
@@ -48,7 +48,7 @@ export class Receipts {
    * safe side where each of two members has one half.
    */
   judge(
-    data: DataSet,
+    data: ReportedData,
     isRough = false,
   ): { readonly onlyHere: Lack; readonly holders: Map<PeerId, Standing> } {
     const receipts = new Map<PeerId, Receipt | undefined>();
@@ -59,7 +59,7 @@ export class Receipts {
       if (last === undefined || (last.copy === copy && last.lack.reason === undefined))
         trusted.add(peer);
     }
-    const changes = new Map<string | undefined, ReturnType<DataSet["changesSince"]>>();
+    const changes = new Map<string | undefined, ReturnType<ReportedData["changesSince"]>>();
     const unconfirmed = (
       receipt: Receipt | undefined,
       hasOwn: (author: PeerId) => boolean,
@@ -92,7 +92,7 @@ export class Receipts {
       if (least === undefined || rest.items < least.items) least = rest;
     }
     // a member's reason is about that member
-    const offered = { ...least!, reason: undefined, declined: undefined };
+    const offered = { ...least!, reason: undefined, code: undefined, declined: undefined };
     return { onlyHere: sumOf([data.withheld?.() ?? nothing, offered]), holders };
   }
 }

@@ -8,39 +8,25 @@ import { settledWithin, withDeadline } from "../core/concurrency.ts";
 import { toCoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
 import { IntervalTokenBucket } from "../core/token-bucket.ts";
-import { isNothing, isSettled, type Lack } from "./amount.ts";
-import type { Auditor, DataReport, DurabilityDeps, HolderReport } from "./auditor.ts";
+import { isSettled, type Lack } from "./amount.ts";
+import type { Auditor, DurabilityDeps } from "./auditor.ts";
 import type { DataSet } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
+import { type Attempt, chooseForBackground, chooseForVerdict, relaxedMs } from "./selection.ts";
 
 /** Gossip has delivered a change by then. */
 const afterChangeMs = 500;
 const roundsBurst = 10;
 const roundIntervalMs = 2_000;
-/** After an audit, the next one of that member and data set waits for this multiple of its duration. */
-const pauses = {
-  forUser: { factor: 2, msMax: 2_000 },
-  inBackground: { factor: 50, msMax: 30_000 },
-};
-/** Changes that came from others are safe there, and can wait this long. */
-const relaxedMs = 30_000;
-const backoffMs = 1_000;
-const backoffMsMax = 600_000;
 
-type Attempt = {
-  readonly beganMs: number;
-  readonly ended: Promise<void>;
-  tookMs?: number;
-  /** Attempts in a row after which the member lacked something, or did not answer. */
-  misses: number;
-};
+type Audit = Attempt & { readonly ended: Promise<void> };
 
 export class Refresher {
   readonly #deps: DurabilityDeps;
   readonly #auditor: Auditor;
   readonly #signal: AbortSignal;
   /** The last one for each member and data set, since that member connected. */
-  readonly #attempts = new QuickLRU<PeerId, Map<string, Attempt>>({
+  readonly #attempts = new QuickLRU<PeerId, Map<string, Audit>>({
     maxSize: durabilityLimits.rememberedMax,
   });
   readonly #rounds = new IntervalTokenBucket(roundsBurst, roundIntervalMs);
@@ -76,8 +62,9 @@ export class Refresher {
     const nowMs = clock.monotonicMs();
     const awaited: Promise<void>[] = [];
     for (const data of dataSets) {
-      for (const { peer } of this.#outdated(this.#auditor.report(data))) {
-        if (dueMs(this.#last(data.id, peer), pauses.forUser) <= nowMs) this.#start(data, peer);
+      const report = this.#auditor.report(data);
+      for (const { peer, atMs } of chooseForVerdict(report, (each) => this.#last(data.id, each))) {
+        if (atMs <= nowMs) this.#start(data, peer);
         const last = this.#last(data.id, peer);
         if (last !== undefined && last.beganMs > nowMs - refreshMs) awaited.push(last.ended);
       }
@@ -123,51 +110,23 @@ export class Refresher {
       const atMs = Math.max(...began) + relaxedMs;
       if (atMs > nowMs) return this.#schedule(atMs);
     }
-    const outdated = this.#outdated(report);
-    const current = report.holders.filter(
-      (each) => isNothing(each.lacks) && !outdated.includes(each),
-    );
-    const missing = Math.max(0, durabilityLimits.backgroundCopies - current.length);
     // under a stream of writes, each receipt is outdated at once
-    const wanted = this.#rounds.has(nowMs) ? missing : Math.min(missing, 1);
-    const missesOf = ({ peer }: HolderReport): number => this.#last(data.id, peer)?.misses ?? 0;
-    for (const { peer } of outdated
-      .toSorted((a, b) => missesOf(a) - missesOf(b))
-      .slice(0, wanted)) {
-      const last = this.#last(data.id, peer);
-      const backoff = Math.min(backoffMsMax, backoffMs * (2 ** (last?.misses ?? 0) - 1));
-      const leastMs = Math.max(backoff, report.onlyHere.items > 0 ? 0 : relaxedMs);
-      const atMs = dueMs(last, pauses.inBackground, leastMs);
+    const auditsMax = this.#rounds.has(nowMs) ? Infinity : 1;
+    const chosen = chooseForBackground(report, (peer) => this.#last(data.id, peer), auditsMax);
+    for (const { peer, atMs } of chosen) {
       if (atMs <= nowMs) this.#start(data, peer);
       else this.#schedule(atMs);
     }
   }
 
-  #outdated({ id, holders, onlyHere }: DataReport): HolderReport[] {
-    const able = holders.filter(({ contact }) => contact === "online" || contact === "silent");
-    const neighbours = able.filter(({ peer, isIndirect, lacks }) => {
-      if (isIndirect) return false;
-      const last = this.#last(id, peer);
-      return !isSettled(lacks) || last?.tookMs === undefined || last.misses > 0;
-    });
-    const mayConfirm = ({ peer }: HolderReport): boolean => !this.#last(id, peer)?.misses;
-    if (onlyHere.items === 0 || neighbours.some(mayConfirm)) return neighbours;
-    if (able.some(({ lacks }) => isNothing(lacks))) return neighbours; // the rest is withheld
-    // always the same few, or data that nobody takes would connect this node to all
-    const dialled = able
-      .slice(0, durabilityLimits.dialledHoldersMax)
-      .filter(({ isIndirect, lacks }) => isIndirect && !isSettled(lacks));
-    return [...neighbours, ...dialled];
-  }
-
-  #last(dataSet: string, peer: PeerId): Attempt | undefined {
+  #last(dataSet: string, peer: PeerId): Audit | undefined {
     return this.#attempts.get(peer)?.get(dataSet);
   }
 
   /** Does nothing while the member has many under way; the end of one brings the next round. */
   #start(data: DataSet, peer: PeerId): void {
     const { clock } = this.#deps;
-    const attempts = this.#attempts.get(peer) ?? new Map<string, Attempt>();
+    const attempts = this.#attempts.get(peer) ?? new Map<string, Audit>();
     this.#attempts.set(peer, attempts);
     const running = this.#running.get(peer) ?? 0;
     if (running >= durabilityLimits.auditsPerPeerMax) return;
@@ -181,7 +140,7 @@ export class Refresher {
         lack !== undefined && isKeepingUp(lack, clock.wallMs()) ? 0 : attempt.misses + 1;
       this.onChange();
     });
-    const attempt: Attempt = {
+    const attempt: Audit = {
       beganMs: clock.monotonicMs(),
       ended,
       misses: attempts.get(data.id)?.misses ?? 0,
@@ -204,10 +163,4 @@ export class Refresher {
 /** Under continuous writes a member always lacks the latest, which is no reason to back off. */
 function isKeepingUp(lack: Lack, wallMs: number): boolean {
   return isSettled(lack) || Math.abs(wallMs - (lack.oldestAt ?? 0)) < relaxedMs;
-}
-
-function dueMs(last: Attempt | undefined, pause: typeof pauses.forUser, leastMs = 0): number {
-  if (last === undefined) return -Infinity;
-  const { beganMs, tookMs = Infinity } = last;
-  return beganMs + tookMs + Math.max(leastMs, Math.min(pause.msMax, tookMs * pause.factor));
 }

@@ -5,16 +5,15 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { MemberCalls, PeerId } from "../core/ports.ts";
 import { isSettled, type Lack, nothing, sumOf } from "./amount.ts";
 import type { Auditor, DurabilityDeps } from "./auditor.ts";
-import { type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
+import { type Answerer, type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
 import { decodeRequest, encodeLack, encodeResponse } from "./messages.ts";
+import { because } from "./reasons.ts";
 import type { Refresher } from "./refresher.ts";
 
 export const tokenBytes = 8;
 /** In place of a token: the member only asks to be audited again soon. */
 export const retraction = new Uint8Array(0);
-/** The one reason that counts as progress. */
-export const stillScanning = "it is still scanning";
 
 /** A scan or an audit that takes longer continues, and the next request gets its result. */
 const respondWithinMs = 2_000;
@@ -39,39 +38,50 @@ export class Responder {
   }
 
   readonly onQuestion: MemberCalls["call"] = (peer, request, signal) =>
-    this.#respond(peer, request, (data, question) => data.answer(peer, question, signal));
+    this.#respond(
+      peer,
+      request,
+      (id) => this.#auditor.answererOf(id),
+      (data, question) => data.answer(peer, question, signal),
+    );
 
   readonly onReverseAudit: MemberCalls["call"] = (peer, request) =>
-    this.#respond(peer, request, async (data, token) => {
-      if (token.length === retraction.length) {
-        this.#refresher.onRetracted(data.id, peer);
-        return encodeLack(nothing);
-      }
-      const key = `${peer} ${data.id} ${bytesKey(token.subarray(0, tokenBytes))}`;
-      const lack = await this.#continue(key, data, peer).catch((error: unknown) => {
-        this.#end(key);
-        throw error;
-      });
-      if (lack === undefined) throw new CoterieError("OVERLOADED", "the audit has not ended");
-      if (isSettled(lack)) this.#end(key);
-      return encodeLack(lack);
-    });
+    this.#respond(
+      peer,
+      request,
+      (id) => this.#auditor.find(id),
+      async (data, token) => {
+        if (token.length === retraction.length) {
+          this.#refresher.onRetracted(data.id, peer);
+          return encodeLack(nothing);
+        }
+        const key = `${peer} ${data.id} ${bytesKey(token.subarray(0, tokenBytes))}`;
+        const lack = await this.#continue(key, data, peer).catch((error: unknown) => {
+          this.#end(key);
+          throw error;
+        });
+        if (lack === undefined) throw new CoterieError("OVERLOADED", "the audit has not ended");
+        if (isSettled(lack)) this.#end(key);
+        return encodeLack(lack);
+      },
+    );
 
   stop(): void {
     for (const key of this.#audits.keys()) this.#end(key);
   }
 
   /** Rejects only with `BAD_FORMAT`. */
-  async #respond(
+  async #respond<T extends Answerer>(
     peer: PeerId,
     request: Uint8Array,
-    work: (data: DataSet, body: Uint8Array) => Promise<Uint8Array>,
+    find: (id: string) => T | undefined,
+    work: (data: T, body: Uint8Array) => Promise<Uint8Array>,
   ): Promise<Uint8Array> {
     const { dataSet, body } = decodeRequest(request);
-    const data = this.#auditor.find(dataSet);
+    const data = find(dataSet);
     const result = data?.mayAsk(peer) && (await work(data, body).catch(toCoterieError));
     // access can end while the answer is made
-    if (!result || !data?.mayAsk(peer)) return encodeResponse(new Obstacle("it has no copy"));
+    if (!result || !data?.mayAsk(peer)) return encodeResponse(new Obstacle(because("noCopy")));
     if (result instanceof CoterieError) {
       if (result.code === "BAD_FORMAT") throw result;
       this.#deps.log.debug("could not answer an audit", { peer, reason: result.message });
@@ -92,7 +102,7 @@ export class Responder {
     }));
     if (!(await settledWithin(clock, respondWithinMs, result))) {
       const hasScanned = await settledWithin(clock, 0, audit.snapshot);
-      return hasScanned ? undefined : { ...nothing, reason: stillScanning };
+      return hasScanned ? undefined : { ...nothing, ...because("scanning") };
     }
     audit.result = undefined;
     return result;

@@ -5,8 +5,10 @@ import type { Policy } from "../scopes/policy.ts";
 import type { Scopes } from "../scopes/scopes.ts";
 import { type Lack, sumOf } from "./amount.ts";
 import { type DataSet, Obstacle } from "./data-set.ts";
+import { because } from "./reasons.ts";
 import { changesSince } from "./state-changes.ts";
 import { stateData } from "./state-data.ts";
+import { strandedData } from "./stranded-data.ts";
 
 export const scopeDataId = (scope: string): string => `namespace/${scope}`;
 
@@ -68,19 +70,16 @@ function holdersOf(scopes: Scopes, policy: Policy | undefined): Map<PeerId, stri
 function frozenData(held: HeldScope, name: string, generation: number): DataSet {
   const withheld = (): Lack => {
     const all = sumOf(changesSince(held.serve(generation).state, undefined).values());
-    const reason = "this copy is no longer replicated; export what you need, then purge it";
-    return all.items === 0 ? all : { ...all, reason };
+    return all.items === 0 ? all : { ...all, ...because("frozen") };
   };
-  const refuse = (): Promise<never> => Promise.reject(new Obstacle("it is no longer replicated"));
+  const id = `${scopeDataId(held.id)}/${generation}`;
+  const audit = async (): Promise<Lack> => withheld();
   return {
-    id: `${scopeDataId(held.id)}/${generation}`,
-    kind: "namespace",
-    name: `${name}.old-${generation}`,
-    holders: () => new Map(),
-    mayAsk: () => false,
-    changesSince: () => new Map(),
+    ...strandedData(
+      { id, kind: "namespace", name: `${name}.old-${generation}` },
+      because("frozen"),
+    ),
     withheld,
-    snapshot: async () => ({ version: "", isEmpty: true, withheld, audit: refuse, release() {} }),
-    answer: refuse,
+    snapshot: async () => ({ version: "", isEmpty: true, withheld, audit, release() {} }),
   };
 }

@@ -17,7 +17,7 @@ import type {
   Random,
   Store,
 } from "../core/ports.ts";
-import type { DataSet } from "../durability/data-set.ts";
+import type { Answerer, DataSet } from "../durability/data-set.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import type { DaemonLog } from "../host/log.ts";
 import type { ProcessStats } from "../host/metrics.ts";
@@ -56,6 +56,8 @@ export type RunningFeature<Api = unknown> = {
   checks?(): Promise<readonly DoctorCheckResult[]>;
   /** The data that it replicates and that this node has, for `coterie sync` and all verdicts. Cheap to compute. */
   dataSets?(): readonly DataSet[];
+  /** Takes the questions of audits that are addressed to none of its data sets. */
+  answerers?(): readonly Answerer[];
   /** What only some members keep, whether or not this node does, for farewells. Namespaces and folders are covered already. */
   holdings?(): Iterable<Holding>;
   /** Files and folders by their CIDs, for plugins. */

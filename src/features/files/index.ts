@@ -148,6 +148,7 @@ async function startFiles(
     api: { ...content, ...tools, sites: shareSites(() => files), listShares: () => files.list() },
     holdings: () => catalog.all().map(({ name, holders }) => ({ kind: "share", name, holders })),
     dataSets: () => data.dataSets(),
+    answerers: () => [data.answerer],
     content,
     routes: filesRoutes(() => files),
     status: () => ({ ...blocks.usage(), problems: messagesOf(problems()) }),

@@ -13,6 +13,7 @@ import { backoffDelayMs } from "../../core/backoff.ts";
 import { type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { createYielder } from "../../core/concurrency.ts";
 import type { Clock, Log, Metrics, PeerId, Random } from "../../core/ports.ts";
+import { because } from "../../durability/reasons.ts";
 import {
   type Allocation,
   type AllocationCandidate,
@@ -144,9 +145,9 @@ export class Replicator {
   }
 
   #obstacleTo(root: string): string | undefined {
-    if (this.#deps.concurrent() === 0) return "it fetches no shares on a metered connection";
+    if (this.#deps.concurrent() === 0) return because("metered").reason;
     const code = this.#fetching.has(root) ? undefined : this.#backoffs.get(root)?.code;
-    if (code === "FILES_QUOTA") return "its files.quota is full";
+    if (code === "FILES_QUOTA") return because("quotaFull").reason;
     return code && `its last fetch failed (${code})`;
   }
 

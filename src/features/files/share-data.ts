@@ -3,8 +3,16 @@ import type { CID } from "multiformats/cid";
 import type { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { type Amount, isNothing, type Lack, nothing } from "../../durability/amount.ts";
-import { type Ask, type DataSet, Obstacle, type Snapshot } from "../../durability/data-set.ts";
+import {
+  type Answerer,
+  type Ask,
+  type DataSet,
+  Obstacle,
+  type Snapshot,
+} from "../../durability/data-set.ts";
 import { decodeLack } from "../../durability/messages.ts";
+import { because, type Reason } from "../../durability/reasons.ts";
+import { strandedData } from "../../durability/stranded-data.ts";
 import { expectedFetchers } from "./allocation.ts";
 import type { RootRow } from "./blocks/index-rows.ts";
 import { encodeQuestion, ShareAnswers, type ShareAnswersDeps } from "./share-answers.ts";
@@ -12,38 +20,25 @@ import type { CatalogEntry, ShareCatalog } from "./share-catalog.ts";
 
 const questionsId = "shares";
 
-/** Takes the questions about all roots, so that a member can also say why it has no copy yet. */
-const questions = {
-  id: questionsId,
-  kind: "share",
-  name: "(all)",
-  holders: () => new Map<PeerId, string>(),
-  mayAsk: () => true,
-  changesSince: () => new Map<PeerId, Amount>(),
-};
-
-const refuse = (reason: string) => (): Promise<never> => Promise.reject(new Obstacle(reason));
-
 /** Without the block store, it is unknown what only this node has. */
 export function unavailableData({ code }: CoterieError): DataSet {
-  const reason = `the block store could not be opened (${code})`;
-  const withheld = (): Lack => ({ ...nothing, reason });
-  return { ...questions, withheld, snapshot: refuse(reason), answer: refuse(reason) };
+  const names = { id: questionsId, kind: "share", name: "(all)" };
+  return { ...strandedData(names, because("noBlockStore", code)), mayAsk: () => true };
 }
 
 export class ShareData {
+  /** Takes the questions about all roots, so that a member can also say why it has no copy yet. */
+  readonly answerer: Answerer;
   readonly #deps: ShareAnswersDeps;
   readonly #answers: ShareAnswers;
-  readonly #questions: DataSet;
   readonly #roots = new Map<string, RootData>();
 
   constructor(deps: ShareAnswersDeps, onChange: () => void) {
     this.#deps = deps;
     this.#answers = new ShareAnswers(deps);
-    this.#questions = {
-      ...questions,
-      includes: questionsId, // never reported
-      snapshot: refuse("it only answers questions"),
+    this.answerer = {
+      id: questionsId,
+      mayAsk: () => true,
       answer: (_peer, question, signal) => this.#answers.answer(question, signal),
     };
     for (const { cid, ...row } of deps.blocks.roots()) this.#set(cid, row);
@@ -54,7 +49,7 @@ export class ShareData {
   }
 
   dataSets(): DataSet[] {
-    return [this.#questions, ...this.#roots.values().filter((data) => data.isWanted)];
+    return [...this.#roots.values().filter((data) => data.isWanted)];
   }
 
   stop(): void {
@@ -81,8 +76,8 @@ class RootData implements DataSet {
   readonly id: string;
   readonly kind = "share";
   readonly isImmutable = true;
-  readonly mayAsk = questions.mayAsk;
-  readonly answer = refuse("it takes no questions");
+  readonly mayAsk = (): boolean => true;
+  readonly answer = (): Promise<never> => Promise.reject(new Obstacle("it takes no questions"));
   readonly #catalog: ShareCatalog;
   readonly #self: PeerId;
   readonly #root: string;
@@ -133,9 +128,9 @@ class RootData implements DataSet {
     return {
       version: this.#root,
       isEmpty: false,
-      withheld: () => ({ ...nothing, reason: isConfirmed ? undefined : this.#whyNotCopied() }),
-      audit: async (ask) => {
-        const lack = await this.#audit(ask);
+      withheld: () => (isConfirmed ? nothing : { ...nothing, ...this.#whyNotCopied() }),
+      audit: async (ask, peer) => {
+        const lack = await this.#audit(ask, peer !== undefined && this.#urgent.delete(peer));
         isConfirmed ||= isNothing(lack);
         return lack;
       },
@@ -151,11 +146,8 @@ class RootData implements DataSet {
     return this.#catalog.get(this.#root);
   }
 
-  async #audit(ask: Ask): Promise<Lack> {
+  async #audit(ask: Ask, isUrgent: boolean): Promise<Lack> {
     const { bytes, usedAt } = this.#row;
-    // an audit does not know whom it asks, so each hurried member makes one question urgent
-    const [hurried = ""] = this.#urgent;
-    const isUrgent = this.#urgent.delete(hurried);
     const question = encodeQuestion({ root: this.#root, bytes, isUrgent });
     const lack = decodeLack(await ask(questionsId, question));
     if (isNothing(lack)) return nothing;
@@ -163,15 +155,14 @@ class RootData implements DataSet {
     return { ...lack, declined, oldestAt: usedAt || undefined };
   }
 
-  #whyNotCopied(): string | undefined {
+  #whyNotCopied(): Reason | undefined {
     const share = this.#share;
-    if (share === undefined) return "it is only pinned; pin it on another member too, or unpin it";
+    if (share === undefined) return because("onlyPinned");
     if (this.holders().size > 0 || this.#catalog.members.size <= 1) return undefined;
-    if (share.copiesMin === 1)
-      return "it asks for one copy; add it with --copies 2..3, or pin it on another member";
+    if (share.copiesMin === 1) return because("oneCopy");
     const others = this.#catalog.members.values().filter(({ peer }) => peer !== this.#self);
     return others.some(({ status }) => status === "alive")
-      ? "no member that is online has room for it (files.quota)"
-      : "no other member is online";
+      ? because("noRoom")
+      : { reason: "no other member is online" };
   }
 }

@@ -16,6 +16,7 @@ export const feature: Feature = {
       questions: memberCalls(context, { purpose: "/coterie/audit/1.0.0", since }),
       reverseAudits: memberCalls(context, { purpose: "/coterie/reverse-audit/1.0.0", since }),
       dataSets: () => [...daemon.features().values()].flatMap((each) => each.dataSets?.() ?? []),
+      answerers: () => [...daemon.features().values()].flatMap((each) => each.answerers?.() ?? []),
       isTooOld: (peer) => runsVersionBefore(context.members, peer, since),
       receipts: await file.read(),
       onReceipt: () => file.saveSoon(),

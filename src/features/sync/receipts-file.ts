@@ -6,6 +6,7 @@ import type { Receipt } from "../../durability/receipts.ts";
 import { readTextFile, writeFileAtomic } from "../../host/files.ts";
 import type { FeatureContext } from "../feature.ts";
 import { Lack } from "./schema.ts";
+import { lackView } from "./views.ts";
 
 const Content = Type.Object({
   version: Type.Literal(1),
@@ -71,7 +72,8 @@ export class ReceiptsFile {
     const write = (): Promise<void> => {
       const receipts = this.#receipts()
         .toSorted((a, b) => b.at - a.at)
-        .slice(0, savedMax);
+        .slice(0, savedMax)
+        .map((receipt) => ({ ...receipt, lack: lackView(receipt.lack) }));
       return writeFileAtomic(paths.receipts, JSON.stringify({ version: 1, receipts }));
     };
     this.#saved = this.#saved.then(write).catch((error: unknown) => {

@@ -9,7 +9,9 @@ import type * as schema from "./schema.ts";
 type ViewContext = Pick<FeatureContext, "node">;
 
 /** Without the fields that say nothing. */
-export function lackView({ items, bytes, ...rest }: Lack): schema.Lack {
+export function lackView(lack: Lack): schema.Lack {
+  const { items, bytes, oldestAt, isAtLeast, declined, reason, examples } = lack;
+  const rest = { oldestAt, isAtLeast, declined, reason, examples };
   return { items, bytes, ...Object.fromEntries(Object.entries(rest).filter(([, value]) => value)) };
 }
 

@@ -24,7 +24,7 @@ async function audited(...given: Parameters<typeof member>) {
   await catalog.start();
   const data = new ShareData({ ...parts, catalog }, () => undefined);
   onTestFinished(() => data.stop());
-  return { ...parts, questions: data.dataSets()[0]!, sets: () => data.dataSets().slice(1) };
+  return { ...parts, questions: data.answerer, sets: () => data.dataSets() };
 }
 
 const idle = { isReplicating: false };
@@ -38,7 +38,7 @@ async function pair(ofB: Parameters<typeof member>[2] = {}, copies = 2) {
   const data = a.sets()[0]!;
   const snapshot = await data.snapshot({ scan: false, signal });
   const lack = (): Promise<Lack> =>
-    snapshot.audit((_id, question) => b.questions.answer("a", question, signal));
+    snapshot.audit((_id, question) => b.questions.answer("a", question, signal), "b");
   const cache = () => all(b.files.exportCar(share.root, signal));
   return { network, a, b, share, cid: parseRootCid(share.root), data, snapshot, lack, cache };
 }
@@ -140,4 +140,15 @@ test("concurrent versions are all listed, and replaced ones only if pinned", asy
   expect(names()).toEqual([share.root, share.name]);
   expect(await lack()).toMatchObject({ items: 1, declined: 1 });
   expect(snapshot.withheld?.().reason).toContain("only pinned");
+});
+
+test("hurrying one member does not hurry another", async () => {
+  const { b, data, lack } = await pair(idle);
+  const hurry = vi.spyOn(b.replicator, "hurry");
+  data.hurry?.("c");
+  await lack();
+  expect(hurry).not.toHaveBeenCalled();
+  data.hurry?.("b");
+  await lack();
+  expect(hurry).toHaveBeenCalledOnce();
 });

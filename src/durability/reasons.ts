@@ -1,0 +1,49 @@
+/**
+ * Why data is not copied. Decisions use the code. The text is for people, but is also what JSON and
+ * the wire have carried since 0.3.0, so it must not be reworded. `%` stands for a detail.
+ */
+const texts = {
+  scanning: "it is still scanning",
+  noCopy: "it has no copy",
+  notKept: "it keeps no copy",
+  diskFailing: "its disk is failing (%)",
+  frozen: "this copy is no longer replicated; export what you need, then purge it",
+
+  paused: "the folder is paused",
+  stopped: "the folder has stopped",
+  // This precedes `unknownDirectory`, whose text matches it too.
+  orphaned: "the folder has stopped: its namespace is gone from this node",
+  unknownDirectory: "the folder has stopped: %",
+  rulesRefused: "the folder's ignore file cannot be used",
+  deletionsHeld: "the deletion waits for confirmation",
+  unignored: "paths that are no longer ignored wait for confirmation",
+  restless: "it keeps changing",
+  notWritten: "some files cannot be written",
+
+  noBlockStore: "the block store could not be opened (%)",
+  onlyPinned: "it is only pinned; pin it on another member too, or unpin it",
+  oneCopy: "it asks for one copy; add it with --copies 2..3, or pin it on another member",
+  noRoom: "no member that is online has room for it (files.quota)",
+  quotaFull: "its files.quota is full",
+  metered: "it fetches no shares on a metered connection",
+} as const;
+
+type WordedCode = keyof typeof texts;
+
+/** The further codes are of single paths, whose texts vary and stay on this node. */
+export type ReasonCode = WordedCode | "denied" | "readersEdit" | "unsupported";
+
+/** A reason has no code if nothing depends on it, or if it is from a plugin or a later version. */
+export type Reason = { readonly reason: string; readonly code?: ReasonCode | undefined };
+
+export function because(code: WordedCode, detail = ""): Reason {
+  return { code, reason: texts[code].replace("%", () => detail) };
+}
+
+/** Finds the code of a text that a member has sent. Only the codec needs this. */
+export function codeOf(text: string): ReasonCode | undefined {
+  return (Object.keys(texts) as WordedCode[]).find((code) => {
+    const [start = "", end] = texts[code].split("%");
+    return end === undefined ? text === start : text.startsWith(start) && text.endsWith(end);
+  });
+}
