@@ -4,6 +4,7 @@ import { isSameStat } from "../disk/file-system.ts";
 import type { Found } from "../disk/listings.ts";
 import { absent, hasSameBytes, isSameContent } from "../model/content.ts";
 import { isReserved, pathProblem } from "../model/paths.ts";
+import { expectsOldCopies } from "../model/phase.ts";
 import { contendersOf, plan, winnerOf } from "../model/planner.ts";
 import { covers, joinVectors } from "../model/vector.ts";
 import type { Base } from "../store/folder-index.ts";
@@ -114,7 +115,7 @@ export class Examiner {
     const observed = await observer.observe(
       sightings.map((each) => ({ ...each, base: each.base ?? shelf.versionAt(each.path) })),
     );
-    const isJoining = index.meta!.isJoining && !index.meta!.isRollback;
+    const isJoining = expectsOldCopies(index.meta);
     const tasks: Task[] = [];
     for (const { path, base } of sightings) {
       const seen = observed.get(path);

@@ -16,16 +16,21 @@ type FeedDeps = EngineDeps & { readonly liveCache: LiveCache };
 export class Feed {
   readonly #deps: FeedDeps;
   readonly #backlog: Backlog;
-  #revision: bigint;
+  #revision = 0n;
   /** This node's writes after this revision are the publisher's, which has dealt with them. */
-  #ownAfter: bigint;
+  #ownAfter = 0n;
 
   constructor(deps: FeedDeps, backlog: Backlog) {
     this.#deps = deps;
     this.#backlog = backlog;
-    const saved = BigInt(deps.index.meta?.revision ?? 0);
-    this.#revision = deps.state.hasRevision(saved) ? saved : 0n;
-    this.#ownAfter = deps.state.revision();
+  }
+
+  /** Continues from the saved revision. */
+  open(): void {
+    const { index, state } = this.#deps;
+    const saved = BigInt(index.meta?.revision ?? 0);
+    this.#revision = state.hasRevision(saved) ? saved : 0n;
+    this.#ownAfter = state.revision();
   }
 
   get isBehind(): boolean {

@@ -5,6 +5,7 @@
 import { CoterieError } from "../../../core/errors.ts";
 import { toHex } from "../../../core/hex.ts";
 import { ownDirectory } from "../model/paths.ts";
+import type { JoinCause } from "../model/phase.ts";
 import type { EngineDeps } from "./parts.ts";
 
 /** Nothing is synchronized until the cause is gone, or the user agrees to join again. */
@@ -74,7 +75,7 @@ export class Marker {
   }
 
   /** Starts over with whatever the directory has. `replay` fills the emptied index, and resolves with the counter of its source. */
-  async join(isRollback: boolean, replay: () => Promise<number>): Promise<void> {
+  async join(cause: JoinCause, replay: () => Promise<number>): Promise<void> {
     const { clock, disk, index, state } = this.#deps;
     // above the counter of every earlier marker
     this.#counter = Math.max(Math.floor(clock.wallMs()), index.meta?.counter ?? 0) + 1;
@@ -93,7 +94,7 @@ export class Marker {
       storeId: this.#storeId,
       counter: this.#counter,
       isJoining: true,
-      isRollback,
+      isRollback: cause === "rollback",
       revision: "0",
     };
     await index.store.flushed();

@@ -53,6 +53,8 @@ export type EngineDeps = {
   /** Called once the index knows the directory. */
   onJoined(): void;
   onFailure?(): void;
+  /** Called after each pass, even one that fails. */
+  onPass?(): void;
 };
 
 /** What is on the disk at a path. `blocks` is absent if the base has them. */

@@ -2,14 +2,13 @@
 import { historyDirectory } from "../disk/folder-disk.ts";
 import { hasSameBytes, hashOf, type HeldBlock } from "../model/content.ts";
 import { parentOf, pathProblem } from "../model/paths.ts";
-import type { PastVersion, Shelved } from "../store/folder-index.ts";
+import type { JoinCause } from "../model/phase.ts";
+import type { PastVersion } from "../store/folder-index.ts";
 import type { PathLine } from "../store/journal-lines.ts";
 import type { History } from "./history.ts";
 import type { Journal } from "./journal.ts";
 import type { Observer } from "./observer.ts";
 import type { EngineDeps } from "./parts.ts";
-
-export type JoinCause = Exclude<Shelved["cause"], "ignored">;
 
 type ReplayDeps = EngineDeps & {
   readonly history: History;

@@ -3,15 +3,15 @@
  * look like a new one, and return to members that have replaced or deleted it.
  */
 import { createYielder } from "../../../core/concurrency.ts";
-import { timestampMs } from "../../../state/hybrid-clock.ts";
 import { folderLimits } from "../limits.ts";
-import { absent, hasSameBytes } from "../model/content.ts";
-import { childOf, ignoreFile, parentOf } from "../model/paths.ts";
-import { covers, joinVectors } from "../model/vector.ts";
+import { absent } from "../model/content.ts";
+import { childOf, parentOf } from "../model/paths.ts";
+import { lastJoinCause } from "../model/phase.ts";
+import { countsAsDeleted, hasEntry, type Recall, recall } from "../model/recall.ts";
 import type { Base, NewBase, Shelved } from "../store/folder-index.ts";
 import { liveVersions } from "../store/versions.ts";
 import type { Journal } from "./journal.ts";
-import { type Marker, UnknownDirectory } from "./marker.ts";
+import type { Marker } from "./marker.ts";
 import type { EngineDeps, Seen } from "./parts.ts";
 import type { Rules } from "./rules.ts";
 
@@ -26,19 +26,12 @@ const anyName = "\u0001\u0002\u0003";
 
 const pollMs = 100;
 
-export class EntriesMissing extends UnknownDirectory {
-  constructor() {
-    super(
-      "this node's data is older than its directory; it continues once another writer is online",
-    );
-  }
-}
-
 export class Shelf {
   readonly #deps: ShelfDeps;
   /** Saves a first sync its queries for each file. */
   #isEmpty = false;
-  #awaitsEntries = true;
+  /** True once the user has chosen not to wait for other writers. */
+  #isWaitWaived = false;
 
   constructor(deps: ShelfDeps) {
     this.#deps = deps;
@@ -54,10 +47,10 @@ export class Shelf {
     return shelved && versionOf(shelved.base);
   }
 
-  /** True if a missing file counts as deleted. Otherwise it is fetched again: a join that the user asked for deletes nothing. */
+  /** True if a missing file counts as deleted. Otherwise it is fetched again. */
   takesForDeleted(path: string): boolean {
-    const { cause, within } = this.get(path) ?? {};
-    return within !== undefined || (cause === "rollback" && path !== ignoreFile);
+    const shelved = this.get(path);
+    return shelved !== undefined && countsAsDeleted(path, shelved);
   }
 
   /** For a path that is ignored. */
@@ -100,7 +93,7 @@ export class Shelf {
   recall(path: string, seen: Seen, isJoining: boolean): Base | undefined {
     const { index, journal } = this.#deps;
     const shelved = this.get(path);
-    const base = shelved || isJoining ? this.#baseOf(path, shelved, seen) : undefined;
+    const base = shelved || isJoining ? baseOf(this.#decide(path, seen)) : undefined;
     if (shelved === undefined && base === undefined) return undefined;
     index.store.transaction(() => {
       index.shelf.set(path, undefined);
@@ -110,72 +103,59 @@ export class Shelf {
     return index.base(path);
   }
 
-  /** A version whose entry is missing is published again, although others may have deleted it. Rejects with `EntriesMissing`. */
-  async awaitEntries(signal: AbortSignal): Promise<void> {
+  /** Resolves with false if entries of shelved versions are missing, and no writer answers in time. */
+  async awaitEntries(signal: AbortSignal): Promise<boolean> {
     const { clock, hasCaughtUp } = this.#deps;
-    if (!this.#awaitsEntries || hasCaughtUp() || !(await this.#isAhead())) return;
+    if (this.#isWaitWaived || hasCaughtUp() || !(await this.#isAhead())) return true;
     for (let waitedMs = 0; !hasCaughtUp(); waitedMs += pollMs) {
-      if (waitedMs >= folderLimits.catchUpMs) throw new EntriesMissing();
+      if (waitedMs >= folderLimits.catchUpMs) return false;
       await clock.sleep(pollMs, signal);
     }
+    return true;
   }
 
-  /** True for an untouched version whose entry is missing, while an absent writer may have that entry, and its deletion. */
+  /** True if the path must wait for the entries of an absent writer. */
   awaitsEntry(path: string, seen: Seen): boolean {
-    const shelved = this.get(path);
-    // the whole folder would wait for its ignore file
-    if (shelved === undefined || !this.#awaitsEntries || path === ignoreFile) return false;
-    const isRepublished =
-      this.#knownAs(path, shelved, seen) !== undefined &&
-      this.#baseOf(path, shelved, seen)?.content === absent;
-    return isRepublished && !this.#deps.hasHeardAll();
+    return this.get(path) !== undefined && this.#decide(path, seen).kind === "wait";
   }
 
   stopWaiting(): void {
-    this.#awaitsEntries = false;
+    this.#isWaitWaived = true;
   }
 
   async #isAhead(): Promise<boolean> {
-    const breathe = createYielder(this.#deps.clock);
-    for (const [path, { base }] of this.#deps.index.shelf.entries()) {
-      if (!this.#hasEntries(path, base)) return true;
+    const { clock, index, state } = this.#deps;
+    const breathe = createYielder(clock);
+    for (const [path, { base }] of index.shelf.entries()) {
+      if (!hasEntry(base, liveVersions(state, path))) return true;
       await breathe();
     }
     return false;
   }
 
-  /** The files may come from a backup, so an earlier version is no edit. */
-  #knownAs(path: string, shelved: Shelved | undefined, { content }: Seen): Base | undefined {
-    const { index } = this.#deps;
-    const earlier = content.kind === "file" && !index.meta!.isRollback ? index.history(path) : [];
-    return [...earlier, shelved?.base].findLast(
-      (each) => each && hasSameBytes(each.content, content),
-    );
+  #decide(path: string, disk: Seen): Recall<Base> {
+    const { hasHeardAll, index, mayWrite, state } = this.#deps;
+    const shelved = this.get(path);
+    const history = index.history(path);
+    // A first sync has nothing to recall, and is spared the queries below.
+    if (shelved === undefined && history.length === 0) return { kind: "forget" };
+    return recall<Base>({
+      path,
+      disk,
+      shelved,
+      earlier: lastJoinCause(index.meta) === "joined" ? history : [],
+      live: liveVersions(state, path),
+      mayWrite,
+      awaitsWriters: !this.#isWaitWaived && !hasHeardAll(),
+    });
   }
+}
 
-  #baseOf(path: string, shelved: Shelved | undefined, seen: Seen): NewBase | undefined {
-    const [{ mayWrite }, { content, stat }] = [this.#deps, seen];
-    if (stat === undefined) return this.takesForDeleted(path) ? this.versionAt(path) : undefined;
-    if (shelved?.cause === "ignored") return versionOf(shelved.base);
-    const [last, known] = [shelved?.base, this.#knownAs(path, shelved, seen)];
-    // the rules come from the base of the ignore file, which therefore needs its bytes
-    const isEdit = path !== ignoreFile && stat.mtimeMs >= (last?.stat?.mtimeMs ?? 0);
-    const base = known ? { ...known, content } : isEdit ? last : undefined;
-    if (base === undefined || Object.keys(base.vector).length === 0) return undefined;
-    if (this.#hasEntries(path, base)) return versionOf(base);
-    // its entry is lost, so it is published again
-    return mayWrite ? { ...versionOf(base), content: absent } : undefined;
-  }
-
-  /** A base's vector can also include concurrent deletions, whose loss is no reason to publish it again. */
-  #hasEntries(path: string, { atMs, stat, vector }: Base): boolean {
-    const live = liveVersions(this.#deps.state, path);
-    const own = Object.entries(vector).filter(
-      ([, stamp]) => timestampMs(BigInt(`0x${stamp}`)) === atMs,
-    );
-    const needed = stat !== undefined && own.length > 0 ? Object.fromEntries(own) : vector;
-    return covers(joinVectors(live.map((each) => each.vector)), needed);
-  }
+function baseOf(decision: Recall<Base>): NewBase | undefined {
+  if (decision.kind === "resume") return versionOf(decision.base);
+  // The planner publishes whatever differs from its base.
+  if (decision.kind === "republish") return { ...versionOf(decision.base), content: absent };
+  return undefined;
 }
 
 /** Without what says where its bytes are. The publisher takes a merge without stat data for one that it has yet to send. */

@@ -7,6 +7,7 @@ import { folderLimits } from "../limits.ts";
 import { type Content, hasSameBytes, type HeldBlock } from "../model/content.ts";
 import { childOf, ignoreFile, nameOf, parentOf } from "../model/paths.ts";
 import type { Version } from "../model/planner.ts";
+import type { Absence } from "../model/recall.ts";
 import { BlockRows } from "./block-rows.ts";
 import { folderTables, JsonTable } from "./json-table.ts";
 
@@ -26,12 +27,8 @@ export type Base = NewBase & { readonly id: number };
 /** A former base. `file` is where its bytes were moved. */
 export type PastVersion = Base & { readonly untilMs: number; readonly file?: string | undefined };
 
-/** The base that a path had when it went out of sight. `within` is the directory that was ignored as a whole. */
-export type Shelved = {
-  readonly base: Base;
-  readonly cause: "ignored" | "joined" | "rollback";
-  readonly within?: string | undefined;
-};
+/** The base that a path had when it went out of sight. */
+export type Shelved = Absence & { readonly base: Base };
 
 /** A change of the disk that may or may not have happened. */
 export type Intent = {

@@ -1,0 +1,54 @@
+/** What the user can ask of an engine. `confirm` and `keep` must run between two passes. */
+import { absent } from "../model/content.ts";
+import { failureOf } from "../model/phase.ts";
+import { joinVectors } from "../model/vector.ts";
+import type { ConfirmQuery } from "../schema.ts";
+import { liveVersions } from "../store/versions.ts";
+import type { Parts } from "./assemble.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import { UnknownDirectory } from "./marker.ts";
+import { baseFor } from "./operations.ts";
+import { retryUnconfirmed } from "./pass.ts";
+
+/** Scans the whole directory, and retries what has failed. */
+export function rescan({ backlog, downloads, scanner }: Parts): void {
+  scanner.scanAll();
+  downloads.retryAll();
+  for (const path of backlog.problems.keys()) backlog.add(path);
+}
+
+/** Agrees to what waits for the user: to everything, unless there are `answers`. */
+export async function confirm(
+  parts: Parts,
+  lifecycle: Lifecycle,
+  answers: ConfirmQuery,
+): Promise<void> {
+  const { deletions, rules, shelf } = parts;
+  const agrees = (question: keyof ConfirmQuery): boolean =>
+    answers[question] ?? Object.keys(answers).length === 0;
+  const failure = failureOf(lifecycle.phase);
+  if (failure instanceof UnknownDirectory) {
+    if (!agrees("rejoin")) throw failure;
+    await lifecycle.rejoin();
+    return;
+  }
+  if (answers.rejoin === true) {
+    shelf.stopWaiting();
+    rescan(parts);
+  }
+  if (agrees("deletions")) deletions.confirm();
+  if (agrees("unignored")) rules.forgetFormer();
+  retryUnconfirmed(parts);
+}
+
+/** Makes what is on the disk overwrite all live versions, even those that this node never had. */
+export function keep(parts: Parts, path: string): void {
+  const { backlog, deletions, index, state } = parts;
+  const base = index.base(path);
+  const live = liveVersions(state, path);
+  const vector = joinVectors([...live, ...(base ? [base] : [])].map((each) => each.vector));
+  index.setBase(path, { ...(base ?? baseFor(parts, absent, [])), vector });
+  index.shelf.set(path, undefined);
+  deletions.release(path);
+  backlog.add(path);
+}

@@ -1,0 +1,116 @@
+/**
+ * Decides whether an old file returns. A path loses its base while it is ignored, and when its
+ * directory joins again. Without a base, an outdated file looks new and a deleted one looks
+ * unfetched, so both would return. With the wrong base, a file from a backup would replace newer
+ * work. The first matching case applies. Design: docs/internals/folders.md, "Coming back".
+ *
+ *   The disk has                                  It counts as   Its base
+ *   nothing, and `countsAsDeleted`                deleted        the shelved version
+ *   nothing                                       unfetched      none
+ *   anything, and the path was only ignored       the user's     the shelved version
+ *   the shelved version, or an earlier one        untouched      that version
+ *   other content that is not older               edited         the shelved version
+ *   other content                                 unrelated      none
+ *
+ * If the base's entry is missing after a join, a writer publishes the file again. An untouched
+ * file first waits for the other writers, since one of them may have the entry and its deletion.
+ *
+ * Example: Bob leaves with version 2 of a file, Ann writes version 3, and Bob joins again. If he
+ * still has 2, or 1 from a backup, that is his base and 3 replaces it. If he has edited 2, his edit
+ * is concurrent with 3. If he has removed the file, he fetches 3.
+ */
+import { timestampMs } from "../../../state/hybrid-clock.ts";
+import { type Content, hasSameBytes } from "./content.ts";
+import { ignoreFile } from "./paths.ts";
+import type { JoinCause } from "./phase.ts";
+import type { Version } from "./planner.ts";
+import { covers, joinVectors } from "./vector.ts";
+
+type OnDisk = { readonly stat?: { readonly mtimeMs: number } | undefined };
+type FormerBase = Version & OnDisk;
+
+/** How a path lost its base. */
+export type Absence = {
+  readonly cause: "ignored" | JoinCause;
+  /** The directory that was ignored as a whole, unless the user has emptied it. */
+  readonly within?: string | undefined;
+};
+
+export type Comeback<Base extends FormerBase> = {
+  readonly path: string;
+  readonly disk: { readonly content: Content } & OnDisk;
+  readonly shelved: (Absence & { readonly base: Base }) | undefined;
+  /** The path's earlier versions that a backup may have brought back, the oldest first. */
+  readonly earlier: readonly Base[];
+  readonly live: readonly Version[];
+  readonly mayWrite: boolean;
+  /** True until every other writer has been heard, or the user has chosen not to wait. */
+  readonly awaitsWriters: boolean;
+};
+
+export type Recall<Base> =
+  /** The path gets no base, so the planner treats it as new. */
+  | { readonly kind: "forget" }
+  /** The disk's content derives from the base. */
+  | { readonly kind: "resume"; readonly base: Base }
+  /** The disk's content is published over the base, even if the two are equal. */
+  | { readonly kind: "republish"; readonly base: Base }
+  /** The base stays on the shelf until more entries have arrived. */
+  | { readonly kind: "wait" };
+
+export function recall<Base extends FormerBase>(comeback: Comeback<Base>): Recall<Base> {
+  const { path, disk, shelved, live, mayWrite, awaitsWriters } = comeback;
+  if (disk.stat === undefined) return recallMissing(comeback);
+  if (shelved?.cause === "ignored") return { kind: "resume", base: shelved.base };
+  const untouched = untouchedVersion(comeback);
+  const base = untouched ?? editedVersion(comeback);
+  if (base === undefined || Object.keys(base.vector).length === 0) return { kind: "forget" };
+  if (hasEntry(base, live)) return { kind: "resume", base };
+  if (!mayWrite) return { kind: "forget" };
+  // The ignore file never waits, since the whole folder would wait with it.
+  const mayWait = untouched !== undefined && shelved !== undefined && path !== ignoreFile;
+  return mayWait && awaitsWriters ? { kind: "wait" } : { kind: "republish", base };
+}
+
+/**
+ * Returns true if the user meant to delete a missing file for all members. People remove ignored
+ * files to free space, and a join that the user asked for deletes nothing.
+ */
+export function countsAsDeleted(path: string, { cause, within }: Absence): boolean {
+  return within !== undefined || (cause === "rollback" && path !== ignoreFile);
+}
+
+/**
+ * Returns true if the live versions include the base or replace it. Its vector can also include
+ * concurrent deletions, whose loss is no reason to publish it again.
+ */
+export function hasEntry({ atMs, stat, vector }: FormerBase, live: readonly Version[]): boolean {
+  const own = Object.entries(vector).filter(
+    ([, stamp]) => timestampMs(BigInt(`0x${stamp}`)) === atMs,
+  );
+  const needed = stat !== undefined && own.length > 0 ? Object.fromEntries(own) : vector;
+  return covers(joinVectors(live.map((each) => each.vector)), needed);
+}
+
+function recallMissing<Base extends FormerBase>(comeback: Comeback<Base>): Recall<Base> {
+  const { path, shelved } = comeback;
+  if (shelved === undefined || !countsAsDeleted(path, shelved)) return { kind: "forget" };
+  return { kind: "resume", base: shelved.base };
+}
+
+/** Returns the latest known version with the disk's bytes. */
+function untouchedVersion<Base extends FormerBase>(comeback: Comeback<Base>): Base | undefined {
+  const { disk, shelved, earlier } = comeback;
+  const known = [...(disk.content.kind === "file" ? earlier : []), shelved?.base];
+  const version = known.findLast((each) => each && hasSameBytes(each.content, disk.content));
+  return version && { ...version, content: disk.content };
+}
+
+/** Returns the shelved version if the disk has an edit of it. */
+function editedVersion<Base extends FormerBase>(comeback: Comeback<Base>): Base | undefined {
+  const { path, disk, shelved } = comeback;
+  // The rules are read from the ignore file's base, and a shelved base has no bytes.
+  if (shelved === undefined || path === ignoreFile) return undefined;
+  const isOlder = (disk.stat?.mtimeMs ?? 0) < (shelved.base.stat?.mtimeMs ?? 0);
+  return isOlder ? undefined : shelved.base;
+}
