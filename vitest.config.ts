@@ -55,6 +55,7 @@ const slowTests = [
   "test/testnet/clock.test.ts",
   "test/testnet/converge.test.ts",
   "test/testnet/{evidence,example-store,guide,library,reaper}.test.ts",
+  "test/testnet/model/evidence.test.ts",
   "test/testnet/netns/mobility.test.ts",
   "test/testnet/netns/namespaces.test.ts",
   "test/testnet/netns/nat-traversal.test.ts",
