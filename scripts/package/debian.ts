@@ -71,7 +71,7 @@ export function buildDebianPackage(input: Input): string | undefined {
   renameSync(folder, join(tree, "usr/lib/coterie"));
   symlinkSync("../lib/coterie/bin/coterie", join(tree, "usr/bin/coterie"));
   cpSync(join(tree, "usr/lib/coterie/licences.txt"), join(tree, "usr/share/doc/coterie/copyright"));
-  const unit = systemdUnit({ command: ["/usr/bin/coterie", "up"], environment: {} }, false);
+  const unit = systemdUnit({ command: ["/usr/bin/coterie", "up"], environment: {} });
   writeFileSync(join(tree, "usr/lib/systemd/user/coterie.service"), unit);
   writeFileSync(
     join(tree, "DEBIAN/control"),

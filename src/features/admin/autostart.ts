@@ -102,14 +102,15 @@ function entryProblem(manager: JobManager, file: string): string | undefined {
   return missing && `the daemon cannot start at login: ${missing} no longer exists`;
 }
 
-/** For `doctor`; empty unless autostart is on and broken. */
+/** For `doctor`; empty unless autostart is on, and broken or outdated. */
 export function autostartChecks(call: CommandContext): DoctorCheck[] {
   if (!hasAutostart) return [];
   let detail: string | undefined;
   try {
     const manager = managerOf(call);
     const file = manager.enabledFile(jobName(call));
-    detail = file && entryProblem(manager, file);
+    detail =
+      file && (entryProblem(manager, file) ?? manager.drawbackOf?.(readFileSync(file, "utf8")));
   } catch (error) {
     // such as a user without a home directory
     return [

@@ -30,16 +30,21 @@ test("systemd accepts the unit without a warning", async (context) => {
   const folder = temporaryFolder();
   const file = join(folder, "coterie.service");
   const env = { ...process.env, HOME: folder, XDG_RUNTIME_DIR: folder };
-  for (const hasNamespaces of [true, false]) {
-    writeFileSync(file, systemdUnit(job, hasNamespaces));
-    const { stderr } = await run("systemd-analyze", ["verify", "--user", file], { env });
-    expect(stderr).toBe("");
-  }
+  writeFileSync(file, systemdUnit(job));
+  const { stderr } = await run("systemd-analyze", ["verify", "--user", file], { env });
+  expect(stderr).toBe("");
+});
+
+test("the unit implies no user namespace, and an earlier one that does is reported", () => {
+  const unit = systemdUnit(job);
+  expect(unit).not.toMatch(/^(?:Private|Protect|\w+Paths)/m);
+  expect(systemdOf({}).drawbackOf?.(unit)).toBeUndefined();
+  expect(systemdOf({}).drawbackOf?.(`${unit}PrivateUsers=yes\n`)).toContain("groups");
 });
 
 test("the unit's filter of system calls kills no hook that runs on Node 20", async (context) => {
   needsProgram(context, "systemd-analyze");
-  const unit = systemdUnit(job, false);
+  const unit = systemdUnit(job);
   const groups = /^SystemCallFilter=(.*)$/m.exec(unit)![1]!.split(" ");
   const { stdout } = await run("systemd-analyze", ["syscall-filter", ...groups]);
   expect(stdout).toContain("pkey_alloc");
@@ -89,11 +94,11 @@ test("autostart on, status and off: each data directory has a unit of its own", 
   expect(readFileSync(second, "utf8")).toContain(` up --no-create "--data-dir=${other}"\n`);
 
   const gone = join(home, "old node");
-  writeFileSync(first, systemdUnit({ ...job, command: [process.execPath, gone] }, false));
+  writeFileSync(first, systemdUnit({ ...job, command: [process.execPath, gone] }));
   const problem = `the daemon cannot start at login: ${gone} no longer exists`;
   expect((await coterie(["autostart", "status"], { env })).out).toBe(`broken: ${problem}\n`);
   expect((await coterie(["doctor"], { env })).out).toContain(problem);
-  writeFileSync(first, systemdUnit({ ...job, command: [gone, process.execPath] }, false));
+  writeFileSync(first, systemdUnit({ ...job, command: [gone, process.execPath] }));
   expect(await autostart("status")).toMatchObject({ problem });
   expect(await autostart("on")).not.toHaveProperty("problem");
 
@@ -131,7 +136,7 @@ test("a program of Homebrew is started by the path that survives its upgrade", (
 });
 
 test("each system's entry gives its command back", () => {
-  expect(systemdOf({}).commandIn(systemdUnit(job, true))).toEqual(job.command);
+  expect(systemdOf({}).commandIn(systemdUnit(job))).toEqual(job.command);
   expect(systemdOf({}).commandIn("ExecStart=/home/%u/node up")).toEqual([]);
   expect(launchdOf("").commandIn(launchdAgent(job, "log"))).toEqual(job.command);
   const command = ["C:\\50% & café\\node.exe", "up"];

@@ -55,7 +55,7 @@ test.each([
   ["start", "daemon-reload\nstart\nstop\n"],
 ])("no unit is left if systemctl %s fails", async (verb, calls) => {
   const systemctl = `echo "$3" >>calls; [ "$3" != ${verb} ]`;
-  const home = homeWith({ systemctl, "systemd-run": "exit 1" });
+  const home = homeWith({ systemctl });
   await expect(systemdOf({}).enable(job, true)).rejects.toThrow(verb);
   expect(readdirSync(join(home, ".config/systemd/user"))).toEqual([]);
   expect(readFileSync(join(home, "calls"), "utf8")).toBe(calls);

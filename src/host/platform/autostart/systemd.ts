@@ -6,17 +6,12 @@ import type { Env } from "../os.ts";
 import { installFile, type Job, type JobManager, runTool, succeeds } from "./manager.ts";
 
 /**
- * The text of the unit. The daemon reads and writes shared files wherever its user may, so the home folder stays writable, but not
- * the keys of other programs in it. Options that drop capabilities (`PrivateDevices`, `ProtectKernelModules` and others) are missing
- * because a service manager without root may not use them.
- *
- * The options about paths need a user namespace. Without `PrivateUsers`, systemd 252 ignores them; with it, the daemon does not
- * start where the system forbids such namespaces. So `hasNamespaces` must be found out first.
+ * The text of the unit. It restricts no paths and drops no capabilities, because in a user's unit
+ * that takes a user namespace, which systemd 254 and later set up unasked. There the daemon could
+ * neither see nor keep the groups of files. `RestrictSUIDSGID` would forbid it to change the mode
+ * of a setgid directory.
  */
-export function systemdUnit(
-  { command, environment }: Omit<Job, "name">,
-  hasNamespaces: boolean,
-): string {
+export function systemdUnit({ command, environment }: Omit<Job, "name">): string {
   const variables = Object.entries(environment).map(
     ([name, value]) => `Environment=${quoteWord(`${name}=${value}`)}\n`,
   );
@@ -37,14 +32,9 @@ TimeoutStartSec=300
 TimeoutStopSec=20
 
 NoNewPrivileges=yes
-${hasNamespaces ? "PrivateUsers=yes\n" : ""}ProtectSystem=full
-ProtectControlGroups=yes
-ProtectKernelTunables=yes
-InaccessiblePaths=-%h/.ssh -%h/.gnupg
 RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
 RestrictNamespaces=yes
 RestrictRealtime=yes
-RestrictSUIDSGID=yes
 LockPersonality=yes
 SystemCallArchitectures=native
 # Node 20 calls pkey_alloc; a hook that makes another forbidden call gets an error instead of SIGSYS
@@ -80,10 +70,11 @@ function startsAtBoot(): boolean {
   return existsSync(join("/var/lib/systemd/linger", userInfo().username)); // written by logind
 }
 
-/** Tries it, since kernels and distributions have several switches for it. */
-function canCreateNamespaces(): Promise<boolean> {
-  const options = ["--property=PrivateUsers=yes", "--property=ProtectSystem=full"];
-  return succeeds(["systemd-run", "--user", "--wait", "--quiet", ...options, "true"]);
+/** Earlier releases wrote these options. */
+function drawbackOf(unit: string): string | undefined {
+  return /^(?:PrivateUsers=yes|ProtectSystem=full)$/m.test(unit)
+    ? "the unit can hide groups from the daemon, so that updates in folders lock a file's group out"
+    : undefined;
 }
 
 async function startUnit(name: string): Promise<void> {
@@ -105,7 +96,7 @@ export function systemdOf(env: Env): JobManager {
     runTool(["systemctl", "--user", "--quiet", ...words], loginHint);
   return {
     enable: async (job, startsNow) => {
-      const text = systemdUnit(job, await canCreateNamespaces());
+      const text = systemdUnit(job);
       await installFile(fileOf(job.name), text, async () => {
         await systemctl("daemon-reload");
         if (startsNow) await startUnit(job.name);
@@ -122,6 +113,7 @@ export function systemdOf(env: Env): JobManager {
       return existsSync(link) ? realpathSync(link) : undefined;
     },
     commandIn,
+    drawbackOf,
     startsAtBoot,
     advice: "to start it at boot, and to keep it when you log out, run: loginctl enable-linger",
   };
