@@ -105,7 +105,7 @@ const belowFeatures = [
 ];
 /** The features that a feature may import besides. */
 const featureLinks: Readonly<Record<string, readonly string[]>> = {
-  admin: ["health"],
+  admin: ["folders", "health"],
   export: ["backup", "documents", "logs"],
   folders: ["files", "namespaces"],
   health: ["folders"],

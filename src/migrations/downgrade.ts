@@ -25,8 +25,15 @@ const droppedPrefixes = [
   Uint8Array.of(38), // a folder's shelf
 ];
 
-/** Returns the number of stores that it changed. Throws `USAGE`, `NOT_INITIALISED`, `ALREADY_RUNNING` and errors of the store. */
-export async function downgradeNode(dataDir: string, release: string): Promise<number> {
+/**
+ * Returns the number of stores that it changed. `inspect` gets each store of a private namespace.
+ * Throws `USAGE`, `NOT_INITIALISED`, `ALREADY_RUNNING` and errors of the store.
+ */
+export async function downgradeNode(
+  dataDir: string,
+  release: string,
+  inspect?: (scope: string, store: Store) => void,
+): Promise<number> {
   if (release !== previousRelease) {
     throw new CoterieError("USAGE", `the stores can only be converted for ${previousRelease}`, {
       hint: "0.3.0 needs no conversion; for earlier releases, see docs/guides/upgrading.md",
@@ -41,13 +48,17 @@ export async function downgradeNode(dataDir: string, release: string): Promise<n
   try {
     const scopes = scopeStores(paths)
       .list()
-      .map(({ scope, generation }) => scopePaths(paths, scope, generation));
+      .map(({ scope, generation }) => ({
+        scope,
+        folder: scopePaths(paths, scope, generation).store,
+      }));
     let converted = 0;
     // the public store is last, so that 0.2.0 refuses the node until all are done
-    for (const { store: folder } of [...scopes, paths]) {
+    for (const { scope, folder } of [...scopes, { scope: undefined, folder: paths.store }]) {
       const store = openStore(folder);
       try {
         if (await downgradeStore(store)) converted++;
+        if (scope !== undefined) inspect?.(scope, store);
       } finally {
         await store.close();
       }

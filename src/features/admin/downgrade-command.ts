@@ -1,6 +1,7 @@
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { plural } from "../../cli/format.ts";
+import { escapeText, plural } from "../../cli/format.ts";
+import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 
 export function downgradeCommand(command: Command): void {
   command
@@ -14,9 +15,17 @@ export function downgradeCommand(command: Command): void {
 
 async function downgrade({ dataDir, out }: CommandContext, release: string): Promise<void> {
   const { downgradeNode } = await import("../../migrations/downgrade.ts");
-  const converted = await downgradeNode(dataDir, release);
-  if (out.json) return out.printJson({ release, converted });
+  const { nodeTraps, scopeTraps } = await import("./downgrade-traps.ts");
+  const paths = dataDirPaths(dataDir);
+  const traps: string[] = [];
+  const converted = await downgradeNode(dataDir, release, (scope, store) => {
+    traps.push(...scopeTraps(paths, scope, store));
+  });
+  const warnings = [...new Set([...traps, ...nodeTraps(paths)])];
+  if (out.json) return out.printJson({ release, converted, warnings });
+  for (const warning of warnings) out.note(`warning: ${escapeText(warning)}`);
+  const first = warnings.length > 0 ? "deal with the warnings, " : "";
   await out.printWrapped(
-    `converted ${plural(converted, "store")}; install ${release}, then run: coterie up`,
+    `converted ${plural(converted, "store")}; ${first}install ${release}, then run: coterie up`,
   );
 }

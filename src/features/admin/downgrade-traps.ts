@@ -1,0 +1,61 @@
+/** Finds what 0.2.0 would refuse, drop or send on this node. See docs/guides/upgrading.md. */
+import { readFileSync } from "node:fs";
+import { isIP } from "node:net";
+import { parseToml } from "../../config/file.ts";
+import { parseHostPort } from "../../config/ip-endpoint.ts";
+import { toCoterieError } from "../../core/errors.ts";
+import type { Store } from "../../core/ports.ts";
+import { decodeTextFile } from "../../core/text-file.ts";
+import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
+import { ifPresent } from "../../host/files.ts";
+import { folderTraps } from "../folders/downgrade-traps.ts";
+import type { FolderSettings } from "../folders/schema.ts";
+
+export function nodeTraps(paths: DataDirPaths): string[] {
+  return [
+    ...checked("the settings", settingTraps(paths.config)),
+    ...checked("the services", serviceTraps(paths.services)),
+  ];
+}
+
+/** The traps of the folder that is bound to a private namespace, if one is. */
+export function scopeTraps(paths: DataDirPaths, scope: string, store: Store): string[] {
+  return checked("a folder's ignored files", boundFolderTraps(paths.folders, scope, store));
+}
+
+/** A check that fails is reported, but does not stand in the way of a rollback. */
+function checked(subject: string, traps: Iterable<string>): string[] {
+  try {
+    return [...traps];
+  } catch (error) {
+    const { message } = toCoterieError(error);
+    return [`could not check ${subject} (${message}); see docs/guides/upgrading.md`];
+  }
+}
+
+const textOf = (path: string): string => ifPresent(() => decodeTextFile(readFileSync(path)), "");
+
+function* boundFolderTraps(path: string, scope: string, store: Store): Generator<string> {
+  const { folders = [] } = JSON.parse(textOf(path) || "{}") as { folders?: FolderSettings[] };
+  for (const folder of folders) if (folder.id === scope) yield* folderTraps(folder, store);
+}
+
+function* settingTraps(path: string): Generator<string> {
+  const table = parseToml({ path, text: textOf(path) });
+  const network = (table["network"] ?? {}) as Record<string, unknown>;
+  const unknown = ["relayRate", "handshake"].filter((name) => name in network);
+  if (network["connectionsWanted"] === 0) unknown.push("connectionsWanted");
+  for (const name of unknown)
+    yield `0.2.0 cannot read network.${name}; run: coterie config unset network.${name}`;
+  for (const address of [network["announce"]].flat()) {
+    const host = typeof address === "string" ? parseHostPort(address)?.host : undefined;
+    if (host && isIP(host) === 0)
+      yield `0.2.0 cannot read the host name ${host} in network.announce; remove it from ${path}`;
+  }
+}
+
+function* serviceTraps(path: string): Generator<string> {
+  const { version = 1 } = JSON.parse(textOf(path) || "{}") as { version?: number };
+  if (version > 1)
+    yield "0.2.0 would ignore all services and forwards; start this version, remove --remote services, forwards to one member and served shares, then downgrade again";
+}
