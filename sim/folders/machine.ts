@@ -67,6 +67,8 @@ export class Machine {
   beforeCall: (name: string, words: readonly unknown[]) => void = () => undefined;
   /** Called before the engine starts. */
   onStart: (deps: EngineDeps) => void = () => undefined;
+  /** Called after each pass of the engine. */
+  onPass: (running: Running) => void = () => undefined;
   #copies = 0;
   readonly #world: Surroundings;
   readonly #identity: Identity;
@@ -144,6 +146,9 @@ export class Machine {
       hasHeardAll: () => this.#world.hasHeardAll(this),
       openWatcher: (listener) => this.#watcher(listener, clock),
       onJoined: () => undefined,
+      onPass: () => {
+        if (this.running?.clock === clock) this.onPass(this.running);
+      },
     };
     before(state);
     this.onStart(deps);

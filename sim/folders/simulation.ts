@@ -13,6 +13,7 @@ import { Trace } from "../trace.ts";
 import { planAbsence } from "./absences.ts";
 import { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
+import { checkPass } from "./pass-checks.ts";
 import { idOf, type Loss } from "./removals.ts";
 import { fail, type Platform, type SimInode } from "./sim-files.ts";
 import { SyncCheck } from "./sync-check.ts";
@@ -79,6 +80,10 @@ class FolderSimulation {
       machine.eventLoss = prng.chance(0.2) ? 0.3 : 0;
       machine.beforeCall = (call, words) => this.#beforeCall(machine, call, words as string[]);
       machine.onStart = (deps) => this.#ledger.removals.watch(machine, deps);
+      machine.onPass = ({ engine, index }) => {
+        for (const broken of checkPass(engine.phase, index))
+          this.#ledger.violations.add(`6: ${name}: ${broken}`);
+      };
       this.#note(machine, JSON.stringify(options));
     }
   }

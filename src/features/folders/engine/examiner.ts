@@ -117,11 +117,13 @@ export class Examiner {
     );
     const isJoining = expectsOldCopies(index.meta);
     const tasks: Task[] = [];
-    for (const { path, base } of sightings) {
+    for (const sighting of sightings) {
+      const { path, base } = sighting;
       const seen = observed.get(path);
-      if (seen !== undefined && base === undefined && shelf.awaitsEntry(path, seen))
-        backlog.report(path, "error", entryMissing);
-      else if (seen !== undefined) tasks.push(this.#taskOf(path, seen, base, isJoining));
+      const awaitsEntry = seen !== undefined && base === undefined && shelf.awaitsEntry(path, seen);
+      if (awaitsEntry) backlog.report(path, "error", entryMissing);
+      if (seen === undefined || awaitsEntry) shelf.onWaiting(path, sighting.found);
+      else tasks.push(this.#taskOf(path, seen, base, isJoining));
       await breathe();
     }
     return tasks.filter((task) => ruleFiles.permits(task));
@@ -135,6 +137,7 @@ export class Examiner {
     const tops = hidden.filter(
       ([path, ino]) => (index.base(path) ?? index.shelf.get(path)?.base)?.stat?.ino === ino,
     );
+    for (const [top] of tops) if (paths.includes(top)) this.#deps.shelf.markSeen(top);
     return found.map((each, at) =>
       tops.some(([top]) => `${paths[at]}/`.startsWith(`${top}/`))
         ? { kind: "unknown", reason: twinReason }
@@ -167,6 +170,7 @@ export class Examiner {
     }
     const isNew = base === undefined && (found.kind !== "absent" || shelf.takesForDeleted(path));
     if (!isNew || !rules.wasIgnored(path, found.kind === "directory")) return true;
+    shelf.onWaiting(path, found);
     backlog.report(path, "unconfirmed", noLongerIgnored);
     return false;
   }

@@ -3,6 +3,7 @@
  * look like a new one, and return to members that have replaced or deleted it.
  */
 import { createYielder } from "../../../core/concurrency.ts";
+import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
 import { absent } from "../model/content.ts";
 import { childOf, parentOf } from "../model/paths.ts";
@@ -53,11 +54,27 @@ export class Shelf {
     return shelved !== undefined && countsAsDeleted(path, shelved);
   }
 
+  /** Call it for a path that is not ignored, but cannot take its base back yet. */
+  onWaiting(path: string, found: Found): void {
+    const shelved = this.get(path);
+    if (shelved !== undefined && isStillThere(shelved, found)) this.markSeen(path);
+  }
+
+  /** Records that the shelved file is on the disk, so that later changes count as the user's. */
+  markSeen(path: string): void {
+    const { shelf } = this.#deps.index;
+    const shelved = shelf.get(path);
+    if (shelved !== undefined && !shelved.wasSeen) shelf.set(path, { ...shelved, wasSeen: true });
+  }
+
   /** For a path that is ignored. */
   put(path: string, base: Base | undefined): void {
     const { index, rules } = this.#deps;
     const shelved = this.get(path);
-    if (shelved?.cause === "rollback") index.shelf.set(path, { ...shelved, cause: "joined" });
+    if (shelved?.cause === "rollback" || shelved?.wasSeen === true) {
+      const cause = shelved.cause === "rollback" ? "joined" : shelved.cause;
+      index.shelf.set(path, { ...shelved, cause, wasSeen: undefined });
+    }
     if (base === undefined) return;
     let within: string | undefined;
     for (let above = parentOf(path); above !== ""; above = parentOf(above))
@@ -149,6 +166,13 @@ export class Shelf {
       awaitsWriters: !this.#isWaitWaived && !hasHeardAll(),
     });
   }
+}
+
+/** After a join, a file with another time or size may come from a backup. */
+function isStillThere({ base, cause }: Shelved, found: Found): boolean {
+  if (!("stat" in found) || found.kind !== base.content.kind) return false;
+  if (cause === "ignored" || found.kind === "directory") return true;
+  return found.stat.mtimeMs === base.stat?.mtimeMs && found.stat.size === base.stat.size;
 }
 
 function baseOf(decision: Recall<Base>): NewBase | undefined {

@@ -9,11 +9,14 @@
  *   nothing                                       unfetched      none
  *   anything, and the path was only ignored       the user's     the shelved version
  *   the shelved version, or an earlier one        untouched      that version
- *   other content that is not older               edited         the shelved version
+ *   other content that is not older, or `wasSeen` edited         the shelved version
  *   other content                                 unrelated      none
  *
- * If the base's entry is missing after a join, a writer publishes the file again. An untouched
- * file first waits for the other writers, since one of them may have the entry and its deletion.
+ * These are guesses about the time out of sight, so they end once the shelved file has been seen
+ * again. The path may still have to wait, but all that happens to it from then on is the user's.
+ *
+ * If the base's entry is missing after a join, a writer publishes the file again. An untouched or
+ * deleted file first waits for the other writers, since one of them may have that entry.
  *
  * Example: Bob leaves with version 2 of a file, Ann writes version 3, and Bob joins again. If he
  * still has 2, or 1 from a backup, that is his base and 3 replaces it. If he has edited 2, his edit
@@ -23,7 +26,7 @@ import { timestampMs } from "../../../state/hybrid-clock.ts";
 import { type Content, hasSameBytes } from "./content.ts";
 import { ignoreFile } from "./paths.ts";
 import type { JoinCause } from "./phase.ts";
-import type { Version } from "./planner.ts";
+import { contendersOf, type Version } from "./planner.ts";
 import { covers, joinVectors } from "./vector.ts";
 
 type OnDisk = { readonly stat?: { readonly mtimeMs: number } | undefined };
@@ -34,6 +37,8 @@ export type Absence = {
   readonly cause: "ignored" | JoinCause;
   /** The directory that was ignored as a whole, unless the user has emptied it. */
   readonly within?: string | undefined;
+  /** True if the file was still there when the path came back into sight, and it had to wait. */
+  readonly wasSeen?: boolean | undefined;
 };
 
 export type Comeback<Base extends FormerBase> = {
@@ -76,8 +81,9 @@ export function recall<Base extends FormerBase>(comeback: Comeback<Base>): Recal
  * Returns true if the user meant to delete a missing file for all members. People remove ignored
  * files to free space, and a join that the user asked for deletes nothing.
  */
-export function countsAsDeleted(path: string, { cause, within }: Absence): boolean {
-  return within !== undefined || (cause === "rollback" && path !== ignoreFile);
+export function countsAsDeleted(path: string, { cause, within, wasSeen }: Absence): boolean {
+  if (path === ignoreFile) return false;
+  return wasSeen === true || cause === "rollback" || within !== undefined;
 }
 
 /**
@@ -93,15 +99,19 @@ export function hasEntry({ atMs, stat, vector }: FormerBase, live: readonly Vers
 }
 
 function recallMissing<Base extends FormerBase>(comeback: Comeback<Base>): Recall<Base> {
-  const { path, shelved } = comeback;
+  const { path, shelved, live, mayWrite, awaitsWriters } = comeback;
   if (shelved === undefined || !countsAsDeleted(path, shelved)) return { kind: "forget" };
+  // With nothing to delete yet, the planner would drop the base, and fetch the file later.
+  const isEarly = contendersOf(live).length === 0 && !hasEntry(shelved.base, live);
+  if (isEarly && mayWrite && awaitsWriters) return { kind: "wait" };
   return { kind: "resume", base: shelved.base };
 }
 
 /** Returns the latest known version with the disk's bytes. */
 function untouchedVersion<Base extends FormerBase>(comeback: Comeback<Base>): Base | undefined {
   const { disk, shelved, earlier } = comeback;
-  const known = [...(disk.content.kind === "file" ? earlier : []), shelved?.base];
+  const mayBeBackup = disk.content.kind === "file" && shelved?.wasSeen !== true;
+  const known = [...(mayBeBackup ? earlier : []), shelved?.base];
   const version = known.findLast((each) => each && hasSameBytes(each.content, disk.content));
   return version && { ...version, content: disk.content };
 }
@@ -112,5 +122,5 @@ function editedVersion<Base extends FormerBase>(comeback: Comeback<Base>): Base 
   // The rules are read from the ignore file's base, and a shelved base has no bytes.
   if (shelved === undefined || path === ignoreFile) return undefined;
   const isOlder = (disk.stat?.mtimeMs ?? 0) < (shelved.base.stat?.mtimeMs ?? 0);
-  return isOlder ? undefined : shelved.base;
+  return isOlder && shelved.wasSeen !== true ? undefined : shelved.base;
 }
