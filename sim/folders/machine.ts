@@ -220,6 +220,7 @@ export class Machine {
     const facts: Partial<FileSystem> = {
       isWindows: this.files.isWindows,
       isInDataDir: () => false,
+      showsWritesAfterFlush: () => this.files.showsWritesAfterFlush(),
       defaultAcls: () => [],
       withoutAcl: new Set(),
     };

@@ -40,11 +40,15 @@ export class SimFiles implements FileSystem {
   onChange: (path: string, isNew: boolean) => void = () => undefined;
   readonly #wallMs: () => number;
   #unflushed: { readonly directories: readonly SimInode[]; undo(): void }[] = [];
+  /** The files with a page that a mapping can write without a fault. */
+  readonly #dirty = new WeakSet<SimInode>();
+  readonly #platform: Platform;
   #inodes = 0;
   /** The latest time of any change. */
   #latestMs = 0;
 
   constructor(platform: Platform, wallMs: () => number) {
+    this.#platform = platform;
     this.rules = platforms[platform];
     this.isWindows = this.rules.isWindows;
     this.#wallMs = wallMs;
@@ -112,6 +116,25 @@ export class SimFiles implements FileSystem {
     const repeatsTime = inode.mtimeMs === this.#now() && this.#wallMs() < this.#latestMs;
     Object.assign(inode, { data, mtimeMs: this.#now() + (repeatsTime ? this.rules.tickMs : 0) });
     this.#touch(inode, path, false);
+  }
+
+  /**
+   * Writes as through a mapping, without a notification. As on ext4, Linux changes the times at the
+   * first write after a flush. As on tmpfs, the other platforms never do.
+   */
+  writeMapped(inode: SimInode, data: string): void {
+    if (this.showsWritesAfterFlush() && !this.#dirty.has(inode)) {
+      inode.mtimeMs = this.#now();
+      inode.ctimeMs = this.#now();
+    }
+    this.#dirty.add(inode);
+    inode.data = data;
+    inode.flushed = data;
+    this.flushDirectories();
+  }
+
+  showsWritesAfterFlush(): boolean {
+    return this.#platform === "linux";
   }
 
   readLink(path: string): string {
@@ -187,6 +210,7 @@ export class SimFiles implements FileSystem {
   flush(path: string, isFile: boolean): void {
     const inode = this.find(path);
     if (inode === undefined) return isFile ? fail("ENOENT") : undefined;
+    this.#dirty.delete(inode);
     inode.flushed = inode.data;
     const last = this.#unflushed.findLastIndex(({ directories }) => directories.includes(inode));
     this.#unflushed.splice(0, last + 1);

@@ -7,12 +7,13 @@ import { bytesId } from "../../src/features/folders/model/content.ts";
 import { ignoreFile, isReserved, parentOf } from "../../src/features/folders/model/paths.ts";
 import { winnerOf } from "../../src/features/folders/model/planner.ts";
 import { liveOf } from "../../src/features/folders/store/versions.ts";
-import type { Prng } from "../prng.ts";
+import { Prng } from "../prng.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { Trace } from "../trace.ts";
 import { planAbsence } from "./absences.ts";
 import { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
+import { MappedWrites } from "./mapped-writes.ts";
 import { checkPass } from "./pass-checks.ts";
 import { idOf, type Loss } from "./removals.ts";
 import { fail, type Platform, type SimInode } from "./sim-files.ts";
@@ -39,6 +40,7 @@ class FolderSimulation {
   readonly #trace: Trace;
   readonly #ledger: Ledger;
   readonly #workload: Workload;
+  readonly #mappings: MappedWrites;
   /** The chances of what may precede a call. */
   readonly #chances: { crash: number; write: number; error: number; unmount: number };
   readonly #full = new Set<Machine>();
@@ -59,6 +61,7 @@ class FolderSimulation {
     this.#trace = new Trace(print);
     this.#ledger = new Ledger(this.#world.machines);
     this.#workload = new Workload(prng, this.#ledger);
+    this.#mappings = new MappedWrites(new Prng(seed).fork("mappings"), this.#ledger);
     this.#workload.ignores = prng.chance(0.15);
     this.#rollsBack = prng.chance(0.1) && !sync; // a rollback undoes what a disk has flushed
     this.#hasAbsence = prng.chance(0.35) && !sync && !this.#rollsBack;
@@ -104,6 +107,8 @@ class FolderSimulation {
     for (let left = this.#syncs === undefined ? 0 : 12; left > 0; left--) {
       time.after(prng.between(0, activeMs), () => void this.#sync(prng.pick(machines)));
     }
+    for (const [atMs, machine] of this.#mappings.plan(machines, activeMs))
+      time.after(atMs, () => this.#writeMapped(machine));
     if (this.#hasAbsence) {
       const note = (machine: Machine, what: string): void => this.#note(machine, what);
       const onForgotten = (machine: Machine, loss: Loss): void => {
@@ -154,6 +159,7 @@ class FolderSimulation {
         world.connectionsChanged();
       });
     }
+    this.#writeMapped(machine);
     this.#note(machine, "SYNC");
     const had = await this.#syncs!.run(machine, this.#workload.ignores);
     this.#note(machine, had === undefined ? "SYNC failed" : `SYNCED ${[...had].join()}`);
@@ -199,6 +205,11 @@ class FolderSimulation {
     if (this.#unmounted.has(machine)) return;
     this.#actions++;
     this.#note(machine, `USER ${this.#workload.act(machine, near)}`);
+  }
+
+  #writeMapped(machine: Machine): void {
+    const done = this.#unmounted.has(machine) ? undefined : this.#mappings.write(machine);
+    if (done !== undefined) this.#note(machine, `USER ${done}`);
   }
 
   #fault(machine: Machine): void {

@@ -57,6 +57,18 @@ export const folderLimits = {
   /** Systems drop notifications without saying so (Linux at 16,384), so a full scan follows a burst of this many. */
   burstEvents: 8_000,
 
+  /** A file that has changed is read again so often, at this interval, unless many have changed. */
+  looks: 6,
+  lookMs: 10_000,
+  followedFilesMax: 64,
+  /**
+   * Where file times prove nothing, sweeps and audits read all of a folder of up to these sizes. In
+   * a larger one, they read a file until its time is `mappedMsMax` old.
+   */
+  sweptBytesMax: 64 * MiB,
+  surveyedBytesMax: 2_048 * MiB,
+  mappedMsMax: dayMs,
+
   /** While an audit waits for them, files and deletions get only this long to rest. */
   awaitedRestMsMax: 500,
   awaitedDeletionRestMsMax: 5_000,

@@ -76,6 +76,7 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       handle: async ({ params, signal }) => {
         const folder = folders.get(params.name);
         folder.engine?.rescan();
+        folder.engine?.sweep();
         if (folder.settings.paused) await folder.findEdits(signal);
         return details(folder);
       },

@@ -1,8 +1,11 @@
-/** Compares the directory with the index, and changes neither. Unlike the engine's scans it has an end, and works in a paused folder. */
+/** Compares the directory with the index. Unlike the engine's scans it has an end, and works in a paused folder. */
 import { createYielder } from "../../../core/concurrency.ts";
+import { type Belief, type Effort, verify } from "../engine/hidden-edits.ts";
 import { Rules } from "../engine/rules.ts";
 import { directoriesPerRequest, equalsBase, twinReason } from "../engine/scanner.ts";
+import { folderLimits } from "../limits.ts";
 import { childOf, pathProblem } from "../model/paths.ts";
+import type { Base } from "../store/folder-index.ts";
 import type { AuditDeps } from "./parts.ts";
 
 export type Difference = {
@@ -21,8 +24,14 @@ export async function survey(
   const rules = deps.engine()?.rules ?? new Rules(deps).current;
   const breathe = createYielder(clock);
   const differences = new Map<string, Difference>();
+  const effort: Effort = {
+    folderBytesMax: folderLimits.surveyedBytesMax,
+    // Reading a small file at each audit costs less than flushing it once.
+    settles: ({ size }) => size > deps.chunkBytes,
+  };
   for (const queue = [""]; queue.length > 0;) {
     const directories = queue.splice(-directoriesPerRequest);
+    const unchanged: (Base & Belief)[] = [];
     for (const [at, { children, twins, problem }] of (await disk.scan(directories)).entries()) {
       signal.throwIfAborted();
       const directory = directories[at]!;
@@ -39,6 +48,7 @@ export async function survey(
         const [base, isDirectory] = [bases.get(path), found.kind === "directory"];
         bases.delete(path);
         const isEqual = equalsBase(found, base);
+        if (isEqual && base !== undefined) unchanged.push({ ...base, path });
         if ((isEqual && !isDirectory) || rules.ignores(path, isDirectory)) continue;
         if (isDirectory || base?.content.kind === "directory") queue.push(path);
         if (isEqual) continue;
@@ -50,6 +60,10 @@ export async function survey(
         differences.set(path, { bytes: 0 });
         if (content.kind === "directory") queue.push(path);
       }
+    }
+    for (const [{ path, stat }, finding] of await verify(deps, unchanged, effort, signal)) {
+      if (finding === "same" || finding === "settled" || rules.ignores(path, false)) continue;
+      differences.set(path, { bytes: stat?.size ?? 0, ino: stat?.ino });
     }
   }
   return differences;

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { freeBytesOn, unlessFailing } from "../../../host/files.ts";
 import { copyAcl, defaultAcls, inheritAcl, inodesWithAcl } from "../../../host/platform/acls.ts";
 import { syncFileNow } from "../../../host/platform/flush.ts";
+import { showsWritesAfterFlush } from "../../../host/platform/mapped-writes.ts";
 import { isWindows } from "../../../host/platform/os.ts";
 import { DataDirGuard, dataDirReason } from "../../../host/data-dir/guard.ts";
 
@@ -18,6 +19,8 @@ export type FileStat = {
   readonly ctimeMs: number;
   /** Missing in the rows of earlier releases. */
   readonly access?: Access | undefined;
+  /** Set in the index if no mapping could write unnoticed when the content was last verified. */
+  readonly isSettled?: true;
 };
 
 export type Inode = FileStat & {
@@ -65,7 +68,12 @@ export interface FileSystem {
   readonly withoutAcl?: Set<string>;
   setMtime(path: string, mtimeMs: number): void;
   freeBytes(): number;
+  /** True if any write that follows a flush changes the file's times, even through a mapping. */
+  showsWritesAfterFlush(): boolean;
 }
+
+/** A second write within one tick of the file system's clock leaves the time as it is. FAT counts in steps of 2 s. */
+export const tickMs = ({ mtimeMs }: FileStat): number => (mtimeMs % 1_000 === 0 ? 2_000 : 20);
 
 /** The same file with the same content, even if it was linked or renamed since. */
 export const isSameFile = (a: FileStat | undefined, b: FileStat): boolean =>
@@ -159,6 +167,7 @@ export function nodeFileSystem(root: string, dataDirs?: readonly string[]): File
     inheritAcl: (directory, to) => inheritAcl(at(directory), at(to)),
     withoutAcl,
     setMtime: (path, mtimeMs) => fs.lutimesSync(at(path), new Date(mtimeMs), new Date(mtimeMs)),
+    showsWritesAfterFlush: () => showsWritesAfterFlush(root),
     freeBytes: () => freeBytesOn(fs.statfsSync(root)),
   };
 }

@@ -137,6 +137,10 @@ export class FolderDisk {
     return this.#fs.list(path);
   }
 
+  showsWritesAfterFlush(): boolean {
+    return this.#fs.showsWritesAfterFlush();
+  }
+
   freeBytes(): number {
     return this.#fs.freeBytes();
   }

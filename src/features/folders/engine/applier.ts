@@ -4,7 +4,7 @@
  */
 import { toHex } from "../../../core/hex.ts";
 import type { Outcome } from "../disk/changes.ts";
-import { type FileStat, isSameFile } from "../disk/file-system.ts";
+import { type FileStat, isSameFile, isSameStat } from "../disk/file-system.ts";
 import { historyDirectory, tempDirectory } from "../disk/folder-disk.ts";
 import type { ChangeId } from "../disk/receipts.ts";
 import { folderLimits } from "../limits.ts";
@@ -12,6 +12,7 @@ import { absent, hasSameBytes, isPrivate, isSameContent } from "../model/content
 import { ignoreFile, parentOf } from "../model/paths.ts";
 import type { Intent } from "../store/folder-index.ts";
 import { liveVersions } from "../store/versions.ts";
+import { reread, thorough } from "./hidden-edits.ts";
 import type { History } from "./history.ts";
 import type { Marker } from "./marker.ts";
 import { baseFor, type Operation, type OperationDeps, Operations } from "./operations.ts";
@@ -46,7 +47,7 @@ export class Applier {
   async apply(tasks: readonly Task[]): Promise<void> {
     const { disk, index, marker, random } = this.#deps;
     if (this.#implied.size > 0) await this.#protectImplied();
-    const operations = await this.#operations.of(tasks);
+    const operations = await this.#withoutHiddenEdits(await this.#operations.of(tasks));
     if (operations.length === 0) return;
     const batch = toHex(random.bytes(6));
     index.store.transaction(() => {
@@ -83,6 +84,25 @@ export class Applier {
       await this.#settle(path, intent, seen, kept);
       backlog.add(path);
     }
+  }
+
+  /** A file that would go to history with other bytes than the planner saw is examined again. */
+  async #withoutHiddenEdits(operations: readonly Operation[]): Promise<Operation[]> {
+    const { backlog, index, observer } = this.#deps;
+    const displaced = operations.flatMap(({ task: { path, base, seen }, intent }) => {
+      if (intent?.history === undefined || seen.stat === undefined) return [];
+      const stat = isSameStat(base?.stat, seen.stat) ? base?.stat : seen.stat;
+      return { path, base, content: seen.content, stat };
+    });
+    const doubted = new Set<string>();
+    for (const [{ path, base }, finding] of await reread(this.#deps, displaced, thorough)) {
+      if (finding === "same") continue;
+      doubted.add(path);
+      if (base !== undefined) index.setTrust(path, base, "racy");
+      observer.discardReading(path);
+      backlog.add(path, folderLimits.restMs);
+    }
+    return operations.filter(({ task }) => !doubted.has(task.path));
   }
 
   async #protectImplied(): Promise<void> {
@@ -163,7 +183,14 @@ export class Applier {
     const isCoarse = stat !== undefined && stat.mtimeMs % 1_000 === 0 && observer.isRacy(stat);
     const isRacy = intent.result.kind === "file" && (outcome.isRacy === true || isCoarse);
     const held = bytes === undefined ? blocks : blocks?.map((block) => ({ ...block, bytes }));
-    const placed = stat && { content: intent.result, stat, isRacy, blocks: held ?? [] };
+    // A download is a new, flushed file, so no program can have a dirty page of it.
+    const trust = change.kind === "put" && !isRacy && { isSettled: true as const };
+    const placed = stat && {
+      content: intent.result,
+      stat: { ...stat, ...trust },
+      isRacy,
+      blocks: held ?? [],
+    };
     this.#commit(path, intent, placed, change.kind === "put" || change.kind === "mkdir");
     const isSettled = !isRacy && !task.isRestore && isSameContent(intent.result, task.winner);
     if (!isSettled || intent.base?.isMerge) backlog.add(path);

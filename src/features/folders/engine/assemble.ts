@@ -18,6 +18,7 @@ import { RuleFiles } from "./rule-files.ts";
 import { Rules } from "./rules.ts";
 import { Scanner } from "./scanner.ts";
 import { Shelf } from "./shelf.ts";
+import { Verifier } from "./verifier.ts";
 
 export type Parts = EngineDeps & {
   readonly applier: Applier;
@@ -37,6 +38,7 @@ export type Parts = EngineDeps & {
   readonly rules: Rules;
   readonly scanner: Scanner;
   readonly shelf: Shelf;
+  readonly verifier: Verifier;
   /** Asks for another pass. */
   readonly wake: () => void;
   /** Aborts when the engine stops. */
@@ -76,5 +78,6 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
     publisher: new Publisher(shared),
   });
   const feed = new Feed(shared, backlog);
-  return { ...shared, applier, examiner, feed, rules, shelf, stopped, wake };
+  const verifier = new Verifier(shared, stopped);
+  return { ...shared, applier, examiner, feed, rules, shelf, stopped, verifier, wake };
 }

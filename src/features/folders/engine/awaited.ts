@@ -46,7 +46,7 @@ export class Awaited {
       for (const wait of waits.values()) if (wait !== undefined) wait.isExamined = true;
       for (const { path, seen, base } of tasks) {
         const wait = waits.get(path);
-        if (wait === undefined) continue;
+        if (wait === undefined || seen.predatesWait) continue;
         const isSeen = (each: Base | undefined): boolean =>
           (each === undefined || each.stat !== undefined) &&
           isSameContent(each?.content ?? absent, seen.content);

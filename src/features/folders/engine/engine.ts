@@ -1,6 +1,6 @@
 /**
  * Keeps a directory and its namespace the same. One loop makes all decisions and all changes of
- * the user's files; only hashing large files and downloading run beside it. This file connects
+ * the user's files; only hashing, verifying and downloading run beside it. This file connects
  * that loop to the lifecycle, and to events and requests. Design: docs/internals/folders.md.
  */
 import { isIgnoreFile } from "../model/ignore-rules.ts";
@@ -73,6 +73,11 @@ export class Engine extends EngineStatus {
   rescan(): void {
     rescan(this.#parts);
     this.#loop.wakeNow();
+  }
+
+  /** Starts to look for edits that changed no stat data. */
+  sweep(): void {
+    this.#parts.verifier.sweep();
   }
 
   confirm(answers: ConfirmQuery = {}): Promise<void> {

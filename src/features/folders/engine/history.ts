@@ -10,6 +10,7 @@ import { childOf, conflictCopyOf, nameOf, parentOf, taggedName } from "../model/
 import { type Kept, toPrune } from "../model/retention.ts";
 import type { Base, PastVersion } from "../store/folder-index.ts";
 import type { Backlog } from "./backlog.ts";
+import { thorough, verify } from "./hidden-edits.ts";
 import type { Observer } from "./observer.ts";
 import type { EngineDeps } from "./parts.ts";
 
@@ -25,15 +26,22 @@ const lateWriteMs = 2_000;
 const clockTickMs = 20;
 const pruneMs = 3_600_000;
 
-/** Starts with the time, which tells the age of a file whose row is lost, and ends with the name, for people. It fits eCryptfs's 143 bytes. */
+const digestOf = (content: Content): string =>
+  content.kind === "file" ? `_${content.hash.slice(0, 8)}` : "";
+
+/**
+ * The time and the digest tell the age of a file whose row is lost, and whether it has changed. The
+ * name is for people. It all fits eCryptfs's 143 bytes.
+ */
 export function historyFileOf(
   path: string,
+  content: Content,
   { clock, random }: Pick<EngineDeps, "clock" | "random">,
 ): string {
   const name = taggedName(nameOf(path), "", 96).replace(/[. ]$/, "_");
   return childOf(
     historyDirectory,
-    `${Math.floor(clock.wallMs())}-${toHex(random.bytes(6))}-${name}`,
+    `${Math.floor(clock.wallMs())}-${toHex(random.bytes(6))}${digestOf(content)}-${name}`,
   );
 }
 
@@ -50,8 +58,13 @@ export class History {
   }
 
   added(path: string, { id, content }: Base): void {
-    this.#unchecked.push({ path, id });
     if (content.kind === "file") this.#addedBytes += content.size;
+    this.checkSoon(path, id);
+  }
+
+  /** Schedules a check of a past version for late writes. */
+  checkSoon(path: string, id: number): void {
+    this.#unchecked.push({ path, id });
     this.#cancelCheck ??= this.#deps.clock.after(lateWriteMs, () => {
       this.#cancelCheck = undefined;
       this.#isCheckDue = true;
@@ -80,17 +93,19 @@ export class History {
     [this.#prunedMs, this.#addedBytes] = [clock.monotonicMs(), 0];
   }
 
-  /** After a rollback, nothing records what was displaced since the journal was written. Only its time shows a late write. */
+  /** After a rollback, nothing records what was displaced since the journal was written. Its name shows a late write. */
   async rescueUnrecorded(sinceMs: number): Promise<void> {
     const { disk, index } = this.#deps;
     await disk.prepare();
     const known = new Set(index.allHistory().map(([, { file }]) => file));
     for (const name of await disk.names(historyDirectory)) {
-      const [, time, path] = /^(\d{13})-\w+-(.+)/s.exec(name) ?? [];
+      const [, time, digest, path] = /^(\d{13})-\w+?(_\w+)?-(.+)/s.exec(name) ?? [];
       const [file, displacedMs] = [childOf(historyDirectory, name), Number(time)];
       if (path === undefined || displacedMs < sinceMs || known.has(file)) continue;
       const seen = await this.#deps.observer.observeNow(file);
-      if (seen?.stat !== undefined && seen.stat.mtimeMs > displacedMs - clockTickMs)
+      if (seen?.stat === undefined) continue;
+      const hasOtherBytes = digest !== undefined && digest !== digestOf(seen.content);
+      if (hasOtherBytes || seen.stat.mtimeMs > displacedMs - clockTickMs)
         await this.#moveBack(file, seen.content, seen.stat, path, true);
     }
   }
@@ -109,7 +124,8 @@ export class History {
       kept.push({ ...this.#describe(entry), entry });
       await breathe();
     }
-    const pruned = toPrune(kept, clock.wallMs(), historyBytes()).map(({ entry }) => entry);
+    const expired = toPrune(kept, clock.wallMs(), historyBytes()).map(({ entry }) => entry);
+    const pruned = await this.#withoutHiddenEdits(expired);
     const known = new Set(entries.map(([, { file }]) => file));
     await disk.prepare();
     const strays = (await disk.names(historyDirectory))
@@ -123,6 +139,20 @@ export class History {
       index.forgetPast(path, past);
       await breathe();
     }
+  }
+
+  async #withoutHiddenEdits(entries: readonly Entry[]): Promise<Entry[]> {
+    const files = entries.flatMap((entry) => {
+      const [path, past] = entry;
+      return past.file === undefined ? [] : { ...past, path, entry };
+    });
+    const unchanged = new Set(entries);
+    for (const [{ entry, path, id }, finding] of await verify(this.#deps, files, thorough)) {
+      if (finding !== "edited") continue;
+      unchanged.delete(entry);
+      this.checkSoon(path, id);
+    }
+    return [...unchanged];
   }
 
   #describe([path, { id, content, untilMs, file }]: Entry): Kept {
@@ -156,7 +186,11 @@ export class History {
     if (seen?.stat === undefined) return this.added(path, past);
     const { content, stat } = seen;
     if (hasSameBytes(content, past.content))
-      return index.setPast(path, { ...past, stat: { ...stat, access: past.stat?.access } });
+      return index.setPast(path, {
+        ...past,
+        isRacy: false,
+        stat: { ...stat, access: past.stat?.access },
+      });
     return this.#moveBack(past.file!, content, stat, path, false);
   }
 
@@ -188,7 +222,7 @@ export class History {
   }
 }
 
-function hasChanged(found: Found, { stat }: PastVersion): boolean {
+function hasChanged(found: Found, { stat, isRacy = false }: PastVersion): boolean {
   if (found.kind !== "file") return false;
-  return found.stat.size !== stat?.size || found.stat.mtimeMs !== stat.mtimeMs;
+  return isRacy || found.stat.size !== stat?.size || found.stat.mtimeMs !== stat.mtimeMs;
 }

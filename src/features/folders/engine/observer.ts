@@ -1,14 +1,14 @@
 /** Turns what is found on the disk into content. A file is hashed only if its stat data has changed, and counts only if that held still. */
 import { toCoterieError } from "../../../core/errors.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
-import { type FileStat, isSameStat } from "../disk/file-system.ts";
+import { type FileStat, isSameStat, tickMs } from "../disk/file-system.ts";
 import type { Hashed, HashRequest } from "../disk/folder-disk.ts";
 import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, blocksOf, buildHashLists, isExecutable, isPrivate } from "../model/content.ts";
 import { ignoreFile } from "../model/paths.ts";
 import type { NewBase } from "../store/folder-index.ts";
-import type { Awaited } from "./awaited.ts";
+import type { Awaited, Wait } from "./awaited.ts";
 import type { Backlog } from "./backlog.ts";
 import type { EngineDeps, Seen } from "./parts.ts";
 
@@ -20,10 +20,9 @@ export type Sighting = {
   readonly base: NewBase | undefined;
 };
 type FileSighting = Sighting & { readonly found: FoundFile };
-type Reading = { readonly hashed: Hashed; readonly isRacy: boolean };
-
-/** A second write within one tick of the file system's clock leaves the time as it is. FAT counts in steps of 2 s. */
-const tickMs = ({ mtimeMs }: FileStat): number => (mtimeMs % 1_000 === 0 ? 2_000 : 20);
+type Reading = { readonly hashed: Hashed; readonly isRacy: boolean; readonly predatesWait?: true };
+/** `wait` is the audit's wait for the file when the reading began. */
+type LargeFile = { readonly stat: FileStat; wait?: Wait | undefined; reading?: Reading };
 
 const changingReason = "it changes faster than it can be read";
 
@@ -35,7 +34,7 @@ export class Observer {
   readonly #signal: AbortSignal;
   readonly #restless = new Map<string, { readonly sinceMs: number; readonly size: number }>();
   /** Large files, which are hashed in the background. */
-  readonly #large = new Map<string, { readonly stat: FileStat; reading?: Reading }>();
+  readonly #large = new Map<string, LargeFile>();
   /** Files that are not read yet, and when they were first and last seen to change. */
   readonly #changing = new Map<string, { stat: FileStat; firstMs: number; lastMs: number }>();
   readonly #turns = new Semaphore(1);
@@ -64,6 +63,11 @@ export class Observer {
     this.#large.delete(path);
     this.#restless.delete(path);
     this.#changing.delete(path);
+  }
+
+  /** For a file that has other bytes than were read, whatever its stat data says. */
+  discardReading(path: string): void {
+    if (!this.isReading(path)) this.#large.delete(path);
   }
 
   isReading(path: string): boolean {
@@ -134,7 +138,8 @@ export class Observer {
     if (found.kind === "link") return { content: { kind: "link", target: found.target }, stat };
     const isUnchanged =
       base?.content.kind === "file" && !base.isRacy && isSameStat(base.stat, stat);
-    if (!isUnchanged) return undefined;
+    // The base may be from a reading that began before the audit, and before a hidden edit.
+    if (!isUnchanged || this.#deps.awaited.paths.has(path)) return undefined;
     return { content: { ...base.content, isExecutable: this.#isExecutable(found, base) }, stat };
   }
 
@@ -195,7 +200,8 @@ export class Observer {
     this.#take({ ...sighting, found: { ...found, stat } }, { hashed, isRacy: true }, seen);
   }
 
-  #take(sighting: FileSighting, { hashed, isRacy }: Reading, seen: Map<string, Seen>): void {
+  #take(sighting: FileSighting, reading: Reading, seen: Map<string, Seen>): void {
+    const { hashed, isRacy, predatesWait = false } = reading;
     const { path, found } = sighting;
     if (hashed.kind !== "hashed" || isRacy) this.#large.delete(path);
     if (hashed.kind === "unknown") this.#changing.delete(path);
@@ -204,7 +210,7 @@ export class Observer {
     if (hashed.kind === "changed") this.#deps.awaited.onTornRead(path);
     if (hashed.kind === "changed") return this.#backlog.add(path, folderLimits.restMs);
     if (isRacy) this.#backlog.add(path, tickMs(found.stat));
-    seen.set(path, this.#seen(sighting, hashed, isRacy));
+    seen.set(path, { ...this.#seen(sighting, hashed, isRacy), predatesWait });
   }
 
   #seen(
@@ -228,9 +234,13 @@ export class Observer {
 
   #readLarge(path: string, found: FoundFile): Reading | undefined {
     const known = this.#large.get(path);
-    if (isSameStat(known?.stat, found.stat)) return known?.reading;
+    if (known !== undefined && isSameStat(known.stat, found.stat)) {
+      const wait = this.#deps.awaited.paths.get(path);
+      if (wait === undefined || wait === known.wait) return known.reading;
+      return known.reading && { ...known.reading, isRacy: true, predatesWait: true };
+    }
     if (known !== undefined) this.#deps.awaited.onTornRead(path);
-    const entry: { readonly stat: FileStat; reading?: Reading } = { stat: found.stat };
+    const entry: LargeFile = { stat: found.stat };
     this.#large.set(path, entry);
     let left = found.stat.size;
     this.#bytesLeft += left;
@@ -239,7 +249,10 @@ export class Observer {
       this.#bytesLeft -= bytes;
     };
     void this.#turns
-      .run(async () => this.#confirm(path, found, await this.#read(path, found, onRead)))
+      .run(async () => {
+        entry.wait = this.#deps.awaited.paths.get(path);
+        return this.#confirm(path, found, await this.#read(path, found, onRead));
+      })
       .catch((error: unknown): Reading => {
         return {
           hashed: { kind: "unknown", reason: toCoterieError(error).message },

@@ -26,6 +26,7 @@ export async function resumeWork(parts: Parts): Promise<void> {
   await applier.recover();
   feed.open();
   scanner.scanAll();
+  parts.verifier.sweep();
 }
 
 /** As in git, ignore rules disregard case if the disk does. */

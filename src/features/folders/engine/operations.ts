@@ -182,7 +182,7 @@ export class Operations {
   }
 
   #displaced({ path, seen }: Task): Displaced {
-    return { stat: seen.stat!, to: historyFileOf(path, this.#deps) };
+    return { stat: seen.stat!, to: historyFileOf(path, seen.content, this.#deps) };
   }
 
   /** If `base` stays, the removal is published like one by the user. */

@@ -62,6 +62,8 @@ export type Seen = {
   readonly content: Content;
   readonly stat?: FileStat;
   readonly isRacy?: boolean;
+  /** True if the reading began before an audit asked for the file, so that another must follow. */
+  readonly predatesWait?: boolean;
   readonly blocks?: readonly HeldBlock[];
 };
 

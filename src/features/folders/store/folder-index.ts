@@ -1,7 +1,7 @@
 /** What this node knows about its own directory. It is in the store of the folder's namespace, and is never sent. */
 import { createYielder } from "../../../core/concurrency.ts";
 import type { Clock, Store } from "../../../core/ports.ts";
-import type { FileStat } from "../disk/file-system.ts";
+import { type FileStat, isSameStat, statOf } from "../disk/file-system.ts";
 import type { ChangeId } from "../disk/receipts.ts";
 import { folderLimits } from "../limits.ts";
 import { type Content, hasSameBytes, type HeldBlock } from "../model/content.ts";
@@ -227,6 +227,22 @@ export class FolderIndex {
       if (before?.stat !== undefined) this.#retire(path, before, displacedTo);
       if (next?.stat !== undefined) this.#addBlocks(path, id, blocks ?? []);
     });
+  }
+
+  /**
+   * Notes how far the stat data of a base or past version can be trusted, unless it has changed
+   * since. The version stays the same, so no listener is called.
+   */
+  setTrust(path: string, { id, stat }: Pick<Base, "id" | "stat">, trust: "settled" | "racy"): void {
+    const past = this.pastVersion(path, id);
+    const row = past ?? this.base(path);
+    if (row?.id !== id || row.stat === undefined || !isSameStat(stat, row.stat)) return;
+    const change: Pick<Base, "stat" | "isRacy"> =
+      trust === "racy"
+        ? { stat: statOf(row.stat), isRacy: true }
+        : { stat: { ...row.stat, isSettled: true } };
+    if (past !== undefined) this.setPast(path, { ...past, ...change });
+    else this.#bases.set(baseKey(path), { ...row, ...change });
   }
 
   /** Keeps a text that was never on this disk, as an ancestor for later merges. */

@@ -1,0 +1,51 @@
+/** Hashes files of any size in requests of a bounded size, so that other requests get their turn. */
+import { folderLimits } from "../limits.ts";
+import type { Disk, HashRequest } from "./folder-disk.ts";
+
+type File = Pick<HashRequest, "at" | "stat">;
+type Slice<Each> = { readonly file: Each; readonly request: HashRequest };
+
+/** Yields the hashes of each file's chunks. It skips files that change or cannot be read. */
+export async function* hashFiles<Each extends File>(
+  { chunkBytes, disk }: { readonly chunkBytes: number; readonly disk: Disk },
+  files: readonly Each[],
+  signal?: AbortSignal,
+): AsyncGenerator<[file: Each, hashes: string[]]> {
+  const failed = new Set<Each>();
+  let hashes: string[] = [];
+  for (const group of groupsOf(files, folderLimits.sliceChunks * chunkBytes)) {
+    signal?.throwIfAborted();
+    const slices = group.filter(({ file }) => !failed.has(file));
+    const requests = slices.map(({ request }) => request);
+    const results = requests.length === 0 ? [] : await disk.hash(requests, chunkBytes);
+    for (const [position, { file, request }] of slices.entries()) {
+      const result = results[position];
+      if (request.from === 0) hashes = [];
+      if (result?.kind === "hashed") hashes.push(...result.hashes);
+      else failed.add(file);
+      if (request.to === file.stat.size && !failed.has(file)) yield [file, hashes];
+    }
+  }
+}
+
+function* groupsOf<Each extends File>(
+  files: readonly Each[],
+  bytesMax: number,
+): Generator<Slice<Each>[]> {
+  let group: Slice<Each>[] = [];
+  let bytes = 0;
+  for (const file of files) {
+    const { at, stat } = file;
+    for (let from = 0; from === 0 || from < stat.size; from += bytesMax) {
+      const to = Math.min(stat.size, from + bytesMax);
+      if (bytes + to - from > bytesMax) {
+        yield group;
+        group = [];
+        bytes = 0;
+      }
+      group.push({ file, request: { at, stat, from, to, wantsBytes: false } });
+      bytes += to - from;
+    }
+  }
+  yield group;
+}

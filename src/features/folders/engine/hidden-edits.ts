@@ -1,0 +1,117 @@
+/**
+ * Finds edits that changed no stat data, by reading files again. A program that has mapped a file
+ * changes its times only with the first write to a clean page:
+ *
+ *     write A    the times change, and the page is dirty
+ *     hash       the base is A
+ *     write B    the times stay, so the file seems to be A
+ *     flush      the page is clean
+ *     hash       this finds B; if it found A, the base would now be settled
+ *     write C    the times change
+ */
+import { toCoterieError } from "../../../core/errors.ts";
+import { type FileStat, isSameFile, tickMs } from "../disk/file-system.ts";
+import { hashFiles } from "../disk/hash-files.ts";
+import { folderLimits } from "../limits.ts";
+import { buildHashLists, type Content } from "../model/content.ts";
+import type { EngineDeps } from "./parts.ts";
+
+type ReadingDeps = Pick<EngineDeps, "chunkBytes" | "clock" | "disk" | "index">;
+
+/** What a file is believed to have. `file` is where it is, if it has gone to history. */
+export type Belief = {
+  readonly path: string;
+  readonly file?: string | undefined;
+  readonly content: Content;
+  readonly stat?: FileStat | undefined;
+};
+
+/** `settled` is `same`, with no need to read it again. `unknown`: it is gone or unreadable. */
+type Finding = "same" | "settled" | "edited" | "unknown";
+
+export type Effort = {
+  /** Where times prove nothing, settled files are read too, in folders of up to this size. */
+  readonly folderBytesMax: number;
+  /** Whether settling the file is worth a flush. */
+  settles(stat: FileStat): boolean;
+};
+
+/** The effort before a file is replaced or destroyed. */
+export const thorough: Effort = { folderBytesMax: Infinity, settles: () => false };
+
+/** Reads the files whose stat data does not prove their content. The others get no finding. */
+export async function reread<Each extends Belief>(
+  deps: ReadingDeps,
+  beliefs: readonly Each[],
+  effort: Effort,
+  signal?: AbortSignal,
+): Promise<Map<Each, Finding>> {
+  const { chunkBytes, disk, index } = deps;
+  const findings = new Map<Each, Finding>();
+  const all = beliefs.filter(({ content, stat }) => content.kind === "file" && stat !== undefined);
+  if (all.length === 0) return findings;
+  const showsWrites = await disk.showsWritesAfterFlush();
+  const readsAll = !showsWrites && index.totals.bytes <= effort.folderBytesMax;
+  const left = all.filter(({ stat }) => readsAll || !stat?.isSettled);
+  while (left.length > 0) {
+    const batch = left.splice(0, folderLimits.batchPaths);
+    const { found } = await disk.inspect(batch.map(({ path, file }) => file ?? path));
+    const files: { belief: Each; at: string; stat: FileStat; isSettled: boolean }[] = [];
+    for (const [position, belief] of batch.entries()) {
+      signal?.throwIfAborted();
+      findings.set(belief, "unknown");
+      const file = found[position];
+      if (file?.kind !== "file") continue;
+      const settles = isSameFile(belief.stat, file.stat) && effort.settles(file.stat);
+      const isSettled = settles && (await settle(deps, file, showsWrites));
+      files.push({ belief, at: file.at, stat: file.stat, isSettled });
+    }
+    for await (const [{ belief, isSettled }, hashes] of hashFiles(deps, files, signal)) {
+      const { root } = buildHashLists(hashes, chunkBytes);
+      const isSame = belief.content.kind === "file" && belief.content.hash === root;
+      if (isSame) findings.set(belief, isSettled ? "settled" : "same");
+      else findings.set(belief, "edited");
+    }
+  }
+  return findings;
+}
+
+/** As `reread`, for bases and past versions, whose rows remember what was found. */
+export async function verify<Each extends Belief & { readonly id: number }>(
+  deps: ReadingDeps,
+  versions: readonly Each[],
+  effort: Effort,
+  signal?: AbortSignal,
+): Promise<Map<Each, Finding>> {
+  const { index } = deps;
+  const findings = await reread(deps, versions, effort, signal);
+  signal?.throwIfAborted();
+  const news = [...findings].filter(
+    ([{ stat }, finding]) => finding === "edited" || (finding === "settled" && !stat?.isSettled),
+  );
+  if (news.length === 0) return findings;
+  try {
+    index.store.transaction(() => {
+      for (const [version, finding] of news)
+        index.setTrust(version.path, version, finding === "settled" ? "settled" : "racy");
+    });
+  } catch (error) {
+    // An audit must work on a full disk. Without the notes, the files are only read again.
+    if (toCoterieError(error).code !== "STORE_FULL") throw error;
+  }
+  return findings;
+}
+
+/** Resolves with true if a hash that is taken from now on can be relied on. */
+async function settle(
+  { clock, disk }: ReadingDeps,
+  { at, stat }: { readonly at: string; readonly stat: FileStat },
+  showsWrites: boolean,
+): Promise<boolean> {
+  const ageMs = Math.abs(clock.wallMs() - stat.mtimeMs);
+  if (!showsWrites) return ageMs >= folderLimits.mappedMsMax;
+  if (ageMs < tickMs(stat)) return false;
+  // A file that cannot be flushed stays unsettled, and is read again the next time.
+  const [flush] = await Promise.allSettled([disk.flush([at], "file")]);
+  return flush.status === "fulfilled";
+}

@@ -1,0 +1,139 @@
+/**
+ * Looks for hidden edits beside the engine's loop, since writes through a mapping cause no
+ * notification. It follows the files that have just changed, and sweeps the whole index each hour.
+ */
+import { createYielder } from "../../../core/concurrency.ts";
+import { toCoterieError } from "../../../core/errors.ts";
+import { folderLimits } from "../limits.ts";
+import type { Base, BaseChange } from "../store/folder-index.ts";
+import type { Backlog } from "./backlog.ts";
+import { type Belief, type Effort, thorough, verify } from "./hidden-edits.ts";
+import type { History } from "./history.ts";
+import type { Observer } from "./observer.ts";
+import type { EngineDeps } from "./parts.ts";
+
+type VerifierDeps = EngineDeps & {
+  readonly backlog: Backlog;
+  readonly history: History;
+  readonly observer: Observer;
+};
+type Row = Base & Belief;
+/** A path's base, or its past version with this id. */
+type Followed = { readonly path: string; readonly pastId?: number; looksLeft: number };
+
+export class Verifier {
+  readonly #deps: VerifierDeps;
+  readonly #signal: AbortSignal;
+  /** The keys are where the files are. */
+  readonly #followed = new Map<string, Followed>();
+  #isSweeping = false;
+  #cancelLook: (() => void) | undefined;
+  #cancelSweep: (() => void) | undefined;
+
+  /** It stops when the signal aborts. */
+  constructor(deps: VerifierDeps, signal: AbortSignal) {
+    this.#deps = deps;
+    this.#signal = signal;
+    const unsubscribe = deps.index.onBase((change) => this.#onBase(change));
+    signal.addEventListener("abort", () => {
+      unsubscribe();
+      this.#cancelLook?.();
+      this.#cancelSweep?.();
+    });
+  }
+
+  /** Starts a sweep now, and another each hour. A folder that is joining reads all files anyway. */
+  sweep(): void {
+    const { clock, index } = this.#deps;
+    if (this.#signal.aborted) return;
+    this.#cancelSweep?.();
+    this.#cancelSweep = clock.after(folderLimits.scanMs, () => this.sweep());
+    if (this.#isSweeping || index.meta?.isJoining !== false) return;
+    this.#isSweeping = true;
+    void this.#sweep()
+      .catch((error: unknown) => this.#onFailure(error))
+      .finally(() => (this.#isSweeping = false));
+  }
+
+  async #sweep(): Promise<void> {
+    const { clock, index } = this.#deps;
+    const breathe = createYielder(clock);
+    const effort: Effort = {
+      folderBytesMax: folderLimits.sweptBytesMax,
+      settles: ({ ctimeMs }) => Math.abs(clock.wallMs() - ctimeMs) >= folderLimits.writeBackMs,
+    };
+    const rows: Row[] = [];
+    for (const parent of index.parents()) {
+      for (const [path, base] of await index.readChildren(parent, breathe))
+        rows.push({ ...base, path });
+      while (rows.length >= folderLimits.batchPaths)
+        await this.#verify(rows.splice(0, folderLimits.batchPaths), effort);
+      await breathe();
+      this.#signal.throwIfAborted();
+    }
+    for (const [path, past] of index.allHistory())
+      if (past.file !== undefined) rows.push({ ...past, path });
+    while (rows.length > 0) await this.#verify(rows.splice(0, folderLimits.batchPaths), effort);
+  }
+
+  #onBase({ path, before, next, displacedTo, isFlushed }: BaseChange): void {
+    if (displacedTo !== undefined && before !== undefined)
+      this.#follow(displacedTo, { path, pastId: before.id });
+    if (next?.content.kind === "file" && !isFlushed) this.#follow(path, { path });
+  }
+
+  #follow(at: string, version: Omit<Followed, "looksLeft">): void {
+    if (this.#followed.size > folderLimits.followedFilesMax) return;
+    this.#followed.set(at, { ...version, looksLeft: folderLimits.looks });
+    this.#scheduleLook();
+  }
+
+  #scheduleLook(): void {
+    if (this.#followed.size === 0 || this.#signal.aborted) return;
+    this.#cancelLook ??= this.#deps.clock.after(folderLimits.lookMs, () => {
+      void this.#look()
+        .catch((error: unknown) => this.#onFailure(error))
+        .finally(() => {
+          this.#cancelLook = undefined;
+          this.#scheduleLook();
+        });
+    });
+  }
+
+  /** Large files are read only at their last look. A bulk change is left to the sweep. */
+  async #look(): Promise<void> {
+    const { chunkBytes, index } = this.#deps;
+    if (this.#followed.size > folderLimits.followedFilesMax) return this.#followed.clear();
+    const isLarge = ({ size }: { readonly size: number }): boolean =>
+      size > folderLimits.smallFileChunks * chunkBytes;
+    const rows: Row[] = [];
+    for (const [at, followed] of this.#followed) {
+      const { path, pastId } = followed;
+      const isLast = --followed.looksLeft === 0;
+      if (isLast) this.#followed.delete(at);
+      const row = pastId === undefined ? index.base(path) : index.pastVersion(path, pastId);
+      if (row?.stat !== undefined && (isLast || !isLarge(row.stat))) rows.push({ ...row, path });
+    }
+    await this.#verify(rows, { ...thorough, settles: isLarge });
+  }
+
+  async #verify(rows: readonly Row[], effort: Effort): Promise<void> {
+    const { backlog, history, observer } = this.#deps;
+    const trusted = rows.filter(({ isRacy }) => !isRacy);
+    for (const [row, finding] of await verify(this.#deps, trusted, effort, this.#signal)) {
+      if (finding !== "edited") continue;
+      if (row.file !== undefined) history.checkSoon(row.path, row.id);
+      else {
+        observer.discardReading(row.path);
+        backlog.add(row.path);
+      }
+    }
+  }
+
+  /** The engine reports a disk or store that fails, and the next sweep tries again. */
+  #onFailure(error: unknown): void {
+    if (this.#signal.aborted) return;
+    const reason = toCoterieError(error).message;
+    this.#deps.log.warn("could not check a folder's files for hidden edits", { reason });
+  }
+}

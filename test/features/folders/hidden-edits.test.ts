@@ -1,0 +1,115 @@
+/** Writes through a mapping that change no times, in virtual time. */
+import { describe, expect, test } from "vitest";
+import { chunkBytes, type Machine } from "../../../sim/folders/machine.ts";
+import type { Platform } from "../../../sim/folders/sim-files.ts";
+import { remove, save, treeOf } from "../../../sim/folders/user.ts";
+import { group } from "./sim-of-test.ts";
+
+const hourMs = 3_700_000;
+
+/** A program of ann's has mapped `x` and written A to it, which bob has had for some minutes. */
+async function mapped(platform: Platform, bytes = 1) {
+  const text = (first: string): string => first.padEnd(bytes, ".");
+  const all = await group({ x: text("0") }, { platform, audits: true }, { audits: true });
+  const { ann, bob, world } = all;
+  const inode = ann.files.find("x")!;
+  const write = (first: string): void => ann.files.writeMapped(inode, text(first));
+  const sync = async (machine: Machine): Promise<string> => {
+    let isOver = false;
+    const work = machine.sync().finally(() => (isOver = true));
+    await world.time.runUntil(world.time.nowMs + 100_000, () => isOver);
+    return (await work).outcome;
+  };
+  const letters = (machine: Machine): string =>
+    Object.values(treeOf(machine)).toSorted().join("").replaceAll(".", "");
+  save(ann, "x", text("A"));
+  write("A");
+  await world.run(120_000);
+  expect(letters(bob)).toBe("A");
+  return { ...all, letters, sync, text, write };
+}
+
+describe.each<[Platform, number]>([
+  ["linux", 1],
+  ["windows", 1],
+  ["windows", 40 * chunkBytes],
+])("on %s, a hidden edit of a file of %i bytes", (platform, bytes) => {
+  test("has arrived when sync succeeds on either side, even hours later", async () => {
+    const { ann, bob, letters, sync, world, write } = await mapped(platform, bytes);
+    write("B");
+    expect([await sync(ann), letters(bob)]).toEqual(["synced", "B"]);
+    await world.run(2 * hourMs);
+    write("C");
+    expect([await sync(bob), letters(bob)]).toEqual(["synced", "C"]);
+  });
+
+  test("arrives by itself within the hour, and the next one within a minute", async () => {
+    const { bob, letters, world, write } = await mapped(platform, bytes);
+    write("B");
+    await world.time.runUntil(world.time.nowMs + hourMs, () => letters(bob) === "B");
+    expect(letters(bob)).toBe("B");
+    write("C");
+    await world.run(65_000);
+    expect(letters(bob)).toBe("C");
+  });
+
+  test("is found after a restart", async () => {
+    const { ann, bob, letters, settle, world, write } = await mapped(platform, bytes);
+    ann.crash("kill");
+    write("B");
+    world.start(ann);
+    await settle();
+    expect(letters(bob)).toBe("B");
+  });
+
+  test("conflicts with another member's edit", async () => {
+    const { ann, bob, letters, world, write } = await mapped(platform, bytes);
+    write("B");
+    save(bob, "x", "C");
+    await world.run(8_000);
+    expect([letters(ann), letters(bob)]).toEqual(["BC", "BC"]);
+  });
+
+  test("beats another member's deletion", async () => {
+    const { bob, settle, text, trees, write } = await mapped(platform, bytes);
+    write("B");
+    remove(bob, "x");
+    await settle();
+    expect(trees()).toEqual([{ x: text("B") }, { x: text("B") }]);
+  });
+
+  test("becomes a conflict copy if the file was replaced before", async () => {
+    const { bob, letters, settle, world, write } = await mapped(platform, bytes);
+    save(bob, "x", "C");
+    await settle();
+    write("B");
+    await world.run(60_000);
+    expect(letters(bob)).toBe("BC");
+  });
+});
+
+test("sync does not rely on a reading that began before it", async () => {
+  const { ann, bob, letters, sync, text, world, write } = await mapped("linux", 900 * chunkBytes);
+  let hasBegun = false;
+  ann.beforeCall = (call, [path]) => void (hasBegun ||= call === "read" && path === "x");
+  save(ann, "x", text("B"));
+  write("B");
+  await world.time.runUntil(world.time.nowMs + 5_000, () => hasBegun);
+  write("C");
+  expect([await sync(ann), letters(bob)]).toEqual(["synced", "C"]);
+});
+
+test("a save is not flushed, and a settled file is not read again", async () => {
+  const { ann, bob, sync, world } = await mapped("linux");
+  const calls = new Set<string>();
+  ann.beforeCall = (call, [path]) => void (path === "x" && calls.add(call));
+  await world.run(hourMs);
+  expect(calls).toContain("flush");
+  calls.clear();
+  await world.run(hourMs);
+  await sync(ann);
+  expect([...calls]).toEqual(["stat"]);
+  save(ann, "x", "B");
+  await world.time.runUntil(world.time.nowMs + 5_000, () => treeOf(bob).x === "B");
+  expect([...calls]).toEqual(["stat", "read"]);
+});
