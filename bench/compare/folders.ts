@@ -217,21 +217,45 @@ const manyFiles = comparison(
   },
 );
 
+/** The median time until a save of `note.md`, which both directories have, arrives. */
+async function saveSeconds(pair: Pair, from: string, to: string): Promise<number> {
+  const seconds: number[] = [];
+  for (const text of ["one", "two", "three"]) {
+    await rest(pair);
+    fs.writeFileSync(join(from, "note.md"), text);
+    const read = (): string => ifPresent(() => fs.readFileSync(join(to, "note.md"), "utf8"), "");
+    seconds.push(await secondsOf(() => until("the note arrives", () => read() === text)));
+  }
+  return median(seconds);
+}
+
 function saving(title: string, what: string, delayS: number): Comparison {
   return comparison(title, [{ what, unit: "s", required: 1 }], async (pair, from, to) => {
     fs.writeFileSync(join(from, "note.md"), "");
     await pair.share(from, to, delayS);
     await untilAll(to, ["note.md"]);
-    const seconds: number[] = [];
-    for (const text of ["one", "two", "three"]) {
-      await rest(pair);
-      fs.writeFileSync(join(from, "note.md"), text);
-      const read = (): string => ifPresent(() => fs.readFileSync(join(to, "note.md"), "utf8"), "");
-      seconds.push(await secondsOf(() => until("the note arrives", () => read() === text)));
-    }
-    return [median(seconds)];
+    return [await saveSeconds(pair, from, to)];
   });
 }
+
+const folderCosts = besideRelease(
+  "folder-costs",
+  [
+    "First sync of 10,000 files of 2 KiB",
+    "From saving a file until it arrives",
+    "Idle CPU per minute afterwards",
+  ].map((what) => ({ what, unit: "s", required: 1.15 })),
+  (build) =>
+    measure(
+      async (pair, from, to) => {
+        fs.writeFileSync(join(from, "note.md"), "");
+        const first = await firstSyncSeconds(pair, from, to, [...plant(from, 10_000), "note.md"]);
+        const save = await saveSeconds(pair, from, to);
+        return [first, save, ...(await idleCpuSeconds(pair.pids, 20_000))];
+      },
+      (folder, stack) => coteriePair(folder, stack, build),
+    ),
+);
 
 /** Not Coterie: the least that a pair of Node processes uses while each probes the other once a second. */
 const idleFloor: Comparison = {
@@ -251,6 +275,7 @@ const idleFloor: Comparison = {
 export const folders: readonly Comparison[] = [
   smallFiles,
   firstSync,
+  folderCosts,
   largeFile,
   manyFiles,
   idleFloor,
