@@ -239,6 +239,13 @@ export const plants: Readonly<Record<string, Plant>> = {
       violation: /^3: .* was replaced or deleted/,
     },
   },
+  /** With `--folders`: a hash is trusted while a mapping can still write without a page fault. */
+  "times-trusted": {
+    file: "src/features/folders/engine/hidden-edits.ts",
+    from: "readsAll || !stat?.isSettled",
+    to: "readsAll",
+    found: { mode: ["--folders"], seed: 1, seedsMax: 60, violation: /^4: the writers differ/ },
+  },
   /** With `--folders`: a write to a file that was just replaced stays in history. */
   "late-writes-lost": {
     file: "src/features/folders/engine/history.ts",
