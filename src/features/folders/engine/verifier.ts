@@ -71,8 +71,13 @@ export class Verifier {
       await breathe();
       this.#signal.throwIfAborted();
     }
-    for (const [path, past] of index.allHistory())
-      if (past.file !== undefined) rows.push({ ...past, path });
+    // A small folder can have a large history, so settled files in it have a budget of their own.
+    let bytes = 0;
+    for (const [path, past] of index.allHistory()) {
+      if (past.file === undefined || past.stat === undefined) continue;
+      bytes += past.stat.size;
+      if (!past.stat.isSettled || bytes <= folderLimits.sweptBytesMax) rows.push({ ...past, path });
+    }
     while (rows.length > 0) await this.#verify(rows.splice(0, folderLimits.batchPaths), effort);
   }
 
