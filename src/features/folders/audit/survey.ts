@@ -48,7 +48,7 @@ export async function survey(
         const [base, isDirectory] = [bases.get(path), found.kind === "directory"];
         bases.delete(path);
         const isEqual = equalsBase(found, base);
-        if (isEqual && base !== undefined) unchanged.push({ ...base, path });
+        if (isEqual && base !== undefined) unchanged.push({ ...base, path, found });
         if ((isEqual && !isDirectory) || rules.ignores(path, isDirectory)) continue;
         if (isDirectory || base?.content.kind === "directory") queue.push(path);
         if (isEqual) continue;

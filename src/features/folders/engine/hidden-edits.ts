@@ -12,6 +12,7 @@
 import { toCoterieError } from "../../../core/errors.ts";
 import { type FileStat, isSameFile, tickMs } from "../disk/file-system.ts";
 import { hashFiles } from "../disk/hash-files.ts";
+import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
 import { buildHashLists, type Content } from "../model/content.ts";
 import type { EngineDeps } from "./parts.ts";
@@ -24,6 +25,8 @@ export type Belief = {
   readonly file?: string | undefined;
   readonly content: Content;
   readonly stat?: FileStat | undefined;
+  /** Saves listing its directory, if the caller has just done that. */
+  readonly found?: Found;
 };
 
 /** `settled` is `same`, with no need to read it again. `unknown`: it is gone or unreadable. */
@@ -55,7 +58,7 @@ export async function reread<Each extends Belief>(
   const left = all.filter(({ stat }) => readsAll || !stat?.isSettled);
   while (left.length > 0) {
     const batch = left.splice(0, folderLimits.batchPaths);
-    const { found } = await disk.inspect(batch.map(({ path, file }) => file ?? path));
+    const found = await locate(deps, batch);
     const files: { belief: Each; at: string; stat: FileStat; isSettled: boolean }[] = [];
     for (const [position, belief] of batch.entries()) {
       signal?.throwIfAborted();
@@ -100,6 +103,12 @@ export async function verify<Each extends Belief & { readonly id: number }>(
     if (toCoterieError(error).code !== "STORE_FULL") throw error;
   }
   return findings;
+}
+
+async function locate({ disk }: ReadingDeps, beliefs: readonly Belief[]): Promise<Found[]> {
+  const known = beliefs.flatMap(({ found }) => found ?? []);
+  if (known.length === beliefs.length) return known;
+  return (await disk.inspect(beliefs.map(({ path, file }) => file ?? path))).found;
 }
 
 /** Resolves with true if a hash that is taken from now on can be relied on. */
