@@ -9,10 +9,12 @@ import { Lookahead } from "../../cli/lookahead.ts";
 import { badFormat } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
+import { suggest } from "../../core/suggest.ts";
 import type { ConvertedLines } from "./formats/converted-lines.ts";
 import { recode, requireText } from "./formats/encoding.ts";
 import { readEnv, startsLikeEnv } from "./formats/env.ts";
 import { isObject, linesOfArray, parseDocuments, readObject, tryJson } from "./formats/json.ts";
+import { readProperties } from "./formats/properties.ts";
 import {
   haveBase64Values,
   isConsulEntry,
@@ -110,14 +112,16 @@ function hasBadFirstLine(text: string, path: string): boolean {
   return false;
 }
 
-function formatOfName(path: string): "table" | "env" | undefined {
+function formatOfName(path: string): "table" | "env" | "properties" | undefined {
   const name = basename(path).toLowerCase();
   if (/\.[ct]sv$/.test(name)) return "table";
+  if (name.endsWith(".properties")) return "properties";
   return /^\.env\b|\.env$/.test(name) ? "env" : undefined;
 }
 
 function read(text: string, format: Exclude<ImportFormat, "csv" | "tsv">): ImportFile {
-  if (format === "env") return converted(readEnv(text));
+  if (format === "env") return converted(readEnv(text, true));
+  if (format === "properties") return converted(readProperties(text));
   const documents = parseDocuments(text);
   if (format === "consul") return converted(readConsul(documents));
   if (format === "etcd") return converted(readEtcd(documents, true));
@@ -149,7 +153,8 @@ async function detect(text: string, path: string): Promise<ImportFile> {
       hint: "remove it",
     });
   }
-  if (named === "env" || (named === undefined && startsLikeEnv(text))) return read(text, "env");
+  if (named === "env" || named === "properties") return read(text, named);
+  if (named === undefined && startsLikeEnv(text)) return converted(readEnv(text, false));
   if (named === "table" || startsLikeTable(text)) return converted(await readTable(text, {}));
   return refusedLines(
     text,
@@ -186,14 +191,22 @@ function detectJson(text: string, path: string): ImportFile {
   if (hasKeyProperty(document)) {
     return refusedLines(text, `an object with "key" is read as one entry; ${asObject}`);
   }
-  if (/\.(?:jsonl|ndjson|jsonlines)$/i.test(path) || isMisspeltEntry(Object.keys(document))) {
+  const keyName = nameBesideValue(document);
+  const isMisspelt = suggest(keyName, ["key"]) !== undefined;
+  if (/\.(?:jsonl|ndjson|jsonlines)$/i.test(path) || (isMisspelt && !/\.json$/i.test(path))) {
     return refusedLines(
       text,
       `the object is read as one entry, with "key" and "value"; ${asObject}`,
     );
   }
   const list = Object.keys(document).find((name) => [document[name]].flat().some(hasKeyAndValue));
-  if (list === undefined) return converted(readObject(text));
+  if (list === undefined) {
+    const lines = readObject(text);
+    if (isMisspelt || ["name", "id", "k"].includes(keyName)) {
+      lines.warnings.push('each property became a key; a single entry needs "key" and "value"');
+    }
+    return converted(lines);
+  }
   throw new CoterieError(
     "BAD_FORMAT",
     `the keys may be those within ${JSON.stringify(list)}, or the object's own`,
@@ -203,8 +216,11 @@ function detectJson(text: string, path: string): ImportFile {
   );
 }
 
-function isMisspeltEntry(names: readonly string[]): boolean {
-  return names.length <= 2 && names.some((name) => /^value(?:Base64)?$/i.test(name));
+/** The other name, in lower case, of an object with `value` and one more property; else empty. */
+function nameBesideValue(object: object): string {
+  const names = Object.keys(object).map((name) => name.toLowerCase());
+  const at = names.findIndex((name) => /^value(?:base64)?$/.test(name));
+  return names.length === 2 && at >= 0 ? (names[1 - at] ?? "") : "";
 }
 
 function hasKeyProperty(value: unknown): boolean {

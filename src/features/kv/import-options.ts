@@ -1,4 +1,13 @@
-export const importFormats = ["jsonl", "json", "csv", "tsv", "env", "consul", "etcd"] as const;
+export const importFormats = [
+  "jsonl",
+  "json",
+  "csv",
+  "tsv",
+  "env",
+  "properties",
+  "consul",
+  "etcd",
+] as const;
 export type ImportFormat = (typeof importFormats)[number];
 
 /** What the user says about the file of `kv import`. */

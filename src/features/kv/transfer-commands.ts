@@ -20,7 +20,7 @@ export function transferCommands(kv: Command): void {
   kv.command("import")
     .summary("write many keys from JSON, CSV, .env, Consul or etcd")
     .description(
-      'Reads JSON lines, a JSON object, CSV or TSV with a column of keys and one of values, .env files, and the output of "consul kv export" and "etcdctl get --prefix -w json". The format is detected, also on stdin.\n\nIn JSON lines, each line is {"key": ..., "value": ...}, or {"key": ..., "valueBase64": ...} for bytes; an array of such objects works too. Refused lines are counted, and the first ones are shown. The exit code is 5 if some lines were refused, and 1 if all were. A file in another format is checked first, and writes nothing if it has an error.\n\nWith --atomic, up to 128 lines (1 MiB) are written in one signed batch or not at all; nodes that receive the whole batch see all of them at once.',
+      'Reads JSON lines, a JSON object, CSV, TSV or Markdown tables with a column of keys and one of values, .env and .properties files, and the output of "consul kv export" and "etcdctl get --prefix -w json". The format is detected, also on stdin.\n\nIn JSON lines, each line is {"key": ..., "value": ...}, or {"key": ..., "valueBase64": ...} for bytes; an array of such objects works too. Refused lines are counted, and the first ones are shown. The exit code is 5 if some lines were refused, and 1 if all were. A file in another format is checked first, and writes nothing if it has an error.\n\nWith --atomic, up to 128 lines (1 MiB) are written in one signed batch or not at all; nodes that receive the whole batch see all of them at once.',
     )
     .argument("<file>", "the file to read; - reads stdin")
     .addOption(namespaceOption())

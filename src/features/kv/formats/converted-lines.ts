@@ -17,6 +17,7 @@ export class ConvertedLines {
   readonly #unit: "line" | "entry";
   readonly #lines = new BinaryWriter();
   readonly #keys = new Set<string>();
+  readonly #doubts = new Set<string>();
   #number = 1;
   #hasRepeats = false;
   #skipped = 0;
@@ -53,6 +54,12 @@ export class ConvertedLines {
     this.warnings.push(`skipped line ${line}, ${reason}`);
   }
 
+  /** Warns of the first line that raises this doubt. */
+  warnOnce(line: number, doubt: string): void {
+    if (!this.#doubts.has(doubt)) this.warnings.push(`line ${line}: ${doubt}`);
+    this.#doubts.add(doubt);
+  }
+
   refuse(number: number, reason: string, hint?: string): never {
     throw new CoterieError(
       "BAD_FORMAT",
@@ -84,4 +91,19 @@ export function countLineEnds(text: string): number {
     if (text[at] === "\n" || (text[at] === "\r" && text[at + 1] !== "\n")) count++;
   }
   return count;
+}
+
+export type Line = { readonly line: number; readonly text: string };
+
+export function* eachLine(file: string, first = 1): Generator<Line, void> {
+  let line = first;
+  for (const [, text = ""] of file.matchAll(/([^\r\n]*)(?:\r\n?|\n|$)/g))
+    yield { line: line++, text };
+}
+
+/** Whether the text ends with a backslash that is not itself escaped. */
+export function endsWithEscape(text: string): boolean {
+  let count = 0;
+  while (text.at(-1 - count) === "\\") count++;
+  return count % 2 === 1;
 }

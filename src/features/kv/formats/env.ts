@@ -3,7 +3,7 @@
  * would lose data: both cut `A=p#ss` at the `#`, misread `\"`, and skip lines that they do not understand.
  */
 import { limits } from "../../../core/limits.ts";
-import { ConvertedLines, countLineEnds } from "./converted-lines.ts";
+import { ConvertedLines, countLineEnds, endsWithEscape } from "./converted-lines.ts";
 
 const blankOrComment = /[ \t\n]*(?:#[^\n]*)?\n/y;
 /** Compose takes the value of such a variable from the environment. */
@@ -16,6 +16,8 @@ const singleQuoted = /[ \t]*'([^']*)'[ \t]*(?:#[^\n]*)?\n/y;
 const backticked = /[ \t]*`([^`]*)`[ \t]*(?:#[^\n]*)?\n/y;
 const unquoted = /(?![ \t]*["'`])([^\n]*)\n/y;
 const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
+const windowsPath = /(?:^|=)(?:[A-Za-z]:|\.{1,2}|%\w+%|\\)\\/;
+const keptBackslash = "a backslash at the end of a line is kept, and does not continue the line";
 
 /** Whether the first line that is neither a comment nor a bare name is an assignment. */
 export function startsLikeEnv(text: string): boolean {
@@ -26,7 +28,8 @@ export function startsLikeEnv(text: string): boolean {
   return false;
 }
 
-export function readEnv(file: string): ConvertedLines {
+/** `isNamed`: the file's name or `--format` says that it is a `.env` file. */
+export function readEnv(file: string, isNamed: boolean): ConvertedLines {
   const text = `${file.replaceAll(/\r[\r\n]*/g, (ends) => "\n".repeat(countLineEnds(ends)))}\n`;
   const lines = new ConvertedLines("line");
   let at = 0;
@@ -49,17 +52,27 @@ export function readEnv(file: string): ConvertedLines {
     }
     const key =
       take(assignment) ??
-      lines.refuse(start, "NAME=value is expected", "start a comment with #, or give --format");
+      lines.refuse(
+        start,
+        "NAME=value is expected",
+        "start a comment with #, or give --format, such as --format properties",
+      );
+    const plain = take(unquoted)
+      ?.split(/[ \t]#/, 1)[0]
+      ?.trim();
+    if (plain !== undefined) {
+      checkContinuation(lines, start, plain, text.slice(at, text.indexOf("\n", at)));
+      if (!isNamed) checkPropertiesSyntax(lines, start, `${key}=${plain}`);
+    }
     const value =
-      take(doubleQuoted)?.replaceAll(
-        /\\([nrt"\\$])/g,
-        (_, char: string) => escapes[char] ?? char,
-      ) ??
+      plain ??
+      take(doubleQuoted)?.replaceAll(/\\([nrt"\\$\n])/g, (escape, char: string) => {
+        if (char !== "\n") return escapes[char] ?? char;
+        lines.warnOnce(start, keptBackslash);
+        return escape;
+      }) ??
       take(singleQuoted) ??
       take(backticked) ??
-      take(unquoted)
-        ?.split(/[ \t]#/, 1)[0]
-        ?.trim() ??
       lines.refuse(
         start,
         `the value of ${key} is not in one pair of quotes or backticks`,
@@ -68,4 +81,29 @@ export function readEnv(file: string): ConvertedLines {
     lines.addText(start, key, value);
   }
   return lines;
+}
+
+/** Compose keeps a final backslash. Shells and Java join the lines, but disagree on indentation. */
+function checkContinuation(lines: ConvertedLines, line: number, value: string, next: string): void {
+  if (!endsWithEscape(value)) return;
+  const isSeparate = /^\s*(?:#|$)|^(?:export\s+)?[A-Za-z_][\w.-]*\s*=/.test(next);
+  if (!isSeparate || (/[\s,;&]\\$/.test(value) && next !== "")) {
+    lines.refuse(
+      line,
+      "the line is continued with a backslash, which programs read differently",
+      "join the lines, put the value in single quotes to keep the backslash, or give --format properties",
+    );
+  }
+  if (!windowsPath.test(value)) lines.warnOnce(line, keptBackslash);
+}
+
+/** Without a name, only escapes and `!` comments tell a `.properties` file from a `.env` file. */
+function checkPropertiesSyntax(lines: ConvertedLines, line: number, text: string): void {
+  const hint = "--format properties decodes escapes, and --format env keeps them";
+  if (/^!|^[^"]*\\(?:u[\da-fA-F]{4}|[:=])/.test(text) && !windowsPath.test(text)) {
+    lines.refuse(line, "this may be an escape or a comment of a .properties file", hint);
+  }
+  if ((windowsPath.test(text) ? /:\\\\/ : /\\[\\nrtu #!]/).test(text)) {
+    lines.warnOnce(line, `backslashes are stored as written; ${hint}`);
+  }
 }

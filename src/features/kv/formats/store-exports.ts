@@ -95,29 +95,33 @@ function storedValue(bytes: Buffer): ConvertedValue {
     : { base64: bytes.toString("base64") };
 }
 
-/** Whether these may be entries of Consul whose flags were removed: all values are base64, and at least half of them of text. */
+/** Whether these may be entries of Consul: all values are base64, and one is padded or of text. */
 export function haveBase64Values(entries: readonly unknown[]): boolean {
-  let values = 0;
-  let texts = 0;
-  for (const entry of entries) {
-    const value = consulValue(entry);
-    if (value === null || value === "") continue;
-    const bytes = decodeBase64(value);
-    if (bytes === undefined) return false;
-    values++;
-    if (isText(bytes)) texts++;
-  }
-  return texts > 0 && 2 * texts >= values;
+  const values = filledValues(entries);
+  return (
+    values.every((value) => decodeBase64(value) !== undefined) &&
+    values.some((value) => String(value).endsWith("=") || decodesToText(value))
+  );
 }
 
-/** Words and numbers prove nothing, since some, such as "Kyle", happen to be base64 of text. */
+/**
+ * Whether to decode entries of which some or all lack `flags`. Any word of four letters is base64:
+ * "root" of three bytes, which rules decoding out, and "Kyle" of text, which proves nothing.
+ */
 export function isConsulWithoutFlags(entries: readonly unknown[]): boolean {
-  const isPlain = (value: unknown): boolean =>
-    typeof value !== "string" || /^(?:[A-Z]?[a-z]*|[A-Z]+|\d+)$/.test(value);
-  return (
-    haveBase64Values(entries) &&
-    haveBase64Values(entries.filter((entry) => !isPlain(consulValue(entry))))
-  );
+  if (entries.some(isConsulEntry)) return haveBase64Values(entries);
+  const values = filledValues(entries);
+  const isWord = (value: unknown): boolean => /^(?:[A-Z]?[a-z]*|[A-Z]+|\d+)$/.test(String(value));
+  return values.every(decodesToText) && !values.every(isWord);
+}
+
+function decodesToText(value: unknown): boolean {
+  const bytes = decodeBase64(value);
+  return bytes !== undefined && isText(bytes);
+}
+
+function filledValues(entries: readonly unknown[]): unknown[] {
+  return entries.map(consulValue).filter((value) => value !== null && value !== "");
 }
 
 function consulValue(entry: unknown): unknown {

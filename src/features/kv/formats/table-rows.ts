@@ -9,13 +9,13 @@ import { countLineEnds } from "./converted-lines.ts";
 
 /** `isPadded`: a space follows each delimiter, and is not part of the next cell. */
 export type Dialect = { readonly delimiter: string; readonly isPadded?: boolean };
-type Row = { readonly line: number; readonly cells: readonly string[] };
+export type Row = { readonly line: number; readonly cells: readonly string[] };
 
 /** A line that is not a row in this dialect is one cell. */
 export function cellsOf(line: string, dialect: Dialect): readonly string[] {
   try {
     const [cells = []] = parse(line, optionsOf(dialect));
-    return hasStrayQuote(cells, line) ? [line] : cells;
+    return checkedCells(cells, line, dialect) ?? [line];
   } catch (error) {
     if (error instanceof CsvError) return [line];
     throw error;
@@ -32,8 +32,9 @@ export async function forEachRow(
   let next = first;
   const line = (): number => next + parser.info.empty_lines;
   const onRecord = (found: unknown): null => {
-    const { record: cells, raw } = found as { readonly record: string[]; readonly raw: string };
-    if (hasStrayQuote(cells, raw)) throw badQuotes(line());
+    const { record, raw } = found as { readonly record: string[]; readonly raw: string };
+    const cells = checkedCells(record, raw, dialect);
+    if (cells === undefined) throw badQuotes(line());
     visit({ line: line(), cells });
     next += cells.reduce((lines, cell) => lines + countLineEnds(cell), 1);
     // Even with `relax_column_count`, the parser builds an Error for each row that is not as long as the first, at ten
@@ -75,6 +76,24 @@ function optionsOf({ delimiter, isPadded = false }: Dialect): Options {
     relax_quotes: true,
     skip_empty_lines: true,
   };
+}
+
+/**
+ * Undefined if the row has a stray quote. Most programs write TSV without quoting, so there a cell
+ * such as `"Go" they said` is text, unless its quotes enclose a tab or a line end.
+ */
+function checkedCells(
+  cells: readonly string[],
+  raw: string,
+  { delimiter }: Dialect,
+): readonly string[] | undefined {
+  if (!hasStrayQuote(cells, raw)) return cells;
+  if (delimiter !== "\t" || cells.some((cell) => /[\t\r\n]/.test(cell))) return undefined;
+  const written = raw.replaceAll(/[\r\n]/g, "").split("\t");
+  return cells.map((cell, at) => {
+    const text = written[at] ?? cell;
+    return hasStrayQuote([cell], text) ? text : cell;
+  });
 }
 
 /** `relax_quotes` admits `5" disk`, but would also join the rows between two stray quotes. */

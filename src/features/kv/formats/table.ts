@@ -3,9 +3,11 @@ import { CoterieError } from "../../../core/errors.ts";
 import type { FileOptions } from "../import-options.ts";
 import { kvLimits } from "../limits.ts";
 import { ConvertedLines, countLineEnds } from "./converted-lines.ts";
-import { cellsOf, type Dialect, forEachRow } from "./table-rows.ts";
+import { isRule, markdownCells, markdownRows } from "./markdown-rows.ts";
+import { cellsOf, type Dialect, forEachRow, type Row } from "./table-rows.ts";
 
 type Layout = Dialect & {
+  readonly isMarkdown?: boolean;
   /** Lines of the head before the first row of data. */
   readonly skipped: number;
   /** Lower case. */
@@ -40,19 +42,30 @@ export async function readTable(file: string, options: FileOptions): Promise<Con
   const lines = new ConvertedLines("line");
   for (const warning of layout.warnings) lines.warnings.push(warning);
   const body = text.replace(new RegExp(`^(?:[^\r\n]*(?:\r\n?|\n|$)){${skipped}}`), "");
-  await forEachRow(body, layout, head.first + skipped, ({ line, cells }) => {
+  const first = head.first + skipped;
+  const addRow = ({ line, cells }: Row): void => {
     if (!cells.some(isFilled)) return;
     if (cells.length <= Math.max(key, value)) {
-      lines.refuse(line, "the row has too few cells", "remove it if it is a note or a total");
+      lines.refuse(
+        line,
+        "the row has too few cells",
+        "remove it if it is a note, a total or a code fence",
+      );
     }
     if (cells.some((cell, at) => !columns[at] && isFilled(cell))) {
-      const hint = `put a value that contains ${JSON.stringify(layout.delimiter)} in double quotes`;
+      const hint = layout.isMarkdown
+        ? "write \\| for a | within a cell"
+        : `put a value that contains ${JSON.stringify(layout.delimiter)} in double quotes`;
       lines.refuse(line, "the row has a cell in a column without a name", hint);
     }
     if (columns.every((name, at) => name === columnName(cells[at] ?? ""))) {
       lines.skip(line, "which repeats the header");
+    } else if (line === first && cells.every((cell) => /^[-=]{3,}$/.test(cell.trim()))) {
+      lines.skip(line, "which underlines the header");
     } else lines.addText(line, cells[key]!.trim(), cells[value]!);
-  });
+  };
+  if (layout.isMarkdown) for (const row of markdownRows(body, first, lines)) addRow(row);
+  else await forEachRow(body, layout, first, addRow);
   return lines;
 }
 
@@ -69,18 +82,22 @@ function findHeader(
     if (!line.toLowerCase().includes(columnName(valueColumn).split('"', 1)[0]!)) continue;
     for (const delimiter of delimiters) {
       const dialect = { delimiter, isPadded: line.includes(`${delimiter} `) };
-      const columns = cellsOf(line, dialect).map(columnName);
+      const isMarkdown =
+        delimiter === "|" && (line.startsWith("| ") || isRule(head.lines[at + 1] ?? ""));
+      const split = (row: string): readonly string[] =>
+        isMarkdown ? markdownCells(row) : cellsOf(row, dialect);
+      const columns = split(line).map(columnName);
       const used = [keyColumn ?? (columns.includes("key") ? "key" : "name"), valueColumn].map(
         columnName,
       );
       const [key = -1, value = -1] = used.map((name) => columns.indexOf(name));
       if (key < 0 || value < 0) continue;
-      const above = head.lines.slice(0, at).map((each) => cellsOf(each, dialect));
+      const above = head.lines.slice(0, at).map((each) => (isRule(each) ? [] : split(each)));
       const warnings = [
         ...titleWarnings(above, head),
         ...columnWarnings(columns, used, head.first + at),
       ];
-      return { ...dialect, skipped: at + 1, columns, key, value, warnings };
+      return { ...dialect, isMarkdown, skipped: at + 1, columns, key, value, warnings };
     }
   }
   return undefined;
@@ -123,7 +140,8 @@ function guessLayout(
   const names = [keyColumn ?? "key", valueColumn ?? "value"].map((name) => JSON.stringify(name));
   const noHeader = `no header row names the columns ${names.join(" and ")}`;
   const nameThem = "name the columns with --key-column and --value-column";
-  if ((keyColumn ?? valueColumn) !== undefined) {
+  const isMarkdown = first.includes("|") && isRule(lines[start + 1] ?? "");
+  if (isMarkdown || (keyColumn ?? valueColumn) !== undefined) {
     const message = `${noHeader}; the table begins with ${JSON.stringify(first.slice(0, 80))}`;
     throw new CoterieError("BAD_FORMAT", message, { hint: nameThem });
   }
