@@ -8,7 +8,7 @@ import { inputFileError } from "./input.ts";
 import { type Output, ProgressLine } from "./output.ts";
 import { rename } from "../host/platform/rename.ts";
 import { hasModes, makePrivate } from "../host/platform/private-files.ts";
-import { refuseDataDir } from "../host/data-dir/guard.ts";
+import { refuseNodeFile } from "../host/data-dir/guard.ts";
 
 export type OutputFile = {
   write(chunk: Uint8Array): Promise<void>;
@@ -45,7 +45,7 @@ export async function openOutputFile(path: string, mode?: number): Promise<Outpu
     });
   const inPlace = await guarded(isSpecialFile(path));
   const final = inPlace ? path : await guarded(followLinks(path));
-  refuseDataDir("write", final);
+  refuseNodeFile("write", final);
   const target = inPlace ? path : `${final}.${process.pid}.partial`;
   if (!inPlace) await guarded(rm(target, { force: true })); // left by one that was killed
   const file = await guarded(open(target, inPlace ? "w" : "wx", mode));

@@ -4,7 +4,7 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { inputFileError } from "../../cli/input.ts";
 import type { PeerId } from "../../core/ports.ts";
-import { refuseDataDir } from "../../host/data-dir/guard.ts";
+import { refuseNodeFile } from "../../host/data-dir/guard.ts";
 import { systemClock } from "../../host/system.ts";
 import { rename } from "../../host/platform/rename.ts";
 
@@ -26,11 +26,11 @@ const leftoverMs = 3_600_000;
 
 /** Removes old backups only when the new one is complete. Rejects with `NOT_FOUND` if there is no such folder. */
 export async function addBackup({ folder, peer, keep, isEncrypted, write }: BackupToAdd) {
-  refuseDataDir("write", folder);
   const prefix = `coterie-${peer.slice(-8)}-`;
   const time = new Date(systemClock.wallMs()).toISOString().replaceAll(":", "-");
   const name = `${prefix}${time}.backup${isEncrypted ? ".age" : ""}`;
   const file = join(folder, name);
+  refuseNodeFile("write", file);
   const before = await removeLeftovers(folder, prefix).catch((error: unknown) => {
     throw inputFileError(folder, "write", error);
   });

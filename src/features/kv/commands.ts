@@ -24,7 +24,7 @@ import {
 import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { followLinks } from "../../cli/output-file.ts";
-import { refuseDataDir } from "../../host/data-dir/guard.ts";
+import { refuseNodeFile } from "../../host/data-dir/guard.ts";
 import { type DeleteOptions, deletePrefix } from "./delete-prefix.ts";
 import { historyCommands } from "./history-commands.ts";
 import { transferCommands } from "./transfer-commands.ts";
@@ -153,7 +153,7 @@ async function printValue(call: CommandContext, key: string, options: GetOptions
   const { headers, bytes } = await client.requestBytes("GET /v1/kv/{ns}/{key}", { ns, key });
   const kind = headers["coterie-value-kind"];
   if (file !== undefined) {
-    refuseDataDir("write", await followLinks(file).catch(() => file)); // writing reports a bad path
+    refuseNodeFile("write", await followLinks(file).catch(() => file)); // writing reports a bad path
     await writeFile(file, bytes).catch((error: unknown) => {
       throw inputFileError(file, "write", error);
     });

@@ -10,7 +10,7 @@ import { basename, dirname, join, relative, resolve, sep } from "node:path";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import { resolveLinks, unlessFailing } from "../files.ts";
 import { hostLimits } from "../limits.ts";
-import { dataDirPaths } from "./data-dir.ts";
+import { damagedStorePrefix, dataDirPaths } from "./data-dir.ts";
 import { OwnFiles } from "./own-files.ts";
 
 export const dataDirReason = "it is part of a node's data directory, which holds private keys";
@@ -19,6 +19,7 @@ export const dataDirReason = "it is part of a node's data directory, which holds
 const workplace = /^(?:program|jobs\/[^/]+\/[^/]+)(?:\/|$)/;
 const stickyBit = 0o1000;
 const names = dataDirPaths("");
+const nodeNames = [...Object.values(names), "control.sock", "daemon.log", "doctor.probe", "edits"];
 
 const statOf = (path: string): Stats | undefined =>
   unlessFailing(() => fs.statSync(path, { throwIfNoEntry: false }));
@@ -35,8 +36,20 @@ export class DataDirGuard {
 
   /** True if the path leads to or into a data directory. It need not exist. */
   covers(path: string): boolean {
-    // `link/..` means one thing to the system, and another once it is joined to a name
-    return [...new Set([path, resolve(path)])].some((each) => this.coversReal(resolveLinks(each)));
+    return realPathsOf(path).some((real) => this.coversReal(real));
+  }
+
+  /** As `covers`, but false for what the user keeps beside a node's files, such as `backups/`. */
+  belongsToNode(path: string): boolean {
+    return realPathsOf(path).some((real) => {
+      const root = this.#rootOf(real);
+      if (root === undefined || !this.coversReal(real)) return false;
+      if (root === real || !isDataDir(root)) return true;
+      const [name = "", ...below] = relative(root, real).split(sep);
+      // Another node may run another release, with files that are unknown here.
+      const isOtherNode = !this.excludes(join(root, names.identity));
+      return isNodeName(name.toLowerCase()) || (isOtherNode && below.length === 0);
+    });
   }
 
   /** The same for an absolute path without symbolic links. */
@@ -70,6 +83,24 @@ export class DataDirGuard {
 /** Throws `BAD_FILE` if the path leads to or into a data directory. */
 export function refuseDataDir(verb: string, path: string): void {
   if (new DataDirGuard().covers(path)) throw dataDirError(verb, path);
+}
+
+/** Guards one file that the user names. Throws `BAD_FILE` if it is, or would be, a node's own. */
+export function refuseNodeFile(verb: string, path: string): void {
+  if (new DataDirGuard().belongsToNode(path)) throw dataDirError(verb, path);
+}
+
+/** `link/..` means one thing to the system, and another once it is joined to a name. */
+function realPathsOf(path: string): string[] {
+  return [...new Set([path, resolve(path)])].map((each) => resolveLinks(each));
+}
+
+/** Includes temporary and rotated copies of the node's files, such as `daemon.log.1`. */
+function isNodeName(name: string): boolean {
+  if (name.startsWith(damagedStorePrefix) || name.startsWith(`${names.lock}-`)) return true;
+  return nodeNames.some((own) =>
+    own.includes(".") ? `.${name}.`.includes(`.${own}.`) : name === own,
+  );
 }
 
 export function dataDirError(verb: string, path: string): CoterieError {

@@ -1,9 +1,12 @@
 import fs from "node:fs";
 import { join, relative } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { openOutputFile } from "../../../src/cli/output-file.ts";
+import { addBackup } from "../../../src/features/backup/backup-folder.ts";
 import { nodeFileSystem } from "../../../src/features/folders/disk/file-system.ts";
 import { DataDirGuard } from "../../../src/host/data-dir/guard.ts";
 import { acquireLock } from "../../../src/host/data-dir/lock.ts";
+import { addOwnDataDir } from "../../../src/host/data-dir/own-files.ts";
 import { isWindows } from "../../../src/host/platform/os.ts";
 import { write } from "../../features/folders/folder-of-test.ts";
 import { needsSymlinks } from "../../support/skipping.ts";
@@ -62,4 +65,30 @@ test("a node's own files are known under any name, also new ones", async () => {
 test("a folder reads no file of a data directory, even if its index names one", () => {
   const files = nodeFileSystem(planted(node).top);
   expect(() => files.read("node/identity.key", 0, new Uint8Array(1))).toThrow("data directory");
+});
+
+test.each(["backups", "."])(
+  "a backup may go to %s in a data directory, and is not shared",
+  async (name) => {
+    const { root } = planted({ ...node, "backups/old": "" });
+    onTestFinished(addOwnDataDir(() => root));
+    const { file } = await addBackup({
+      folder: join(root, name),
+      peer: "peer" as never,
+      keep: 1,
+      write: async (path) => (await openOutputFile(path)).finish(),
+    });
+    expect([fs.existsSync(file), covers(file)]).toEqual([true, true]);
+  },
+);
+
+test("no output replaces a node's file, or takes the place of a future one", async () => {
+  needsSymlinks();
+  const { root } = planted(node);
+  onTestFinished(addOwnDataDir(() => root));
+  fs.symlinkSync(join(root, "store"), join(root, "backups"));
+  for (const name of ["identity.key", "ROOT.KEY", "store/a", "backups/a", "lock", "daemon.log.1"])
+    await expect(openOutputFile(join(root, name)), name).rejects.toMatchObject({
+      code: "BAD_FILE",
+    });
 });
