@@ -6,36 +6,43 @@ import { Writable } from "node:stream";
 import { CoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { decodeTextFile } from "../core/text-file.ts";
-import { refuseDataDir } from "../host/data-dir/guard.ts";
+import { refuseNodeFile } from "../host/data-dir/guard.ts";
 import { humanBytes } from "./format.ts";
 import type { Io } from "./output.ts";
 
+/** `below` is as much of the following text as arrived with the line. */
+export type FirstLine = { readonly line: string; readonly below: string };
+
+function splitFirstLine(text: string): FirstLine {
+  const [line = ""] = text.split("\n", 1);
+  return { line, below: text.slice(line.length + 1) };
+}
+
 /**
- * The first line without its end, or all there is if the stream ends before. What follows stays in the stream, which
- * is paused. Throws `TOO_LARGE` for a line of more than `charsMax`.
+ * Returns all bytes that have arrived when the first line or the stream ends. Those after the line
+ * also stay in the stream, which is paused. Throws `TOO_LARGE` for a line too long for a secret.
  */
-async function readFirstLine(
-  stream: NodeJS.ReadStream,
-  charsMax: number,
-  what: string,
-): Promise<string> {
-  if (stream.readableEnded) return "";
-  const { promise, resolve, reject } = Promise.withResolvers<string>();
-  let text = "";
+async function readPastLine(stream: NodeJS.ReadStream): Promise<Buffer> {
+  let bytes = Buffer.alloc(0);
+  if (stream.readableEnded) return bytes;
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
   const read = (chunk: Buffer | string): void => {
-    text += chunk.toString();
-    if (text.includes("\n")) resolve(text);
-    else if (text.length > charsMax) reject(new CoterieError("TOO_LARGE", `${what} is too long`));
+    bytes = Buffer.concat([bytes, Buffer.from(chunk)]);
+    if (bytes.includes("\n")) resolve();
+    else if (bytes.length > secretCharsMax)
+      reject(new CoterieError("TOO_LARGE", "this is too long"));
   };
-  const end = (): void => resolve(text);
+  const end = (): void => resolve();
   stream.on("data", read).on("end", end).resume();
   try {
-    const [line = "", ...rest] = (await promise).split("\n");
+    await promise;
     stream.pause();
-    if (rest.join("\n") !== "") stream.unshift(Buffer.from(rest.join("\n")));
+    const next = bytes.indexOf("\n") + 1;
+    if (next > 0 && next < bytes.length && !stream.readableEnded)
+      stream.unshift(bytes.subarray(next));
     // process.stdin stops reading a tick later, even if the next reader has begun
     await new Promise((paused) => setImmediate(paused));
-    return line;
+    return bytes;
   } finally {
     stream.off("data", read).off("end", end);
   }
@@ -83,7 +90,7 @@ export async function* readChunks(
   path: string,
   stdin: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  if (path !== "-") refuseDataDir("read", path);
+  if (path !== "-") refuseNodeFile("read", path);
   const source: AsyncIterable<Uint8Array> = path === "-" ? stdin : createReadStream(path);
   try {
     for await (const chunk of source) yield chunk;
@@ -155,7 +162,7 @@ export async function readSecret(
   prompt: string,
 ): Promise<string> {
   if (stdin.isTTY === true) stderr.write(prompt);
-  return readFirstLine(stdin, secretCharsMax, "this");
+  return splitFirstLine(decodeTextFile(await readPastLine(stdin))).line;
 }
 
 /** Throws `ABORTED` unless the answer is yes. */
@@ -169,8 +176,15 @@ export async function readPassphrase(
   io: Pick<Io, "stdin" | "stderr">,
   prompt: string,
 ): Promise<string> {
-  const { stdin, stderr } = io;
-  if (stdin.isTTY !== true) return readSecret(io, prompt);
+  return (await readHiddenLine(io, prompt)).line;
+}
+
+/** Decodes as UTF-8 whatever arrives, since existing keys were derived from that reading. */
+export async function readHiddenLine(
+  { stdin, stderr }: Pick<Io, "stdin" | "stderr">,
+  prompt: string,
+): Promise<FirstLine> {
+  if (stdin.isTTY !== true) return splitFirstLine((await readPastLine(stdin)).toString());
   const output = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({ input: stdin, output, terminal: true });
   stderr.write(prompt);
@@ -179,7 +193,7 @@ export async function readPassphrase(
     process.kill(process.pid, "SIGINT");
   });
   try {
-    return await lines.question("");
+    return { line: await lines.question(""), below: "" };
   } finally {
     lines.close();
     stderr.write("\n");
@@ -192,9 +206,13 @@ export async function ticketOfEnvironment(
 ): Promise<string | undefined> {
   const { COTERIE_TICKET: ticket, COTERIE_TICKET_FILE: file } = io.env;
   if (ticket || !file) return (ticket ?? file)?.trim();
-  return decodeTextFile(
-    await readInput(readChunks(file, io.stdin), secretCharsMax, "a ticket"),
-  ).trim();
+  return readTicketFile(file, io.stdin);
+}
+
+/** A ticket is ASCII, so dropping NULs also reads UTF-16 without a byte order mark. */
+async function readTicketFile(path: string, stdin: NodeJS.ReadStream): Promise<string> {
+  const bytes = await readInput(readChunks(path, stdin), secretCharsMax, "a ticket");
+  return decodeTextFile(bytes).replaceAll("\0", "").trim();
 }
 
 /**
@@ -211,8 +229,7 @@ export async function readTicket(
   if (ticket !== undefined && ticket !== "-") return ticket.trim();
   if (stdin.isTTY === true) return askTicket(io);
   if (lineOnly) return (await readSecret(io, "Ticket: ")).trim();
-  const bytes = await readInput(readChunks("-", stdin), secretCharsMax, "a ticket");
-  return Buffer.from(bytes).toString("utf8").trim();
+  return readTicketFile("-", stdin);
 }
 
 /** Reads until the ticket is whole or a line is empty. Pasted lines that were left unread would go to the shell. */

@@ -6,6 +6,11 @@ export function decodeTextFile(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes)).decode(bytes);
 }
 
+/** A first line without the byte order mark before it, and without anything from a CR on. */
+export function bareLine(line: string): string {
+  return line.replaceAll(/^\ufeff|\r.*/gs, "");
+}
+
 export function encodingOf([first, second]: Uint8Array): string {
   if (first === 0xff && second === 0xfe) return "utf-16le";
   return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";

@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
-import { readTicket } from "../../src/cli/input.ts";
+import { readSecret, readTicket } from "../../src/cli/input.ts";
 import { peerIdOf } from "../../src/core/ids.ts";
 import { encodeTicket } from "../../src/core/ticket.ts";
 
@@ -24,3 +24,15 @@ test.each([
   );
   expect(String(stdin.read())).toBe("next\n");
 });
+
+const wide = Buffer.from(`\ufeff${ticket}\r\n`, "utf16le");
+const piped = (bytes: Buffer) => ({ env: {}, stdin: new PassThrough().end(bytes) }) as never;
+
+test.each([wide, Buffer.from(wide).swap16()])(
+  "secrets on stdin may be UTF-16 (%#)",
+  async (bytes) => {
+    expect(await readTicket("-", piped(bytes))).toBe(ticket);
+    expect(await readTicket("-", piped(bytes.subarray(2)))).toBe(ticket);
+    expect((await readSecret(piped(bytes), "Root key: ")).trim()).toBe(ticket);
+  },
+);

@@ -1,7 +1,16 @@
 import type { Decrypter } from "age-encryption";
 import { CoterieError } from "../../core/errors.ts";
+import { bareLine } from "../../core/text-file.ts";
+import { readHiddenLine } from "../input.ts";
 import { Lookahead } from "../lookahead.ts";
-import { type AgeOptions, passphraseFor, readKeyLines, type Terminal } from "./options.ts";
+import { passphraseFlaw } from "../passphrase.ts";
+import {
+  type AgeOptions,
+  keysIn,
+  readKeyLines,
+  readPassphraseFile,
+  type Terminal,
+} from "./options.ts";
 
 type Chunks = AsyncGenerator<Uint8Array, void>;
 /** Finds the file key in a header. */
@@ -46,7 +55,15 @@ export class Decryption {
     } catch (cause) {
       if (!(cause instanceof Error) || cause instanceof CoterieError || "errno" in cause)
         throw cause;
-      if (!cause.message.startsWith("no identity matched"))
+      if (cause.message === "scrypt work factor is too high")
+        throw new CoterieError(
+          "BAD_FORMAT",
+          "the file's scrypt work factor is above 20, which is not supported",
+          {
+            hint: "decrypt it with `age -d` first",
+          },
+        );
+      if (!isWrongKey(cause))
         throw new CoterieError("BAD_FORMAT", "the encrypted file is truncated or damaged", {
           cause,
           hint: "use another copy",
@@ -69,41 +86,96 @@ export class Decryption {
 /** With the keys of the options; it asks for a passphrase only if the file has one. */
 export function decryptionOf(io: Terminal, name: string, options: AgeOptions): Decryption {
   return new Decryption(name, async (header) => {
-    const decrypter = new (await import("age-encryption")).Decrypter();
     if (Buffer.from(header.subarray(0, 64)).includes("\n-> scrypt ")) {
-      decrypter.addPassphrase(
-        await passphraseFor(io, options, "Passphrase of the encrypted file: "),
-      );
-    } else if (options.identity === undefined) {
+      return unwrapWithPassphrase(header, io, options);
+    }
+    if (options.identity === undefined) {
       throw new CoterieError("BAD_PASSPHRASE", `${name} is encrypted to an age key`, {
         hint: "name the key file with --identity FILE",
       });
-    } else {
-      for (const path of options.identity)
-        addIdentities(decrypter, path, await readKeyLines(path, io));
     }
-    return decrypter.decryptHeader(header);
+    return unwrapWithKeys(header, io, options.identity);
   });
 }
 
-function addIdentities(decrypter: Decrypter, path: string, lines: readonly string[]): void {
-  const refuse = (
+async function unwrapWithPassphrase(
+  header: Uint8Array,
+  io: Terminal,
+  { passphraseFile }: AgeOptions,
+): Promise<Uint8Array> {
+  const given =
+    passphraseFile === undefined
+      ? await readHiddenLine(io, "Passphrase of the encrypted file: ")
+      : await readPassphraseFile(passphraseFile, io);
+  const [line] = given.line.split("\r");
+  if (!line) {
+    throw new CoterieError("BAD_PASSPHRASE", "no passphrase was given for the encrypted file", {
+      hint: "enter it on a terminal, or put it on the first line of the --passphrase-file",
+    });
+  }
+  const decrypter = new (await import("age-encryption")).Decrypter();
+  // In 0.3.0, a passphrase from stdin kept its byte order mark.
+  for (const reading of new Set([bareLine(line), line])) decrypter.addPassphrase(reading);
+  const fileKey = await decrypter.decryptHeader(header);
+  const flaw = passphraseFlaw(given);
+  if (flaw !== undefined) {
+    io.stderr.write(
+      `warning: the passphrase ${flaw.reason}. Others may be able to open this file: write it again with a new passphrase.\n`,
+    );
+  }
+  return fileKey;
+}
+
+/** A line that is no usable key, such as a plugin's, matters only if no other key fits. */
+async function unwrapWithKeys(
+  header: Uint8Array,
+  io: Terminal,
+  paths: readonly string[],
+): Promise<Uint8Array> {
+  const decrypter = new (await import("age-encryption")).Decrypter();
+  let unusable: CoterieError | undefined;
+  for (const path of paths) {
+    const problem = addIdentities(decrypter, path, await readKeyLines(path, io));
+    unusable ??= problem;
+  }
+  return decrypter.decryptHeader(header).catch((error: unknown) => {
+    throw isWrongKey(error) ? (unusable ?? error) : error;
+  });
+}
+
+function isWrongKey(error: unknown): boolean {
+  return error instanceof Error && error.message.startsWith("no identity matched");
+}
+
+/** Adds the usable keys of a file, and returns its first problem. */
+function addIdentities(
+  decrypter: Decrypter,
+  path: string,
+  lines: readonly string[],
+): CoterieError | undefined {
+  const problem = (
     why: string,
     hint = "it needs a line that begins with AGE-SECRET-KEY-, as age-keygen writes it",
-  ): never => {
-    throw new CoterieError("BAD_PASSPHRASE", `${path} ${why}`, { hint });
-  };
-  if (isEncrypted(lines[0]!))
-    refuse("is itself encrypted", "pipe it from `age -d` into --identity -");
-  const keys = lines.map((line) => line.trim()).map((line) => (line.startsWith("#") ? "" : line));
-  if (!keys.some(Boolean)) refuse("has no key");
-  for (const [index, key] of keys.entries()) {
+  ): CoterieError => new CoterieError("BAD_PASSPHRASE", `${path} ${why}`, { hint });
+  if (isEncrypted(lines[0] ?? ""))
+    return problem("is itself encrypted", "pipe it from `age -d` into --identity -");
+  const keys = keysIn(lines);
+  if (keys.length === 0) return problem("has no key");
+  let first: CoterieError | undefined;
+  for (const { key, line } of keys) {
     try {
-      if (key !== "") decrypter.addIdentity(key);
+      decrypter.addIdentity(key);
     } catch {
-      refuse(`has no valid age secret key on line ${index + 1}`); // the library's message quotes it
+      // The library's message would quote the key.
+      first ??= key.startsWith("AGE-PLUGIN-")
+        ? problem(
+            `has a plugin's key on line ${line}, and no other key fits`,
+            "plugins are not supported; decrypt the file with `age -d` first",
+          )
+        : problem(`has no valid age secret key on line ${line}`);
     }
   }
+  return first;
 }
 
 /** The library decodes armor only in memory. Whatever is wrong with it makes the decryption fail. */

@@ -1,10 +1,14 @@
 import type { Encrypter } from "age-encryption";
 import { CoterieError } from "../../core/errors.ts";
 import type { OutputFile } from "../output-file.ts";
-import { type AgeOptions, passphraseFor, type Terminal } from "./options.ts";
+import { askNewPassphrase, checkNewPassphrase } from "../passphrase.ts";
+import { type AgeOptions, asksToEncrypt, readPassphraseFile, type Terminal } from "./options.ts";
+import { addRecipients } from "./recipients.ts";
 import type { Unwrap } from "./decrypt.ts";
 
 export type Encryption = {
+  /** The public keys; none with a passphrase. */
+  readonly recipients: readonly string[];
   wrap(sink: OutputFile): OutputFile;
   /** Opens the one file that was written, so that it can be verified without a recipient's key. */
   readonly unwrap: Unwrap;
@@ -15,12 +19,11 @@ export async function encryptionOf(
   io: Terminal,
   options: AgeOptions,
 ): Promise<Encryption | undefined> {
-  const { recipient: recipients, encrypt } = options;
-  if (recipients === undefined && !encrypt) return undefined;
-  if (recipients !== undefined && encrypt) {
+  if (!asksToEncrypt(options)) return undefined;
+  if (options.encrypt && (options.recipient ?? options.recipientsFile)) {
     throw new CoterieError(
       "USAGE",
-      "--encrypt uses a passphrase, and cannot be combined with --recipient",
+      "--encrypt uses a passphrase, and cannot be combined with --recipient or --recipients-file",
       {
         hint: "--recipient alone encrypts to a public key",
       },
@@ -28,12 +31,12 @@ export async function encryptionOf(
   }
   const age = await import("age-encryption");
   const [encrypter, decrypter] = [new age.Encrypter(), new age.Decrypter()];
-  if (recipients === undefined) {
+  const recipients = await addRecipients(encrypter, io, options);
+  if (recipients.length === 0) {
     const passphrase = await newPassphrase(io, options);
     encrypter.setPassphrase(passphrase);
     decrypter.addPassphrase(passphrase);
   } else {
-    for (const recipient of recipients) addRecipient(encrypter, recipient.trim());
     // adds nothing to the file
     encrypter.addRecipient({
       wrapFileKey: (fileKey) => {
@@ -43,30 +46,15 @@ export async function encryptionOf(
     });
   }
   return {
+    recipients,
     wrap: (sink) => encrypting(encrypter, sink),
     unwrap: (header) => decrypter.decryptHeader(header),
   };
 }
 
-async function newPassphrase(io: Terminal, options: AgeOptions): Promise<string> {
-  const passphrase = await passphraseFor(io, options, "New passphrase for the file: ");
-  const isTyped = options.passphraseFile === undefined && io.stdin.isTTY === true;
-  if (!isTyped || (await passphraseFor(io, options, "Again: ")) === passphrase) return passphrase;
-  throw new CoterieError("BAD_PASSPHRASE", "the two passphrases differ; nothing was written");
-}
-
-function addRecipient(encrypter: Encrypter, recipient: string): void {
-  try {
-    encrypter.addRecipient(recipient);
-  } catch {
-    // it is not quoted, since it may be a secret key
-    const what = recipient.startsWith("ssh-")
-      ? "an SSH key, which is not supported"
-      : "not a valid age public key";
-    throw new CoterieError("USAGE", `a --recipient is ${what}`, {
-      hint: "a public key begins with age1; print it with: age-keygen -y KEY_FILE",
-    });
-  }
+async function newPassphrase(io: Terminal, { passphraseFile }: AgeOptions): Promise<string> {
+  if (passphraseFile === undefined) return askNewPassphrase(io, "New passphrase for the file: ");
+  return checkNewPassphrase(await readPassphraseFile(passphraseFile, io));
 }
 
 function encrypting(encrypter: Encrypter, sink: OutputFile): OutputFile {

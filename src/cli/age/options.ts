@@ -2,12 +2,13 @@
 import { CoterieError } from "../../core/errors.ts";
 import { decodeTextFile } from "../../core/text-file.ts";
 import type { Command } from "../command.ts";
-import { readChunks, readInput, readPassphrase } from "../input.ts";
+import { type FirstLine, readChunks, readInput } from "../input.ts";
 import { collectOption } from "../options.ts";
 import type { Io } from "../output.ts";
 
 export type AgeOptions = {
   readonly recipient?: readonly string[];
+  readonly recipientsFile?: readonly string[];
   readonly encrypt?: boolean;
   readonly identity?: readonly string[];
   readonly passphraseFile?: string;
@@ -20,6 +21,11 @@ const keyFileBytesMax = 1024 * 1024;
 export function withEncryptOptions(command: Command): Command {
   return command
     .option("--recipient <key>", "encrypt to this age public key; repeatable", collectOption)
+    .option(
+      "--recipients-file <file>",
+      "encrypt to the keys in this file; repeatable",
+      collectOption,
+    )
     .option("--encrypt", "encrypt with a passphrase");
 }
 
@@ -27,6 +33,10 @@ export function withDecryptOptions(command: Command): Command {
   return command
     .option("--identity <file>", "decrypt with this age key file; repeatable", collectOption)
     .option("--passphrase-file <file>", "read the encrypted file's passphrase from here");
+}
+
+export function asksToEncrypt({ recipient, recipientsFile, encrypt }: AgeOptions): boolean {
+  return Boolean(recipient ?? recipientsFile ?? encrypt);
 }
 
 /** Throws `USAGE`, rather than write plaintext when a key was given. */
@@ -43,18 +53,14 @@ export async function readKeyLines(path: string, { stdin }: Terminal): Promise<s
   return decodeTextFile(bytes).split(/\r\n?|\n/);
 }
 
-/** From the first line of `--passphrase-file` or stdin, or from the terminal. Throws `BAD_PASSPHRASE` if it is empty. */
-export async function passphraseFor(
-  io: Terminal,
-  { passphraseFile }: AgeOptions,
-  prompt: string,
-): Promise<string> {
-  const [line] =
-    passphraseFile === undefined
-      ? (await readPassphrase(io, prompt)).split("\r")
-      : await readKeyLines(passphraseFile, io);
-  if (line) return line;
-  throw new CoterieError("BAD_PASSPHRASE", "no passphrase was given for the encrypted file", {
-    hint: "enter it on a terminal, or put it on the first line of the --passphrase-file",
-  });
+/** The lines of a key file that are neither blank nor comments, with their numbers. */
+export function keysIn(lines: readonly string[]): { key: string; line: number }[] {
+  return lines
+    .map((text, at) => ({ key: text.trim(), line: at + 1 }))
+    .filter(({ key }) => key !== "" && !key.startsWith("#"));
+}
+
+export async function readPassphraseFile(path: string, io: Terminal): Promise<FirstLine> {
+  const [line = "", ...below] = await readKeyLines(path, io);
+  return { line, below: below.join("\n") };
 }

@@ -4,6 +4,7 @@ import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { readPassphrase } from "../../cli/input.ts";
+import { askNewPassphrase, passphraseFlaw } from "../../cli/passphrase.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { dataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
 import { acquireLock } from "../../host/data-dir/lock.ts";
@@ -33,10 +34,21 @@ export function passphraseCommands(command: Command): void {
 }
 
 /** Returns undefined if the node has no passphrase, or if the environment provides it. */
-export async function askPassphrase({ dataDir, io }: CommandContext): Promise<string | undefined> {
+export async function askPassphrase({
+  dataDir,
+  io,
+  out,
+}: CommandContext): Promise<string | undefined> {
   if (!hasPassphrase(dataDirPaths(dataDir))) return undefined;
-  if ((await passphraseOfEnvironment()) !== undefined) return undefined;
-  return readPassphrase(io, "Passphrase: ");
+  const provided = await passphraseOfEnvironment();
+  const line = provided ?? (await readPassphrase(io, "Passphrase: "));
+  const flaw = line === "" ? undefined : passphraseFlaw({ line, below: "" });
+  if (flaw !== undefined) {
+    out.noteUnlessJson(
+      `warning: the passphrase ${flaw.reason}; change it with: coterie passphrase set`,
+    );
+  }
+  return provided === undefined ? line : undefined;
 }
 
 /** Lets this process use the keys of the node. Throws `BAD_PASSPHRASE` if the passphrase is missing or wrong. */
@@ -53,12 +65,7 @@ async function set(call: CommandContext): Promise<void> {
   const lock = await acquireLock(dataDir);
   try {
     await unlockNode(call);
-    const passphrase = await readPassphrase(io, "New passphrase: ");
-    if (passphrase === "") throw new CoterieError("BAD_PASSPHRASE", "the new passphrase is empty");
-    if (io.stdin.isTTY === true && (await readPassphrase(io, "Again: ")) !== passphrase) {
-      throw new CoterieError("BAD_PASSPHRASE", "the two passphrases differ; nothing was changed");
-    }
-    await setPassphrase(paths, passphrase);
+    await setPassphrase(paths, await askNewPassphrase(io, "New passphrase: "));
   } finally {
     lock.release();
   }

@@ -3,6 +3,7 @@ import { Decryption, decryptionOf } from "../../cli/age/decrypt.ts";
 import { type Encryption, encryptionOf } from "../../cli/age/encrypt.ts";
 import {
   type AgeOptions,
+  asksToEncrypt,
   refuseUnusedKeys,
   withDecryptOptions,
   withEncryptOptions,
@@ -208,7 +209,7 @@ async function backupToFile(
 async function backupToFolder(
   call: CommandContext,
   folder: string,
-  { keep, every, recipient = [] }: BackupOptions,
+  { keep, every }: BackupOptions,
   encryption?: Encryption,
 ): Promise<void> {
   const { client, out } = call;
@@ -226,7 +227,9 @@ async function backupToFolder(
     write,
   });
   const nextRunAt =
-    every === undefined ? null : await repeat(call, folder, { keep, every }, recipient);
+    every === undefined
+      ? null
+      : await repeat(call, folder, { keep, every }, encryption?.recipients ?? []);
   const losses = await warnOfOmissions(call);
   if (out.json) return out.printJson(withLosses({ ...report, file, removed, nextRunAt }, losses));
   await printBackupReport(call, `${file} is complete and valid`, report!);
@@ -307,7 +310,7 @@ async function readReport(
 }
 
 async function verifyFile(call: CommandContext, file: string, options: AgeOptions): Promise<void> {
-  if (options.recipient ?? options.encrypt)
+  if (asksToEncrypt(options))
     throw new CoterieError("USAGE", "--verify does not encrypt", {
       hint: "name the file's key with --identity FILE",
     });

@@ -4,6 +4,7 @@ import { decryptionOf } from "../../cli/age/decrypt.ts";
 import { encryptionOf } from "../../cli/age/encrypt.ts";
 import {
   type AgeOptions,
+  asksToEncrypt,
   refuseUnusedKeys,
   withDecryptOptions,
   withEncryptOptions,
@@ -49,7 +50,7 @@ async function exportState(
   const file = given === "-" ? undefined : given;
   await refuseToOverwrite(options.fromBackup, file);
   if (options.fromBackup === undefined) refuseUnusedKeys(options);
-  if (file === undefined && call.out.tty && (options.recipient ?? options.encrypt))
+  if (file === undefined && call.out.tty && asksToEncrypt(options))
     throw new CoterieError("USAGE", "stdout is a terminal", {
       hint: "name a file for the encrypted export",
     });

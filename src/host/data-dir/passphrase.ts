@@ -14,6 +14,7 @@ import { promisify } from "node:util";
 import { encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, type ErrorCode } from "../../core/errors.ts";
 import { fromHex, toHex } from "../../core/hex.ts";
+import { bareLine } from "../../core/text-file.ts";
 import { decrypt, encrypt } from "../aes-gcm.ts";
 import { type DataDirPaths, dataDirPaths } from "./data-dir.ts";
 import { readTextFile, writeFileAtomic } from "../files.ts";
@@ -72,10 +73,13 @@ export async function unwrapKey(
       hint: "restore the node from a backup",
     });
   }
-  const derived = await deriveKey(passphrase, fromHex(salt));
-  const key = decrypt(derived, fromHex(encrypted), encodeUtf8(passphraseLabel));
-  if (key === undefined) throw new CoterieError("BAD_PASSPHRASE", "wrong passphrase");
-  return key;
+  // Up to 0.3.0, a passphrase that was set from stdin kept its byte order mark and CR.
+  for (const reading of new Set([bareLine(passphrase), passphrase])) {
+    const derived = await deriveKey(reading, fromHex(salt));
+    const key = decrypt(derived, fromHex(encrypted), encodeUtf8(passphraseLabel));
+    if (key !== undefined) return key;
+  }
+  throw new CoterieError("BAD_PASSPHRASE", "wrong passphrase");
 }
 
 async function keyOf(paths: DataDirPaths): Promise<Uint8Array> {
