@@ -58,10 +58,7 @@ const { drawPlan, faultText } = await import("./plan.ts");
 const { shrink } = await import("./shrink.ts");
 const { simulate } = await import("./simulation.ts");
 const { drawScopePlan } = await import("./scopes/plan.ts");
-const { simulateScope } = await import("./scopes/simulation.ts");
-const { simulateSharded } = await import("./scopes/sharded.ts");
-const { simulateFolder } = await import("./folders/simulation.ts");
-const { simulateSync } = await import("./sync/simulation.ts");
+const { simulateMode } = await import("./modes.ts");
 
 const nodesMax = Number(values.nodes);
 const planOptions = { nodesMax, absence: values.absence };
@@ -71,12 +68,7 @@ const from = Number(values.from);
 const seeds = Number(values.seeds);
 
 function simulateSeed(seed: number, print?: (line: string) => void): ReturnType<typeof simulate> {
-  const options = { flushesEarly, print, sync: values.sync };
-  if (values.folders) return simulateFolder(seed, options);
-  if (values.sync) return simulateSync(seed, options);
-  if (values.sharded) return simulateSharded(seed, options);
-  if (values.private) return simulateScope(drawScopePlan(seed), options);
-  return simulate(drawPlan(seed, planOptions), options);
+  return simulateMode(seed, { ...values, nodesMax }, { flushesEarly, print });
 }
 
 async function runSeed(seed: number, twice: boolean): Promise<Broken & Omit<Report, "broken">> {

@@ -3,11 +3,12 @@
  * for `early-flush` of the simulated disk. The files in `src` stay as they are.
  */
 import { registerHooks } from "node:module";
+import type { ModeFlag } from "./modes.ts";
 import type { OperationKind } from "./plan.ts";
 
 /** How test/sim/planted-bugs.test.ts finds a bug, with `--nodes 3`. */
 export type Detection = {
-  readonly mode: readonly `--${"absence" | "private" | "sharded" | "folders" | "sync"}`[];
+  readonly mode: readonly `--${ModeFlag}`[];
   readonly seed: number;
   /** How many seeds to try from `seed` on, since changes shift schedules. */
   readonly seedsMax: number;
@@ -252,6 +253,13 @@ export const plants: Readonly<Record<string, Plant>> = {
     from: "await this.#rescue(entry);",
     to: "",
     found: { mode: ["--folders"], seed: 10, seedsMax: 40, violation: lostContent },
+  },
+  /** With `--folders`: a path takes its base back, but also leaves it on the shelf. */
+  "shelf-kept": {
+    file: "src/features/folders/engine/shelf.ts",
+    from: "index.shelf.set(path, undefined);",
+    to: "",
+    found: { mode: ["--folders"], seed: 1, seedsMax: 40, violation: /^6: .* a shelved base$/ },
   },
   /** With `--sync`: a member confirms entries before it has flushed them. */
   "unflushed-audits": {

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { simulateMode } from "../../sim/modes.ts";
 import { drawPlan } from "../../sim/plan.ts";
 import { type Detection, plantNames, plants } from "../../sim/planted-bugs.ts";
 
@@ -34,6 +35,17 @@ async function* runWorker(flags: string, signal: AbortSignal): AsyncGenerator<Se
   }
 }
 
+const controls = new Map<string, ReturnType<typeof simulateMode>>();
+
+/** A seed that also fails without the bug proves nothing. This process has no bug planted. */
+async function expectControlToPass({ mode }: Detection, seed: number): Promise<void> {
+  const run = [...mode, `--nodes ${nodesMax} --seed ${seed}`].join(" ");
+  const flags = Object.fromEntries(mode.map((flag) => [flag.slice(2), true]));
+  const control = controls.get(run) ?? simulateMode(seed, { ...flags, nodesMax });
+  controls.set(run, control);
+  expect((await control).violations, `without the bug: ${run}`).toEqual([]);
+}
+
 /** The seeds to try after the recorded one, as flags for one worker each. */
 function laterSeeds({ seed, seedsMax, needs }: Detection): string[] {
   if (needs === undefined) return [`--from ${seed + 1} --seeds ${seedsMax - 1}`];
@@ -42,8 +54,8 @@ function laterSeeds({ seed, seedsMax, needs }: Detection): string[] {
     .map((later) => `--from ${later} --seeds 1`);
 }
 
-test.for(plantNames)("the simulator finds %s", { timeout: 600_000 }, async (name, { signal }) => {
-  const { found } = plants[name]!;
+/** Resolves with the first seed that reports the bug. */
+async function findBug(name: string, found: Detection, signal: AbortSignal): Promise<number> {
   const flags = [...found.mode, `--nodes ${nodesMax} --plant ${name}`].join(" ");
   const isExpected = (violation: string): boolean => found.violation.test(violation);
   // This worker is left to exit, since only then does it write the compile cache.
@@ -51,27 +63,30 @@ test.for(plantNames)("the simulator finds %s", { timeout: 600_000 }, async (name
     runWorker(`${flags} --from ${found.seed} --seeds 1`, signal),
   );
   const seen = results.flatMap(({ violations }) => violations);
-  if (seen.some(isExpected)) return;
+  if (seen.some(isExpected)) return found.seed;
 
   for (const seeds of laterSeeds(found)) {
     for await (const { seed, violations } of runWorker(`${flags} ${seeds}`, signal)) {
-      if (violations.some(isExpected)) {
-        console.warn(
-          `${name} has moved: record seed ${seed} in sim/planted-bugs.ts to save the search`,
-        );
-        return;
-      }
+      if (violations.some(isExpected)) return seed;
       seen.push(...violations);
     }
   }
   const next = found.seed + found.seedsMax;
-  expect.fail(
+  return expect.fail(
     [
       `No seed from ${found.seed} to ${next - 1} reports ${found.violation}. Search further with`,
       `  npm run sim -- ${flags} --from ${next} --stop-at-first`,
-      "and record the seed in sim/planted-bugs.ts, if it passes without --plant.",
+      "and record the seed in sim/planted-bugs.ts.",
       "If there is none, the simulator has lost a check or a scenario.",
       ...seen.slice(0, 5).map((violation) => `Reported instead: ${violation}`),
     ].join("\n"),
   );
+}
+
+test.for(plantNames)("the simulator finds %s", { timeout: 600_000 }, async (name, { signal }) => {
+  const { found } = plants[name]!;
+  const seed = await findBug(name, found, signal);
+  await expectControlToPass(found, seed);
+  if (seed === found.seed) return;
+  console.warn(`${name} has moved: record seed ${seed} in sim/planted-bugs.ts to save the search`);
 });

@@ -1,0 +1,25 @@
+/** Chooses the simulation that the flags of `npm run sim` ask for. */
+import { simulateFolder } from "./folders/simulation.ts";
+import { drawPlan } from "./plan.ts";
+import { drawScopePlan } from "./scopes/plan.ts";
+import { simulateSharded } from "./scopes/sharded.ts";
+import { simulateScope } from "./scopes/simulation.ts";
+import { type Outcome, simulate, type SimulationOptions } from "./simulation.ts";
+import { simulateSync } from "./sync/simulation.ts";
+
+export type ModeFlag = "absence" | "private" | "sharded" | "folders" | "sync";
+type Mode = Partial<Record<ModeFlag, boolean>> & { readonly nodesMax: number };
+
+export function simulateMode(
+  seed: number,
+  mode: Mode,
+  more: SimulationOptions = {},
+): Promise<Outcome> {
+  const { absence = false, nodesMax, sync = false } = mode;
+  const options = { ...more, sync };
+  if (mode.folders) return simulateFolder(seed, options);
+  if (sync) return simulateSync(seed, options);
+  if (mode.sharded) return simulateSharded(seed, options);
+  if (mode.private) return simulateScope(drawScopePlan(seed), options);
+  return simulate(drawPlan(seed, { nodesMax, absence }), options);
+}
