@@ -10,7 +10,7 @@ import type { DaemonProcess } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { hashOf, resultOf } from "./shared-files.ts";
 
-vi.setConfig({ testTimeout: 120_000 });
+vi.setConfig({ testTimeout: 300_000 });
 
 const run = ({ info }: DaemonProcess, ...words: string[]) =>
   coterie(words, { dataDir: info.dataDir });
@@ -51,7 +51,7 @@ test("sync times out in a partition; once it succeeds, a share survives the loss
   expect(hashOf(`${path}.got`)).toBe(hashOf(path));
 });
 
-test("a member that has lost its packs, or cannot open them, no longer counts", async () => {
+test("a member that has lost its packs, or cannot open them, does not count until it has repaired them", async () => {
   const { laptop, nas, start, share } = await pair();
   await share();
   expect(await run(laptop, "sync")).toMatchObject({ code: 0 });
@@ -65,7 +65,14 @@ test("a member that has lost its packs, or cannot open them, no longer counts", 
   };
   await nas.kill();
   rmSync(blocks, { recursive: true });
-  await (await expectRefusal("its copy is damaged")).kill();
+  await run(laptop, "config", "set", "files.uploadRate", "100KiB");
+  const damaged = await expectRefusal("its copy is damaged");
+  const status = async () => (await run(damaged, "status")).out;
+  expect(await status()).toContain("copy of film is damaged");
+  await run(laptop, "config", "set", "files.uploadRate", "0");
+  await expect.poll(status, { timeout: 90_000 }).not.toContain("is damaged");
+  expect(await run(damaged, "share", "verify")).toMatchObject({ code: 0 });
+  await damaged.kill();
   rmSync(blocks, { recursive: true });
   writeFileSync(blocks, "");
   const broken = await expectRefusal("the block store could not be opened");

@@ -1,6 +1,7 @@
-/** Says which shares have too few copies, for `coterie status` and `doctor`. */
+/** Says which shares have too few copies, are damaged or cannot be fetched, for `coterie status` and `doctor`. */
 import { failure, type Problem, published, warning } from "../problem.ts";
-import type { ShortShare } from "./replicator.ts";
+import type { DamagedCopy } from "./copy-repair.ts";
+import type { FailedFetch, ShortShare } from "./replicator.ts";
 
 const namesMax = 3;
 const fix =
@@ -21,6 +22,52 @@ export function copyProblems(short: readonly ShortShare[]): Problem[] {
       ? []
       : [warning("SHARE_LACKS_COPIES", `too few copies of ${listNames(few)}`, fix)]),
   ].map(published);
+}
+
+/** Other members get no names, since a pin may be known only here. */
+export function* damageProblems(damaged: readonly DamagedCopy[]): Generator<Problem, void> {
+  const { failed, pending } = Object.groupBy(damaged, ({ repair }) => repair);
+  if (failed !== undefined) {
+    yield failure(
+      "SHARE_DAMAGED",
+      `this node's copy of ${namesOf(failed)} is damaged, and could not be repaired`,
+      "check the disk; then start a member that has a copy, add the original again, or remove or unpin it",
+    );
+  }
+  if (pending !== undefined) {
+    yield warning(
+      "SHARE_AWAITS_REPAIR",
+      `this node's copy of ${namesOf(pending)} is damaged`,
+      "it is repaired automatically unless the connection is metered; check the rest with: coterie share verify",
+    );
+  }
+}
+
+export function* fetchProblems(fetches: readonly FailedFetch[]): Generator<Problem, void> {
+  const { disk, quota, other } = Object.groupBy(fetches, ({ code }) => {
+    if (code.startsWith("STORE_") || code === "BAD_DATA_DIR") return "disk";
+    return code === "FILES_QUOTA" ? "quota" : "other";
+  });
+  if (disk !== undefined) {
+    const message = `cannot store a copy of ${namesOf(disk)}: the disk is full or not writable`;
+    const remedy = "free space on the disk of the data directory, or make it writable";
+    yield published(failure("SHARE_UNWRITABLE", message, remedy));
+  }
+  if (quota !== undefined) {
+    const message = `files.quota leaves no room for a copy of ${namesOf(quota)}`;
+    const remedy = "remove shares, unpin, or run: coterie config set files.quota SIZE";
+    yield published(warning("FILES_QUOTA", message, remedy));
+  }
+  if (other !== undefined) {
+    const message = `could not fetch a copy of ${namesOf(other)}`;
+    yield published(
+      warning("SHARE_FETCH_FAILED", message, "see why with: coterie share diag NAME"),
+    );
+  }
+}
+
+function namesOf(shares: readonly { readonly name: string }[]): string {
+  return listNames(shares.map(({ name }) => name));
 }
 
 function listNames(names: readonly string[]): string {

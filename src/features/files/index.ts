@@ -10,7 +10,8 @@ import { failure, messagesOf } from "../problem.ts";
 import { checksOf, underWay } from "../reporting.ts";
 import { BlockStore } from "./blocks/block-store.ts";
 import { createContentStore, unavailableContent } from "./content.ts";
-import { copyProblems } from "./copy-problems.ts";
+import { copyProblems, damageProblems, fetchProblems } from "./copy-problems.ts";
+import { CopyRepair } from "./copy-repair.ts";
 import { Files } from "./files.ts";
 import { FreeSpaceCache, freeSpaceOf, publishFreeSpace } from "./free-space.ts";
 import { type ShareSites, shareSites } from "./http/sites.ts";
@@ -131,10 +132,13 @@ async function startFiles(
   const replicator = new Replicator({ ...deps, concurrent });
   const catalog = new ShareCatalog(deps);
   await catalog.start();
-  const data = new ShareData({ ...deps, catalog, replicator }, () =>
+  const repair = new CopyRepair({ ...deps, catalog, concurrent });
+  const onDamaged = repair.add.bind(repair);
+  const data = new ShareData({ ...deps, catalog, replicator, onDamaged }, () =>
     context.node.durability.onChange(),
   );
   replicator.start();
+  repair.start();
   const stopPublishing = await publishFreeSpace(context, freeSpace);
   const filesDeps = {
     ...deps,
@@ -143,7 +147,11 @@ async function startFiles(
   };
   const files = new Files(filesDeps);
   const content = createContentStore(filesDeps, files);
-  const problems = () => copyProblems(replicator.shortShares);
+  const problems = () => [
+    ...damageProblems(repair.damaged),
+    ...copyProblems(replicator.shortShares),
+    ...fetchProblems(replicator.failedFetches),
+  ];
   return {
     api: { ...content, ...tools, sites: shareSites(() => files), listShares: () => files.list() },
     holdings: () => catalog.all().map(({ name, holders }) => ({ kind: "share", name, holders })),
@@ -164,7 +172,7 @@ async function startFiles(
       catalog.stop();
       data.stop();
       transfers.stopServing();
-      await Promise.all([hasher.stop(), replicator.stop()]);
+      await Promise.all([hasher.stop(), replicator.stop(), repair.stop()]);
       await blocks.close();
     },
   };

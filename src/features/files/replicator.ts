@@ -51,6 +51,8 @@ export type ShortShare = Pick<ShareView, "name" | "copies" | "copiesMin"> & {
   readonly isInFlight: boolean;
 };
 
+export type FailedFetch = { readonly name: string; readonly code: ErrorCode };
+
 type Backoff = {
   /** Monotonic times. */
   readonly failedMs: number;
@@ -76,6 +78,8 @@ export class Replicator {
   readonly #fetchedBytes = new Map<string, number>();
   /** Shares that could not be fetched. */
   readonly #backoffs = new Map<string, Backoff>();
+  /** The names of the shares that this member should fetch, by root. */
+  readonly #wanted = new Map<string, string>();
   /** Names and roots of shares that changed since the last scan. */
   #changed = new Set<string>();
   /**
@@ -119,6 +123,14 @@ export class Replicator {
   /** As the last scan found them. */
   get shortShares(): readonly ShortShare[] {
     return this.#shortShares;
+  }
+
+  /** The shares that this member should keep, and whose last fetch failed. */
+  get failedFetches(): FailedFetch[] {
+    return [...this.#backoffs].flatMap(([root, { code }]) => {
+      const name = this.#wanted.get(root);
+      return name === undefined ? [] : [{ name, code }];
+    });
   }
 
   /** Of a copy that this node lacks. Other members see the obstacle. */
@@ -229,7 +241,7 @@ export class Replicator {
 
   /** Returns the number of copies that are not known to be lost. Members that are offline, such as laptops at night, still have theirs. */
   async #scanShare(
-    share: SharedRoot,
+    share: SharedRoot & { readonly name: string },
     members: ReadonlyMap<PeerId, AllocationCandidate>,
     isVerifying: boolean,
   ): Promise<number> {
@@ -238,6 +250,8 @@ export class Replicator {
     await this.#correctReport(share.root, holders);
     const allocation = this.#allocate(share, holders, members, isVerifying);
     this.#waiting.delete(share.root);
+    if (allocation === "fetch") this.#wanted.set(share.root, share.name);
+    else this.#wanted.delete(share.root);
     if (allocation === "fetch" || this.#isDamaged(share.root)) this.#startFetch(share);
     if (allocation === "drop") await this.#drop(share.root);
     if (allocation === "stay") await this.#settle(share.root);
@@ -424,6 +438,7 @@ export class Replicator {
       this.#missingSinceMs,
       this.#shortSince,
       this.#waiting,
+      this.#wanted,
       this.#fetchedBytes,
       this.#backoffs,
     ])

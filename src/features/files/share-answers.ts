@@ -2,17 +2,17 @@
 import type { CID } from "multiformats/cid";
 import QuickLRU from "quick-lru";
 import { badFormat, BinaryReader, BinaryWriter, decodeUtf8 } from "../../core/codec.ts";
-import { createYielder, raceSignal } from "../../core/concurrency.ts";
+import { raceSignal } from "../../core/concurrency.ts";
 import type { Clock, Store } from "../../core/ports.ts";
 import { type Lack, nothing } from "../../durability/amount.ts";
 import { encodeLack } from "../../durability/messages.ts";
 import { type AllocationCandidates, allocationOf } from "./allocation.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
 import { isCid, parseRootCid } from "./blocks/cid.ts";
-import { OfflineDag } from "./dag.ts";
 import { fileLimits } from "./limits.ts";
 import type { Replicator } from "./replicator.ts";
 import type { ShareCatalog } from "./share-catalog.ts";
+import { isWholeOnDisk } from "./whole-on-disk.ts";
 
 export type ShareAnswersDeps = {
   readonly blocks: BlockStore;
@@ -21,6 +21,7 @@ export type ShareAnswersDeps = {
   readonly candidates: Pick<AllocationCandidates, "self">;
   readonly replicator: Pick<Replicator, "hurry" | "progressOf">;
   readonly clock: Clock;
+  readonly onDamaged?: (root: CID) => void;
 };
 
 type Question = { readonly root: string; readonly bytes: number; readonly isUrgent: boolean };
@@ -62,8 +63,10 @@ export class ShareAnswers {
     const cid = parseRootCid(root);
     const all = { items: 1, bytes };
     if (this.#stays(cid)) {
-      if (!(await raceSignal(this.#isWhole(cid), signal)))
+      if (!(await raceSignal(this.#isWhole(cid), signal))) {
+        this.#deps.onDamaged?.(cid);
         return { ...all, reason: "its copy is damaged; run there: coterie share verify" };
+      }
       await store.flushed();
       return this.#stays(cid) ? nothing : all;
     }
@@ -99,25 +102,10 @@ export class ShareAnswers {
     const version = `${blocks.damagedBlocks} ${blocks.root(cid)?.usedAt}`;
     const last = this.#walks.get(root);
     if (last?.version === version) return last.isWhole;
-    const isWhole = this.#walk(cid);
+    const isWhole = isWholeOnDisk(this.#deps, cid, this.#stopped.signal);
     this.#walks.set(root, { version, isWhole });
     const forget = (): boolean => this.#walks.delete(root);
     isWhole.then((is) => is || forget(), forget); // a read may repair it
     return isWhole;
-  }
-
-  async #walk(root: CID): Promise<boolean> {
-    const { blocks, clock } = this.#deps;
-    const breathe = createYielder(clock);
-    const onDisk = new OfflineDag({
-      lengthOf: (cid) => blocks.lengthOnDisk(cid),
-      get: async (cid, signal) => {
-        await breathe();
-        signal?.throwIfAborted();
-        return blocks.lengthOnDisk(cid) === undefined ? undefined : blocks.get(cid);
-      },
-    });
-    await blocks.commit();
-    return onDisk.isWhole(root, this.#stopped.signal);
   }
 }

@@ -6,6 +6,7 @@ import { stoppedReason } from "./audit/barrier.ts";
 import type { Engine } from "./engine/engine.ts";
 import { UnknownDirectory } from "./engine/marker.ts";
 import type { Folder } from "./folder.ts";
+import { pathProblems } from "./path-problems.ts";
 
 export const count = (items: Iterable<unknown>): number =>
   Iterator.from(items).reduce((sum: number) => sum + 1, 0);
@@ -99,11 +100,6 @@ function* problemsWhileRunning(
       messageFor: () => slow,
     };
   }
-  const others = count(engine.problems()) - unconfirmed;
-  if (others > 0)
-    yield warning(
-      "FOLDER_PATHS_FAILING",
-      `${plural(others, "path")} not in sync`,
-      `see why with: ${command("status")}`,
-    );
+  const others = engine.problems().filter(([, { kind }]) => kind !== "unconfirmed");
+  yield* pathProblems(folder.name, settings.path, others);
 }

@@ -17,6 +17,7 @@ import {
 import { errnoOf, fileError, writeFileAtomic } from "../../host/files.ts";
 import { poolFullPrefix } from "../../host/net/channels/fair-pool.ts";
 import { localNetworkAdvice } from "../../host/platform/local-network.ts";
+import { healthLimits } from "./limits.ts";
 import type { HealthProblem, Status } from "./schema.ts";
 import type { DoctorCheckResult } from "../feature.ts";
 import { endpointOf } from "../../host/platform/control-pipe.ts";
@@ -377,6 +378,6 @@ export async function freeBytesOf(path: string): Promise<number> {
 function checkFreeSpace(freeBytes: number): CheckResult {
   const detail = `${Math.floor(freeBytes / MiB)} MiB free`;
   const remedy = "free space on the disk of the data directory";
-  if (freeBytes < 64 * MiB) return fail(detail, remedy);
+  if (freeBytes < healthLimits.freeBytesMin) return fail(detail, remedy);
   return freeBytes < 1024 * MiB ? warn(detail, remedy) : ok(detail);
 }

@@ -8,6 +8,7 @@ import type { FeatureContext, Gauge } from "../feature.ts";
 import { memberName } from "../namespace-errors.ts";
 import type { Problem } from "../problem.ts";
 import { type ComparedMember, summarizeCopies } from "./copies.ts";
+import { diskProblems } from "./disk-problems.ts";
 import {
   allProblems,
   type HealthFacts,
@@ -37,7 +38,11 @@ export function nodeProblems(context: FeatureContext): Problem[] {
 
 export function healthFacts(context: FeatureContext, reports: readonly DataReport[]): HealthFacts {
   return {
-    ...nodeFacts(context, [...featureProblems(context), ...stateWarnings(context)]),
+    ...nodeFacts(context, [
+      ...featureProblems(context),
+      ...stateWarnings(context),
+      ...diskProblems(context.paths),
+    ]),
     copies: summarizeCopies(reports, comparedMembers(context)),
   };
 }

@@ -1,4 +1,6 @@
 export const healthLimits = {
+  /** With less free space for the data directory, `doctor` fails and `status` warns. */
+  freeBytesMin: 64 * 1024 * 1024,
   /** How long `status --all` waits for all answers, and how many members it asks at once. */
   askMs: 5_000,
   askMsMax: 20_000,

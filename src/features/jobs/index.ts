@@ -16,6 +16,7 @@ import {
   apiOf,
 } from "../feature.ts";
 import { feature as files } from "../files/index.ts";
+import { type Problem, warning } from "../problem.ts";
 import { underWay } from "../reporting.ts";
 import { ContentUses } from "./content-uses.ts";
 import { createProcessExecutor } from "./executors/process.ts";
@@ -92,6 +93,7 @@ async function start(context: FeatureContext): Promise<RunningFeature> {
     ],
     status: () => ({ unfinished: jobs.unfinished, lent: localWorker.running().length }),
     gauges: () => gaugesOf(jobs, localWorker),
+    problems: () => problemsOf(lending, localWorker),
     checks: async () => [await check(lending, localWorker)],
     backupFiles: ["lending.json"],
     drain: () => underWay(localWorker.drain(), "job"),
@@ -151,11 +153,22 @@ function gaugesOf(jobs: Jobs, localWorker: LocalWorker): Gauge[] {
   ];
 }
 
+const lendAgain = "accept jobs again with: coterie lend --to MEMBER";
+const seeDetails = "coterie lend shows the details";
+
+function problemsOf(lending: Lending, { problem }: LocalWorker): Problem[] {
+  if (lending.problem !== undefined)
+    return [warning("JOBS_UNAVAILABLE", lending.problem, lendAgain)];
+  const { settings } = lending;
+  // An owner who allows jobs without a sandbox knows that there is none.
+  if (settings === undefined || problem === null || settings.unsandboxed.length > 0) return [];
+  return [warning("JOBS_UNAVAILABLE", `jobs cannot run here: ${problem}`, seeDetails)];
+}
+
 async function check(lending: Lending, localWorker: LocalWorker): Promise<DoctorCheckResult> {
   const name = "jobs";
   if (lending.problem !== undefined) {
-    const remedy = "accept jobs again with: coterie lend --to MEMBER";
-    return { name, verdict: "warn", detail: lending.problem, remedy };
+    return { name, verdict: "warn", detail: lending.problem, remedy: lendAgain };
   }
   const { settings } = lending;
   if (settings === undefined) {
@@ -166,5 +179,5 @@ async function check(lending: Lending, localWorker: LocalWorker): Promise<Doctor
     const detail = `accepted from ${settings.to.join(", ") || "this node"}`;
     return { name, verdict: "ok", detail, remedy: null };
   }
-  return { name, verdict: "warn", detail: problem, remedy: "coterie lend shows the details" };
+  return { name, verdict: "warn", detail: problem, remedy: seeDetails };
 }

@@ -4,7 +4,7 @@
  */
 import type { Feature } from "../feature.ts";
 import { feature as files } from "../files/index.ts";
-import { warning } from "../problem.ts";
+import { type Problem, published, warning } from "../problem.ts";
 import { underWay } from "../reporting.ts";
 import { type ServiceList, serviceRoutes } from "./routes.ts";
 import { Services } from "./services.ts";
@@ -22,11 +22,22 @@ export const feature: Feature<{ list(): ServiceList }> = {
       api: { list: () => listServices(services) },
       routes: serviceRoutes(services),
       status: () => servicesSummary(services),
-      problems: () =>
-        services.problems.map((message) => warning("SERVICE_UNAVAILABLE", message, fix)),
+      problems: () => problemsOf(services),
       backupFiles: ["services.json"],
       drain: () => underWay(services.drain(), "service connection"),
       stop: () => services.stop(),
     };
   },
 };
+
+function problemsOf({ problems, exposed, provider }: Services): Problem[] {
+  const found = problems.map((message) => warning("SERVICE_UNAVAILABLE", message, fix));
+  for (const name of exposed.keys()) {
+    if (provider.isUp(name)) continue;
+    const remedy = `start its program; to see the check, run: coterie service status ${name}`;
+    found.push(
+      published(warning("SERVICE_UNHEALTHY", `service ${name} fails its health check`, remedy)),
+    );
+  }
+  return found;
+}

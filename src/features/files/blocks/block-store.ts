@@ -3,6 +3,7 @@
  * the space is wanted. This class adds the queue of writes, the quota, a cache, and the reasons to keep each root.
  */
 import type { CID } from "multiformats/cid";
+import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Hasher } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
@@ -225,14 +226,34 @@ export class BlockStore implements Blocks {
 
   /** Reads every block and compares it with its CID. Damaged ones are removed from the index. */
   async *verify(signal: AbortSignal): AsyncGenerator<BlockCheck> {
+    for await (const { key } of this.#stored(signal)) {
+      const check = await this.#check(key);
+      if (check !== undefined) yield check;
+    }
+  }
+
+  /**
+   * As `verify`, for the blocks of packs that are missing, too short, or have shown damage.
+   * @internal
+   */
+  async verifySuspects(signal: AbortSignal): Promise<void> {
+    const packs = this.#packs;
+    const breathe = createYielder(this.#deps.clock);
+    for await (const { key, pack } of this.#stored(signal)) {
+      if (packs.damagedPacks.has(pack) || packs.findOnDisk(key) === undefined)
+        await this.#check(key);
+      await breathe();
+    }
+  }
+
+  async *#stored(signal: AbortSignal): AsyncGenerator<{ key: Uint8Array; pack: number }> {
     await this.#packs.commit();
     let from: Uint8Array | undefined;
     for (;;) {
       const rows = takeFirst(this.#packs.index.blocks(from), fileLimits.collectBlocks + 1);
       for (const { key, place } of rows.slice(0, fileLimits.collectBlocks)) {
         signal.throwIfAborted();
-        const check = place === undefined ? undefined : await this.#check(key);
-        if (check !== undefined) yield check;
+        if (place !== undefined) yield { key, pack: place.pack };
       }
       from = rows[fileLimits.collectBlocks]?.key;
       if (from === undefined) return;
@@ -253,6 +274,8 @@ export class BlockStore implements Blocks {
   async #check(key: Uint8Array): Promise<BlockCheck | undefined> {
     const cid = cidFromKey(key);
     const bytes = await this.#packs.read(key);
+    // A fetch would take a cached block for stored, and never replace it.
+    if (bytes === undefined) this.#cache.drop(keyString(key));
     const row = this.#packs.index.block(key);
     if (row === undefined) return undefined; // collected meanwhile
     if (bytes === undefined) return { cid, bytes: 0, intact: false };

@@ -64,6 +64,7 @@ export class PackLog {
   readonly #pendingKeys = new Map<string, number>();
   /** How many were found since the start. */
   damagedBlocks = 0;
+  readonly damagedPacks = new Set<number>();
 
   private constructor(
     deps: PackLogDeps,
@@ -145,6 +146,7 @@ export class PackLog {
     this.#deps.metrics.count("files.damaged_blocks");
     this.#deps.log.error("a block is damaged", { pack: place.pack, at: place.at });
     this.damagedBlocks++;
+    this.damagedPacks.add(place.pack);
     this.index.markMissing(key, place);
   }
 

@@ -4,9 +4,19 @@ import { errnoOf } from "../../../host/files.ts";
  * The code of a path's problem, where a decision depends on it. `unsupported`: folders cannot carry
  * what is there, such as a socket or a link that leads out.
  */
-export type Cause = "caseTwin" | "changing" | "denied" | "unsupported";
+export type Cause =
+  | "caseTwin"
+  | "changing"
+  | "denied"
+  | "diskFull"
+  | "quota"
+  | "unsupported"
+  | "unwritable";
 
 /** `EPERM` has no code, since Windows also reports it for a file that is briefly in use. */
 export function causeOf(error: unknown): Cause | undefined {
-  return errnoOf(error) === "EACCES" ? "denied" : undefined;
+  const errno = errnoOf(error);
+  if (errno === "ENOSPC" || errno === "EDQUOT") return "diskFull";
+  if (errno === "EROFS") return "unwritable";
+  return errno === "EACCES" ? "denied" : undefined;
 }

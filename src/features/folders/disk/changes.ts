@@ -1,7 +1,7 @@
 /** The only code that changes the user's files. Each change first checks that the path is as the planner saw it. */
 import { errnoOf, fileProblem } from "../../../host/files.ts";
 import { childOf, nameOf, parentOf } from "../model/paths.ts";
-import type { Cause } from "./causes.ts";
+import { type Cause, causeOf } from "./causes.ts";
 import {
   attempt,
   type FileStat,
@@ -51,7 +51,7 @@ export type Change = Protection & { readonly path: string } & (
 export type Outcome =
   | { kind: "done"; stat?: FileStat; isRacy?: boolean; bytes?: Uint8Array }
   | { kind: "stale" | "not-empty" | "no-download" }
-  | { kind: "failed"; reason: string; cause?: Cause };
+  | { kind: "failed"; reason: string; cause?: Cause | undefined };
 
 const caseReason = "its name collides with another that differs in case";
 
@@ -94,7 +94,11 @@ export class Changes {
       return outcome;
     } catch (error) {
       if (errnoOf(error) === "EEXIST") return stale;
-      return { kind: "failed", reason: `cannot write it: ${fileProblem(error)}` };
+      return {
+        kind: "failed",
+        reason: `cannot write it: ${fileProblem(error)}`,
+        cause: causeOf(error),
+      };
     }
   }
 

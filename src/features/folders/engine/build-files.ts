@@ -81,7 +81,12 @@ export class FileBuilder {
     for (const build of this.#builds) {
       const bytes = resumed.has(build) ? 0 : build.content.size;
       if (bytes <= free) free -= bytes;
-      else build.problem = { kind: "error", reason: "cannot write it: the disk is full" };
+      else
+        build.problem = {
+          kind: "error",
+          reason: "cannot write it: the disk is full",
+          cause: "diskFull",
+        };
     }
   }
 

@@ -8,7 +8,12 @@ import { type Build, FileBuilder } from "./build-files.ts";
 import { type EngineDeps, type Problem, retryDelayMs } from "./parts.ts";
 import { Timetable } from "./timetable.ts";
 
-type Download = Build & { isBuilt: boolean; failures: number };
+type Download = Build & {
+  isBuilt: boolean;
+  failures: number;
+  /** Why the last attempt could not write. It outlasts a retry, so that verdicts do not flap. */
+  writeProblem?: Problem | undefined;
+};
 
 type Lane = {
   /** The largest file and the largest batch, in chunks. */
@@ -65,7 +70,10 @@ export class Downloads {
   }
 
   *problems(): Generator<[string, Problem]> {
-    for (const [path, { problem }] of this.#all) if (problem !== undefined) yield [path, problem];
+    for (const [path, download] of this.#all) {
+      const problem = download.writeProblem ?? download.problem;
+      if (problem !== undefined) yield [path, problem];
+    }
   }
 
   /** Returns the file once it is built. Until then, the path comes back to the backlog when it is. */
@@ -156,7 +164,10 @@ export class Downloads {
       await this.#deps.disk.unlink(broken.map(({ temp }) => temp)).catch(() => undefined); // reported already
     }
     for (const download of batch.filter(({ isCancelled }) => !isCancelled)) {
-      download.isBuilt = download.problem === undefined;
+      const { problem } = download;
+      download.writeProblem =
+        problem?.kind === "error" ? { cause: "unwritable", ...problem } : undefined;
+      download.isBuilt = problem === undefined;
       if (download.isBuilt) this.#backlog.add(download.path);
       else this.#retries.add(download, retryDelayMs(++download.failures));
     }

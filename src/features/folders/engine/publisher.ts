@@ -58,6 +58,7 @@ export class Publisher {
           path,
           "error",
           failure?.message ?? "it changed while it was being published",
+          failure === undefined ? undefined : "quota",
         );
       } else {
         deletions.forget(path);

@@ -121,6 +121,11 @@ export class LocalWorker {
     return this.#place.outlivesDaemon ? 0 : this.#running.size;
   }
 
+  /** Why jobs could not run here at the last examination. */
+  get problem(): string | null {
+    return this.#report === noExecutor ? null : this.#report.problem;
+  }
+
   get pauseReason(): string | null {
     return this.#pause?.reason ?? null;
   }
