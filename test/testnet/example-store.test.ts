@@ -41,7 +41,7 @@ function runStore(bug: string, seed: number, forMs: number) {
   );
   const dir = temporaryTestnetDir({ power: true });
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
-  return runMain(["run", file, "--report", report, "--dir", dir]);
+  return runMain(["run", file, "--report", report, "--dir", dir, "--json"]);
 }
 
 test.for([
@@ -59,7 +59,10 @@ test.for([
 });
 
 test.for([powerSeed, partitionSeed])("the correct store passes seed %i", patient, async (seed) => {
-  expect(await runStore("", seed, 7_000)).toMatchObject({ code: 0 });
+  const { code, out } = await runStore("", seed, 6_000);
+  expect(code).toBe(0);
+  const kinds = new Set(JSON.parse(out).faults.map(({ kind }: { kind: string }) => kind));
+  expect([...kinds]).toEqual([seed === powerSeed ? "stopped" : "cut"]);
 });
 
 test.for([

@@ -101,8 +101,6 @@ const recordMsMin = 250;
 const recordMsPerNode = 20;
 /** A node that takes longer is silent. */
 const recordTimeoutMs = 1_500;
-/** A killed node seems to have ended by itself for up to this long, until `kill` records it. */
-const killMs = 1_000;
 /** How often the size of the history is sampled, which is the resolution of latencies. */
 export const historyMs = 10;
 
@@ -112,6 +110,7 @@ type OngoingFault = ActiveFault & { readonly fromMs: number };
 export class Recorder {
   readonly #dir: string;
   readonly #startedAt: number;
+  readonly #isKilling: () => boolean;
   readonly #everyMs: number;
   readonly #stretches: StateSpan[][];
   readonly #clients = new Map<string, LiveNode>();
@@ -125,8 +124,9 @@ export class Recorder {
   readonly #stopping = new AbortController();
 
   /** Begins at once; `startedAt` is on the clock of `performance.now`. */
-  constructor(dir: string, startedAt: number) {
+  constructor(dir: string, startedAt: number, isKilling = (): boolean => false) {
     this.#dir = dir;
+    this.#isKilling = isKilling;
     this.#startedAt = startedAt;
     const { nodes } = readRecord(dir).record;
     this.#everyMs = Math.max(recordMsMin, recordMsPerNode * nodes.length);
@@ -141,6 +141,8 @@ export class Recorder {
 
   /** Takes down which faults hold now. */
   recordFaults(): void {
+    // The victims of a kill look paused, and then crashed, until it has finished.
+    if (this.#isKilling()) return;
     const { record } = readRecord(this.#dir);
     this.#states = record.nodes.map(nodeState);
     const found = new Map(
@@ -150,8 +152,6 @@ export class Recorder {
     for (const [key, begun] of this.#holding) {
       if (found.has(key)) continue;
       this.#holding.delete(key);
-      const isStopped = begun.node !== null && this.#states[begun.node] === "stopped";
-      if (begun.kind === "ended" && isStopped && now - begun.fromMs < killMs) continue;
       this.#ended.push({ ...begun, toMs: now });
     }
     for (const [key, fault] of found) {

@@ -19,7 +19,8 @@ const style = `
   .verdict.failed { background: #fff5f5; } .passed { color: #1a7f37; background: #f0fbf3; }
   .inconclusive { color: #7d4e00; background: #fff8e1; }
   table { border-collapse: collapse; font-variant-numeric: tabular-nums; }
-  th, td { text-align: left; padding: 0.2rem 2rem 0.2rem 0; border-bottom: 1px solid #d8dee4; }`;
+  th, td { text-align: left; padding: 0.2rem 2rem 0.2rem 0; border-bottom: 1px solid #d8dee4; }
+  td:not(:first-child, :last-child) { white-space: nowrap; }`;
 
 export function reportPage(report: ScenarioReport): string {
   const { title, file, nodes, tookMs, steps, logs } = report;

@@ -84,7 +84,7 @@ export async function runInTestnet(
   }, timeoutMs);
   const context = new ScenarioContext(call, dir, scenario);
   const startedAt = performance.now();
-  const recorder = new Recorder(dir, startedAt);
+  const recorder = new Recorder(dir, startedAt, () => context.killsUnderWay > 0);
   const results = await runSteps(steps, {
     context,
     startedAt,

@@ -36,6 +36,7 @@ export class ScenarioContext {
   readonly dir: string;
   readonly testnet: LiveTestnet;
   readonly workload: Workload<KeyLoad>;
+  killsUnderWay = 0;
   readonly evidence: Evidence;
 
   constructor(call: CommandContext, dir: string, scenario: Scenario) {
@@ -124,7 +125,10 @@ async function runTestnetCommand(
   { words }: ActionOf<"testnet">,
   { context }: StepContext,
 ): Promise<CheckResult> {
-  const code = await runTestnetWords(context.call, context.dir, words, scenarioCommands);
+  const kills = words[0] === "kill" ? 1 : 0;
+  context.killsUnderWay += kills;
+  const work = runTestnetWords(context.call, context.dir, words, scenarioCommands);
+  const code = await work.finally(() => (context.killsUnderWay -= kills));
   context.evidence.noteCommand(words);
   return { ok: code === 0, seen: code === 0 ? "" : `exit code ${code}` };
 }
