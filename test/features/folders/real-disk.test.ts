@@ -76,6 +76,13 @@ describe("on Linux", () => {
     expect(files.stat("d/x")!.mode).toBe(0o600);
   });
 
+  test("groups that a user namespace hides are not taken for the same", () => {
+    const { files, put } = directory();
+    files.chmod("d/x", 0o660);
+    files.unknownGid = files.stat("d/x")!.access.gid;
+    expect(put("d/x").mode).toBe(0o600);
+  });
+
   test("a new file gets the group of a setgid directory, and starts no program", () => {
     const { files, put } = directory();
     files.chown("d", 1234, 4321);

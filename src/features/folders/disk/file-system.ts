@@ -6,6 +6,7 @@ import { copyAcl, defaultAcls, inheritAcl, inodesWithAcl } from "../../../host/p
 import { syncFileNow } from "../../../host/platform/flush.ts";
 import { showsWritesAfterFlush } from "../../../host/platform/mapped-writes.ts";
 import { isWindows } from "../../../host/platform/os.ts";
+import { overflowGid } from "../../../host/platform/user-namespace.ts";
 import { DataDirGuard, dataDirReason } from "../../../host/data-dir/guard.ts";
 
 /** Who may use a file. The mode includes the setgid and sticky bits. */
@@ -29,6 +30,8 @@ export type Inode = FileStat & {
   readonly mode: number;
   readonly access: Access;
   readonly nlink: number;
+  /** When it was created, if the file system records that. */
+  readonly birthMs?: number | undefined;
   /** It belongs to this node's data directory, as a hard link can. */
   readonly isNodeFile?: boolean;
 };
@@ -36,6 +39,8 @@ export type Inode = FileStat & {
 /** Paths are relative to the folder. Errors have the `code` of the system. No call follows a link at the end of its path. */
 export interface FileSystem {
   readonly isWindows: boolean;
+  /** The id that stands for any group that the daemon cannot see. */
+  readonly unknownGid?: number | undefined;
   list(path: string): string[];
   /** True if the directory is, or is inside, the data directory of any node. */
   isInDataDir?(path: string): boolean;
@@ -95,6 +100,7 @@ export function attempt(call: () => unknown): boolean {
 }
 
 const withoutAcl = new Set<string>();
+const unknownGid = overflowGid();
 
 /** For one request. `dataDirs` are those of this process. */
 export function nodeFileSystem(root: string, dataDirs?: readonly string[]): FileSystem {
@@ -113,6 +119,7 @@ export function nodeFileSystem(root: string, dataDirs?: readonly string[]): File
   };
   return {
     isWindows,
+    unknownGid,
     list: (path) => fs.readdirSync(at(path)),
     isInDataDir: (path) => guard.coversReal(at(path)),
     stat: (path) => {
@@ -129,6 +136,7 @@ export function nodeFileSystem(root: string, dataDirs?: readonly string[]): File
         mode: mode & 0o777,
         access,
         nlink,
+        birthMs: stat.birthtimeMs || undefined,
         isNodeFile,
       };
     },

@@ -27,12 +27,6 @@ function withoutGroup(mode: number): number {
   return ownerOnly(mode) | (shared << 3) | shared;
 }
 
-/** True if whoever may enter the first directory may also enter the second. */
-function isAsClosed(first: Access, second: Access): boolean {
-  const allowed = first.gid === second.gid ? second.mode : withoutGroup(second.mode);
-  return (first.mode & ~allowed & 0o011) === 0;
-}
-
 /** For one batch of changes. Paths are spelled as on the disk. */
 export class Permissions {
   readonly #fs: FileSystem;
@@ -75,7 +69,7 @@ export class Permissions {
     const access = recorded ?? kept?.access;
     if (access === undefined) return 0o777;
     if (kept && this.#hasAcl(at!) && !this.#fs.copyAcl(at!, temp)) return 0o700;
-    const hasGroup = this.#fs.stat(temp)?.access.gid === access.gid;
+    const hasGroup = this.#isSameGroup(this.#fs.stat(temp)?.access, access);
     return 0o700 | (hasGroup ? access.mode : withoutGroup(access.mode));
   }
 
@@ -122,7 +116,9 @@ export class Permissions {
     const entered = enters.flatMap((path) => this.#fs.stat(path)?.access ?? []);
     const isProtected = leaves
       .map((left) => this.#accessOf(left, enters))
-      .every((left) => (left.mode & 0o011) === 0o011 || entered.some((to) => isAsClosed(to, left)));
+      .every(
+        (left) => (left.mode & 0o011) === 0o011 || entered.some((to) => this.#isAsClosed(to, left)),
+      );
     return isProtected ? mode : ownerOnly(mode);
   }
 
@@ -136,8 +132,19 @@ export class Permissions {
     return { ...found.access, mode: ownerOnly(found.access.mode) };
   }
 
+  #isSameGroup(first: Access | undefined, second: Access): boolean {
+    return first?.gid === second.gid && second.gid !== this.#fs.unknownGid;
+  }
+
+  /** True if whoever may enter the first directory may also enter the second. */
+  #isAsClosed(first: Access, second: Access): boolean {
+    const allowed = this.#isSameGroup(first, second) ? second.mode : withoutGroup(second.mode);
+    return (first.mode & ~allowed & 0o011) === 0;
+  }
+
   /** True if the path has the group afterwards. Only root can give it to another user. */
   #own(path: string, has: Access, { uid, gid }: Access): boolean {
+    if (gid === this.#fs.unknownGid) return false;
     if (has.uid !== uid && attempt(() => this.#fs.chown(path, uid, gid))) return true;
     return has.gid === gid || attempt(() => this.#fs.chown(path, has.uid, gid));
   }
