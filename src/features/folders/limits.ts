@@ -53,6 +53,12 @@ export const folderLimits = {
 
   /** Time between full scans, with and without notifications from the file system. */
   scanMs: 3_600_000,
+  /** How often the inodes of deleted directories and ignored files are looked for. */
+  placeSweepMs: 5_400_000,
+  /** The former paths that are compared with the ignore rules after renames. */
+  movesPerPathMax: 64,
+  /** The mistaken ignore patterns that are reported at a time. */
+  patternMistakesMax: 5,
   unwatchedScanMs: 60_000,
   /** Systems drop notifications without saying so (Linux at 16,384), so a full scan follows a burst of this many. */
   burstEvents: 8_000,

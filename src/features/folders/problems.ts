@@ -80,8 +80,15 @@ function* problemsWhileRunning(
     yield warning(
       "FOLDER_PATHS_UNCONFIRMED",
       `the rules have stopped ignoring ${plural(unconfirmed, "path")} on this machine`,
-      `list them with: ${command("status")}; send them with: ${command("confirm")} --unignored`,
+      `list them with: ${command("status")}; ignore them again, or send them with: ${command("confirm")} --unignored`,
     );
+  }
+  for (const { file, pattern, fix } of engine.patternMistakes(settings.path)) {
+    const message = `the pattern \`${pattern}\` in ${file} does not match what it seems to mean`;
+    yield {
+      ...warning("FOLDER_PATTERN_MISTAKEN", message, fix),
+      messageFor: () => "an ignore pattern does not match what it seems to mean",
+    };
   }
   const conflicts = countConflicts(folder);
   if (conflicts > 0)

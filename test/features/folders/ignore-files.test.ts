@@ -129,6 +129,21 @@ describe("a directory of Syncthing", () => {
   });
 
   test.each([
+    ["linux", "#escape=|\ntax|[2020|]\na||b", ["tax2"], ["tax[2020]/a", "a|b", "tax|2"]],
+    ["linux", "work\\private", ["work/private/a"], ["workprivate"]],
+    ["windows", "work\\private\n|{a|}\n\\top", ["a"], ["work/private/a", "{a}", "top"]],
+    ["windows", "#escape=\\\na\\[1]", ["a/1"], ["a[1]"]],
+    // earlier releases ignored these
+    ["windows", "tax\\[1\\]\n!\\d\\keep\nd", [], ["tax[1]", "d/keep"]],
+  ] as const)("on %s, follows the escapes of %j", async (platform, text, sent, kept) => {
+    const { bob } = await group(
+      { ".stignore": text, ...named("x", ...sent, ...kept) },
+      { platform },
+    );
+    expect(having(bob, "x")).toEqual(sent);
+  });
+
+  test.each([
     ["#include gone", "gone is missing"],
     ["#include ../rules", "outside the folder"],
     [`*${"{a,b,c,d}".repeat(7)}`, "65536 characters"],

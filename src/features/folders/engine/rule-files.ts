@@ -129,6 +129,7 @@ export class RuleFiles {
     const text = decodeTextFile(read.bytes!);
     const all = ruleTextOf(
       new Map(this.#known.entries().map(([file, each]) => [file, each.text])).set(path, text),
+      disk.isWindows,
     );
     if (typeof all !== "string") return { text, hash: read.hashes[0]!, stat };
     this.#judged.set(path, stat);
@@ -164,7 +165,10 @@ export class RuleFiles {
   }
 
   #findIncludes(): void {
-    const { files } = readStignore((path) => this.#known.get(path)?.text ?? "");
+    const { files } = readStignore(
+      (path) => this.#known.get(path)?.text ?? "",
+      this.#deps.disk.isWindows,
+    );
     for (const path of files.values().filter((each) => !this.#ofSyncthing.has(each))) {
       const isOutside =
         isReserved(path) || pathProblem(path, this.#deps.disk.isWindows) !== undefined;

@@ -1,8 +1,10 @@
 /** The ignore rules in force. Those of the top ignore file come from its base, so a save in progress never lifts them. */
 import { decodeTextFile } from "../../../core/text-file.ts";
+import { folderLimits } from "../limits.ts";
 import { absent, bytesId, type Content, type HeldBlock } from "../model/content.ts";
 import { IgnoreRules } from "../model/ignore-rules.ts";
 import { ignoreFile } from "../model/paths.ts";
+import { type Mistake, mistakesIn } from "../model/pattern-mistakes.ts";
 import { noRuleText, ruleTextOf } from "../model/rule-text.ts";
 import type { BaseChange } from "../store/folder-index.ts";
 import type { EngineDeps, Seen, Task } from "./parts.ts";
@@ -10,7 +12,7 @@ import type { EngineDeps, Seen, Task } from "./parts.ts";
 /** Stands for an ignore file whose bytes are not kept. It is refused, whereas an empty text would let everything be sent. */
 const unreadable = "\0";
 
-type RulesDeps = Pick<EngineDeps, "index" | "only" | "chunkBytes">;
+type RulesDeps = Pick<EngineDeps, "disk" | "index" | "only" | "chunkBytes">;
 
 export class Rules {
   current = new IgnoreRules("");
@@ -19,6 +21,7 @@ export class Rules {
   #top = "";
   #others = noRuleText;
   #foldsCase = false;
+  #mistakes: readonly Mistake[] | undefined;
   #loaded: string | undefined;
 
   constructor(deps: RulesDeps) {
@@ -48,11 +51,24 @@ export class Rules {
   }
 
   reloadRuleFiles(): void {
-    const others = ruleTextOf(
-      new Map(this.#deps.index.ruleFiles().map(([path, { text }]) => [path, text])),
-    );
+    const others = ruleTextOf(this.#otherTexts(), this.#deps.disk.isWindows);
     this.#others = typeof others === "string" ? { before: unreadable, after: "" } : others;
     this.#combine();
+  }
+
+  /** The first patterns that cannot match what was meant. `root` is the folder's directory. */
+  mistakes(root: string): readonly Mistake[] {
+    if (this.current.problem !== undefined) return [];
+    if (this.#mistakes !== undefined) return this.#mistakes;
+    let withoutOnly: IgnoreRules | undefined;
+    const ignoresDirectory = (path: string): boolean => {
+      withoutOnly ??= new IgnoreRules(this.current.text, [], this.#foldsCase);
+      return withoutOnly.ignores(path, true);
+    };
+    const texts = new Map([[ignoreFile, this.#top], ...this.#otherTexts()]);
+    const all = mistakesIn(texts, { root, isWindows: this.#deps.disk.isWindows, ignoresDirectory });
+    this.#mistakes = [...all.take(folderLimits.patternMistakesMax)];
+    return this.#mistakes;
   }
 
   /** An ignore file that vanishes or is emptied, as by `git checkout`, lifts nothing unasked. */
@@ -95,7 +111,12 @@ export class Rules {
     this.#loadFormer();
   }
 
+  #otherTexts(): Map<string, string> {
+    return new Map(this.#deps.index.ruleFiles().map(([path, { text }]) => [path, text]));
+  }
+
   #combine(): void {
+    this.#mistakes = undefined;
     const { before, after } = this.#others;
     this.current = new IgnoreRules(before + this.#top + after, this.#deps.only, this.#foldsCase);
   }

@@ -2,6 +2,7 @@
 import type { CoterieError } from "../../../core/errors.ts";
 import type { IgnoreRules } from "../model/ignore-rules.ts";
 import { ignoreFile } from "../model/paths.ts";
+import type { Mistake } from "../model/pattern-mistakes.ts";
 import { failureOf, type Phase } from "../model/phase.ts";
 import type { Parts } from "./assemble.ts";
 import type { Problem } from "./parts.ts";
@@ -67,6 +68,11 @@ export abstract class EngineStatus {
 
   get rules(): IgnoreRules {
     return this.#parts.rules.current;
+  }
+
+  /** See `Rules.mistakes`. */
+  patternMistakes(root: string): readonly Mistake[] {
+    return this.#parts.rules.mistakes(root);
   }
 
   get renames(): number {

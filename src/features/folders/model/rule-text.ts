@@ -3,7 +3,7 @@ import { folderLimits } from "../limits.ts";
 import { parseRule } from "./glob.ts";
 import { defaultPatterns, isIgnoreFile, patternsIn, rulesProblem } from "./ignore-rules.ts";
 import { parentOf } from "./paths.ts";
-import { readStignore, translateStignore } from "./stignore.ts";
+import { readingsOf, readStignore, translateStignore } from "./stignore.ts";
 
 /** What goes before and after the top ignore file, since later patterns overrule earlier ones. */
 export type RuleText = { readonly before: string; readonly after: string };
@@ -11,9 +11,13 @@ export type RuleText = { readonly before: string; readonly after: string };
 export const noRuleText: RuleText = { before: "", after: "" };
 
 /** `texts` are by path. Returns why they are refused, if they are. */
-export function ruleTextOf(texts: ReadonlyMap<string, string>): RuleText | string {
+export function ruleTextOf(
+  texts: ReadonlyMap<string, string>,
+  isWindows: boolean,
+): RuleText | string {
   const { includesMax, stignoreLineCharsMax } = folderLimits;
-  const { files, patterns } = readStignore((path) => texts.get(path) ?? "");
+  const { files, lines } = readStignore((path) => texts.get(path) ?? "", isWindows);
+  const patterns = lines.flatMap(readingsOf);
   if (files.size > includesMax + 1) return `includes over ${includesMax} files; combine them`;
   if (patterns.some(({ length }) => length > stignoreLineCharsMax))
     return `has a pattern of over ${stignoreLineCharsMax} characters; split it`;

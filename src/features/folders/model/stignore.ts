@@ -16,23 +16,52 @@ function includedBy(path: string, line: string): string | undefined {
   return name && posix.join(parentOf(path) || ".", name).normalize();
 }
 
+/** `meant` is the pattern with `/` between directories and `\` as its escape character. */
+export type StignoreLine = {
+  readonly file: string;
+  readonly written: string;
+  readonly meant: string;
+};
+
 /** The patterns of `.stignore` with its includes, and the files that they come from. Past `patternsMax`, the rest is left out. */
-export function readStignore(textOf: (path: string) => string): {
-  files: Set<string>;
-  patterns: string[];
-} {
-  const [files, patterns] = [new Set<string>(), [] as string[]];
-  const read = (path: string): void => {
-    files.add(path);
-    for (const line of linesOf(textOf(path))) {
-      if (patterns.length > folderLimits.patternsMax) return;
-      const included = includedBy(path, line);
-      if (included === undefined) patterns.push(line);
+export function readStignore(
+  textOf: (path: string) => string,
+  isWindows: boolean,
+): { files: Set<string>; lines: StignoreLine[] } {
+  const files = new Set<string>();
+  const lines: StignoreLine[] = [];
+  const read = (file: string): void => {
+    files.add(file);
+    let escape = isWindows ? "|" : "\\";
+    for (const written of linesOf(textOf(file))) {
+      if (lines.length > folderLimits.patternsMax) return;
+      const chosen = /^#escape\s*=\s*(.)$/u.exec(written)?.[1];
+      escape = chosen ?? escape;
+      const included = includedBy(file, isWindows ? written.replaceAll("\\", "/") : written);
+      const meant = chosen === undefined ? withUsualEscapes(written, escape, isWindows) : written;
+      if (included === undefined) lines.push({ file, written, meant });
       else if (!files.has(included)) read(included);
     }
   };
   read(stignoreFile);
-  return { files, patterns };
+  return { files, lines };
+}
+
+/** On Windows, a backslash that does not escape separates directories. */
+function withUsualEscapes(line: string, escape: string, isWindows: boolean): string {
+  if (escape === "\\") return line;
+  return (isWindows ? line.replaceAll("\\", "/") : line)
+    .split(escape + escape)
+    .map((part) => part.replaceAll(escape, "\\"))
+    .join(`\\${escape}`);
+}
+
+/**
+ * The patterns that a line stands for. 0.3.0 read every line as written, and an upgrade must not
+ * send what it ignored. So that reading stays, and Syncthing's is added unless it is an exception.
+ */
+export function readingsOf({ written, meant }: StignoreLine): string[] {
+  return meant === written || flagsOf(written).includes("!") ? [written] : [written, meant];
 }
 
 /** Alternatives multiply, so the caller limits how much it takes. */
@@ -53,7 +82,7 @@ export function* translateStignore(patterns: readonly string[]): Generator<strin
   }
 }
 
-const flagsOf = (pattern: string): string => /^(?:!|\(\?[id]\)){0,3}/.exec(pattern)![0];
+export const flagsOf = (pattern: string): string => /^(?:!|\(\?[id]\)){0,3}/.exec(pattern)![0];
 
 const inAnyCase = (glob: string): string =>
   glob.replaceAll(/\\.|\[(!?)([^[\]]*)\]|\p{L}/gu, (all, not = "", members: string = all) => {
