@@ -19,9 +19,11 @@ export type Found =
       /** The data directory that it is in. */
       readonly dataDir?: string;
     }
-  | { readonly kind: "directory"; readonly at: string; readonly stat: FileStat }
-  | { readonly kind: "link"; readonly at: string; readonly stat: FileStat; readonly target: string }
-  | { readonly kind: "file"; readonly at: string; readonly stat: FileStat; readonly mode: number };
+  | (Present & { readonly kind: "directory" })
+  | (Present & { readonly kind: "link"; readonly target: string })
+  | (Present & { readonly kind: "file"; readonly mode: number });
+
+type Present = Pick<Inode, "birthMs"> & { readonly at: string; readonly stat: FileStat };
 
 /** `names` maps a name in NFC to its spellings, the one that counts first. */
 type Listing =
@@ -111,18 +113,20 @@ export class Listings {
   }
 
   #describe(path: string, at: string, inode: Inode): Found {
-    const { kind, mode, dev } = inode;
+    const { kind, mode, dev, birthMs } = inode;
     const stat = statOf(inode);
     if (inode.isNodeFile) return unknown(dataDirReason, "unsupported");
-    if (kind === "file") return { kind, at, stat, mode };
+    if (kind === "file") return { kind, at, stat, birthMs, mode };
     if (kind === "other") return unknown("it is a socket, pipe or device", "unsupported");
     if (kind === "directory") {
       return dev === this.#device
-        ? { kind, at, stat }
+        ? { kind, at, stat, birthMs }
         : unknown("it is on another file system", "unsupported");
     }
     const target = this.#fs.readLink(at);
     const problem = linkProblem(path, target, this.#fs.isWindows);
-    return problem === undefined ? { kind, at, stat, target } : unknown(problem, "unsupported");
+    return problem === undefined
+      ? { kind, at, stat, birthMs, target }
+      : unknown(problem, "unsupported");
   }
 }

@@ -19,6 +19,7 @@ import { Rules } from "./rules.ts";
 import { Scanner } from "./scanner.ts";
 import { Shelf } from "./shelf.ts";
 import { Verifier } from "./verifier.ts";
+import { Uncovered } from "./uncovered.ts";
 
 export type Parts = EngineDeps & {
   readonly applier: Applier;
@@ -39,6 +40,7 @@ export type Parts = EngineDeps & {
   readonly scanner: Scanner;
   readonly shelf: Shelf;
   readonly verifier: Verifier;
+  readonly uncovered: Uncovered;
   /** Asks for another pass. */
   readonly wake: () => void;
   /** Aborts when the engine stops. */
@@ -48,6 +50,7 @@ export type Parts = EngineDeps & {
 export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSignal): Parts {
   const backlog = new Backlog(deps.clock, wake);
   const rules = new Rules(deps);
+  const uncovered = new Uncovered({ ...deps, rules });
   const awaited = new Awaited(deps.index);
   const observer = new Observer({ ...deps, awaited }, backlog, stopped);
   const deletions = new Deletions(deps, backlog, wake);
@@ -58,6 +61,7 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
     awaited,
     backlog,
     observer,
+    uncovered,
     ruleFiles: new RuleFiles({ ...deps, backlog, observer, rules }),
     marker: new Marker(deps),
     liveCache: new LiveCache(deps.state),
@@ -66,7 +70,14 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
     deletions,
     downloads: new Downloads(deps, backlog, wake),
     history: new History({ ...deps, backlog, observer, wake }),
-    scanner: new Scanner({ ...deps, backlog, rules: () => rules.current, isInDoubt, wake }),
+    scanner: new Scanner({
+      ...deps,
+      backlog,
+      uncovered,
+      rules: () => rules.current,
+      isInDoubt,
+      wake,
+    }),
   };
   const applier = new Applier({ ...shared, beforeNewRules: (task) => rules.beforeChange(task) });
   const shelf = new Shelf({ ...shared, rules });

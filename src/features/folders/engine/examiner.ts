@@ -3,7 +3,7 @@ import { createYielder } from "../../../core/concurrency.ts";
 import { isSameStat } from "../disk/file-system.ts";
 import type { Found } from "../disk/listings.ts";
 import { absent, hasSameBytes, isSameContent } from "../model/content.ts";
-import { isReserved, pathProblem } from "../model/paths.ts";
+import { isReserved, parentOf, pathProblem } from "../model/paths.ts";
 import { expectsOldCopies } from "../model/phase.ts";
 import { contendersOf, plan, winnerOf } from "../model/planner.ts";
 import { covers, joinVectors } from "../model/vector.ts";
@@ -23,6 +23,7 @@ import type { RuleFiles } from "./rule-files.ts";
 import type { Rules } from "./rules.ts";
 import { type Scanner, twinReason } from "./scanner.ts";
 import type { Shelf } from "./shelf.ts";
+import { type Uncovered, upFrom } from "./uncovered.ts";
 
 type ExaminerDeps = OperationDeps & {
   readonly applier: Applier;
@@ -35,6 +36,7 @@ type ExaminerDeps = OperationDeps & {
   readonly rules: Rules;
   readonly scanner: Scanner;
   readonly shelf: Shelf;
+  readonly uncovered: Uncovered;
 };
 
 const readersEdit = "it was changed here, and this node only receives";
@@ -101,9 +103,14 @@ export class Examiner {
     backlog.begin(paths);
     const possible = paths.filter((path) => this.#isPossible(path));
     const governing = ruleFiles.governing(possible);
-    const found = await this.#inspect([...possible, ...governing]);
-    await ruleFiles.refresh(governing, found.slice(possible.length));
-    await shelf.begin(possible.filter((_, at) => found[at]!.kind === "absent"));
+    const parents = new Set(possible.map(parentOf));
+    const above = [...new Set(parents.values().flatMap(upFrom))].toSorted();
+    const found = await this.#inspect([...possible, ...above, ...governing]);
+    await ruleFiles.refresh(governing, found.slice(possible.length + above.length));
+    this.#noteDirectories(above, found.slice(possible.length));
+    const missing = possible.filter((_, at) => found[at]!.kind === "absent");
+    this.#retryHeldIn(new Set(missing));
+    await shelf.begin(missing);
     const breathe = createYielder(clock);
     const sightings: (Sighting & { readonly base: Base | undefined })[] = [];
     for (const [at, path] of possible.entries()) {
@@ -145,6 +152,31 @@ export class Examiner {
     );
   }
 
+  /** A file can be examined before the renamed directory that it is in. */
+  #noteDirectories(paths: readonly string[], found: readonly Found[]): void {
+    for (const [at, path] of paths.entries()) {
+      const each = found[at];
+      if (each?.kind === "directory")
+        this.#note(path, each, this.#deps.rules.current.ignores(path, true));
+    }
+  }
+
+  #note(path: string, found: Found, isIgnored: boolean): void {
+    const { rules, scanner, uncovered } = this.#deps;
+    // The scanner does not enter ignored directories either.
+    if (isIgnored && parentOf(path) !== "" && rules.current.ignores(parentOf(path), true)) return;
+    const hasMoved = uncovered.note(path, found, isIgnored);
+    if (hasMoved && found.kind === "directory") scanner.add(path, found.at);
+  }
+
+  /** Held paths have no base, so no scan notices that they have gone with their directory. */
+  #retryHeldIn(missing: ReadonlySet<string>): void {
+    const { backlog } = this.#deps;
+    if (missing.size === 0) return;
+    for (const [path, { kind }] of backlog.problems)
+      if (kind === "unconfirmed" && missing.has(parentOf(path))) backlog.add(path);
+  }
+
   #isPossible(path: string): boolean {
     const { backlog, disk, rules, state } = this.#deps;
     if (isReserved(path)) return false;
@@ -157,9 +189,10 @@ export class Examiner {
   }
 
   #isWanted({ path, found, base }: Sighting & { readonly base: Base | undefined }): boolean {
-    const { backlog, deletions, downloads, rules, scanner, shelf } = this.#deps;
+    const { backlog, deletions, downloads, rules, scanner, shelf, uncovered } = this.#deps;
     const isIgnored = this.#isIgnored(path, found, base);
     scanner.onExamined(path, found, base, isIgnored);
+    if (isIgnored || base === undefined) this.#note(path, found, isIgnored);
     if (isIgnored) {
       this.#deps.awaited.dismiss(path);
       deletions.forget(path);
@@ -169,6 +202,11 @@ export class Examiner {
       return false;
     }
     const isNew = base === undefined && (found.kind !== "absent" || shelf.takesForDeleted(path));
+    const ignoredAs = isNew ? uncovered.hold(path, found) : undefined;
+    if (ignoredAs !== undefined) {
+      backlog.report(path, "unconfirmed", `it was ignored as ${ignoredAs} before a rename`);
+      return false;
+    }
     if (!isNew || !rules.wasIgnored(path, found.kind === "directory")) return true;
     shelf.onWaiting(path, found);
     backlog.report(path, "unconfirmed", noLongerIgnored);

@@ -21,6 +21,7 @@ export async function isRolledBack({ disk, journal, marker }: Parts): Promise<bo
 export async function resumeWork(parts: Parts): Promise<void> {
   const { applier, backlog, disk, feed, marker, observer, ruleFiles, scanner } = parts;
   await probeCase(parts);
+  await parts.uncovered.open();
   for (const path of ruleFiles.paths) backlog.add(path);
   observer.hasModes = await disk.hasModes(marker.name);
   await applier.recover();

@@ -79,6 +79,11 @@ export class Pass {
     if (!kinds.has("unconfirmed") && deletions.heldFiles === 0) rules.forgetFormer();
     kinds.delete("local");
     if (kinds.size === 0 && downloads.size === 0) feed.save();
+    const { scanner, uncovered } = this.#parts;
+    const undecided = [...scanner.problems, ...backlog.problems].filter(
+      ([, { kind }]) => kind === "error" || kind === "unconfirmed",
+    );
+    await uncovered.settle(undecided.map(([path]) => path));
     await downloads.sweep();
   }
 }

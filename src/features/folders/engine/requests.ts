@@ -37,7 +37,10 @@ export async function confirm(
     rescan(parts);
   }
   if (agrees("deletions")) deletions.confirm();
-  if (agrees("unignored")) rules.forgetFormer();
+  if (agrees("unignored")) {
+    rules.forgetFormer();
+    parts.uncovered.release();
+  }
   retryUnconfirmed(parts);
 }
 

@@ -11,9 +11,11 @@ import type { Base } from "../store/folder-index.ts";
 import type { Backlog } from "./backlog.ts";
 import type { EngineDeps, Problem } from "./parts.ts";
 import { Timetable } from "./timetable.ts";
+import type { Uncovered } from "./uncovered.ts";
 
 type ScannerDeps = EngineDeps & {
   readonly backlog: Backlog;
+  readonly uncovered: Uncovered;
   rules(): IgnoreRules;
   /** True for a path that needs an examination even if it equals its base. */
   isInDoubt(path: string): boolean;
@@ -164,7 +166,9 @@ export class Scanner {
       const dataDir = found.kind === "unknown" ? found.dataDir : undefined;
       if (dataDir && !rules().ignores(dataDir, true)) this.add(dataDir, dataDir);
       const needsScan = found.kind === "directory" && (areNew[at] || this.#problems.has(path));
-      if (needsScan && !rules().ignores(path, true)) this.add(path, found.at);
+      if (!needsScan || rules().ignores(path, true)) continue;
+      this.#deps.uncovered.note(path, found, false);
+      this.add(path, found.at);
     }
   }
 
@@ -196,6 +200,7 @@ export class Scanner {
       const reason =
         isIgnored || base !== undefined ? undefined : pathProblem(path, disk.isWindows);
       if (reason !== undefined) impossible.push([path, reason]);
+      if (isIgnored || isDirectory) this.#deps.uncovered.note(path, found, isIgnored);
       if (isIgnored || reason !== undefined) continue;
       bases.delete(path);
       this.#check(path, found, base);
