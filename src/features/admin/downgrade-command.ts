@@ -19,7 +19,7 @@ async function downgrade({ dataDir, out }: CommandContext, release: string): Pro
   const paths = dataDirPaths(dataDir);
   const traps: string[] = [];
   const converted = await downgradeNode(dataDir, release, (scope, store) => {
-    traps.push(...scopeTraps(paths, scope, store));
+    for (const trap of scopeTraps(paths, scope, store)) traps.push(trap);
   });
   const warnings = [...new Set([...traps, ...nodeTraps(paths)])];
   if (out.json) return out.printJson({ release, converted, warnings });
