@@ -245,7 +245,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/engine/hidden-edits.ts",
     from: "readsAll || !stat?.isSettled",
     to: "readsAll",
-    found: { mode: ["--folders"], seed: 1, seedsMax: 60, violation: /^4: the writers differ/ },
+    found: { mode: ["--folders"], seed: 5, seedsMax: 60, violation: lostContent },
   },
   /** With `--folders`: a write to a file that was just replaced stays in history. */
   "late-writes-lost": {
