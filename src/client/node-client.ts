@@ -165,7 +165,10 @@ export class NodeClient {
       if (progress.outcome === "synced") return progress;
       if (progress.outcome === "waiting") continue;
       const open = progress.data.filter(({ phase }) => phase !== "done").map(({ name }) => name);
-      throw new CoterieError("TIMEOUT", `not synced in time: ${open.join(", ")}`, {
+      const verdict = progress.isBlocked
+        ? "not synced, and waiting will not help"
+        : "not synced in time";
+      throw new CoterieError("TIMEOUT", `${verdict}: ${open.join(", ")}`, {
         cause: progress,
       });
     }

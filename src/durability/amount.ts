@@ -18,6 +18,10 @@ export type Lack = Amount & {
   readonly reason?: string | undefined;
   /** The code of `reason`. */
   readonly code?: ReasonCode | undefined;
+  /** In what a member offers: true if `reason` is about this node. */
+  readonly isLocal?: boolean | undefined;
+  /** The amounts by reason, if there are several. A sum has none. */
+  readonly parts?: readonly Lack[] | undefined;
   /** A few of the paths. */
   readonly examples?: readonly string[] | undefined;
 };
@@ -29,6 +33,9 @@ export const isNothing = ({ items, reason }: Lack): boolean => items === 0 && re
 /** True if the member has all that it will ever take. */
 export const isSettled = ({ items, declined = 0, reason }: Lack): boolean =>
   items <= declined && reason === undefined;
+
+export const partsOf = (lack: Lack): readonly Lack[] =>
+  lack.parts ?? (isNothing(lack) ? [] : [lack]);
 
 /** The first reason and the first examples stay. */
 export function sumOf(parts: Iterable<Lack>): Lack {

@@ -7,8 +7,10 @@ import type { MemberList } from "../membership/members.ts";
 import { type Amount, type Lack, nothing, sumOf } from "./amount.ts";
 import { type Answerer, type Ask, type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
-import { decodeLack, decodeResponse, encodeRequest, PeerObstacle } from "./messages.ts";
+import { decodeLack, decodeResponse, encodeLack, encodeRequest, PeerObstacle } from "./messages.ts";
+import type { Reason } from "./reasons.ts";
 import { type Receipt, Receipts, type Standing } from "./receipts.ts";
+import { stallAnswerer, stallPrefix } from "./stalls.ts";
 
 export type DurabilityDeps = {
   readonly clock: Clock;
@@ -29,6 +31,8 @@ export type DurabilityHost = {
   answerers?(): readonly Answerer[];
   /** By the version that the member has announced. */
   isTooOld?(peer: PeerId): boolean;
+  /** True if the network has no other member, not even one that this node has yet to meet. */
+  isAlone?(): boolean;
   /** Those of an earlier run. */
   readonly receipts?: readonly Receipt[];
   onReceipt?(): void;
@@ -48,6 +52,8 @@ export type DataReport = Pick<DataSet, "id" | "kind" | "name"> & {
   /** What no other member is known to have. */
   readonly onlyHere: Lack;
   readonly incoming: Amount;
+  /** See `DataSet.uncovered`. */
+  readonly uncovered?: string | undefined;
   readonly holders: readonly HolderReport[];
 };
 
@@ -78,7 +84,14 @@ export class Auditor {
 
   /** @internal */
   answererOf(id: string): Answerer | undefined {
+    const stalled = id.startsWith(stallPrefix) && this.find(id.slice(stallPrefix.length));
+    if (stalled) return stallAnswerer(stalled);
     return this.#host.answerers?.().find((each) => each.id === id) ?? this.find(id);
+  }
+
+  /** @internal */
+  isAlone(): boolean {
+    return this.#host.isAlone?.() === true;
   }
 
   contactOf(peer: PeerId): Contact {
@@ -111,6 +124,7 @@ export class Auditor {
       name,
       onlyHere: judged.onlyHere,
       incoming: data.incoming?.() ?? nothing,
+      uncovered: data.uncovered?.(),
       holders,
     };
   }
@@ -172,7 +186,29 @@ export class Auditor {
   ): Promise<Lack | undefined> {
     const asked = this.#call(this.#host.reverseAudits, peer, encodeRequest(data.id, token), signal);
     const lack = await this.#unlessFailed(peer, asked.then(decodeLack));
-    return lack instanceof PeerObstacle ? { ...nothing, ...lack.why } : lack;
+    if (lack instanceof PeerObstacle) return { ...nothing, ...lack.why };
+    // Any other reason is what this node told the member's audit.
+    return lack?.reason === undefined || lack.code === "scanning"
+      ? lack
+      : { ...lack, isLocal: true };
+  }
+
+  /**
+   * Resolves with why the member does not take what it lacks, if it can tell.
+   * @internal
+   */
+  async askStall(
+    data: DataSet,
+    lack: Lack,
+    peer: PeerId,
+    signal: AbortSignal,
+  ): Promise<Reason | undefined> {
+    if (data.whyStalled === undefined || !data.mayAsk(peer)) return undefined;
+    const request = encodeRequest(stallPrefix + data.id, encodeLack(lack));
+    const asked = this.#call(this.#host.questions, peer, request, signal);
+    const answer = await this.#unlessFailed(peer, asked.then(decodeLack));
+    if (answer instanceof PeerObstacle || answer?.reason === undefined) return undefined;
+    return { reason: answer.reason, code: answer.code };
   }
 
   async #unlessFailed(peer: PeerId, work: Promise<Lack>): Promise<Lack | PeerObstacle | undefined> {

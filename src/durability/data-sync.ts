@@ -7,6 +7,7 @@ import { toCoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
 import { isNothing, isSettled, type Lack, nothing } from "./amount.ts";
 import type { Auditor, Contact, DurabilityDeps } from "./auditor.ts";
+import { isBlocked } from "./blockage.ts";
 import { type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
 import { because, type Reason } from "./reasons.ts";
 import { tokenBytes } from "./responder.ts";
@@ -33,6 +34,9 @@ export type MemberProgress = {
   readonly lacks: Lack;
   /** What this node lacks of its data. */
   readonly offers: Lack | undefined;
+  /** Why the member does not take `lacks`, and why this node does not take `offers`. */
+  readonly stallThere?: Reason | undefined;
+  readonly stallHere?: Reason | undefined;
 };
 
 export type DataProgress = Pick<DataSet, "id" | "kind" | "name"> & {
@@ -42,6 +46,8 @@ export type DataProgress = Pick<DataSet, "id" | "kind" | "name"> & {
   readonly copiesWanted: number;
   /** What this node does not offer, or why it has no snapshot. */
   readonly withheld: Lack;
+  /** See `DataSet.uncovered`. */
+  readonly uncovered?: string | undefined;
   readonly members: readonly MemberProgress[];
 };
 
@@ -59,6 +65,8 @@ type Exchange = {
   readonly copy: string;
   lacks?: Lack | undefined;
   offers?: Lack | undefined;
+  stallThere?: Reason | undefined;
+  stallHere?: Reason | undefined;
   /** Infinite while a round runs. */
   nextMs: number;
   rounds: number;
@@ -76,6 +84,13 @@ const isDone = ({ lacks, offers }: Partial<Exchange> = {}): boolean =>
 function hasShrunk(before: Lack | undefined, now: Lack | undefined): boolean {
   if (now === undefined) return false;
   return before === undefined || now.items < before.items || now.bytes < before.bytes;
+}
+
+/** Returns why this node does not take what a member offers, if the cause is here. */
+function stallOf(data: DataSet, offers: Lack): Reason | undefined {
+  if (isSettled(offers)) return undefined;
+  const { reason, code, isLocal } = offers;
+  return data.whyStalled?.(offers) ?? (isLocal && reason ? { reason, code } : undefined);
 }
 
 export class DataSync {
@@ -125,6 +140,15 @@ export class DataSync {
       this.#deps.inTurn(peer, () => this.#runRound(data, peer, exchange));
     }
     return progress;
+  }
+
+  /** True if waiting cannot improve on the progress that `step` has just returned. */
+  isBlocked(data: DataSet, progress: DataProgress): boolean {
+    return isBlocked(progress, {
+      hasSnapshot: this.#snapshot !== undefined,
+      withheldNow: data.withheld?.() ?? progress.withheld,
+      hasFixedHolders: data.hasFixedHolders === true,
+    });
   }
 
   release(): void {
@@ -184,6 +208,7 @@ export class DataSync {
       copies,
       copiesWanted,
       withheld,
+      uncovered: data.uncovered?.(),
       members,
     };
   }
@@ -202,6 +227,8 @@ export class DataSync {
         isChecked: exchange?.lacks !== undefined,
         lacks: exchange?.lacks ?? known.get(peer) ?? { ...nothing, ...because("notKept") },
         offers: exchange?.offers,
+        stallThere: exchange?.stallThere,
+        stallHere: exchange?.stallHere,
       };
     });
   }
@@ -224,6 +251,9 @@ export class DataSync {
     if (lacks !== undefined) Object.assign(exchange, { lacks, offers });
     if (isCloser || answered?.code === "scanning") this.advancedMs = nowMs;
     else if (!signal.aborted) data.hurry?.(peer);
+    exchange.stallHere = offers && stallOf(data, offers);
+    const isStalled = lacks !== undefined && !isSettled(lacks) && !isCloser;
+    exchange.stallThere = isStalled ? await auditor.askStall(data, lacks, peer, signal) : undefined;
     // on a slow link, most of the time is left to the transfer
     const transferMs = lacks === undefined ? 0 : Math.min(transferMsMax, 2 * (nowMs - beganMs));
     exchange.nextMs =

@@ -37,6 +37,8 @@ export const durabilityLimits = {
   checkMs: 10_000,
   /** A `sync` without a timeout gives up after this long without progress. */
   stalledMs: 30_000,
+  /** A `sync` that only a person can help ends after this long, unless something changes. */
+  blockedMs: 1_000,
   /** Audits in the background end once this many members have everything. */
   backgroundCopies: 3,
   /** Holders of a data set that are dialled for a receipt, if no neighbour gives one. */

@@ -16,6 +16,7 @@ const texts = {
   unknownDirectory: "the folder has stopped: %",
   rulesRefused: "the folder's ignore file cannot be used",
   deletionsHeld: "the deletion waits for confirmation",
+  deletionsInReview: "the deletion may need confirmation",
   unignored: "paths that are no longer ignored wait for confirmation",
   restless: "it keeps changing",
   notWritten: "some files cannot be written",

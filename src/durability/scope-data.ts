@@ -41,6 +41,7 @@ export function scopeData(scopes: Scopes, held: HeldScope, clock: Clock): DataSe
     ...data,
     kind: "namespace",
     name,
+    hasFixedHolders: scopes.policies.get(id)?.sharding === undefined,
     holders: () => holdersOf(scopes, scopes.policies.get(id)),
     mayAsk: (peer) => held.sync.maySendTo(peer),
     answer: async (...question) => {

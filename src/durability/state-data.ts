@@ -69,13 +69,16 @@ function snapshotOf(id: string, { clock, state, isReady }: StateDataDeps): Snaps
   };
 }
 
+export const publicDataId = "state";
+
 /** The public state, which every member keeps. */
 export function publicData(
   deps: StateDataDeps & { readonly members: MemberList; readonly hurry: (peer: PeerId) => void },
 ): DataSet {
   const { clock, members, hurry } = deps;
   return {
-    ...stateData("state", deps),
+    ...stateData(publicDataId, deps),
+    hasFixedHolders: true,
     kind: "state",
     name: "public state",
     holders: () => {

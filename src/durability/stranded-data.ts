@@ -7,6 +7,7 @@ export function strandedData(names: Pick<DataSet, "id" | "kind" | "name">, why: 
   const refuse = (): Promise<never> => Promise.reject(new Obstacle(why));
   return {
     ...names,
+    hasFixedHolders: true,
     holders: () => new Map(),
     mayAsk: () => false,
     changesSince: () => new Map(),

@@ -7,6 +7,7 @@ import type { Auditor, DurabilityDeps } from "./auditor.ts";
 import type { DataSet } from "./data-set.ts";
 import { type DataProgress, DataSync, type SyncGoal } from "./data-sync.ts";
 import { durabilityLimits } from "./limits.ts";
+import { RollCall } from "./roll-call.ts";
 
 export type SyncRequest = SyncGoal & {
   /** All data sets by default. */
@@ -18,6 +19,8 @@ export type SyncRequest = SyncGoal & {
 
 export type SyncProgress = {
   readonly outcome: "waiting" | "synced" | "timeout";
+  /** With `timeout`: true if it ended early, since no wait can cure what remains. */
+  readonly isBlocked?: boolean;
   readonly dataSets: readonly DataProgress[];
 };
 
@@ -51,6 +54,7 @@ export async function* runSync(
       .map((id) => [id, new DataSync(shared)]),
   );
   const beganMs = clock.monotonicMs();
+  let rollCall: RollCall | undefined;
   try {
     for (let reportAtMs = beganMs + reportMs; ;) {
       signal.throwIfAborted();
@@ -58,9 +62,16 @@ export async function* runSync(
       const [nowMs, current] = [clock.monotonicMs(), selected()];
       followRemovals(parts, current, () => new DataSync(shared));
       const dataSets = Array.from(parts, ([id, part]) => part.step(current.get(id)!));
+      const isBlocked = dataSets.every((each) => {
+        const data = current.get(each.id);
+        return each.phase === "done" || (data && parts.get(each.id)?.isBlocked(data, each));
+      });
       const busyMs = clock.monotonicMs() - nowMs;
       if (dataSets.every(({ phase }) => phase === "done"))
         return yield { outcome: "synced", dataSets };
+      if (!isBlocked) rollCall?.release();
+      rollCall = isBlocked ? (rollCall ?? new RollCall(shared)) : undefined;
+      if (rollCall?.step()) return yield { outcome: "timeout", isBlocked, dataSets };
       const advancedMs = parts
         .values()
         .reduce((last, part) => Math.max(last, part.advancedMs), beganMs);
@@ -76,6 +87,7 @@ export async function* runSync(
     }
   } finally {
     ended.abort(new CoterieError("ABORTED", "the sync has ended"));
+    rollCall?.release();
     for (const part of parts.values()) part.release();
   }
 }

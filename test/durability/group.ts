@@ -46,6 +46,8 @@ export class Member {
   durability!: Durability;
   link: "up" | "cut" | "offline" | "old" = "up";
   copy = "";
+  /** Its data sets besides the state. */
+  more: DataSet[] = [];
   /** False if the others have to dial it. */
   isNeighbour = true;
   /** Those that it has sent a request. */
@@ -103,7 +105,12 @@ export class Member {
       metrics: createMetrics(),
     });
     const [questions, reverseAudits] = [callsOf("questions"), callsOf("reverse")];
-    this.durability.start({ questions, reverseAudits, receipts, dataSets: () => [this.data] });
+    this.durability.start({
+      questions,
+      reverseAudits,
+      receipts,
+      dataSets: () => [this.data, ...this.more],
+    });
   }
 
   put(...keys: string[]) {
@@ -133,7 +140,11 @@ export class Member {
       signal,
       ...request,
     });
-    const { outcome, dataSets } = (await this.group.finish(Array.fromAsync(events))).at(-1)!;
-    return { outcome, ...dataSets[0]! };
+    const {
+      outcome,
+      isBlocked = false,
+      dataSets,
+    } = (await this.group.finish(Array.fromAsync(events))).at(-1)!;
+    return { outcome, isBlocked, ...dataSets[0]! };
   }
 }

@@ -49,7 +49,7 @@ export class ShareData {
   }
 
   dataSets(): DataSet[] {
-    return [...this.#roots.values().filter((data) => data.isWanted)];
+    return [...this.#roots.values()].filter((data) => data.isWanted);
   }
 
   stop(): void {
@@ -95,6 +95,10 @@ class RootData implements DataSet {
 
   get name(): string {
     return this.#share?.name ?? this.#root;
+  }
+
+  get hasFixedHolders(): boolean {
+    return (this.#share?.copiesMin ?? 1) === 1 || this.#catalog.members.size <= 1;
   }
 
   /** False for a version that was removed or replaced, and waits to be released. */

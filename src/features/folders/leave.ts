@@ -6,8 +6,7 @@ import type { DataReport } from "../../durability/auditor.ts";
 import type { DataSet } from "../../durability/data-set.ts";
 import { durabilityLimits } from "../../durability/limits.ts";
 import type { Loss } from "../sync/loss-schema.ts";
-import { lossesOf } from "../sync/losses.ts";
-import { copiesView } from "../sync/views.ts";
+import { reportLosses } from "../sync/own-losses.ts";
 import type { FetchedBlock } from "./engine/parts.ts";
 import type { Folder, FolderContext } from "./folder.ts";
 import { blockSource } from "./transfer.ts";
@@ -24,7 +23,7 @@ export async function checkLeave(
 ): Promise<Loss[]> {
   const beganAt = Math.floor(context.clock.wallMs());
   const report = await audit(context, folder, signal);
-  const losses = lossesOf([copiesView(context, report)]);
+  const losses = reportLosses(context, [report]);
   const isConfirmed = report.holders.some(
     ({ checkedAt = 0, lacks }) => checkedAt >= beganAt && isNothing(lacks),
   );

@@ -4,8 +4,9 @@ import { escapeText } from "../../cli/format.ts";
 import { collectOption, countTo } from "../../cli/options.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { caveatLines, doneLines, waitingLines } from "./progress-text.ts";
+import { caveatLines, doneLines, uncoveredLines, waitingLines } from "./progress-text.ts";
 import type { SyncProgress, SyncRequest } from "./schema.ts";
+import { fixLead, onThisMachine } from "./text.ts";
 
 /** The daemon keeps the deadline, and then says who lacks what. This is for a daemon that hangs. */
 const graceMs = 10_000;
@@ -15,7 +16,7 @@ const timerMsMax = 2 ** 31 - 1;
 export function syncCommand(command: Command): void {
   command
     .description(
-      "Scans the folders, then waits until all of this node's current data is on another member's disk, and this node has theirs: public state, private namespaces, folders and shares. Later writes do not prolong it. After --timeout, or else after 30 s without progress, it says who lacks what and exits with 4.",
+      "Scans the folders, then waits until all of this node's current data is on another member's disk, and this node has theirs: public state, private namespaces, folders and shares. Later writes do not prolong it. After --timeout, or else after 30 s without progress, it says who lacks what and exits with 4. It does so at once, and names each fix, if waiting cannot help. Git repositories and ignored files are not covered.",
     )
     .option("--copies <count>", "wait for this many other members (1)", countTo(10_000))
     .option("--with <member>", "wait for this member; repeatable", collectOption)
@@ -38,14 +39,24 @@ async function sync(call: CommandContext, options: Omit<SyncRequest, "timeoutMs"
   const result = await follow(call, Object.fromEntries(given));
   const isSynced = result.outcome === "synced";
   const lines = isSynced
-    ? [...doneLines(result), ...caveatLines(result, options.with !== undefined), "Synced."]
-    : [...doneLines(result), ...waitingLines(result)];
+    ? [
+        ...doneLines(result),
+        ...uncoveredLines(result),
+        ...caveatLines(result, options.with !== undefined),
+        "Synced.",
+      ]
+    : [...doneLines(result), ...uncoveredLines(result), ...waitingLines(result)];
   if (out.json) await out.printJson(result);
-  for (const line of out.json ? [] : lines.map(escapeText)) await out.printWrapped(line);
+  for (const line of out.json ? [] : lines.map(escapeText))
+    await out.printWrapped(line.startsWith(fixLead + onThisMachine) ? call.runnable(line) : line);
   if (isSynced) return;
-  throw new CoterieError("TIMEOUT", "not synced in time", {
-    hint: "try again, or allow more time with --timeout",
-  });
+  const hasFixes = result.data.some(({ fixes }) => fixes !== undefined);
+  const hint =
+    result.isBlocked || hasFixes
+      ? "fix what the output names, then try again"
+      : "try again, or allow more time with --timeout";
+  const message = result.isBlocked ? "not synced, and waiting will not help" : "not synced in time";
+  throw new CoterieError("TIMEOUT", message, { hint });
 }
 
 async function follow(

@@ -16,6 +16,8 @@ export type Farewell = {
   readonly question: string;
   /** How to avoid the loss; shown before the question. */
   readonly advice?: string;
+  /** What the check cannot see; shown below the losses if a folder is among them. */
+  readonly folderCaveat?: string;
   readonly yes: boolean | undefined;
 };
 
@@ -55,13 +57,15 @@ export function wouldAsk({ io, out }: CommandContext, yes: boolean | undefined):
 
 /** Names the losses, if any. On a terminal it then asks, and throws `ABORTED` unless the answer is yes. */
 export async function warnOrAsk(call: CommandContext, farewell: Farewell): Promise<void> {
-  const { losses, doing, question, advice, yes } = farewell;
+  const { losses, doing, question, advice, folderCaveat, yes } = farewell;
   if (losses.length === 0) return;
   printLosses(
     call,
     `warning: ${doing} ${losses.some(isKnown) ? "puts" : "may put"} data at risk:`,
     losses,
   );
+  if (folderCaveat !== undefined && losses.some(({ kind }) => kind === "folder"))
+    call.out.noteUnlessJson(`  ${folderCaveat}`);
   if (!wouldAsk(call, yes)) return;
   if (advice !== undefined) call.out.note(call.runnable(advice));
   await confirm(call.io, escapeText(question));
@@ -80,12 +84,13 @@ export async function revoke<T extends Partial<Losses>>(
   const found = wouldAsk(call, revocation.yes)
     ? await findLosses(call, revocation.preview(farewellLimits.previewMs))
     : [];
+  const folderCaveat = "not covered: .git and ignored files in folders, which are never copied";
   const shown = found.some(isKnown) ? found : [];
-  await warnOrAsk(call, { ...revocation, losses: shown });
+  await warnOrAsk(call, { ...revocation, folderCaveat, losses: shown });
   const { losses = [tooOld], ...result } = await revocation.apply();
   const seen = new Set(shown.map(({ message }) => message));
   const added = losses.filter(({ message }) => !seen.has(message));
-  await warnOrAsk(call, { ...revocation, losses: added, yes: true });
+  await warnOrAsk(call, { ...revocation, folderCaveat, losses: added, yes: true });
   return withLosses(result, losses);
 }
 

@@ -18,6 +18,13 @@ export const feature: Feature = {
       dataSets: () => [...daemon.features().values()].flatMap((each) => each.dataSets?.() ?? []),
       answerers: () => [...daemon.features().values()].flatMap((each) => each.answerers?.() ?? []),
       isTooOld: (peer) => runsVersionBefore(context.members, peer, since),
+      isAlone: () => {
+        const { roster } = context.admission;
+        const members = [...roster.standings.byKey.values()].filter(
+          ({ kind }) => kind === "member",
+        );
+        return members.length === 1 && roster.isMember(context.identity.peer);
+      },
       receipts: await file.read(),
       onReceipt: () => file.saveSoon(),
     });

@@ -4,11 +4,19 @@ import type { DataReport } from "../../durability/auditor.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import { holdingLosses, holdingsOf, type LossContext, scopeLosses } from "./holder-losses.ts";
 import type { Loss } from "./loss-schema.ts";
-import { lossesOf } from "./losses.ts";
+import { lossesOf, lossOf } from "./losses.ts";
 import { copiesView } from "./views.ts";
 
-export function reportLosses(context: LossContext, reports: readonly DataReport[]): Loss[] {
-  return lossesOf(reports.map((report) => copiesView(context, report)));
+export function reportLosses(
+  context: Pick<LossContext, "node">,
+  reports: readonly DataReport[],
+): Loss[] {
+  const uncovered = reports.flatMap((report) =>
+    report.uncovered === undefined
+      ? []
+      : lossOf(report, "unchecked", `not covered: ${report.uncovered}`),
+  );
+  return [...lossesOf(reports.map((report) => copiesView(context, report))), ...uncovered];
 }
 
 /** Readers confirm that they have a namespace, but no new copy can fill from them. */

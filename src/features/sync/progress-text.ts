@@ -2,7 +2,7 @@
 import { plural } from "../../cli/format.ts";
 import { isNothing, isSettled } from "../../durability/amount.ts";
 import type { SyncProgress } from "./schema.ts";
-import { dataTitle, lackText, namesText } from "./text.ts";
+import { dataTitle, fixLead, lackText, namesText } from "./text.ts";
 
 type Data = SyncProgress["data"][number];
 type Member = Data["members"][number];
@@ -50,9 +50,19 @@ export function caveatLines({ data }: SyncProgress, hasNamedMembers: boolean): s
     : [...lines, `not counted: ${namesOf(old)} (${contactTexts.tooOld})`];
 }
 
-/** Who lacks what. Members in the same situation share a line. */
+/** What no `sync` copies, in one line for each data set. */
+export function uncoveredLines({ data }: SyncProgress): string[] {
+  return data.flatMap((each) =>
+    each.uncovered === undefined ? [] : `${dataTitle(each)}: not covered: ${each.uncovered}`,
+  );
+}
+
+/** Who lacks what, and what to do. Members in the same situation share a line. */
 export function waitingLines({ data }: SyncProgress): string[] {
-  return data.flatMap((each) => obstaclesOf(each).map((text) => `${dataTitle(each)}: ${text}`));
+  return data.flatMap((each) => [
+    ...obstaclesOf(each).map((text) => `${dataTitle(each)}: ${text}`),
+    ...(each.fixes ?? []).map((fix) => fixLead + fix),
+  ]);
 }
 
 function obstaclesOf(data: Data): string[] {
@@ -60,8 +70,10 @@ function obstaclesOf(data: Data): string[] {
   if (phase !== "waiting") return phase === "done" ? [] : ["scanning"];
   const lines: string[] = [];
   if (!isNothing(withheld)) {
-    const amount = withheld.items > 0 ? `not sent: ${lackText(data, withheld)}` : undefined;
-    lines.push([amount, withheld.reason].filter(Boolean).join("; "));
+    for (const part of data.withheldParts ?? [withheld]) {
+      const amount = part.items > 0 ? `not sent: ${lackText(data, part)}` : undefined;
+      lines.push([amount, part.reason].filter(Boolean).join("; "));
+    }
     if (!members.some(({ isChecked }) => isChecked)) return lines;
   }
   if (members.length < copiesWanted) {
@@ -73,7 +85,14 @@ function obstaclesOf(data: Data): string[] {
     ({ isRequired, isDone, lacks }) =>
       (isRequired || copies < copiesWanted) && !(isDone && isNothing(lacks)),
   );
-  for (const group of Map.groupBy(awaited, (member) => situationOf(data, member, 1)).values())
+  for (const [stall, group] of Map.groupBy(awaited, ({ stallHere }) => stallHere)) {
+    if (stall !== undefined)
+      lines.push(`this machine cannot catch up with ${namesOf(group)}: ${stall}`);
+  }
+  const behind = awaited.filter(
+    ({ stallHere, lacks }) => stallHere === undefined || !isNothing(lacks),
+  );
+  for (const group of Map.groupBy(behind, (member) => situationOf(data, member, 1)).values())
     lines.push(`${namesOf(group)} ${situationOf(data, group[0]!, group.length)}`);
   return lines;
 }
@@ -87,18 +106,19 @@ const contactTexts = {
 
 function situationOf(
   data: Data,
-  { contact, isChecked, lacks, offers }: Member,
+  { contact, isChecked, lacks, offers, stallHere, stallThere }: Member,
   count: number,
 ): string {
   const [has, lack] = count === 1 ? ["has", "lacks"] : ["have", "lack"];
   const parts: string[] = [];
   if (lacks.items > 0) parts.push(`${isChecked ? lack : "may lack"} ${lackText(data, lacks)}`);
-  if (offers !== null && offers.items > 0 && !isSettled(offers))
+  if (stallHere === undefined && offers !== null && offers.items > 0 && !isSettled(offers))
     parts.push(`${has} yet to send ${lackText(data, offers)}`);
   const why =
     contactTexts[contact] ??
+    stallThere ??
     lacks.reason ??
-    offers?.reason ??
+    (stallHere && offers?.reason ? `on this machine, ${stallHere}` : offers?.reason) ??
     (lacks.declined ? "excluded there" : isChecked ? undefined : "no answer yet");
   return `${parts.join(", and ") || `${has} not confirmed it`}${why === undefined ? "" : ` (${why})`}`;
 }

@@ -21,7 +21,11 @@ export function lossesAtStop(context: LossContext): Promise<Loss[]> {
   return quickCheck(context, async function* (signal) {
     const reports = await context.node.durability.refresh();
     for (const folder of reports.filter(({ kind }) => kind === "folder"))
-      yield lossOf(folder, "unchecked", "not checked for edits since the daemon last scanned it");
+      yield lossOf(
+        folder,
+        "unchecked",
+        "not checked for edits since the daemon last scanned it, nor for .git and ignored files, which are never copied",
+      );
     yield* leavingLosses(context, reports, signal);
   });
 }

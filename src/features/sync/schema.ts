@@ -100,6 +100,11 @@ export const SyncProgress = Type.Object(
     outcome: Type.Enum(["waiting", "synced", "timeout"], {
       description: "waiting in all events but the last",
     }),
+    isBlocked: Type.Optional(
+      Type.Boolean({
+        description: "with timeout: true if it ended early, since waiting cannot help",
+      }),
+    ),
     data: Type.Array(
       Type.Object({
         ...dataSet,
@@ -107,6 +112,13 @@ export const SyncProgress = Type.Object(
         copies: Type.Integer({ description: "other members that have all of it" }),
         copiesWanted: Count,
         withheld: Lack,
+        withheldParts: Type.Optional(
+          Type.Array(Lack, { description: "`withheld` by reason, if there are several" }),
+        ),
+        fixes: Type.Optional(Type.Array(Type.String(), { description: "what a person can do" })),
+        uncovered: Type.Optional(
+          Type.String({ description: "what is never copied, such as .git and ignored files" }),
+        ),
         members: Type.Array(
           Type.Object({
             ...member,
@@ -114,6 +126,10 @@ export const SyncProgress = Type.Object(
             isDone: Type.Boolean(),
             isChecked: Type.Boolean({ description: "false if `lacks` is from earlier answers" }),
             offers: Type.Union([Lack, Type.Null()], { description: "what this node lacks" }),
+            stallThere: Type.Optional(Type.String({ description: "why it does not take `lacks`" })),
+            stallHere: Type.Optional(
+              Type.String({ description: "why this node does not take `offers`" }),
+            ),
           }),
         ),
       }),

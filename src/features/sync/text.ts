@@ -6,6 +6,10 @@ type Named = { readonly kind: string; readonly name: string };
 
 const namesMax = 3;
 
+export const fixLead = "to fix this ";
+/** Leads a fix whose commands are for this node, and so may need its `--data-dir`. */
+export const onThisMachine = "on this machine, ";
+
 /** Such as `public state`, `@pay` or `folder notes`. */
 export function dataTitle({ kind, name }: Named): string {
   return kind === "state" || kind === "namespace" ? name : `${kind} ${name}`;

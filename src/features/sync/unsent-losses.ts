@@ -60,6 +60,16 @@ function unsentHere(data: DataSet, { holders }: DataReport, leavers: readonly Pe
 }
 
 function unsentThere(data: DataSet, name: string, offers: Lack): Loss {
+  if (offers.isLocal) {
+    const detail = `this machine cannot catch up with ${name}: ${offers.reason}`;
+    if (offers.items === 0) return lossOf(data, "unchecked", detail);
+    return lossOf(
+      data,
+      "unconfirmed",
+      `${detail}; it may lack ${lackText(data, offers)}`,
+      lackView(offers),
+    );
+  }
   if (offers.items === 0)
     return lossOf(data, "unchecked", `not checked on ${name}: ${offers.reason}`);
   const detail = `${name} has not sent this machine ${lackText(data, offers)}`;

@@ -1,9 +1,11 @@
 /** Reports of audits as the API shows them. */
 import type { Lack } from "../../durability/amount.ts";
 import type { DataReport } from "../../durability/auditor.ts";
+import type { DataProgress } from "../../durability/data-sync.ts";
 import type { SyncProgress } from "../../durability/sync-run.ts";
 import type { FeatureContext } from "../feature.ts";
 import { memberName } from "../namespace-errors.ts";
+import { fixesOf } from "./fixes.ts";
 import type * as schema from "./schema.ts";
 
 type ViewContext = Pick<FeatureContext, "node">;
@@ -29,16 +31,27 @@ export function copiesView(context: ViewContext, report: DataReport): schema.Dat
 }
 
 export function progressView(context: ViewContext, progress: SyncProgress): schema.SyncProgress {
-  const data = progress.dataSets.map(({ id: _id, withheld, members, ...rest }) => ({
+  const { dataSets, ...result } = progress;
+  return { ...result, data: dataSets.map((data) => dataView(context, data)) };
+}
+
+function dataView(context: ViewContext, data: DataProgress): schema.SyncProgress["data"][number] {
+  const { id: _id, withheld, uncovered, members, ...rest } = data;
+  const fixes = fixesOf(data, (peer) => memberName(context, peer));
+  return {
     ...rest,
     withheld: lackView(withheld),
-    members: members.map(({ peer, lacks, offers, ...flags }) => ({
+    ...(withheld.parts && { withheldParts: withheld.parts.map(lackView) }),
+    ...(fixes.length > 0 && { fixes }),
+    ...(uncovered !== undefined && { uncovered }),
+    members: members.map(({ peer, lacks, offers, stallHere, stallThere, ...flags }) => ({
       peerId: peer,
       name: memberName(context, peer),
       ...flags,
       lacks: lackView(lacks),
       offers: offers === undefined ? null : lackView(offers),
+      ...(stallThere && { stallThere: stallThere.reason }),
+      ...(stallHere && { stallHere: stallHere.reason }),
     })),
-  }));
-  return { outcome: progress.outcome, data };
+  };
 }

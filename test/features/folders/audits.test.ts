@@ -17,8 +17,8 @@ async function auditing(files: Tree, second: MachineOptions = {}, ...more: Machi
     const work = machine.sync(request).finally(() => (isOver = true));
     await time.runUntil(time.nowMs + 100_000, () => isOver);
     expect(isOver).toBe(true);
-    const { outcome, dataSets } = await work;
-    return { outcome, withheld: dataSets[0]!.withheld, lacks: dataSets[0]!.members[0]!.lacks };
+    const { outcome, isBlocked = false, dataSets } = await work;
+    return { outcome, isBlocked, ...dataSets[0]!, ...dataSets[0]!.members[0]! };
   };
   return { ...all, time, sync };
 }
@@ -223,4 +223,79 @@ test("a large file counts as unsent until it is recorded, not only until it is h
   await world.run(5_000);
   expect(beforePublishing).toEqual([["big", 1_000]]);
   expect([...engine.unread()]).toEqual([]);
+});
+
+test.each([25, 600])(
+  "%i held deletions end a sync on either side, and are blamed on theirs",
+  async (count) => {
+    const { ann, bob, sync } = await auditing(many(count));
+    for (const path of Object.keys(many(count))) remove(bob, path);
+    const held = { code: "deletionsHeld" };
+    expect(await sync(ann)).toMatchObject({
+      isBlocked: true,
+      stallThere: held,
+      stallHere: undefined,
+    });
+    expect(await sync(bob)).toMatchObject({
+      isBlocked: true,
+      stallHere: held,
+      stallThere: undefined,
+    });
+  },
+);
+
+test("a blocked sync first waits for what can still arrive", async () => {
+  const { ann, bob, sync, time, world } = await auditing(many(25));
+  for (const path of Object.keys(many(25))) remove(bob, path);
+  world.silent.add(ann);
+  save(ann, "late", "late");
+  time.after(15_000, () => {
+    world.silent.clear();
+    world.connectionsChanged();
+  });
+  expect(await sync(ann)).toMatchObject({ isBlocked: true });
+  expect(treeOf(bob)).toEqual({ late: "late" });
+});
+
+test.each([
+  ["EACCES", { isBlocked: true }],
+  ["EBUSY", synced],
+])("a file that fails with %s for five seconds gives %o", async (code, result) => {
+  const { ann, sync, time } = await auditing({});
+  ann.beforeCall = (call, [path]) => void (call === "read" && path === "x" && fail(code));
+  time.after(5_000, () => (ann.beforeCall = () => undefined));
+  save(ann, "x", "1");
+  expect(await sync(ann)).toMatchObject(result);
+});
+
+test("a full disk is waited for, and blamed on the machine that has it", async () => {
+  const { ann, bob, sync } = await auditing({});
+  bob.beforeCall = (call) => void (call === "write" && fail("ENOSPC"));
+  save(ann, "x", "1");
+  expect(await sync(bob)).toMatchObject({ isBlocked: false, stallHere: { code: "notWritten" } });
+});
+
+test("a reader's edit and a refused ignore file end a sync on either side", async () => {
+  const reading = await auditing({ x: "1" }, { mayWrite: false });
+  save(reading.bob, "x", "mine");
+  const refusing = await auditing({ x: "1" });
+  save(refusing.bob, ".coterieignore", "a\0\0\0b");
+  for (const { ann, bob, sync } of [reading, refusing])
+    for (const machine of [bob, ann])
+      expect(await sync(machine)).toMatchObject({ isBlocked: true });
+});
+
+test("repositories and ignored paths are named as not covered, and litter is not", async () => {
+  const { ann, sync } = await auditing({ ".coterieignore": "build/\n.env\n" });
+  for (const path of [".git/HEAD", "a/b/.git", "build/x", ".env", ".DS_Store"])
+    save(ann, path, "1");
+  const uncovered = ".git, a/b/.git (push your commits); .env, build/ (ignored)";
+  expect(await sync(ann)).toMatchObject({ ...synced, uncovered });
+});
+
+test("a file that this very sync starts to ignore is named as not covered", async () => {
+  const { ann, sync } = await auditing({ x: "1" });
+  save(ann, ".coterieignore", "x\ny\n");
+  save(ann, "y", "1");
+  expect((await sync(ann)).uncovered).toMatch(/y \(ignored/);
 });

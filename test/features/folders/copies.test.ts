@@ -1,6 +1,14 @@
 /** What real daemons say about who has a folder's files. */
 import { randomBytes } from "node:crypto";
-import { appendFileSync, mkdirSync, readFileSync, renameSync, rmSync, utimesSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+} from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { coterie } from "../../support/coterie-command.ts";
@@ -46,6 +54,30 @@ test("a file that was written during a pause is named by status and by leave", a
   expect(await run(pair.one, "folder", "status", name)).toEqual(said(0, /only here.*thesis/));
   expect(await run(pair.one, "folder", "leave", name)).toEqual(
     said(0, /only this machine has 1 file.*thesis/),
+  );
+});
+
+test("sync gives up on a link that leads out, and it and leave name a repository", async () => {
+  needsUnix("special files");
+  const { name, a } = await sharedFolder(pair, {});
+  write(a, { "lib/.git/HEAD": "main" });
+  symlinkSync("/usr/bin/python3", join(a, "python"));
+  expect(await sync(name)).toEqual(
+    said(4, /python[^]*to fix this .*\.coterieignore[^]*will not help/),
+  );
+  rmSync(join(a, "python"));
+  expect(await sync(name)).toEqual(said(0, /not covered: lib\/\.git/));
+  expect(await run(pair.one, "folder", "leave", name)).toEqual(said(0, /not covered: lib\/\.git/));
+});
+
+test("sync names the machine on which a folder is paused", async () => {
+  const { name, pause } = await sharedFolder(pair, { x: "x" });
+  await pause(pair.one, true);
+  const here = await sync(name);
+  expect(here).toEqual(said(4, /on this machine, run: .*folder resume[^]*will not help/));
+  expect(here.text).not.toContain("yet to send");
+  expect(await run(pair.other, "sync", "--folder", name)).toEqual(
+    said(4, /on one, run: coterie folder resume[^]*will not help/),
   );
 });
 

@@ -47,7 +47,7 @@ test("fails for data that no other member keeps, until one does", async () => {
   const briefly = () => sync("-n", "@pay", "--timeout", "200ms");
   await expect.poll(briefly, { timeout: 25_000 }).toMatchObject({
     code: 4,
-    out: "@pay: no other member keeps it\n",
+    out: "@pay: no other member keeps it\nto fix this on another member, run: coterie namespace join @pay\n",
   });
   await coterieJson(["namespace", "join", "@pay"], other.info);
   await coterieJson(["folder", "join", "notes", at("copy")], other.info);

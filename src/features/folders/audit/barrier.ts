@@ -2,10 +2,14 @@
 import { createYielder, raceSignal } from "../../../core/concurrency.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
 import { Obstacle } from "../../../durability/data-set.ts";
+import { because, type Reason } from "../../../durability/reasons.ts";
 import type { Wait } from "../engine/awaited.ts";
 import type { Engine } from "../engine/engine.ts";
-import { checkMarker, UnknownDirectory } from "../engine/marker.ts";
+import { checkMarker } from "../engine/marker.ts";
 import { folderLimits } from "../limits.ts";
+import { ignoreFile } from "../model/paths.ts";
+import { LeftOut } from "./left-out.ts";
+import { areRulesRefused, reasonOf, whyRefused, whyStopped } from "./obstacles.ts";
 import type { AuditDeps } from "./parts.ts";
 import { type Difference, survey } from "./survey.ts";
 
@@ -17,23 +21,23 @@ type Run = {
 };
 
 const pollMs = 20;
-const restless = "it keeps changing";
-export const pausedReason = "the folder is paused";
-export const heldReason = "the deletion waits for confirmation";
 
-/** Other failures can name local paths. */
-export const stoppedReason = (failure: unknown): string =>
-  `the folder has stopped${failure instanceof UnknownDirectory ? `: ${failure.message}` : ""}`;
+export const stoppedReason = (failure: unknown): string => whyStopped(failure).reason;
+
+/** The directory has just passed its check, so the engine may recover from any failure. */
+const stoppedForNow = (failure: unknown): Reason => ({ ...whyStopped(failure), code: "stopped" });
 
 /** Rejects with an `Obstacle`. An idle engine does not notice by itself that its disk is gone. */
 export async function checkDirectory(deps: AuditDeps): Promise<void> {
   await checkMarker(deps).catch((error: unknown) => {
     if (deps.engine()?.failure === undefined) deps.engine()?.rescan();
-    throw new Obstacle(stoppedReason(error));
+    throw new Obstacle(whyStopped(error));
   });
 }
 
 export class Barrier {
+  /** What the last survey found that is never synchronized. */
+  uncovered: string | undefined;
   readonly #deps: AuditDeps;
   readonly #turns = new Semaphore(1);
   /** The run that has not begun, which all callers share. */
@@ -83,9 +87,10 @@ export class Barrier {
         engine.failure !== undefined ||
         round > folderLimits.followedMovesMax
       ) {
-        const idle = deps.isPaused() ? pausedReason : stoppedReason(engine?.failure);
-        const reason = engine === undefined || engine.failure !== undefined ? idle : restless;
-        for (const [path, each] of found) stuck.set(path, { ...each, reason });
+        const idle = deps.isPaused() ? because("paused") : stoppedForNow(engine?.failure);
+        const reason =
+          engine === undefined || engine.failure !== undefined ? idle : because("restless");
+        for (const [path, each] of found) stuck.set(path, { ...each, ...reason });
         break;
       }
       const moved = await this.#publish(engine, found, stuck, signal);
@@ -98,7 +103,9 @@ export class Barrier {
     const deps = this.#deps;
     await checkDirectory(deps);
     const renames = deps.engine()?.renames;
-    const found = await survey(deps, signal);
+    const uncovered = new LeftOut();
+    const found = await survey(deps, signal, uncovered);
+    this.uncovered = uncovered.text;
     await checkDirectory(deps);
     // a file may have moved to a directory that was listed already
     if (deps.engine()?.renames === renames) return found;
@@ -128,15 +135,20 @@ export class Barrier {
     for (let advancedMs = clock.monotonicMs(); waits.size > 0;) {
       await clock.sleep(pollMs + waits.size / 50, signal);
       if (this.#deps.engine() !== engine || engine.failure !== undefined)
-        throw new Obstacle(stoppedReason(engine.failure));
+        throw new Obstacle(stoppedForNow(engine.failure));
       const isLate = clock.monotonicMs() - advancedMs > folderLimits.awaitedMsMax;
+      // No other path is examined while the ignore file is refused.
+      const isRefused = waits.get(ignoreFile)?.isExamined !== false && areRulesRefused(engine);
+      const refused = isRefused ? whyRefused(engine) : undefined;
       for (const [path, wait] of waits) {
         const each = found.get(path)!;
         const reason =
-          whyStuck(engine, path, wait) ?? (isLate ? "it is not published yet" : undefined);
+          refused ??
+          whyStuck(engine, path, wait) ??
+          (isLate ? { reason: "it is not published yet" } : undefined);
         if (wait.isRecorded) {
           if (each.ino !== undefined && each.ino !== wait.ino) moved.add(each.ino);
-        } else if (reason !== undefined) stuck.set(path, { ...each, reason });
+        } else if (reason !== undefined) stuck.set(path, { ...each, ...reason });
         const isOver = wait.isRecorded || reason !== undefined;
         if (isOver) waits.delete(path);
         const isQueued = !wait.isExamined && engine.isQueued(path);
@@ -147,10 +159,10 @@ export class Barrier {
   }
 }
 
-function whyStuck(engine: Engine, path: string, wait: Wait): string | undefined {
+function whyStuck(engine: Engine, path: string, wait: Wait): Reason | undefined {
   if (!wait.isExamined) return undefined;
-  if (wait.tornReads >= folderLimits.tornReadsMax) return restless;
-  if (engine.heldPaths.has(path)) return heldReason;
+  if (wait.tornReads >= folderLimits.tornReadsMax) return because("restless");
+  if (engine.heldPaths.has(path)) return because("deletionsHeld");
   const problem = engine.problemOf(path);
-  return problem?.cause === "changing" ? undefined : problem?.reason; // it may just have come to rest
+  return problem?.cause === "changing" ? undefined : problem && reasonOf(problem); // it may just have come to rest
 }

@@ -4,18 +4,22 @@ import { CoterieError } from "../../../core/errors.ts";
 import { isSettled, type Lack, nothing, sumOf } from "../../../durability/amount.ts";
 import { type DataSet, Obstacle, type Snapshot } from "../../../durability/data-set.ts";
 import { durabilityLimits } from "../../../durability/limits.ts";
+import { because, type Reason } from "../../../durability/reasons.ts";
+import { strandedData } from "../../../durability/stranded-data.ts";
 import { folderLimits } from "../limits.ts";
-import {
-  Barrier,
-  checkDirectory,
-  type Differences,
-  heldReason,
-  pausedReason,
-  stoppedReason,
-} from "./barrier.ts";
+import { Barrier, checkDirectory, type Differences } from "./barrier.ts";
 import { Changes } from "./changes.ts";
 import { FolderAudit } from "./folder-audit.ts";
 import { Gaps } from "./gaps.ts";
+import {
+  areRulesRefused,
+  heldCode,
+  reasonOf,
+  whyRefused,
+  whyStalled,
+  whyStopped,
+  withheldOf,
+} from "./obstacles.ts";
 import { type AuditDeps, lackOf } from "./parts.ts";
 import { PastBases } from "./past-bases.ts";
 import { answerQuestion } from "./questions.ts";
@@ -51,7 +55,13 @@ export class FolderData {
       kind: "folder",
       includes: entries.id,
       changesSince: (version, isRough) => this.#changes.since(version, isRough),
-      withheld: () => sumOf([entries.withheld?.() ?? nothing, this.#withheld()]),
+      withheld: () => this.#withheld(entries.withheld?.() ?? nothing),
+      hasFixedHolders: true,
+      uncovered: () => this.#barrier.uncovered,
+      whyStalled: (lack) => {
+        const engine = this.#deps.engine();
+        return engine && whyStalled(engine, this.#gaps.due, lack);
+      },
       isBusy: () => this.#isBusy(),
       incoming: () => {
         const { downloads = 0, downloadBytes = 0 } = this.#deps.engine()?.progress ?? {};
@@ -105,15 +115,15 @@ export class FolderData {
       this.#changes.version(this.#gaps.span),
     ];
     const ofEntries = await entries.snapshot({ scan, signal });
-    const withheld = sumOf([ofEntries.withheld?.() ?? nothing, withheldOf(stuck)]);
+    const withheld = withheldOf(stuck, ofEntries.withheld?.());
     let followed = 0;
     return {
       version,
       isEmpty: ofEntries.isEmpty && stuck.size === 0,
       withheld: () => withheld,
-      audit: async (ask) => {
+      audit: async (ask, peer) => {
         const audit = new FolderAudit(this.#deps, moment, (question) => ask(id, question));
-        const unheard = await ofEntries.audit(ask);
+        const unheard = await ofEntries.audit(ask, peer);
         await audit.compareGaps();
         await audit.addEntries(unheard);
         // without a scan the result is only a receipt, to which heirs are later changes
@@ -163,50 +173,35 @@ export class FolderData {
 
   #checkRuns(): void {
     const engine = this.#deps.engine();
-    if (this.#deps.isPaused()) throw new Obstacle(pausedReason, { isPause: true });
+    if (this.#deps.isPaused()) throw new Obstacle(because("paused"), { isPause: true });
     if (engine === undefined || engine.failure !== undefined || engine.isStuck)
-      throw new Obstacle(stoppedReason(engine?.failure));
+      throw new Obstacle(whyStopped(engine?.failure));
   }
 
-  #withheld(): Lack {
+  #withheld(ofEntries: Lack): Lack {
     const engine = this.#deps.engine();
     const { stuck = new Map() as Differences, atMs = -Infinity } = this.#scanned ?? {};
     if (engine === undefined || engine.failure !== undefined) {
       // a farewell reads this after its scan and its audits
       const isFresh = this.#deps.clock.monotonicMs() - atMs < 1.5 * durabilityLimits.checkMs;
-      if (engine === undefined && (isFresh || stuck.size > 0)) return withheldOf(stuck);
-      const reason = this.#deps.isPaused()
-        ? `${pausedReason}, so edits go unnoticed`
-        : stoppedReason(engine?.failure);
-      return { ...lackOf(stuck), reason };
+      if (engine === undefined && (isFresh || stuck.size > 0)) return withheldOf(stuck, ofEntries);
+      const why: Reason = this.#deps.isPaused()
+        ? { code: "paused", reason: "the folder is paused, so edits go unnoticed" }
+        : whyStopped(engine?.failure);
+      return sumOf([ofEntries, { ...lackOf(stuck), ...why }]);
     }
     const paths: Differences = new Map(stuck.entries().filter(([path]) => engine.isAwaited(path)));
-    for (const [path, { reason }] of engine.unsent())
-      paths.set(path, { bytes: stuck.get(path)?.bytes ?? 0, reason });
-    for (const path of engine.heldPaths) paths.set(path, { bytes: 0, reason: heldReason });
+    const refused = areRulesRefused(engine) ? whyRefused(engine) : undefined;
+    for (const [path, problem] of engine.unsent())
+      paths.set(path, { bytes: stuck.get(path)?.bytes ?? 0, ...(refused ?? reasonOf(problem)) });
+    const held = { ...because("deletionsHeld"), code: heldCode(engine) };
+    for (const path of engine.heldPaths) paths.set(path, { bytes: 0, ...held });
     for (const [path, bytes] of engine.unread()) if (!paths.has(path)) paths.set(path, { bytes });
-    return withheldOf(paths);
+    return withheldOf(paths, ofEntries);
   }
 }
 
 /** A folder whose namespace was purged, and the index with it. */
 export function orphanedData(id: string, name: string): DataSet {
-  const reason = "the folder has stopped: its namespace is gone from this node";
-  const refuse = (): Promise<never> => Promise.reject(new Obstacle(reason));
-  return {
-    id,
-    name,
-    kind: "folder",
-    holders: () => new Map(),
-    mayAsk: () => false,
-    changesSince: () => new Map(),
-    withheld: () => ({ ...nothing, reason }),
-    snapshot: refuse,
-    answer: refuse,
-  };
-}
-
-function withheldOf(paths: Differences): Lack {
-  const [first] = paths.values();
-  return { ...lackOf(paths), reason: first?.reason };
+  return strandedData({ id, name, kind: "folder" }, because("orphaned"));
 }

@@ -59,6 +59,11 @@ export class Gaps implements Answerer {
     return [all.reduce((a, b) => (a < b ? a : b)), all.reduce((a, b) => (a > b ? a : b))];
   }
 
+  /** The paths that this node had yet to take at the last update. */
+  get due(): string[] {
+    return [...this.#gaps].flatMap(([path, { isDeclined }]) => (isDeclined ? [] : path));
+  }
+
   /** True if an update would have more than a batch of paths to judge. */
   get isFarBehind(): boolean {
     const { batchPaths } = folderLimits;

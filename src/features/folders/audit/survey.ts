@@ -1,11 +1,14 @@
 /** Compares the directory with the index. Unlike the engine's scans it has an end, and works in a paused folder. */
 import { createYielder } from "../../../core/concurrency.ts";
+import type { ReasonCode } from "../../../durability/reasons.ts";
 import { type Belief, type Effort, verify } from "../engine/hidden-edits.ts";
 import { Rules } from "../engine/rules.ts";
 import { directoriesPerRequest, equalsBase, twinReason } from "../engine/scanner.ts";
 import { folderLimits } from "../limits.ts";
 import { childOf, pathProblem } from "../model/paths.ts";
 import type { Base } from "../store/folder-index.ts";
+import type { LeftOut } from "./left-out.ts";
+import { reasonOf } from "./obstacles.ts";
 import type { AuditDeps } from "./parts.ts";
 
 export type Difference = {
@@ -14,11 +17,13 @@ export type Difference = {
   readonly ino?: number | undefined;
   /** Why it cannot be published, if that is known. */
   readonly reason?: string | undefined;
+  readonly code?: ReasonCode | undefined;
 };
 
 export async function survey(
   deps: AuditDeps,
   signal: AbortSignal,
+  uncovered?: LeftOut,
 ): Promise<Map<string, Difference>> {
   const { clock, disk, index } = deps;
   const rules = deps.engine()?.rules ?? new Rules(deps).current;
@@ -32,16 +37,21 @@ export async function survey(
   for (const queue = [""]; queue.length > 0;) {
     const directories = queue.splice(-directoriesPerRequest);
     const unchanged: (Base & Belief)[] = [];
-    for (const [at, { children, twins, problem }] of (await disk.scan(directories)).entries()) {
+    for (const [at, { children, twins, problem, cause }] of (
+      await disk.scan(directories)
+    ).entries()) {
       signal.throwIfAborted();
       const directory = directories[at]!;
       if (problem !== undefined) {
-        differences.set(directory || ".", { bytes: 0, reason: problem });
+        differences.set(directory || ".", {
+          bytes: 0,
+          ...reasonOf({ kind: "error", reason: problem, cause }),
+        });
         continue;
       }
       for (const path of twins.map((name) => childOf(directory, name)))
         if (!rules.ignores(path.normalize(), false))
-          differences.set(path, { bytes: 0, reason: twinReason });
+          differences.set(path, { bytes: 0, reason: twinReason, code: "unsupported" });
       const bases = await index.readChildren(directory, breathe);
       for (const [path, found] of children) {
         await breathe();
@@ -49,12 +59,17 @@ export async function survey(
         bases.delete(path);
         const isEqual = equalsBase(found, base);
         if (isEqual && base !== undefined) unchanged.push({ ...base, path, found });
-        if ((isEqual && !isDirectory) || rules.ignores(path, isDirectory)) continue;
+        if (isEqual && !isDirectory) continue;
+        if (rules.ignores(path, isDirectory)) {
+          uncovered?.add(path, isDirectory);
+          continue;
+        }
         if (isDirectory || base?.content.kind === "directory") queue.push(path);
         if (isEqual) continue;
         const stat = found.kind === "file" || found.kind === "link" ? found.stat : undefined;
         const reason = pathProblem(path, disk.isWindows);
-        differences.set(path, { bytes: stat?.size ?? 0, ino: stat?.ino, reason });
+        const code = reason === undefined ? undefined : "unsupported";
+        differences.set(path, { bytes: stat?.size ?? 0, ino: stat?.ino, reason, code });
       }
       for (const [path, { content }] of bases) {
         differences.set(path, { bytes: 0 });

@@ -1,0 +1,82 @@
+/** What a person can do about each obstacle of a `sync`. The results are not escaped. */
+import type { PeerId } from "../../core/ports.ts";
+import { isNothing, partsOf } from "../../durability/amount.ts";
+import type { DataProgress, MemberProgress } from "../../durability/data-sync.ts";
+import type { ReasonCode } from "../../durability/reasons.ts";
+import { quote } from "../../host/platform/shell.ts";
+import { namesText, onThisMachine } from "./text.ts";
+
+type Fixes = Record<ReasonCode, string | undefined>;
+
+export function fixesOf(data: DataProgress, nameOf: (peer: PeerId) => string): string[] {
+  const { phase, kind, copies, copiesWanted, withheld, members } = data;
+  if (phase !== "waiting") return [];
+  const fixes = fixesByCode(data);
+  const awaited = members.filter(({ isRequired }) => isRequired || copies < copiesWanted);
+  const causesHere = [...partsOf(withheld), ...awaited.flatMap(({ stallHere }) => stallHere ?? [])];
+  const general = kind === "folder" ? fixes.stopped : undefined;
+  const here = new Set(causesHere.flatMap(({ code }) => (code ? fixes[code] : general) ?? []));
+  const lines = Array.from(here, (fix) => onThisMachine + fix);
+  for (const [fix, group] of Map.groupBy(awaited, (member) => fixThere(member, kind, fixes))) {
+    if (fix !== undefined)
+      lines.push(`on ${namesText(group.map(({ peer }) => nameOf(peer)))}, ${fix}`);
+  }
+  // Where a share is withheld, or the namespace is gone, the reason explains the lack of holders.
+  const isExplained = kind === "share" ? !isNothing(withheld) : withheld.code === "orphaned";
+  if (members.length >= copiesWanted || isExplained) return lines;
+  const fewer = members.length === 0 ? "" : `; or settle for --copies ${members.length}`;
+  if (kind === "state") lines.push(`${onThisMachine}add a member with: coterie invite${fewer}`);
+  else if (fixes.notKept !== undefined) lines.push(`on another member, ${fixes.notKept}${fewer}`);
+  return lines;
+}
+
+function fixThere(member: MemberProgress, kind: string, fixes: Fixes): string | undefined {
+  const { contact, lacks, offers, stallThere } = member;
+  if (contact === "tooOld") return "upgrade Coterie";
+  const code = stallThere?.code ?? lacks.code ?? (offers?.isLocal ? undefined : offers?.code);
+  if (code !== undefined) return fixes[code];
+  if (!lacks.declined) return undefined;
+  return kind === "folder"
+    ? "see why a path is excluded with: coterie folder explain PATH"
+    : fixes.notKept;
+}
+
+/** A code has no fix if it passes by itself, or if its text has the fix. */
+function fixesByCode({ kind, name }: DataProgress): Fixes {
+  const folder = (verb: string): string => `coterie folder ${verb} ${quote(name)}`;
+  const joins: Partial<Record<string, string>> = {
+    folder: `run: ${folder("join")} DIRECTORY`,
+    namespace: `run: coterie namespace join ${quote(name)}`,
+    share: `run: coterie share pin ${quote(name)}`,
+  };
+  const status = `see the cause with: ${folder("status")}`;
+  const doctor = "see the cause with: coterie doctor";
+  const held = `apply the deletions everywhere with: ${folder("confirm")} --deletions; or undo them with: coterie folder restore DIRECTORY`;
+  return {
+    scanning: undefined,
+    noCopy: joins[kind],
+    notKept: joins[kind],
+    diskFailing: doctor,
+    frozen: undefined,
+    paused: `run: ${folder("resume")}`,
+    stopped: status,
+    orphaned: `run: ${folder("leave")}, and join it again`,
+    unknownDirectory: `mount the folder's disk, or merge what is there now with: ${folder("confirm")} --rejoin`,
+    rulesRefused: `correct .coterieignore; ${status}`,
+    deletionsHeld: held,
+    deletionsInReview: held,
+    unignored: `ignore those paths again, or send them with: ${folder("confirm")} --unignored`,
+    restless: "stop the program that keeps writing, or add its files to .coterieignore",
+    notWritten: status,
+    denied: "make the unreadable paths readable, or add them to .coterieignore",
+    readersEdit:
+      "copy your edits out of the folder, then undo them with: coterie folder restore PATH",
+    unsupported: "add what cannot be sent to .coterieignore, or replace or remove it",
+    noBlockStore: doctor,
+    onlyPinned: undefined,
+    oneCopy: undefined,
+    noRoom: undefined,
+    quotaFull: "raise the setting files.quota",
+    metered: joins["share"],
+  };
+}
