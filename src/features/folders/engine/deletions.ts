@@ -58,7 +58,7 @@ export class Deletions {
   }
 
   get isWaiting(): boolean {
-    return this.#wait !== undefined || this.#isDue;
+    return this.#wait !== undefined;
   }
 
   /** True if the task must be offered before it is published. */
@@ -107,6 +107,9 @@ export class Deletions {
     this.#wasHeld = false;
     if (!this.#isDue) return;
     this.#isDue = false;
+    // The wait ends only here, or a deletion just before the review would start it over.
+    this.#wait = undefined;
+    this.#restMsMax = folderLimits.deletionRestMsMax;
     const breathe = createYielder(clock);
     const lost: string[] = [];
     for (const path of this.#pending) {
@@ -203,8 +206,6 @@ export class Deletions {
     this.#wait?.cancel();
     this.#isDue = false;
     const cancel = clock.after(folderLimits.deletionRestMs, () => {
-      this.#wait = undefined;
-      this.#restMsMax = folderLimits.deletionRestMsMax;
       this.#isDue = true;
       this.#wake();
     });
