@@ -4,13 +4,12 @@ import { Semaphore } from "../../../core/semaphore.ts";
 import { Obstacle } from "../../../durability/data-set.ts";
 import { because, type Reason } from "../../../durability/reasons.ts";
 import type { Wait } from "../engine/awaited.ts";
-import type { Engine } from "../engine/engine.ts";
 import { checkMarker } from "../engine/marker.ts";
 import { folderLimits } from "../limits.ts";
 import { ignoreFile } from "../model/paths.ts";
 import { LeftOut } from "./left-out.ts";
 import { areRulesRefused, reasonOf, whyRefused, whyStopped } from "./obstacles.ts";
-import type { AuditDeps } from "./parts.ts";
+import type { AuditDeps, AuditedEngine } from "./parts.ts";
 import { type Difference, survey } from "./survey.ts";
 
 export type Differences = Map<string, Difference>;
@@ -116,7 +115,7 @@ export class Barrier {
 
   /** Returns the inodes of the files that had left their paths when the engine came to them. */
   async #publish(
-    engine: Engine,
+    engine: AuditedEngine,
     found: Differences,
     stuck: Differences,
     signal: AbortSignal,
@@ -159,7 +158,7 @@ export class Barrier {
   }
 }
 
-function whyStuck(engine: Engine, path: string, wait: Wait): Reason | undefined {
+function whyStuck(engine: AuditedEngine, path: string, wait: Wait): Reason | undefined {
   if (!wait.isExamined) return undefined;
   if (wait.tornReads >= folderLimits.tornReadsMax) return because("restless");
   if (engine.heldPaths.has(path)) return because("deletionsHeld");

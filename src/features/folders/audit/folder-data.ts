@@ -7,6 +7,7 @@ import { durabilityLimits } from "../../../durability/limits.ts";
 import { because, type Reason } from "../../../durability/reasons.ts";
 import { strandedData } from "../../../durability/stranded-data.ts";
 import { folderLimits } from "../limits.ts";
+import { needsFirstScan } from "../model/phase.ts";
 import { Barrier, checkDirectory, type Differences } from "./barrier.ts";
 import { Changes } from "./changes.ts";
 import { FolderAudit } from "./folder-audit.ts";
@@ -92,8 +93,7 @@ export class FolderData {
     const { phase = "idle" } = this.#deps.engine()?.progress ?? {};
     if (phase !== "idle") this.#activeMs = nowMs;
     const isActive = nowMs - this.#activeMs < folderLimits.servingMs;
-    const { isJoining = true } = this.#deps.index.meta ?? {};
-    const isBusy = isJoining || (isActive && this.#gaps.isFarBehind);
+    const isBusy = needsFirstScan(this.#deps.index.meta) || (isActive && this.#gaps.isFarBehind);
     this.#busySinceMs = isBusy ? (this.#busySinceMs ?? nowMs) : undefined;
     return nowMs - (this.#busySinceMs ?? -Infinity) < folderLimits.busyMsMax;
   }

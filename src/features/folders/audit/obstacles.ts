@@ -4,10 +4,8 @@ import { because, type Reason, type ReasonCode } from "../../../durability/reaso
 import { UnknownDirectory } from "../engine/marker.ts";
 import type { Problem } from "../engine/parts.ts";
 import { ignoreFile } from "../model/paths.ts";
-import { type AuditDeps, lackOf } from "./parts.ts";
+import { type AuditedEngine, lackOf } from "./parts.ts";
 import type { Difference } from "./survey.ts";
-
-type Engine = NonNullable<ReturnType<AuditDeps["engine"]>>;
 
 const codesOfKinds: Partial<Record<Problem["kind"], ReasonCode>> = {
   impossible: "unsupported",
@@ -30,16 +28,16 @@ export function reasonOf({ kind, reason, cause }: Problem): Reason {
 }
 
 /** A busy engine may yet release held deletions, as when it finds the files at other paths. */
-export function heldCode(engine: Engine): "deletionsHeld" | "deletionsInReview" {
+export function heldCode(engine: AuditedEngine): "deletionsHeld" | "deletionsInReview" {
   return engine.progress.phase === "idle" ? "deletionsHeld" : "deletionsInReview";
 }
 
 /** True if the text of the ignore file is refused, and no other version is on its way. */
-export function areRulesRefused(engine: Engine): boolean {
+export function areRulesRefused(engine: AuditedEngine): boolean {
   return engine.isStuck && engine.rules.problem !== undefined && engine.progress.downloads === 0;
 }
 
-export function whyRefused(engine: Engine): Reason {
+export function whyRefused(engine: AuditedEngine): Reason {
   const { reason } = engine.problemOf(ignoreFile) ?? because("rulesRefused");
   return { reason, code: "rulesRefused" };
 }
@@ -65,7 +63,11 @@ function withFirstReason(paths: ReadonlyMap<string, Difference>): Lack {
  * Returns why the engine does not take what an audit found missing among its `due` paths. A wait for
  * confirmation counts only if it explains all of that, since the rest would still arrive.
  */
-export function whyStalled(engine: Engine, due: readonly string[], lack: Lack): Reason | undefined {
+export function whyStalled(
+  engine: AuditedEngine,
+  due: readonly string[],
+  lack: Lack,
+): Reason | undefined {
   if (areRulesRefused(engine)) return because("rulesRefused");
   if (lack.reason !== undefined) return undefined;
   const { heldPaths } = engine;

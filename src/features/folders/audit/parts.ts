@@ -5,12 +5,24 @@ import type { Engine } from "../engine/engine.ts";
 import type { EngineDeps } from "../engine/parts.ts";
 import type { Content } from "../model/content.ts";
 
+/** Whether the engine works at all, and by which rules. */
+type Condition = Pick<Engine, "opened" | "failure" | "isStuck" | "isBusy" | "progress" | "rules">;
+/** The paths that are not in sync, and why. */
+type Pending = Pick<Engine, "doubts" | "heldPaths" | "problemOf" | "unread" | "unsent" | "renames">;
+/** How far the engine has come with one path. */
+type PathProgress = Pick<Engine, "isAwaited" | "isQueued" | "isWorkingOn" | "downloadedBytes">;
+/** Requests to do sooner what the engine would do anyway. */
+type Hints = Pick<Engine, "expedite" | "hurryDeletions" | "onNewSources" | "rescan">;
+
+/** An audit can watch an engine and hurry it, but cannot stop it or decide for the user. */
+export type AuditedEngine = Condition & Pending & PathProgress & Hints;
+
 export type AuditDeps = Pick<
   EngineDeps,
   "clock" | "self" | "state" | "index" | "disk" | "only" | "chunkBytes"
 > & {
   /** Undefined while the folder is paused, or its namespace cannot be used. */
-  engine(): Engine | undefined;
+  engine(): AuditedEngine | undefined;
   isPaused(): boolean;
 };
 

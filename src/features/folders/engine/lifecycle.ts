@@ -7,6 +7,7 @@ import {
   failureOf,
   isOpen,
   type JoinCause,
+  needsFirstScan,
   pendingJoin,
   type Phase,
   workingPhase,
@@ -83,8 +84,7 @@ export class Lifecycle {
       this.#phase = { name: "joining", cause: "rollback" };
       await this.#join("rollback");
     }
-    const isFirstScan = workingPhase(index.meta).name === "first-scan";
-    if (isFirstScan && !(await shelf.awaitEntries(stopped))) return false;
+    if (needsFirstScan(index.meta) && !(await shelf.awaitEntries(stopped))) return false;
     await resumeWork(this.#parts);
     return true;
   }

@@ -3,7 +3,7 @@ import { folderLimits } from "../limits.ts";
 import { hasSameBytes } from "../model/content.ts";
 import type { IgnoreRules } from "../model/ignore-rules.ts";
 import { ignoreFile } from "../model/paths.ts";
-import { workingPhase } from "../model/phase.ts";
+import { needsFirstScan } from "../model/phase.ts";
 import type { Parts } from "./assemble.ts";
 
 export class Pass {
@@ -38,7 +38,7 @@ export class Pass {
     if (content.kind !== "deleted") {
       return !mayWrite || (base?.stat !== undefined && hasSameBytes(base.content, content));
     }
-    return !(this.#isFirstScan && task.winner.kind === "file" && base === undefined);
+    return !(needsFirstScan(index.meta) && task.winner.kind === "file" && base === undefined);
   }
 
   async examineBatch(): Promise<void> {
@@ -57,10 +57,6 @@ export class Pass {
     if (observer.bytesLeft === 0) await this.#onCaughtUp();
   }
 
-  get #isFirstScan(): boolean {
-    return workingPhase(this.#parts.index.meta).name === "first-scan";
-  }
-
   #followRules(): void {
     const { feed, rules, scanner } = this.#parts;
     if (rules.current === this.#scannedBy) return;
@@ -72,7 +68,7 @@ export class Pass {
 
   async #onCaughtUp(): Promise<void> {
     const { backlog, deletions, downloads, feed, index, rules } = this.#parts;
-    if (this.#isFirstScan) index.update({ isJoining: false });
+    if (needsFirstScan(index.meta)) index.update({ isJoining: false });
     if (!isQuiet(this.#parts)) return;
     this.#parts.liveCache.clear();
     const kinds = new Set(backlog.problems.values().map(({ kind }) => kind));

@@ -5,6 +5,7 @@
 import { createYielder } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import { folderLimits } from "../limits.ts";
+import { needsFirstScan } from "../model/phase.ts";
 import type { Base, BaseChange } from "../store/folder-index.ts";
 import type { Backlog } from "./backlog.ts";
 import { type Belief, type Effort, thorough, verify } from "./hidden-edits.ts";
@@ -48,7 +49,7 @@ export class Verifier {
     if (this.#signal.aborted) return;
     this.#cancelSweep?.();
     this.#cancelSweep = clock.after(folderLimits.scanMs, () => this.sweep());
-    if (this.#isSweeping || index.meta?.isJoining !== false) return;
+    if (this.#isSweeping || needsFirstScan(index.meta)) return;
     this.#isSweeping = true;
     void this.#sweep()
       .catch((error: unknown) => this.#onFailure(error))

@@ -32,14 +32,18 @@ export function workingPhase(stored: StoredPhase | undefined): Phase {
   return { name: "first-scan", cause: lastJoinCause(stored) };
 }
 
+/** Returns true until every path has been examined after a join. */
+export function needsFirstScan(stored: StoredPhase | undefined): boolean {
+  return workingPhase(stored).name === "first-scan";
+}
+
 export function lastJoinCause(stored: StoredPhase | undefined): JoinCause {
   return stored?.isRollback === true ? "rollback" : "joined";
 }
 
 /** Returns true while files without a base may be old copies that the user joined with. */
 export function expectsOldCopies(stored: StoredPhase | undefined): boolean {
-  const phase = workingPhase(stored);
-  return phase.name === "first-scan" && phase.cause === "joined";
+  return needsFirstScan(stored) && lastJoinCause(stored) === "joined";
 }
 
 /** Returns true if the index is known to describe the directory. */
