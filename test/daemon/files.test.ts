@@ -222,14 +222,21 @@ test("a holder whose disk has spoiled gives no wrong byte; another does, and it 
     (await at(reader).client.request("GET /v1/status")).counters["files.blocks_wrong"] ?? 0,
   ).toBe(0);
 
-  const found = await run("one", "share", "verify", "--json");
-  // The read has shown the damage to the holder, which may have repaired it by now.
-  expect(found.code).toBe(JSON.parse(found.out).incomplete.length > 0 ? 1 : 0);
   await copyAt("one", root, join(folder, "mended"));
   expect(hashOf(join(folder, "mended"))).toBe(hashOf(join(folder, "spoilt")));
   // and what else lay in it, without being asked for
   const isMended = async () => (await run("one", "share", "verify")).code === 0;
   await until("all is mended", isMended, 30_000);
+});
+
+test("verify names a spoiled share that no member can repair", async () => {
+  const root = await share("one", plant("single", 81, 1 * MiB), 1);
+  spoilBlock(join(folder, "one"), bytesOf(81, 1 * KiB));
+  const found = await run("one", "share", "verify", "--json");
+  expect(found.code).toBe(1);
+  expect(JSON.parse(found.out).incomplete).toContain(root);
+  await share("one", join(folder, "single"), 1);
+  expect(await run("one", "share", "verify")).toMatchObject({ code: 0 });
 });
 
 test("a holder that is killed is replaced by another", async () => {

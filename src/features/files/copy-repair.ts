@@ -79,7 +79,7 @@ export class CopyRepair {
     const { signal } = this.#stopped;
     try {
       if (this.#searchedAt !== blocks.damagedBlocks) await this.#search(signal);
-      for (const root of [...this.#damaged.keys()]) await this.#repair(root, signal);
+      for (const root of Array.from(this.#damaged.keys())) await this.#repair(root, signal);
     } catch (error) {
       const { code, message: reason } = toCoterieError(error);
       if (!signal.aborted) log.warn("could not look for damaged shares", { code, reason });

@@ -74,7 +74,7 @@ test.each(["backups", "."])(
     onTestFinished(addOwnDataDir(() => root));
     const { file } = await addBackup({
       folder: join(root, name),
-      peer: "peer" as never,
+      peer: "peer",
       keep: 1,
       write: async (path) => (await openOutputFile(path)).finish(),
     });
