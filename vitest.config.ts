@@ -32,7 +32,7 @@ const slowTests = [
   "test/features/council/fencing.test.ts",
   "test/features/council/lease-run.test.ts",
   "test/features/files/{large-vectors,serve-clients}.test.ts",
-  "test/features/folders/{bug-reports,copies,faults,programs,rejoin,uncovered-daemons}.test.ts",
+  "test/features/folders/{bug-reports,copies,faults,mapped-files,programs,rejoin,uncovered-daemons}.test.ts",
   "test/features/health/{daemons,obstacles}.test.ts",
   "test/features/jobs/daemons.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",
