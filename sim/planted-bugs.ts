@@ -226,7 +226,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/engine/applier.ts",
     from: "await this.#settle(path, intent, seen, kept);",
     to: "index.intents.set(path, undefined);",
-    found: { mode: ["--folders"], seed: 229, seedsMax: 600, violation: lostContent },
+    found: { mode: ["--folders"], seed: 481, seedsMax: 600, violation: lostContent },
   },
   /** With `--folders`: a disk that was rolled back is taken for one with edits. */
   "rollback-unseen": {
@@ -235,7 +235,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "false",
     found: {
       mode: ["--folders"],
-      seed: 21,
+      seed: 31,
       seedsMax: 200,
       violation: /^3: .* was replaced or deleted/,
     },
@@ -259,7 +259,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/engine/shelf.ts",
     from: "index.shelf.set(path, undefined);",
     to: "",
-    found: { mode: ["--folders"], seed: 1, seedsMax: 40, violation: /^6: .* a shelved base$/ },
+    found: { mode: ["--folders"], seed: 2, seedsMax: 40, violation: /^6: .* a shelved base$/ },
   },
   /** With `--sync`: a member confirms entries before it has flushed them. */
   "unflushed-audits": {
@@ -299,7 +299,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: {
       mode: ["--folders", "--sync"],
-      seed: 2,
+      seed: 3,
       seedsMax: 20,
       violation: /^sync: only .* after a success$/,
     },
