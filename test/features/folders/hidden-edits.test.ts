@@ -1,5 +1,5 @@
 /** Writes through a mapping that change no times, in virtual time. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { chunkBytes, type Machine } from "../../../sim/folders/machine.ts";
 import type { Platform } from "../../../sim/folders/sim-files.ts";
 import { remove, save, treeOf } from "../../../sim/folders/user.ts";
@@ -112,4 +112,16 @@ test("a save is not flushed, and a settled file is not read again", async () => 
   save(ann, "x", "B");
   await world.time.runUntil(world.time.nowMs + 5_000, () => treeOf(bob).x === "B");
   expect([...calls]).toEqual(["stat", "read"]);
+});
+
+test.each<[Platform, string | undefined]>([
+  ["linux", undefined],
+  ["windows", "writes through memory mappings (touch such files)"],
+])("on %s, sync of a folder too large to read again leaves out: %s", async (platform, text) => {
+  const { ann, sync } = await mapped(platform);
+  const { index } = ann.running!;
+  const totals = { ...index.totals, bytes: 2 ** 40 };
+  vi.spyOn(index, "totals", "get").mockReturnValue(totals);
+  expect(await sync(ann)).toBe("synced");
+  expect(ann.durability!.report()[0]!.uncovered).toBe(text);
 });

@@ -34,6 +34,8 @@ export async function survey(
     // Reading a small file at each audit costs less than flushing it once.
     settles: ({ size }) => size > deps.chunkBytes,
   };
+  if (uncovered !== undefined && index.totals.bytes > effort.folderBytesMax)
+    uncovered.missesMappedWrites = !(await disk.showsWritesAfterFlush());
   for (const queue = [""]; queue.length > 0;) {
     const directories = queue.splice(-directoriesPerRequest);
     const unchanged: (Base & Belief)[] = [];
