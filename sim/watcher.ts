@@ -5,6 +5,7 @@
 import { toHex } from "../src/core/hex.ts";
 import { isCollectable } from "../src/state/deletions.ts";
 import { decodeEntry } from "../src/state/entry.ts";
+import { liveEntries } from "../src/state/live-entries.ts";
 import type { State } from "../src/state/state.ts";
 import type { Prng } from "./prng.ts";
 import { subjectName } from "./recorded-state.ts";
@@ -65,8 +66,9 @@ export class Watcher {
   }
 }
 
+/** The feed tells only of signed entries. A put that a full disk keeps unsigned comes later. */
 export function liveHashes(state: State, subject: Parameters<State["live"]>[0]): string {
-  return [...state.live(subject)]
+  return [...liveEntries(state.signed, subject)]
     .filter(({ encoded }) => !isCollectable(decodeEntry(encoded)))
     .map(({ hash }) => toHex(hash))
     .toSorted()

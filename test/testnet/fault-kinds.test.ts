@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { expect, test, vi } from "vitest";
+import { beforeAll, expect, test, vi } from "vitest";
 import { hasSignals } from "../../src/host/process/process-tree.ts";
 import {
   leftOutText,
@@ -13,12 +13,16 @@ import {
   faultCommandWords,
   randomFaults,
 } from "../../testnet/faults/random-faults.ts";
+import * as unflushed from "../../testnet/faults/unflushed.ts";
 import { codedError } from "../support/coded-error.ts";
 import { needsUnix } from "../support/skipping.ts";
 
-vi.mock("../../testnet/faults/unflushed.ts", () => ({
-  powerObstacle: (folder: string) => (folder === "tmpfs" ? "no extents" : undefined),
-}));
+beforeAll(() => {
+  const obstacle = vi
+    .spyOn(unflushed, "powerObstacle")
+    .mockImplementation((folder) => (folder === "tmpfs" ? "no extents" : undefined));
+  return () => obstacle.mockRestore();
+});
 
 const usual = { seed: 1, nodes: 3, forMs: 30_000, perMinute: 30 };
 const long = { ...usual, forMs: 600_000 };

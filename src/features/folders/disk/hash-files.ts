@@ -21,7 +21,7 @@ export async function* hashFiles<Each extends File>(
     for (const [position, { file, request }] of slices.entries()) {
       const result = results[position];
       if (request.from === 0) hashes = [];
-      if (result?.kind === "hashed") hashes.push(...result.hashes);
+      if (result?.kind === "hashed") for (const hash of result.hashes) hashes.push(hash);
       else failed.add(file);
       if (request.to === file.stat.size && !failed.has(file)) yield [file, hashes];
     }
