@@ -4,7 +4,7 @@ import type { Prng } from "../prng.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import type { SimInode } from "./sim-files.ts";
-import { entriesOf } from "./user.ts";
+import { entriesOf, pathOfOpen } from "./user.ts";
 
 export class MappedWrites {
   readonly #prng: Prng;
@@ -44,8 +44,9 @@ export class MappedWrites {
   }
 
   #choose(machine: Machine): [string, SimInode] | undefined {
-    const mapped = machine.files.walk().find(([, inode]) => inode === this.#mapped.get(machine));
-    if (mapped !== undefined && this.#prng.chance(0.8)) return mapped;
+    const mapped = this.#mapped.get(machine);
+    const at = pathOfOpen(machine, mapped);
+    if (mapped !== undefined && at !== undefined && this.#prng.chance(0.8)) return [at, mapped];
     const files = [...entriesOf(machine)].filter(
       ([path, { kind, data }]) => kind === "file" && data !== "" && path !== ignoreFile,
     );

@@ -1,4 +1,5 @@
 /** What people and their programs do in a folder. It is on the disk at once. */
+import { tempDirectory } from "../../src/features/folders/disk/folder-disk.ts";
 import { childOf, ownDirectory, parentOf } from "../../src/features/folders/model/paths.ts";
 import type { Machine } from "./machine.ts";
 import type { SimInode } from "./sim-files.ts";
@@ -8,6 +9,15 @@ export type Tree = Record<string, string>;
 
 export function* entriesOf({ files }: Machine): Generator<[string, SimInode]> {
   for (const entry of files.walk()) if (entry[0].split("/")[0] !== ownDirectory) yield entry;
+}
+
+/**
+ * Returns a name of a file that a program has open, or undefined if the file is deleted. A crash
+ * can leave a download's temporary name behind, which does not undo the user's deletion.
+ */
+export function pathOfOpen({ files }: Machine, inode: SimInode | undefined): string | undefined {
+  const paths = [...files.walk()].filter(([, each]) => each === inode).map(([path]) => path);
+  return paths.every((path) => parentOf(path) === tempDirectory) ? undefined : paths[0];
 }
 
 export function treeOf(machine: Machine): Tree {

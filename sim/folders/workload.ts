@@ -6,7 +6,15 @@ import type { Prng } from "../prng.ts";
 import { type Ledger, textLines } from "./ledger.ts";
 import { chunkBytes, type Machine } from "./machine.ts";
 import type { SimInode } from "./sim-files.ts";
-import { entriesOf, makeDirectories, move, remove, save, writeOpenFile } from "./user.ts";
+import {
+  entriesOf,
+  makeDirectories,
+  move,
+  pathOfOpen,
+  remove,
+  save,
+  writeOpenFile,
+} from "./user.ts";
 
 /** `d` and `e` are files or directories, and two names differ only in case or Unicode form. */
 const paths = ["a.md", "b.md", "x", "X", "d", "d/a.md", "d/y", "d/e", "d/e/z", "e\u0301", "\u00e9"];
@@ -115,7 +123,7 @@ export class Workload {
     const [openedAs, opened] = this.#open.get(machine) ?? [];
     this.#open.delete(machine);
     if (inode?.kind === "file") this.#open.set(machine, [path, inode]);
-    const now = machine.files.walk().find(([, each]) => each === opened)?.[0];
+    const now = pathOfOpen(machine, opened);
     if (now === undefined) return "open";
     const data = this.#edit(openedAs!, opened!.data);
     this.#ledger.giveUp(opened!.data);
