@@ -88,13 +88,13 @@ test(
   },
 );
 
-test("a daemon that crashes during chaos fails it, although it is restarted", patient, async () => {
+test("a daemon that crashes during chaos fails it before it is restarted", patient, async () => {
   await using net = await testnet({ nodes: 2 });
   const { pid } = nodeOf(net, 1).process!;
   const eventually = `if mkdir "$COTERIE_DATA_DIR/once"; then kill -9 ${pid}; fi`;
   await expect(
     net.chaos({ seed: 1, for: "2s", rate: 1, faults: "kill", eventually }),
-  ).rejects.toThrow("seed 1: the daemon on node 1 crashed");
+  ).rejects.toThrow("seed 1: the daemons keep running: the daemon on node 1 crashed");
 });
 
 test("a script that forgets to stop its testnet exits, and the testnet ends", patient, async () => {
