@@ -84,3 +84,25 @@ test.each([
   await meet();
   expect(trees()).toEqual([tree, tree, tree]);
 });
+
+test("a version whose arrival was interrupted is no edit when the directory is joined again", async () => {
+  const { ann, bob, settle, trees } = await group({ x: "first" });
+  const { files } = bob;
+  const { root } = files;
+  bob.beforeCall = () => {
+    if (treeOf(bob)["x"] !== "second") return;
+    files.flushDirectories();
+    files.root = files.create("directory"); // The disk is unplugged.
+  };
+  save(ann, "x", "second");
+  await settle();
+  expect(bob.running!.index.intents.get("x")).toBeDefined();
+  remove(ann, "x");
+  await settle();
+  bob.beforeCall = () => {};
+  files.root = root;
+  const marker = files.list(".coterie").find((name) => name.startsWith("id-"));
+  remove(bob, `.coterie/${marker}`);
+  await Promise.all([bob.running!.engine.confirm({ rejoin: true }), settle()]);
+  expect(trees()).toEqual([{}, {}]);
+});

@@ -245,10 +245,10 @@ export class FolderIndex {
     else this.#bases.set(baseKey(path), { ...row, ...change });
   }
 
-  /** Keeps a text that was never on this disk, as an ancestor for later merges. */
-  remember(path: string, version: Version, block: HeldBlock): void {
+  /** Records a version that never became a base. With its text, it is an ancestor for merges. */
+  remember(path: string, version: Version, text?: HeldBlock): void {
     const id = this.#nextId(path, this.base(path));
-    this.addPast(path, { ...version, id, untilMs: id }, [block]);
+    this.addPast(path, { ...version, id, untilMs: id }, text ? [text] : []);
   }
 
   addPast(path: string, past: PastVersion, blocks: readonly HeldBlock[]): void {
@@ -276,7 +276,12 @@ export class FolderIndex {
   async reset(): Promise<void> {
     this.meta = undefined;
     const breathe = createYielder(this.#clock);
-    for (const [path] of Array.from(this.intents.entries())) this.intents.set(path, undefined);
+    for (const [path, { base, result }] of Array.from(this.intents.entries())) {
+      // The version may have reached the disk, where it must not be taken for an edit.
+      if (base?.content.kind === "file" && hasSameBytes(base.content, result))
+        this.remember(path, base);
+      this.intents.set(path, undefined);
+    }
     for (const [path] of this.shelf.entries()) {
       this.shelf.set(path, undefined);
       await breathe();
