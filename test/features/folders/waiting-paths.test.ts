@@ -106,3 +106,17 @@ test("a version whose arrival was interrupted is no edit when the directory is j
   await Promise.all([bob.running!.engine.confirm({ rejoin: true }), settle()]);
   expect(trees()).toEqual([{}, {}]);
 });
+
+test("an old copy that waits past the first scan stays deleted, even without a journal", async () => {
+  const { ann, bob, confirm, settle, trees } = await unconfirmed("x");
+  remove(ann, "d/x");
+  await settle();
+  for (const name of bob.files.list(".coterie"))
+    if (/^(?:id|journal)-/.test(name)) remove(bob, `.coterie/${name}`);
+  bob.running!.engine.rescan();
+  await settle();
+  await Promise.all([bob.running!.engine.confirm({ rejoin: true }), settle()]);
+  expect(problemsOf(bob)).toHaveProperty(["d/x"]);
+  await confirm();
+  expect(trees().map((tree) => tree["d/x"])).toEqual([undefined, undefined]);
+});

@@ -7,7 +7,7 @@ import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
 import { absent } from "../model/content.ts";
 import { childOf, parentOf } from "../model/paths.ts";
-import { lastJoinCause } from "../model/phase.ts";
+import { expectsOldCopies, lastJoinCause } from "../model/phase.ts";
 import { countsAsDeleted, hasEntry, type Recall, recall } from "../model/recall.ts";
 import type { Base, NewBase, Shelved } from "../store/folder-index.ts";
 import { liveVersions } from "../store/versions.ts";
@@ -57,7 +57,21 @@ export class Shelf {
   /** Call it for a path that is not ignored, but cannot take its base back yet. */
   onWaiting(path: string, found: Found): void {
     const shelved = this.get(path);
-    if (shelved !== undefined && isStillThere(shelved, found)) this.markSeen(path);
+    if (shelved === undefined) this.#shelveOldCopy(path, found);
+    else if (isStillThere(shelved, found)) this.markSeen(path);
+  }
+
+  /** Only the first scan looks for old copies in history, and a waiting path can outlast it. */
+  #shelveOldCopy(path: string, found: Found): void {
+    const { index } = this.#deps;
+    if (!expectsOldCopies(index.meta) || found.kind === "directory") return;
+    const shelved = index
+      .history(path)
+      .map((base): Shelved => ({ base, cause: "joined" }))
+      .findLast((each) => isStillThere(each, found));
+    if (shelved === undefined || index.base(path) !== undefined) return;
+    this.#isEmpty = false;
+    index.shelf.set(path, { ...shelved, wasSeen: true });
   }
 
   /** Records that the shelved file is on the disk, so that later changes count as the user's. */
