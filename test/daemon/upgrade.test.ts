@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { plainEnvironment, root, until } from "../support/daemon-process.ts";
+import { plainEnvironment, root } from "../support/daemon-process.ts";
 import { installCopy } from "../support/installed-copy.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
@@ -77,9 +77,9 @@ test("a group is upgraded one by one; a member with another protocol is named, a
   await ann.up();
   const ticket = (await ann.runWell("coterie invite")).trim();
   await bob.up(`--join ${ticket}`);
-  await until("they agree", async () => {
-    return (await ann.run("coterie status --check")).out.startsWith("Both members agree.");
-  });
+  await expect
+    .poll(() => ann.run("coterie status --check"))
+    .toMatchObject({ out: expect.stringMatching(/^Both members agree\./), err: "" });
   await ann.runWell(blocks[0]!);
   await ann.runWell("coterie kv put before upgrade");
 

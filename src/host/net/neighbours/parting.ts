@@ -3,6 +3,7 @@
  */
 import type { Connection, Stream } from "@libp2p/interface";
 import { badFormat } from "../../../core/codec.ts";
+import { settledWithin } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
@@ -101,11 +102,22 @@ export class Parting {
       const cancel = clock.after(afterMs, () => {
         connection.close().catch((error: Error) => connection.abort(error));
       });
-      await new Promise((resolve) => connection.addEventListener("close", resolve, { once: true }));
+      await untilClosed(connection);
       cancel();
     });
-    await peers.closeByAgreement(remotePeer.toString(), Promise.all(closing));
+    const closed = Promise.all(closing);
+    // A dial that only verifies an address can arrive after the agreement, and be the last to close.
+    const latecomersClosed = closed.then(() => {
+      const latecomers = node.getConnections(remotePeer);
+      return settledWithin(clock, netLimits.partMs, Promise.all(latecomers.map(untilClosed)));
+    });
+    void peers.closeByAgreement(remotePeer.toString(), latecomersClosed);
+    await closed;
   }
+}
+
+function untilClosed(connection: Connection): Promise<unknown> {
+  return new Promise((resolve) => connection.addEventListener("close", resolve, { once: true }));
 }
 
 function decodeFlag(frame: Uint8Array): boolean {

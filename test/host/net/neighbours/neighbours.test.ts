@@ -63,6 +63,25 @@ test("the founder of a large group sheds links by agreement, and all can still f
     .toEqual([far.self]);
 }, 120_000);
 
+test("a connection that arrives after the agreement and closes last is no failure", async () => {
+  const hub = await node(testNetwork("latecomer"), { connectionsWanted: 1 });
+  const [leaving] = (await guests(hub, 3)) as [TestNode];
+  await until("all have joined", () => hub.connected().length === 3);
+  const downs: unknown[] = [];
+  hub.onPeer((_peer, up, isAgreed) => void (up || downs.push(isAgreed)));
+  const atHub = () => insideOf(hub).getConnections(insideOf(leaving).peerId);
+  await expect.poll(() => ask(leaving, hub, 0)).toBe(1);
+  const agreed = [...insideOf(leaving).getConnections(insideOf(hub).peerId)];
+  const agreedAtHub = [...atHub()];
+
+  const latecomer = await insideOf(leaving).dial(insideOf(hub).getMultiaddrs(), { force: true });
+  await until("the hub has it", () => atHub().some((each) => !agreedAtHub.includes(each)));
+  await Promise.all(agreed.map((each) => each.close()));
+  await until("it is the last", () => !atHub().some((each) => agreedAtHub.includes(each)));
+  await latecomer.close();
+  await expect.poll(() => downs[0]).toBe(true);
+});
+
 test("a node agrees to close only a link that it can spare", async () => {
   const hub = await node(testNetwork("spare"), { connectionsWanted: 1 });
   const [kept, busy, idle] = (await guests(hub, 3)) as [TestNode, TestNode, TestNode];
