@@ -72,7 +72,7 @@ export class Workload {
     if (roll === 1) return this.#writeLate(machine, path, inode);
     if (inode === undefined) {
       if (roll === 2) makeDirectories(machine, path);
-      else if (roll === 3) files.symlink("a.md", path);
+      else if (roll === 3) files.symlink(linkTarget(machine, path), path);
       else return this.#save(machine, path, undefined);
       files.flushDirectories();
       return roll === 2 ? "mkdir" : "link";
@@ -131,4 +131,10 @@ export class Workload {
     writeOpenFile(machine, opened!, data, now);
     return `write ${data.slice(0, 5)} to the open ${now}, open`;
   }
+}
+
+/** The ledger tells versions apart by content, so a link must differ from the one at its other spelling. */
+function linkTarget({ files }: Machine, path: string): string {
+  const twins = ["NFC", "NFD"].map((form) => files.find(path.normalize(form)));
+  return twins.some((twin) => twin?.data === "a.md") ? "b.md" : "a.md";
 }
