@@ -3,6 +3,7 @@ import { describe, expect, test, vi } from "vitest";
 import { chunkBytes, type Machine } from "../../../sim/folders/machine.ts";
 import type { Platform } from "../../../sim/folders/sim-files.ts";
 import { remove, save, treeOf } from "../../../sim/folders/user.ts";
+import { folderLimits } from "../../../src/features/folders/limits.ts";
 import { group } from "./sim-of-test.ts";
 
 const hourMs = 3_700_000;
@@ -86,6 +87,25 @@ describe.each<[Platform, number]>([
     await world.run(60_000);
     expect(letters(bob)).toBe("BC");
   });
+});
+
+test.each([
+  ["on the same day", hourMs],
+  ["before it would be pruned", folderLimits.historyMs + hourMs],
+])("an edit of a replaced file whose row is lost returns %s", async (_when, afterMs) => {
+  const { ann, bob, letters, settle, world, write } = await mapped("linux");
+  save(bob, "x", "C");
+  await settle();
+  const { index } = ann.running!;
+  for (const [path, past] of Array.from(index.allHistory())) index.forgetPast(path, past);
+  ann.crash("kill");
+  bob.crash("kill");
+  write("B");
+  await world.run(afterMs);
+  world.start(ann);
+  world.start(bob);
+  await settle();
+  expect(letters(bob)).toBe("BC");
 });
 
 test("sync does not rely on a reading that began before it", async () => {

@@ -20,6 +20,13 @@ type HistoryDeps = EngineDeps & {
   wake(): void;
 };
 type Entry = readonly [path: string, past: PastVersion];
+/** A file in history whose row is lost, with what its name tells. */
+type Stray = {
+  readonly file: string;
+  readonly name: string;
+  readonly digest: string | undefined;
+  readonly displacedMs: number;
+};
 
 /** A program that had the file open has usually written by then. */
 const lateWriteMs = 2_000;
@@ -95,18 +102,9 @@ export class History {
 
   /** After a rollback, nothing records what was displaced since the journal was written. Its name shows a late write. */
   async rescueUnrecorded(sinceMs: number): Promise<void> {
-    const { disk, index } = this.#deps;
-    await disk.prepare();
-    const known = new Set(index.allHistory().map(([, { file }]) => file));
-    for (const name of await disk.names(historyDirectory)) {
-      const [, time, digest, path] = /^(\d{13})-\w+?(_\w+)?-(.+)/s.exec(name) ?? [];
-      const [file, displacedMs] = [childOf(historyDirectory, name), Number(time)];
-      if (path === undefined || displacedMs < sinceMs || known.has(file)) continue;
-      const seen = await this.#deps.observer.observeNow(file);
-      if (seen?.stat === undefined) continue;
-      const hasOtherBytes = digest !== undefined && digest !== digestOf(seen.content);
-      if (hasOtherBytes || seen.stat.mtimeMs > displacedMs - clockTickMs)
-        await this.#moveBack(file, seen.content, seen.stat, path, true);
+    for (const stray of await this.#strays()) {
+      if (stray.displacedMs >= sinceMs)
+        await this.#rescueStray(stray, stray.displacedMs - clockTickMs);
     }
   }
 
@@ -126,19 +124,58 @@ export class History {
     }
     const expired = toPrune(kept, clock.wallMs(), historyBytes()).map(({ entry }) => entry);
     const pruned = await this.#withoutHiddenEdits(expired);
-    const known = new Set(entries.map(([, { file }]) => file));
-    await disk.prepare();
-    const strays = (await disk.names(historyDirectory))
-      .filter(
-        (name) => clock.wallMs() - Number(/^\d{13}(?=-)/.exec(name)?.[0]) > folderLimits.historyMs,
-      )
-      .map((name) => childOf(historyDirectory, name))
-      .filter((file) => !known.has(file));
+    const strays = await this.#checkStrays();
     await disk.unlink([...strays, ...pruned.flatMap(([, { file }]) => file ?? [])]);
     for (const [path, past] of pruned) {
       index.forgetPast(path, past);
       await breathe();
     }
+  }
+
+  async #strays(): Promise<Stray[]> {
+    const { disk, index } = this.#deps;
+    await disk.prepare();
+    const known = new Set(index.allHistory().map(([, { file }]) => file));
+    return (await disk.names(historyDirectory)).flatMap((kept) => {
+      const [, time, digest, name] = /^(\d{13})-\w+?(_\w+)?-(.+)/s.exec(kept) ?? [];
+      const file = childOf(historyDirectory, kept);
+      if (name === undefined || known.has(file)) return [];
+      return { file, name, digest, displacedMs: Number(time) };
+    });
+  }
+
+  /**
+   * Looks for late writes to the newest strays, which a program may still have open, and to expired
+   * ones. Returns the expired files that are unchanged.
+   */
+  async #checkStrays(): Promise<string[]> {
+    const { clock, disk } = this.#deps;
+    const strays = (await this.#strays()).toSorted((a, b) => b.displacedMs - a.displacedMs);
+    const ageMs = ({ displacedMs }: Stray): number => clock.wallMs() - displacedMs;
+    const recent = strays.filter((stray) => ageMs(stray) < folderLimits.mappedMsMax);
+    let bytesLeft: number = folderLimits.sweptBytesMax;
+    for (const stray of recent.slice(0, folderLimits.followedFilesMax)) {
+      const [found] = (await disk.inspect([stray.file])).found;
+      if (found?.kind !== "file" || found.stat.size > bytesLeft) continue;
+      bytesLeft -= found.stat.size;
+      await this.#rescueStray(stray);
+    }
+    const unchanged: string[] = [];
+    for (const stray of strays.filter((each) => ageMs(each) > folderLimits.historyMs)) {
+      const isUnchanged = stray.digest === undefined || !(await this.#rescueStray(stray));
+      if (isUnchanged) unchanged.push(stray.file);
+    }
+    return unchanged;
+  }
+
+  /** Moves the file back if it has other bytes or a later time. Returns false if it is unchanged. */
+  async #rescueStray({ file, name, digest }: Stray, mtimeMsMax = Infinity): Promise<boolean> {
+    const seen = await this.#deps.observer.observeNow(file);
+    if (seen?.stat === undefined) return true;
+    const hasSameDigest = digest === undefined || digest === digestOf(seen.content);
+    if (hasSameDigest && seen.stat.mtimeMs <= mtimeMsMax) return false;
+    await this.#moveBack(file, seen.content, seen.stat, name, true);
+    return true;
   }
 
   async #withoutHiddenEdits(entries: readonly Entry[]): Promise<Entry[]> {
