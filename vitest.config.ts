@@ -127,21 +127,27 @@ function seedOfCommit(): string {
   return String(status === 0 ? Number.parseInt(stdout.slice(0, 7), 16) : 0);
 }
 
+/** Suites do not extend the root, since they would then ignore `--maxWorkers`. */
+const common = {
+  env: {
+    PROPERTY_SEED: process.env["PROPERTY_SEED"] ?? seedOfCommit(),
+    // for threads and processes that run the sources: stripping types is most of their start
+    NODE_COMPILE_CACHE: `${import.meta.dirname}/node_modules/.cache/coterie-tests`,
+  },
+  setupFiles: ["test/support/property-seed.ts"],
+  pool: "forks",
+  isolate: false, // loading and compiling the code again for each file takes a third of the CPU time
+  testTimeout: 240_000, // This only ends a test that hangs. Each wait has a shorter limit.
+  expect: { poll: { timeout: 25_000 } },
+  hookTimeout: 240_000,
+};
+
 export default defineConfig({
   test: {
-    projects: suites.map((test) => ({ extends: true, test })),
-    env: {
-      PROPERTY_SEED: process.env["PROPERTY_SEED"] ?? seedOfCommit(),
-      // for threads and processes that run the sources: stripping types is most of their start
-      NODE_COMPILE_CACHE: `${import.meta.dirname}/node_modules/.cache/coterie-tests`,
-    },
-    setupFiles: ["test/support/property-seed.ts"],
-    pool: "forks",
-    isolate: false, // loading and compiling the code again for each file takes a third of the CPU time
+    projects: suites.map((suite) => ({
+      test: { ...common, ...suite, env: { ...common.env, ...suite.env } },
+    })),
     maxWorkers: 4, // many tests wait for real processes
-    testTimeout: 60_000,
-    expect: { poll: { timeout: 25_000 } },
-    hookTimeout: 60_000,
     teardownTimeout: 10_000,
     reporters: [new ShortReporter(), skippedReporter(process.env["COTERIE_TEST_STRICT"] === "1")],
   },

@@ -4,13 +4,11 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NodeClient } from "../src/client/node-client.ts";
 import { launchPair, type Pair } from "./support/daemon-pair.ts";
 import { type DaemonProcess, plainEnvironment, root, until } from "./support/daemon-process.ts";
 import { failsUnderWine, needsUnix } from "./support/skipping.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 let pair: Pair;
 

@@ -101,7 +101,7 @@ test("letters that arrive in pieces stay whole", async () => {
   expect(await readPassphrase({ stdin } as never, "")).toBe("пароль");
 });
 
-test("a node's passphrase follows the same rules", { timeout: 120_000 }, async () => {
+test("a node's passphrase follows the same rules", async () => {
   const root = join(temporaryFolder(), "node");
   const set = (input: string) => runPiped(["passphrase", "set"], root, input);
   expect(await set(`${pem}\n`)).toMatchObject({ code: 6 });

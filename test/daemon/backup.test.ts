@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createWriteStream, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { Client } from "../../src/client/client.ts";
 import type { BackupReport, RestoreReport } from "../../src/features/backup/restore.ts";
 import { coterie } from "../support/coterie-command.ts";
@@ -15,8 +15,6 @@ import { seededRandom } from "../support/seeded-random.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { WriteHistory } from "./write-history.ts";
 import { WriteLoad } from "./write-load.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 /** More than the buffers on the way from a daemon to a client that does not read. */
 const ballastBytes = 8 * 1024 * 1024;

@@ -1,13 +1,11 @@
 /** What people see in a real browser, with two real daemons. */
-import { afterAll, beforeAll, describe, vi } from "vitest";
+import { afterAll, beforeAll, describe } from "vitest";
 import { chromiumProblem, executablePath } from "../support/chromium.ts";
 import { skipAllFor } from "../support/skipping.ts";
 import { type Setup, startSetup } from "./in-browser/setup.ts";
 import { testPage } from "./in-browser/ui.ts";
 import { testWebApps } from "./in-browser/web-apps.ts";
 import { testWebService } from "./in-browser/web-service.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 describe("in a browser", () => {
   skipAllFor(chromiumProblem);

@@ -10,7 +10,7 @@ test("kill -9 under load loses nothing acknowledged, and the writer goes on as i
   expect(report.rounds.flatMap(({ lost }) => lost)).toEqual([]);
   expect(report).toMatchObject({ lost: 0, forks: 0, equalDigests: true });
   expect(report.acknowledged).toBeGreaterThan(100);
-}, 90_000);
+});
 
 test("an acknowledged write that is gone is seen", () => {
   const history = new WriteHistory();

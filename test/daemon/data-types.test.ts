@@ -2,7 +2,7 @@
 import { valueBody } from "../../src/api/client/client.ts";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import type { WatchEvent } from "../../src/features/kv/watch.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
@@ -10,8 +10,6 @@ import { connected, joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { slowTest } from "../support/suite.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const text = (value: string) => ({ kind: "text" as const, bytes: Buffer.from(value) });
 

@@ -1,15 +1,13 @@
 /** A daemon whose store is damaged or fails says so, ends, and has everything again after the remedy that it names. */
 import { closeSync, openSync, readFileSync, statSync, truncateSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { storeFiles } from "../../src/host/store/store-folder.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { launchPair } from "../support/daemon-pair.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { type DaemonProcess, root, until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const up = ["up", "--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"];
 

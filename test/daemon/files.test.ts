@@ -3,7 +3,7 @@ import { valueBody } from "../../src/api/client/client.ts";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { toCoterieError } from "../../src/core/errors.ts";
 import { bytesOf, KiB, MiB } from "../features/files/fixture.ts";
 import { coterie } from "../support/coterie-command.ts";
@@ -14,8 +14,6 @@ import { skipAllFor } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { configure, findingsOf, hashesOf, hashOf, resultOf, spoilBlock } from "./shared-files.ts";
 import { noSmallDisk, smallDisk } from "./small-disk.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 const names = ["one", "two", "three", "four"] as const;

@@ -2,7 +2,7 @@
 import { valueBody } from "../../src/api/client/client.ts";
 import { copyFileSync, cpSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { encodeBundleMessage, stateTopic } from "../../src/gossip/messages.ts";
 import { makeBatch, register } from "../state/fixture.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
@@ -10,8 +10,6 @@ import { connected, joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, until } from "../support/daemon-process.ts";
 import { startHostileMember } from "../support/hostile-member.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-
-vi.setConfig({ testTimeout: 60_000 });
 
 async function forkOf(at: DaemonProcess, peerId: string): Promise<string | null | undefined> {
   const { members } = await at.client.request("GET /v1/members");

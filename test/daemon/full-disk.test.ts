@@ -1,5 +1,5 @@
 import { valueBody } from "../../src/api/client/client.ts";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Doctor } from "../../src/features/health/schema.ts";
 import { type CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { coterie, type Outcome } from "../support/coterie-command.ts";
@@ -8,8 +8,6 @@ import { type DaemonProcess, until } from "../support/daemon-process.ts";
 import { skipAllFor } from "../support/skipping.ts";
 import { noSmallDisk, smallDisk, type SmallDisk } from "./small-disk.ts";
 import { readAll } from "./write-load.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const valueBytes = 100_000;
 const upWords = ["up", "--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"];

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { coterie } from "../support/coterie-command.ts";
 import { launchPair } from "../support/daemon-pair.ts";
 import {
@@ -16,8 +16,6 @@ import {
 } from "../support/daemon-process.ts";
 import { needsUnix } from "../support/skipping.ts";
 import { nodeCommand } from "../support/fake-programs.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 let one: DaemonProcess;

@@ -2,15 +2,13 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Member } from "../../src/client/client.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
 import { isWindows } from "../../src/host/platform/os.ts";
 import { needsUnix } from "../support/skipping.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 const daemons: DaemonProcess[] = [];

@@ -7,8 +7,6 @@ import { systemClock } from "../../src/host/system.ts";
 import { until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
-vi.setConfig({ testTimeout: 60_000 });
-
 const settings = { "network.listen": "/ip4/127.0.0.1/tcp/0", "network.mdns": false };
 const watched = ["SIGINT", "SIGTERM", "SIGHUP", "uncaughtException", "unhandledRejection"];
 const listeners = (): number[] => watched.map((event) => process.listenerCount(event));

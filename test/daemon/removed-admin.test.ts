@@ -1,6 +1,6 @@
 /** Admin Bob was removed while offline, and meets the newcomer Carl before the owner Ann does. */
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { type Client, createClient } from "../../src/client/client.ts";
 import { decodeTicket, encodeTicket } from "../../src/core/ticket.ts";
 import { openNode } from "../../src/daemon/daemon.ts";
@@ -19,8 +19,6 @@ import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { until } from "../support/daemon-process.ts";
 import { silentLog } from "../support/silent-log.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-
-vi.setConfig({ testTimeout: 90_000 });
 
 type Running = { readonly client: Client };
 

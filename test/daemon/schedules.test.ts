@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { plainEnvironment, program, root, until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
@@ -11,8 +11,6 @@ import { needsUnix } from "../support/skipping.ts";
 import { nodeCommand } from "../support/fake-programs.ts";
 import { sendSignal } from "../../src/host/platform/unix-processes.ts";
 import { slowTest } from "../support/suite.ts";
-
-vi.setConfig({ testTimeout: 60_000 });
 
 slowTest("the commands of the guide do what it says", async () => {
   needsUnix("sh");

@@ -1,12 +1,10 @@
 import { valueBody } from "../../src/api/client/client.ts";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { quote } from "../../src/cli/next-steps.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { program } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 test("a second daemon on one data directory is refused at once, and the first is unharmed", async () => {
   const dataDir = temporaryFolder();

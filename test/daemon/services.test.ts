@@ -5,13 +5,11 @@ import { request } from "node:http";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { dial, echo, httpProgram, tcpProgram } from "../features/services/fixture.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { connected, joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 let one: DaemonProcess;

@@ -13,4 +13,4 @@ test("a stolen laptop is shut out once a member has heard of its removal", async
   expect(partitioned).toMatchObject({ readBy: ["cat", "dan"], readFrom: ["cat", "dan"] });
   expect(removed).toMatchObject({ readBy: ["cat", "dan"], readFrom: ["cat", "dan"] });
   expect(healed).toMatchObject({ readBy: [], readFrom: [] });
-}, 120_000);
+});

@@ -1,6 +1,6 @@
 /** Tickets in the hands of people: used twice, too late, or while no admin is there. */
 import { basename, join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { decodeTicket, encodeTicket } from "../../src/core/ticket.ts";
 import { joinNode } from "../../src/daemon/setup.ts";
 import { testIdentity, testNetwork } from "../host/net/fixture.ts";
@@ -8,8 +8,6 @@ import { coterie, type Outcome } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { type DaemonProcess, until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-
-vi.setConfig({ testTimeout: 60_000 });
 
 function start(dataDir: string, ticket?: string): Promise<DaemonProcess> {
   const words = ticket === undefined ? [] : ["--join", ticket];

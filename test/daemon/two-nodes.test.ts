@@ -3,12 +3,10 @@ import { valueBody } from "../../src/api/client/client.ts";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { coterie, follow, type Followed } from "../support/coterie-command.ts";
 import { launchPair, type Pair } from "../support/daemon-pair.ts";
 import { type DaemonProcess, root, until } from "../support/daemon-process.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 let pair: Pair;

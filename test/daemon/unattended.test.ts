@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { enterNamespaceWords } from "../../testnet/netns/namespaces.ts";
 import { coterie, coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
@@ -14,7 +14,6 @@ import { needsProgram } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { Testnet } from "../support/testnet.ts";
 
-vi.setConfig({ testTimeout: 180_000 });
 const run = promisify(execFile);
 
 const containerfile = readFileSync(join(root, "packaging/Containerfile"), "utf8");

@@ -2,12 +2,10 @@
 import { execFile } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { plainEnvironment, root } from "../support/daemon-process.ts";
 import { installCopy } from "../support/installed-copy.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-
-vi.setConfig({ testTimeout: 90_000 });
 
 const guide = readFileSync(join(root, "docs/guides/upgrading.md"), "utf8");
 const blocks = [...guide.matchAll(/^```sh\n(.*?)^```/gms)].map(([, text = ""]) => text);
@@ -78,7 +76,7 @@ test("a group is upgraded one by one; a member with another protocol is named, a
   const ticket = (await ann.runWell("coterie invite")).trim();
   await bob.up(`--join ${ticket}`);
   await expect
-    .poll(() => ann.run("coterie status --check"))
+    .poll(() => ann.run("coterie status --check"), { interval: 500, timeout: 60_000 })
     .toMatchObject({ out: expect.stringMatching(/^Both members agree\./), err: "" });
   await ann.runWell(blocks[0]!);
   await ann.runWell("coterie kv put before upgrade");

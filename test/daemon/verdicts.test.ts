@@ -1,7 +1,7 @@
 /** What `status --check` says when connections exist, but do not work. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { enterNamespaceWords } from "../../testnet/netns/namespaces.ts";
 import type { Client } from "../../src/client/client.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
@@ -10,8 +10,6 @@ import { namespacesRefusal } from "../support/namespaces.ts";
 import { needsProgram } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { Testnet } from "../support/testnet.ts";
-
-vi.setConfig({ testTimeout: 180_000 });
 
 async function expectVerdict({ client }: { client: Client }, healthy: boolean, text: string) {
   await expect

@@ -1,8 +1,6 @@
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { watchRounds } from "./watch-rounds.ts";
-
-vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 test("a watcher that resumes at its cursor misses nothing and sees nothing twice, though the daemon was killed", async () => {
   const report = await watchRounds(temporaryFolder(), 3);

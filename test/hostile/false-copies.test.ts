@@ -68,4 +68,4 @@ test("files survive their owner although a member falsely claims to have copies"
   });
   const lost = (await Promise.allSettled(read)).filter(({ status }) => status === "rejected");
   expect({ copied, lost }).toEqual({ copied: names.map(() => undefined), lost: [] });
-}, 60_000);
+});

@@ -137,4 +137,4 @@ test("installed into an empty folder, it runs without what only developers need"
   const words = ["--input-type=module", "-e", script];
   const { stdout } = await run(process.execPath, words, { cwd: home, timeout: commandMs });
   expect(stdout).toBe("function\n");
-}, 150_000);
+});

@@ -51,7 +51,7 @@ async function expectUndo(ann: DaemonProcess, ben: DaemonProcess, release: strin
   }
 }
 
-describe.each(recordedReleases())("a network of %s", { timeout: 120_000 }, (release) => {
+describe.each(recordedReleases())("a network of %s", (release) => {
   async function expectAsBefore(folder: string): Promise<DaemonProcess[]> {
     const daemons: DaemonProcess[] = [];
     for (const name of memberNames) {

@@ -15,7 +15,7 @@ const root = join(import.meta.dirname, "../..");
 export const launcher = join(root, "bin/coterie.js");
 
 /** For a test with real daemons: several seconds on an idle machine, all of this only on one that has other work. */
-export const patient = { timeout: 120_000 };
+export const patient = { timeout: 360_000 };
 
 export type Outcome = {
   readonly code: number | null;

@@ -17,4 +17,4 @@ test("a populated store is valid, and a push/pull carries all its members", asyn
   const recordBytes = encodeMemberUpdate({ record, suspected: false }).length;
   expect(Math.floor(pushPullBytes / recordBytes)).toBe(members);
   expect(stateBytes / others.length).toBeCloseTo(1_400, -2); // as on real daemons
-}, 60_000);
+});

@@ -44,4 +44,4 @@ test("the daemon starts only with the right passphrase", async () => {
   expect(await run("passphrase remove", { input: "one" })).toMatchObject({ code: 6 });
   expect(await run("passphrase remove", two)).toMatchObject({ code: 0, err: "" });
   expect(await start({})).toMatchObject({ created: false });
-}, 120_000);
+});

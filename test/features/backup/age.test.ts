@@ -2,14 +2,13 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { coterie, coterieJson } from "../../support/coterie-command.ts";
 import { daemonOfTest } from "../../support/daemon-of-test.ts";
 import { until } from "../../support/daemon-process.ts";
 import { needsProgram } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
-vi.setConfig({ testTimeout: 120_000 });
 const secret = "hunter2 ".repeat(5_000);
 
 async function setUp() {

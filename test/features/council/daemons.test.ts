@@ -52,7 +52,7 @@ beforeAll(async () => {
   const words = await joining(a);
   [b, c] = await Promise.all([launch("b", ...words), launch("c", ...words)]);
   await createCouncil(a, b, c);
-}, 60_000);
+});
 
 afterAll(async () => {
   for (const daemon of [a, b, c]) await daemon?.kill();

@@ -45,7 +45,7 @@ async function firstLine({ stdout }: ChildProcess): Promise<string> {
   return line;
 }
 
-test("a file gets no write of a machine that has lost its lease", { timeout: 60_000 }, async () => {
+test("a file gets no write of a machine that has lost its lease", async () => {
   const folder = temporaryFolder();
   const launch = (name: string, ...words: string[]): Promise<DaemonProcess> =>
     daemonOfTest({ dataDir: join(folder, name), words: ["--name", name, ...words] });

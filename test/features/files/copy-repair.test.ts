@@ -8,7 +8,6 @@ import { ShareCatalog } from "../../../src/features/files/share-catalog.ts";
 import { done, member, options, plant, signal } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
 
-vi.setConfig({ testTimeout: 120_000 });
 const soon = { timeout: 50_000 };
 
 async function pair() {

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { chromiumProblem, executablePath } from "../../support/chromium.ts";
 import { coterieJson } from "../../support/coterie-command.ts";
 import { needsProgram } from "../../support/skipping.ts";
@@ -13,7 +13,6 @@ import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { httpProgram } from "../services/fixture.ts";
 import { folderWith, holderAndCache } from "./served-share.ts";
 
-vi.setConfig({ testTimeout: 240_000 });
 const run = promisify(execFile);
 
 test("curl resumes a download, and rclone copies a folder", async ({ skip }) => {

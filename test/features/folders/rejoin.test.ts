@@ -1,11 +1,9 @@
 /** As returns.test.ts, with real daemons and disks. */
 import fs from "node:fs";
 import { join } from "node:path";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 import { joinFolder, sharedFolder, treeOf, write } from "./folder-of-test.ts";
-
-vi.setConfig({ testTimeout: 240_000 });
 
 test.each(["leaving", "leaving while paused", "a rollback"])(
   "after %s, nothing returns and history stays",

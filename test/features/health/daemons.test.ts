@@ -25,7 +25,7 @@ beforeAll(async () => {
   ann = await launch("ann");
   nas = await launch("nas");
   guest = await launch("guest");
-}, 120_000);
+});
 afterAll(async () => {
   await Promise.all(daemons.map((daemon) => daemon.kill()));
   rmSync(folder, { recursive: true });

@@ -34,7 +34,7 @@ beforeAll(async () => {
   pair = await launchPair(folder);
   const lent = ["--to", "one", "--unsandboxed", "one", "--when", "always"];
   expect(await runPiped(["lend", ...lent], workerDir)).toMatchObject({ code: 0 });
-}, 60_000);
+});
 
 afterAll(async () => {
   if (lendingRefusal === undefined) await Promise.all([pair.one.kill(), pair.other.kill()]);

@@ -40,4 +40,4 @@ test("a member that was away undoes what it knows, and names a member for the re
   expect(code).toBe(5);
   await kv("one", undo);
   for (const key of ["known", "missed", "apart"]) await arrived("other", `p/${key}`, "good");
-}, 90_000);
+});

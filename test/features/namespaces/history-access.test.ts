@@ -26,4 +26,4 @@ test("only writers get the history of a namespace, and only readers learn of its
   expect(await answers()).toEqual({ answer: "history", hasSecret: true, versions: ["k"] });
   await run("ann", "namespace deny @pay eve");
   expect(await answers()).toEqual(nothing);
-}, 120_000);
+});

@@ -1,10 +1,8 @@
 /** Sharded namespaces whose holders lose access, whose creator goes, or whose name is taken twice. */
 import { join } from "node:path";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { joining } from "../../support/daemon-pair.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
-
-vi.setConfig({ testTimeout: 180_000 });
 
 test("copies that are left on readers are read, shown, exported and recovered", async () => {
   const { run, output, untilPrints } = await namedDaemons(["ann", "bob"]);

@@ -21,7 +21,7 @@ beforeAll(async () => {
     if (daemons[0]) await connected(daemons[0], daemon);
     daemons.push(daemon);
   }
-}, 60_000);
+});
 afterAll(async () => {
   await Promise.all(daemons.map((daemon) => daemon.kill()));
   rmSync(folder, { recursive: true });

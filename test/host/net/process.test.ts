@@ -41,7 +41,7 @@ test("a killed process is noticed immediately, a frozen one within 20 seconds", 
   await until("the frozen one is missed", () => peer.connected().length === 0, 20_000);
   process.kill(frozen.pid, "SIGCONT");
   await until("it is back", () => peer.connected().length === 1, 10_000);
-}, 60_000);
+});
 
 test("a node stops although its peer is frozen", async () => {
   const network = testNetwork("stop");

@@ -8,4 +8,4 @@ test("kill -9 while adding and collecting loses nothing that is pinned, and dama
   const report = await crashRounds({ folder: temporaryFolder(), rounds: 4, seed });
   expect(report).toMatchObject({ lost: [], damaged: [] });
   expect(report.held).toBeGreaterThan(0);
-}, 60_000);
+});

@@ -17,7 +17,7 @@ test("ten nodes that each know only their predecessor find each other through th
     nodes.every((each) => each.dht().routingTableSize === 9),
   );
   expect(nodes.map((each) => each.dht().mode)).toEqual(nodes.map(() => "server"));
-}, 120_000);
+});
 
 test("a node with enough connections only adds peers that it must keep, with addresses from others", async () => {
   const network = testNetwork("few");

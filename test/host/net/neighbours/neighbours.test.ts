@@ -61,7 +61,7 @@ test("the founder of a large group sheds links by agreement, and all can still f
   await expect
     .poll(() => Array.fromAsync(seeker.providers.find(hash, signal())), { timeout: 20_000 })
     .toEqual([far.self]);
-}, 120_000);
+});
 
 test("a connection that arrives after the agreement and closes last is no failure", async () => {
   const hub = await node(testNetwork("latecomer"), { connectionsWanted: 1 });
