@@ -3,19 +3,17 @@
  * file system by the engine may be preceded by a crash, an error, or a user's write to that very path.
  */
 import { UnknownDirectory } from "../../src/features/folders/engine/marker.ts";
-import { bytesId } from "../../src/features/folders/model/content.ts";
 import { ignoreFile, isReserved, parentOf } from "../../src/features/folders/model/paths.ts";
-import { winnerOf } from "../../src/features/folders/model/planner.ts";
-import { liveOf } from "../../src/features/folders/store/versions.ts";
 import { Prng } from "../prng.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { Trace } from "../trace.ts";
 import { planAbsence } from "./absences.ts";
+import { copiesOfWinner } from "./copies.ts";
 import { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import { MappedWrites } from "./mapped-writes.ts";
 import { checkPass } from "./pass-checks.ts";
-import { idOf, type Loss } from "./removals.ts";
+import type { Loss } from "./removals.ts";
 import { fail, type Platform, type SimInode } from "./sim-files.ts";
 import { SyncCheck } from "./sync-check.ts";
 import { save, treeOf } from "./user.ts";
@@ -347,26 +345,27 @@ class FolderSimulation {
         void engine.confirm();
         this.#workload.renameHidingTwins(machine);
         for (const path of round >= 2 && machine.mayWrite ? lostOn(machine) : []) {
-          if (this.#hasSource(machine, path)) continue;
-          this.#note(machine, `KEEP ${path}`);
-          this.#ledger.removals.onKept(path);
-          void engine.keep(path);
+          this.#answerWaiting(machine, path);
         }
       }
       await world.run(round === 1 ? 100_000 : hourMs);
     }
   }
 
-  /** True unless a rollback, an absence or an ignore rule has taken the winner of the path from all machines. */
-  #hasSource({ running }: Machine, path: string): boolean {
-    if (!this.#rollsBack && !this.#workload.ignores && !this.#hasAbsence) return true;
-    const id = bytesId(winnerOf(liveOf(running!.state, path)));
-    return this.#world.machines.some((other) =>
-      Object.entries(treeOf(other)).some(
-        ([at, data]) =>
-          idOf(data) === id && other.mayWrite && !other.running!.engine.isIgnored(at.normalize()),
-      ),
-    );
+  /** Users step in if a rollback, an absence or an ignore rule has left a version without a source. */
+  #answerWaiting(machine: Machine, path: string): void {
+    if (!this.#rollsBack && !this.#workload.ignores && !this.#hasAbsence) return;
+    const copies = copiesOfWinner(this.#world.machines, machine, path);
+    if (copies.some(({ isIgnored }) => !isIgnored)) return;
+    // Keeping one's own version would delete that of a member who merely ignores the path.
+    const holder = copies.find(({ at }) => at === path)?.machine;
+    if (holder !== undefined) {
+      this.#note(holder, `UNIGNORE ${path}`);
+      return this.#ledger.record(holder, () => save(holder, ignoreFile, ""));
+    }
+    this.#note(machine, `KEEP ${path}`);
+    this.#ledger.removals.onKept(path);
+    void machine.running!.engine.keep(path);
   }
 
   #hasErrors({ running }: Machine): boolean {

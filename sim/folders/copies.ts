@@ -1,0 +1,29 @@
+/** Finds the files from which a version that a machine waits for could be fetched. */
+import { bytesId } from "../../src/features/folders/model/content.ts";
+import { winnerOf } from "../../src/features/folders/model/planner.ts";
+import { liveOf } from "../../src/features/folders/store/versions.ts";
+import type { Machine } from "./machine.ts";
+import { idOf } from "./removals.ts";
+import { treeOf } from "./user.ts";
+
+type Copy = { readonly machine: Machine; readonly at: string; readonly isIgnored: boolean };
+
+/** Returns the writers' files with the bytes of the path's winner, as `waiting` knows it. */
+export function copiesOfWinner(
+  machines: readonly Machine[],
+  waiting: Machine,
+  path: string,
+): Copy[] {
+  const id = bytesId(winnerOf(liveOf(waiting.running!.state, path)));
+  return machines
+    .filter(({ mayWrite }) => mayWrite)
+    .flatMap((machine) => {
+      const tree = treeOf(machine);
+      return Object.entries(tree).flatMap(([spelled, data]) => {
+        const at = spelled.normalize();
+        const isHiddenByTwin = at !== spelled && at in tree;
+        if (idOf(data) !== id || isHiddenByTwin) return [];
+        return { machine, at, isIgnored: machine.running!.engine.isIgnored(at) };
+      });
+    });
+}
