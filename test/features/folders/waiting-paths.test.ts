@@ -38,6 +38,22 @@ test.each([
   expect(trees()).toEqual([tree, tree]);
 });
 
+test("a file that is removed during the first look after its rule has gone stays deleted", async () => {
+  const { ann, bob, settle, trees } = await group({ x: "old" });
+  save(ann, ".coterieignore", "x");
+  await settle();
+  const { engine } = ann.running!;
+  ann.beforeCall = (call, [path]) => {
+    if (call !== "stat" || path !== "x" || engine.isIgnored("x")) return;
+    ann.beforeCall = () => undefined;
+    remove(ann, "x");
+  };
+  save(ann, ".coterieignore", "other");
+  await settle();
+  await Promise.all([bob.running!.engine.confirm(), settle()]);
+  expect(trees().map(Object.keys)).toEqual([[".coterieignore"], [".coterieignore"]]);
+});
+
 test("a file that is ignored once more can again be removed to free space", async () => {
   const { ann, bob, confirm, settle, trees } = await unconfirmed("x");
   save(ann, ".coterieignore", "x");

@@ -10,7 +10,11 @@ import { type FileStat, type FileSystem, type Inode, statOf } from "./file-syste
 
 /** Nothing is known about a path that is `unknown`, nor about what is below it. `at` is its spelling on the disk. */
 export type Found =
-  | { readonly kind: "absent" }
+  | {
+      readonly kind: "absent";
+      /** True if it was removed just after its directory was listed. */
+      readonly wasListed?: true;
+    }
   | {
       readonly kind: "unknown";
       readonly reason: string;
@@ -52,7 +56,10 @@ export class Listings {
     if (parent.kind === "unknown") return { ...parent, isInherited: true };
     if (parent.kind === "absent") return parent;
     const [name] = parent.names.get(nameOf(path)) ?? [];
-    if (name !== undefined) return this.#stat(path, childOf(parent.at, name));
+    if (name !== undefined) {
+      const found = this.#stat(path, childOf(parent.at, name));
+      return found.kind === "absent" ? { ...found, wasListed: true } : found;
+    }
     return parent.names.has(`.${nameOf(path)}.icloud`)
       ? unknown("iCloud has removed its download; download it again in Finder")
       : { kind: "absent" };

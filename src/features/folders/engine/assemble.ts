@@ -76,6 +76,7 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
       uncovered,
       rules: () => rules.current,
       isInDoubt,
+      onListed: (path): void => shelf.onListed(path),
       wake,
     }),
   };

@@ -115,6 +115,7 @@ export class Examiner {
     const sightings: (Sighting & { readonly base: Base | undefined })[] = [];
     for (const [at, path] of possible.entries()) {
       const sighting = { path, found: found[at]!, base: index.base(path) };
+      if (sighting.found.kind === "absent" && sighting.found.wasListed) shelf.onListed(path);
       if (this.#isWanted(sighting)) sightings.push(sighting);
       else observer.forget(path);
       await breathe();

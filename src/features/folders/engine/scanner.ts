@@ -19,6 +19,8 @@ type ScannerDeps = EngineDeps & {
   rules(): IgnoreRules;
   /** True for a path that needs an examination even if it equals its base. */
   isInDoubt(path: string): boolean;
+  /** Called for a path without a base that a scan finds and no rule ignores. */
+  onListed(path: string): void;
   wake(): void;
 };
 
@@ -202,6 +204,7 @@ export class Scanner {
       if (reason !== undefined) impossible.push([path, reason]);
       if (isIgnored || isDirectory) this.#deps.uncovered.note(path, found, isIgnored);
       if (isIgnored || reason !== undefined) continue;
+      if (base === undefined) this.#deps.onListed(path);
       bases.delete(path);
       this.#check(path, found, base);
       if (isDirectory) this.#queue.set(path, found.at);

@@ -61,6 +61,11 @@ export class Shelf {
     else if (isStillThere(shelved, found)) this.markSeen(path);
   }
 
+  /** A file that is still listed after its rule has gone was not removed to free space. */
+  onListed(path: string): void {
+    if (this.get(path)?.cause === "ignored") this.markSeen(path);
+  }
+
   /** Only the first scan looks for old copies in history, and a waiting path can outlast it. */
   #shelveOldCopy(path: string, found: Found): void {
     const { index } = this.#deps;
