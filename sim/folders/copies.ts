@@ -1,10 +1,11 @@
 /** Finds the files from which a version that a machine waits for could be fetched. */
 import { bytesId } from "../../src/features/folders/model/content.ts";
+import { parentOf } from "../../src/features/folders/model/paths.ts";
 import { winnerOf } from "../../src/features/folders/model/planner.ts";
 import { liveOf } from "../../src/features/folders/store/versions.ts";
 import type { Machine } from "./machine.ts";
 import { idOf } from "./removals.ts";
-import { treeOf } from "./user.ts";
+import { type Tree, treeOf } from "./user.ts";
 
 type Copy = { readonly machine: Machine; readonly at: string; readonly isIgnored: boolean };
 
@@ -21,9 +22,13 @@ export function copiesOfWinner(
       const tree = treeOf(machine);
       return Object.entries(tree).flatMap(([spelled, data]) => {
         const at = spelled.normalize();
-        const isHiddenByTwin = at !== spelled && at in tree;
-        if (idOf(data) !== id || isHiddenByTwin) return [];
+        if (idOf(data) !== id || isHiddenByTwin(tree, spelled)) return [];
         return { machine, at, isIgnored: machine.running!.engine.isIgnored(at) };
       });
     });
+}
+
+function isHiddenByTwin(tree: Tree, spelled: string): boolean {
+  if (spelled === spelled.normalize()) return false;
+  return spelled.normalize() in tree || isHiddenByTwin(tree, parentOf(spelled));
 }

@@ -344,7 +344,7 @@ class FolderSimulation {
         }
         void engine.confirm();
         this.#workload.renameHidingTwins(machine);
-        for (const path of round >= 2 && machine.mayWrite ? lostOn(machine) : []) {
+        for (const path of round >= 2 ? lostOn(machine) : []) {
           this.#answerWaiting(machine, path);
         }
       }
@@ -358,11 +358,15 @@ class FolderSimulation {
     const copies = copiesOfWinner(this.#world.machines, machine, path);
     if (copies.some(({ isIgnored }) => !isIgnored)) return;
     // Keeping one's own version would delete that of a member who merely ignores the path.
-    const holder = copies.find(({ at }) => at === path)?.machine;
+    // A reader cannot keep its own, and asks any writer that ignores it.
+    const holder = machine.mayWrite
+      ? copies.find(({ at }) => at === path)?.machine
+      : this.#world.machines.find((each) => each.mayWrite && each.running!.engine.isIgnored(path));
     if (holder !== undefined) {
       this.#note(holder, `UNIGNORE ${path}`);
       return this.#ledger.record(holder, () => save(holder, ignoreFile, ""));
     }
+    if (!machine.mayWrite) return;
     this.#note(machine, `KEEP ${path}`);
     this.#ledger.removals.onKept(path);
     void machine.running!.engine.keep(path);
