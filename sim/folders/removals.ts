@@ -229,7 +229,9 @@ function isInJournal({ files }: Machine, path: string, id: string): boolean {
 
 /** True if the journal still has the version, and a later file is at its path. */
 function showsOnDisk({ machine, path, id, base }: Removal, mayBeMissing: boolean): boolean {
-  const [, inode] = machine.files.walk().find(([at]) => at.normalize() === path) ?? [];
+  const spellings = [...machine.files.walk()].filter(([at]) => at.normalize() === path);
+  // Of two spellings, the one in NFC is the synchronized file.
+  const [, inode] = spellings.find(([at]) => at === path) ?? spellings[0] ?? [];
   const isReplaced =
     inode === undefined
       ? mayBeMissing
