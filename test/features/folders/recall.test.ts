@@ -56,3 +56,21 @@ test.each<[string, string, Case]>([
   const base = "base" in decision ? ` ${decision.base.atMs}` : "";
   expect(decision.kind + base).toBe(expected);
 });
+
+test("an untouched file waits for the entry that ended its rival", () => {
+  const stamp = (ms: number) => (BigInt(ms) << 16n).toString(16).padStart(16, "0");
+  const base = { ...version(2), vector: { ann: stamp(2), carl: stamp(5) } };
+  const deletion = { ...version(3), content: absent, vector: { ann: stamp(2), bob: stamp(3) } };
+  const rival = { ...version(4), vector: { carl: stamp(4) } };
+  const decide = (...live: Comeback<typeof base>["live"]) =>
+    recall({
+      path: "x",
+      disk: base,
+      shelved: { base, cause: "rollback" },
+      earlier: [],
+      live,
+      mayWrite: true,
+      awaitsWriters: true,
+    }).kind;
+  expect([decide(deletion), decide(deletion, rival)]).toEqual(["resume", "wait"]);
+});

@@ -70,11 +70,23 @@ export function recall<Base extends FormerBase>(comeback: Comeback<Base>): Recal
   const untouched = untouchedVersion(comeback);
   const base = untouched ?? editedVersion(comeback);
   if (base === undefined || Object.keys(base.vector).length === 0) return { kind: "forget" };
-  if (hasEntry(base, live)) return { kind: "resume", base };
-  if (!mayWrite) return { kind: "forget" };
+  const hasOwnEntry = hasEntry(base, live);
+  if (!mayWrite) return hasOwnEntry ? { kind: "resume", base } : { kind: "forget" };
   // The ignore file never waits, since the whole folder would wait with it.
   const mayWait = untouched !== undefined && shelved !== undefined && path !== ignoreFile;
-  return mayWait && awaitsWriters ? { kind: "wait" } : { kind: "republish", base };
+  const lacksEntry = !hasOwnEntry || hasOutlivedRival(base, live);
+  if (lacksEntry && mayWait && awaitsWriters) return { kind: "wait" };
+  return { kind: hasOwnEntry ? "resume" : "republish", base };
+}
+
+/**
+ * Returns true if the base has seen the end of a version that is live again, so the entry that ended
+ * it is missing. The planner would publish the base over it, and over any deletion of the base.
+ */
+function hasOutlivedRival(base: FormerBase, live: readonly Version[]): boolean {
+  return contendersOf(live).some(
+    ({ content, vector }) => !hasSameBytes(content, base.content) && covers(base.vector, vector),
+  );
 }
 
 /**
