@@ -2,6 +2,9 @@
  * Multiaddrs as text. In this folder a *bare address* is `/ip4/<ip>/tcp/<port>` or `/ip6/<ip>/tcp/<port>`, without a peer
  * id. A *relayed address* is `/p2p/<relay>/p2p-circuit`. A *named address* is `/dns/<name>/tcp/<port>`, or has `dns4` or `dns6`; it is
  * resolved before each dial. Other addresses (port 0, unspecified hosts) are not dialled.
+ *
+ * A *web address* is `/dns|ip4|ip6/<host>/tcp/<port>[/tls]/ws[/http-path/<path>]`. It leads to a
+ * WebSocket, often through proxies, so its host is neither resolved nor probed here.
  */
 import {
   CODE_IP4,
@@ -13,9 +16,12 @@ import {
   multiaddr,
   type Multiaddr,
 } from "@multiformats/multiaddr";
+import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 
 const unspecifiedIps = new Set(["0.0.0.0", "::"]);
+const webPattern =
+  /^\/(?:dns[46]?|ip[46])\/([\w.:-]+)\/tcp\/(\d+)(\/tls)?\/ws(?:\/http-path\/([^/]+))?(?=$|\/p2p\/\w+$)/;
 
 /** Returns undefined for an invalid multiaddr. */
 export function parseAddress(text: string): Multiaddr | undefined {
@@ -51,6 +57,26 @@ export function namedAddress(address: Multiaddr | string): string | undefined {
 
 export function isNamed(address: Multiaddr | string): boolean {
   return namedAddress(address) !== undefined;
+}
+
+/** Returns the web address without a peer id, or undefined if it is none. */
+export function webAddress(address: Multiaddr | string): string | undefined {
+  return webPattern.exec(address.toString())?.[0];
+}
+
+export function isWeb(address: Multiaddr | string): boolean {
+  return webAddress(address) !== undefined;
+}
+
+/** Returns the `ws:` or `wss:` URL of a web address. Throws `BAD_REQUEST` for any other. */
+export function webUrl(address: string): URL {
+  const [, host = "", port, tls, path = ""] = webPattern.exec(address) ?? [];
+  const origin = `${tls ? "wss" : "ws"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+  try {
+    return new URL(`${origin}/${decodeURIComponent(path)}`);
+  } catch (error) {
+    throw new CoterieError("BAD_REQUEST", `not a valid web address: ${address}`, { cause: error });
+  }
 }
 
 export function relayedAddress(relay: PeerId): string {
@@ -113,7 +139,9 @@ export function hostOf(ip: string): string {
 
 /** The host whose limits a connection counts against: the relay, if it is relayed. */
 export function hostOfConnection({ remoteAddr }: { readonly remoteAddr: Multiaddr }): string {
-  return relayIn(remoteAddr) ?? hostOf(ipOf(bareAddress(remoteAddr) ?? ""));
+  return (
+    relayIn(remoteAddr) ?? hostOf(ipOf(bareAddress(remoteAddr) ?? webAddress(remoteAddr) ?? ""))
+  );
 }
 
 export function isUnspecified(ip: string): boolean {

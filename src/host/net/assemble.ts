@@ -87,6 +87,8 @@ export async function createNetComponents(options: NetDeps) {
     gate: options.gate,
     listen: options.listen,
     announce,
+    websocket: options.websocket,
+    proxy: options.proxy,
     gater: connectionGater({
       budget,
       clock,

@@ -38,8 +38,12 @@ export type NetDeps = {
   readonly roster?: RosterView;
   /** Multiaddrs such as `/ip4/127.0.0.1/tcp/0`. */
   readonly listen: readonly string[];
-  /** More bare addresses at which others reach this node; none by default. */
+  /** More bare, named or web addresses at which others reach this node; none by default. */
   readonly announce?: readonly string[];
+  /** Where to accept WebSockets; nowhere by default. Only `announce` tells others about it. */
+  readonly websocket?: { readonly host: string; readonly port: number } | undefined;
+  /** The current value of `network.proxy`: `auto`, `none` or a URL. */
+  readonly proxy?: (() => string) | undefined;
   /** Also listens on the rendezvous port of the network, and looks for lost peers there. */
   readonly rendezvousPort: boolean;
   /** Port of the bulk transport on the IPs of `listen`; 0, the default, means any free one. */
@@ -87,6 +91,10 @@ export type ConnectedPeer = {
   readonly path: "direct" | "punched" | "relayed";
   /** The member that relays the connection. */
   readonly relay: PeerId | null;
+  /** Present for a WebSocket, whose `path` is `direct`. */
+  readonly transport?: "websocket";
+  /** The proxy through which this node opened the WebSocket, without its password. */
+  readonly proxy?: string;
   readonly connectedMs: number;
   readonly rttMs: number | null;
   /** Over its connections that are open now, transfers and tunnels included. */
@@ -99,6 +107,8 @@ export type FailedPath = Pick<ConnectedPeer, "path" | "relay"> & {
   /** Null for hole punching. */
   readonly address: string | null;
   readonly reason: string;
+  /** What to do about a web address that failed. */
+  readonly hint?: string;
 };
 
 export type UnreachableMember = {
@@ -133,6 +143,8 @@ export interface RunningNet extends Net {
   addresses(): string[];
   /** Up to `limits.ticketAddressesMax` addresses: own ones, then verified ones of live members. */
   ticketAddresses(): string[];
+  /** @internal The known web addresses of other members, without peer ids. */
+  webAddresses(): Map<PeerId, string[]>;
   duplicates(): Duplicates;
   peers(): ConnectedPeer[];
   /** Resolves with the round-trip time, after connecting if necessary. Throws `UNREACHABLE`, `TIMEOUT` or `WRONG_NETWORK`. */
