@@ -193,6 +193,15 @@ export const netLimits = {
   /** Received bytes that wait for a slow reader before the stream is paused. */
   syncReadAheadBytesMax: 256 * KiB,
 
+  // WebSockets
+  webMessageBytesMax: 256 * KiB,
+  /** Sockets that have not passed the gate. It is below `pendingUpgradesMax`, which TCP shares. */
+  webPendingMax: 64,
+  /** Time from accepting a socket to the end of its HTTP request. */
+  webRequestMs: 5_000,
+  /** Time for one IP of a name before the next is tried. Node's default fails on slow links. */
+  webConnectPerIpMs: 1_000,
+
   // bulk transport
   /** Timeouts of the response to a request, of the request itself, and of the TLS connection, which adds round trips. */
   bulkHandshakeMs: 5_000,

@@ -386,6 +386,7 @@ function trafficOf(parts: readonly Traffic[]): Traffic {
 }
 
 export function listenError(listen: readonly string[], error: unknown): CoterieError {
+  if (error instanceof CoterieError) return error;
   const { message } = toCoterieError(error);
   const reason = /E[A-Z]{4,}[^\n]*/.exec(message)?.[0] ?? message.split("\n", 1)[0] ?? "";
   return new CoterieError("NO_ADDRESS", `cannot listen on ${listen.join(", ")}: ${reason}`, {

@@ -1,5 +1,5 @@
 /**
- * Creates the libp2p node: TCP and relays, the network's Noise, yamux, identify, kad-dht under a protocol id of the network,
+ * Creates the libp2p node: TCP, relays and WebSockets, the network's Noise, yamux, identify, kad-dht under a protocol id of the network,
  * gossipsub, and optionally mDNS.
  */
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
@@ -47,8 +47,9 @@ import { createGossipRouter, type GossipRouter } from "./gossipsub.ts";
 import { LibraryStreams } from "./patches/library-streams.ts";
 import { Mdns } from "../discovery/mdns.ts";
 import { relayedListenAddress, relayTransport } from "../nat/relay-transport.ts";
+import { type WebSettings, WebTransport } from "../web/transport.ts";
 
-type Libp2pNodeDeps = {
+type Libp2pNodeDeps = WebSettings & {
   readonly identity: Identity;
   readonly network: NetworkKeys;
   readonly handshake: HandshakeMode;
@@ -184,6 +185,7 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
     transports: [
       shapedTransport(tcpTransport(), deps.shaper),
       shapedTransport(relayTransport(deps), deps.shaper),
+      (components) => new WebTransport(components, deps),
     ],
     connectionEncrypters: networkEncrypters(deps),
     streamMuxers: [
