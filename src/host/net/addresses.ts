@@ -79,6 +79,12 @@ export function webUrl(address: string): URL {
   }
 }
 
+/** Returns the bare, named or web address in its canonical spelling, or undefined if it is none. */
+export function directAddress(text: string): string | undefined {
+  const address = parseAddress(text);
+  return address && (bareAddress(address) ?? namedAddress(address) ?? webAddress(address));
+}
+
 export function relayedAddress(relay: PeerId): string {
   return `/p2p/${relay}/p2p-circuit`;
 }

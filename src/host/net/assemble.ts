@@ -291,6 +291,7 @@ export async function createNetComponents(options: NetDeps) {
   return {
     options,
     self,
+    members,
     stopping,
     file,
     advertised,

@@ -12,7 +12,7 @@ import type {
   PubSub,
 } from "../../core/ports.ts";
 import { TokenBuckets } from "../../core/token-bucket.ts";
-import { bareAddress, namedAddress, parseAddress, portOf, relayIn } from "./addresses.ts";
+import { bareAddress, directAddress, isWeb, parseAddress, portOf, relayIn } from "./addresses.ts";
 import { createNetComponents, dropConnections, type NetComponents } from "./assemble.ts";
 import { pingPeer } from "./connections/keep-alive.ts";
 import { syncProtocol, syncVersionOf, type Libp2pNode } from "./libp2p/libp2p.ts";
@@ -26,6 +26,7 @@ import { mostSpecificError } from "./connections/dialer.ts";
 import { ticketAddresses } from "./discovery/known-addresses.ts";
 import { netLimits } from "./limits.ts";
 import type { Presence } from "./neighbours/member-ring.ts";
+import { tcpHeadStartMs } from "./paths/race.ts";
 import type {
   ConnectedPeer,
   FailedPath,
@@ -235,18 +236,28 @@ class Libp2pNet implements RunningNet {
   }
 
   ticketAddresses(): string[] {
-    const { mapping, options, prover, file, rendezvous, self } = this.#deps;
+    const { mapping, members, options, peers, prover, file, rendezvous, self } = this.#deps;
     const others = prover.verifiedPeers().flatMap((peer) => {
       const [address] = file.book.addressesOf(peer);
       return address === undefined ? [] : [`${address}/p2p/${peer}`];
     });
+    const othersWeb = [...this.webAddresses()]
+      .filter(([peer]) => peers.isUp(peer) || members.presenceOf(peer) === "live")
+      .flatMap(([peer, addresses]) => addresses.map((address) => `${address}/p2p/${peer}`));
     return ticketAddresses({
       outside: [...(options.announce ?? []), ...mapping.addresses],
       listening: this.#ownAddresses(),
       rendezvous: rendezvous?.addresses() ?? [],
       self,
       others,
+      othersWeb,
     });
+  }
+
+  webAddresses(): Map<PeerId, string[]> {
+    const { options, routes, self } = this.#deps;
+    const isOther = (peer: PeerId): boolean => peer !== self && !options.gate?.isStranger?.(peer);
+    return new Map([...routes.webAddresses()].filter(([peer]) => isOther(peer)));
   }
 
   bulkChannels(): Readonly<Record<BulkChannel["transport"], number>> {
@@ -307,7 +318,17 @@ class Libp2pNet implements RunningNet {
   }
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<void> {
-    const dials = addresses.map((text) => this.#dialText(text, signal));
+    const dial = (text: string): Promise<void> => this.#dialText(text, signal);
+    const dials = addresses.filter((text) => !isWeb(text)).map(dial);
+    if (addresses.some(isWeb)) {
+      const overTcp = Promise.any(dials).then(
+        () => true,
+        () => false,
+      );
+      const headStart = this.#deps.options.clock.sleep(tcpHeadStartMs);
+      if (await Promise.race([overTcp, headStart])) return;
+      dials.push(...addresses.filter(isWeb).map(dial));
+    }
     await Promise.any(dials).catch((error: AggregateError) => {
       throw mostSpecificError(error.errors.map(toCoterieError));
     });
@@ -343,7 +364,7 @@ class Libp2pNet implements RunningNet {
   #ownAddresses(): string[] {
     return this.libp2p
       .getMultiaddrs()
-      .flatMap((address) => bareAddress(address) ?? namedAddress(address) ?? []);
+      .flatMap((address) => directAddress(address.toString()) ?? []);
   }
 
   #describe(peerId: PeerId): ConnectedPeer | undefined {
@@ -359,6 +380,7 @@ class Libp2pNet implements RunningNet {
       direction,
       path: connection.direct ? (peers.isPunched(connection) ? "punched" : "direct") : "relayed",
       relay: relayIn(remoteAddr) ?? null,
+      ...(isWeb(remoteAddr) && { transport: "websocket" }),
       connectedMs,
       rttMs: rtt ?? null,
       ...trafficOf([...connections.map(socketTraffic), ...this.#deps.bulk.directChannels(peerId)]),

@@ -11,7 +11,14 @@ import type {
 import { setBounded } from "../../../core/bounded-map.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
-import { dialableAddress, hostOfConnection, isNamed, peerOf } from "../addresses.ts";
+import {
+  dialableAddress,
+  hostOfConnection,
+  isNamed,
+  isWeb,
+  peerOf,
+  webAddress,
+} from "../addresses.ts";
 import { netLimits } from "../limits.ts";
 import type { DialLimiter } from "./dialer.ts";
 import { FairPool } from "../channels/fair-pool.ts";
@@ -54,6 +61,9 @@ export function connectionGater(deps: ConnectionGaterDeps): ConnectionGater {
   return {
     denyDialPeer: (peer) => isCut(peer) || isOver("outbound"),
     denyDialMultiaddr: (address) => {
+      const web = webAddress(address);
+      // A mere claim must not make this node send HTTP requests, so only `Dialer` permits these.
+      if (web !== undefined) return !deps.budget.isPermitted(web);
       const known = dialableAddress(address);
       if (isNamed(address)) return true; // `Dialer` resolves those from tickets and signed records
       return known !== undefined && !deps.budget.allows(known, peerOf(address));
@@ -71,7 +81,7 @@ export function connectionGater(deps: ConnectionGaterDeps): ConnectionGater {
     denyInboundUpgradedConnection: (peer) => isCut(peer) || isOver("inbound", peer),
     denyOutboundUpgradedConnection: (peer) => isCut(peer) || isOver("outbound"),
     filterMultiaddrForPeer: (_peer, address) =>
-      dialableAddress(address) !== undefined || isNamed(address),
+      dialableAddress(address) !== undefined || isNamed(address) || isWeb(address),
   };
 }
 

@@ -14,10 +14,10 @@ import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Log, PeerId } from "../../../core/ports.ts";
-import { bareAddress, ipOf, isLoopback } from "../addresses.ts";
+import { bareAddress, ipOf, isLoopback, isWeb } from "../addresses.ts";
 import { type Libp2pNode, type PingableConnection, syncVersionOf } from "../libp2p/libp2p.ts";
-import type { Sighting } from "../nat/reachability.ts";
-import { rankOf } from "../paths/choice.ts";
+import { type Sighting, unknownIp } from "../nat/reachability.ts";
+import { type PathKind, rankOf } from "../paths/choice.ts";
 
 export type PeerHandler = (peer: PeerId, up: boolean, isAgreed: boolean) => void;
 type IdentifiedHandler = (connection: Connection) => void;
@@ -34,7 +34,7 @@ export class ConnectedPeers {
   readonly #protocol: string;
   readonly #log: Log;
   readonly #up = new Map<PeerId, Libp2pPeerId>();
-  /** The bare address at which the peer sees this end; undefined for relayed connections. */
+  /** The bare address at which the peer sees this end; undefined unless it is plain TCP. */
   readonly #identified = new WeakMap<Connection, string | undefined>();
   readonly #punched = new WeakSet<Connection>();
   readonly #silentSinceMs = new WeakMap<Connection, number>();
@@ -102,7 +102,7 @@ export class ConnectedPeers {
   connections(peer: PeerId): Connection[] {
     const all = this.allConnections(peer);
     const rank = (connection: Connection): number =>
-      rankOf({ isDirect: connection.direct, silentSinceMs: this.silentSinceMs(connection) });
+      rankOf({ kind: pathKindOf(connection), silentSinceMs: this.silentSinceMs(connection) });
     const best = Math.min(...all.map(rank));
     return all.filter((connection) => rank(connection) === best);
   }
@@ -119,9 +119,15 @@ export class ConnectedPeers {
     return this.allConnections(peer).some((each) => !this.#silentSinceMs.has(each));
   }
 
-  /** The oldest direct connection with the peer that is not silent. */
+  /** The best direct connection with the peer that is not silent. */
   directPath(peer: PeerId): Connection | undefined {
-    return this.allConnections(peer).find((each) => each.direct && !this.#silentSinceMs.has(each));
+    return this.connections(peer).find((each) => each.direct && !this.#silentSinceMs.has(each));
+  }
+
+  /** True if the peer has a TCP connection that is not silent, so that no path would be better. */
+  hasTcpPath(peer: PeerId): boolean {
+    const path = this.directPath(peer);
+    return path !== undefined && pathKindOf(path) === "tcp";
   }
 
   silentSinceMs(connection: Connection): number | undefined {
@@ -162,8 +168,12 @@ export class ConnectedPeers {
     return this.#punched.has(connection);
   }
 
-  /** True if just one end sees the other on loopback, as through `ssh -R`. Its IPs then mean nothing. */
+  /**
+   * True for a WebSocket, or if just one end sees the other on loopback, as through `ssh -R`. The
+   * IPs of such a connection mean nothing.
+   */
   isProxied(connection: Connection): boolean {
+    if (isWeb(connection.remoteAddr)) return true;
     const observed = this.#identified.get(connection);
     const remote = bareAddress(connection.remoteAddr);
     if (observed === undefined || remote === undefined) return false;
@@ -175,9 +185,10 @@ export class ConnectedPeers {
     const sightings = new Map<PeerId, Sighting>();
     for (const peer of this.#up.keys()) {
       const [connection] = this.connections(peer);
-      const address = connection && this.#identified.get(connection);
-      if (connection === undefined || address === undefined) continue;
-      sightings.set(peer, { ip: ipOf(address), over: this.#kindOf(connection) });
+      if (connection === undefined) continue;
+      const address = this.#identified.get(connection);
+      const ip = isWeb(connection.remoteAddr) ? unknownIp : address && ipOf(address);
+      if (ip !== undefined) sightings.set(peer, { ip, over: this.#kindOf(connection) });
     }
     return sightings;
   }
@@ -285,6 +296,11 @@ export class ConnectedPeers {
       }
     }
   }
+}
+
+export function pathKindOf({ direct, remoteAddr }: Connection): PathKind {
+  if (!direct) return "relayed";
+  return isWeb(remoteAddr) ? "web" : "tcp";
 }
 
 export type Traffic = { readonly bytesIn: number; readonly bytesOut: number };

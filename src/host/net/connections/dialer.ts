@@ -11,10 +11,18 @@
 import type { Connection, PeerId as Libp2pPeerId } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
+import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
 import { TokenBucket } from "../../../core/token-bucket.ts";
-import { bareAddress, dialableAddress, namedAddress, peerIn } from "../addresses.ts";
+import {
+  bareAddress,
+  dialableAddress,
+  directAddress,
+  namedAddress,
+  peerIn,
+  webAddress,
+} from "../addresses.ts";
 import { resolveNames } from "../discovery/resolve-names.ts";
 import { netLimits } from "../limits.ts";
 import { type ConnectedPeers, HungUpError } from "./connections.ts";
@@ -61,12 +69,12 @@ export class DialLimiter {
 
   /** Permits an address from mDNS, within the rate limit. */
   permitMdns(address: string): boolean {
-    return this.#isPermitted(address) || this.#draw(this.#mdns, address);
+    return this.isPermitted(address) || this.#draw(this.#mdns, address);
   }
 
   /** Permits a claimed address of a peer that should be connected, within the rate limit. */
   permitUnproven(address: string): boolean {
-    return this.#isPermitted(address) || this.#draw(this.#unproven, address);
+    return this.isPermitted(address) || this.#draw(this.#unproven, address);
   }
 
   /** Begins a lookup, which may dial the peers that it queries. The returned function ends it. */
@@ -79,7 +87,7 @@ export class DialLimiter {
 
   /** Checked before every dial. Refuses claimed addresses of strangers, those that are not needed, or over the rate limit. */
   allows(address: string, peer?: PeerId): boolean {
-    if (this.#isPermitted(address)) return true;
+    if (this.isPermitted(address)) return true;
     // libp2p also asks about bare addresses before it queues a dial
     const isQueued = peer !== undefined;
     const isUnwanted = this.#lookups === 0 && this.#deps.isEnough(isQueued);
@@ -90,7 +98,7 @@ export class DialLimiter {
     return this.permitUnproven(address);
   }
 
-  #isPermitted(address: string): boolean {
+  isPermitted(address: string): boolean {
     return (this.#permitted.get(address) ?? 0) > this.#deps.clock.monotonicMs();
   }
 
@@ -156,11 +164,17 @@ const socketErrors: Readonly<Record<string, string>> = {
   ETIMEDOUT: "no answer",
 };
 
-/** Returns the most specific error: a refusal at the gate, else a refused handshake, else a refused connection, else a timeout. */
+/**
+ * Returns the most specific error: a refusal at the gate, else a refused handshake, else a refused
+ * connection, else a timeout. The error of a web address has a hint, and explains more than those
+ * of TCP unless the peer was reached.
+ */
 export function mostSpecificError(errors: readonly CoterieError[]): CoterieError {
   const ranks: readonly string[] = ["REFUSED", "WRONG_NETWORK", "UNREACHABLE", "TIMEOUT"];
+  const hinted = errors.filter(({ hint }) => hint !== undefined);
+  const sorted = hinted.length > 0 ? [...errors.filter(isRejection), ...hinted, ...errors] : errors;
   for (const code of ranks) {
-    const found = errors.find((error) => error.code === code);
+    const found = sorted.find((error) => error.code === code);
     if (found !== undefined) return found;
   }
   return errors[0] ?? new CoterieError("UNREACHABLE", "no address to dial");
@@ -200,6 +214,8 @@ type DialerDeps = {
 /** All dials resolve once the peer is up. They throw `UNREACHABLE`, `TIMEOUT` or `WRONG_NETWORK`. */
 export class Dialer {
   readonly #deps: DialerDeps;
+  /** Dials in progress, by web address with peer id. */
+  readonly #webDials = new Map<string, Promise<Connection>>();
 
   constructor(deps: DialerDeps) {
     this.#deps = deps;
@@ -217,6 +233,21 @@ export class Dialer {
     return this.#dial(targets, options);
   }
 
+  /**
+   * Dials a web address, unless the peer has a direct path. Callers share one dial. It is forced,
+   * since libp2p would queue it behind TCP addresses that do not answer.
+   */
+  async dialWeb(address: string, peer: PeerId | undefined): Promise<Connection> {
+    const target = peer === undefined ? address : `${address}/p2p/${peer}`;
+    const open = peer === undefined ? undefined : this.#deps.peers.directPath(peer);
+    const existing = open ?? this.#webDials.get(target);
+    if (existing !== undefined) return existing;
+    this.#permit([address]);
+    const dial = this.#dial([multiaddr(target)], { force: true });
+    this.#webDials.set(target, dial);
+    return dial.finally(() => this.#webDials.delete(target));
+  }
+
   /** Dials a bare address and accepts any member of the network there. */
   async dialAnyone(address: string, signal?: AbortSignal): Promise<Connection> {
     this.#permit([address]);
@@ -225,6 +256,12 @@ export class Dialer {
 
   /** Dials an address that may contain a host name or a peer id. */
   async dialAddress(address: Multiaddr, signal: AbortSignal): Promise<Connection> {
+    const web = webAddress(address);
+    if (web !== undefined) {
+      return raceSignal(this.dialWeb(web, peerIn(address)), signal).catch((error: unknown) => {
+        throw dialError(error);
+      });
+    }
     const place = bareAddress(address) ?? namedAddress(address);
     if (place === undefined) return this.#dial([address], { signal });
     const resolved = await resolveNames([place]);
@@ -255,13 +292,13 @@ export class Dialer {
     return dialableAddresses(known?.addresses.map((address) => address.multiaddr));
   }
 
-  /** Returns the bare, named and relayed addresses from the record that the peer has signed. */
+  /** Returns the bare, named, web and relayed addresses from the record that the peer has signed. */
   async signedAddresses(peer: PeerId): Promise<string[]> {
     const id: Libp2pPeerId = peerIdFromString(peer);
     const known = await this.#deps.node.peerStore.get(id).catch(() => undefined);
     return (known?.addresses ?? []).flatMap((address) => {
       return address.isCertified
-        ? (dialableAddress(address.multiaddr) ?? namedAddress(address.multiaddr) ?? [])
+        ? (dialableAddress(address.multiaddr) ?? directAddress(address.multiaddr.toString()) ?? [])
         : [];
     });
   }

@@ -3,7 +3,7 @@
  * restarted node uses it to find its network again. It holds at most `addressBookPeersMax` peers with
  * `addressesPerPeerMax` addresses each; the peers that were not reached for the longest time are removed first.
  *
- * A second book holds the addresses and names that peers advertise, which earlier releases would take for damage in the first.
+ * A second book holds the bare, named and web addresses that peers advertise, which earlier releases would take for damage in the first.
  *
  * On disk it is `{"version":1,"peers":[{"peer":...,"addresses":[{"address":...,"lastSuccessAt":ms}]}]}`, written
  * atomically and readable by the owner only. A damaged file is renamed and the node starts with an empty book. If the
@@ -15,7 +15,7 @@ import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { isPeerId } from "../../../core/ids.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import { readTextFile, writeFileAtomic } from "../../files.ts";
-import { bareAddress, namedAddress, parseAddress } from "../addresses.ts";
+import { directAddress } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
 import { rename } from "../../platform/rename.ts";
 
@@ -42,6 +42,13 @@ export class AddressBook {
     const latest = { address, lastSuccessAt: nowMs };
     const addresses = [latest, ...others].slice(0, netLimits.addressesPerPeerMax);
     setBounded(this.#peers, peer, addresses, netLimits.addressBookPeersMax);
+    this.#onChange();
+  }
+
+  forget(peer: PeerId, address: string): void {
+    const others = this.#peers.get(peer)?.filter((known) => known.address !== address);
+    if (others === undefined) return;
+    this.#peers.set(peer, others);
     this.#onChange();
   }
 
@@ -169,9 +176,7 @@ function parseBookAddress(item: unknown): BookAddress {
   if (!isRecord(item)) throw damaged("invalid address");
   const { address, lastSuccessAt } = item;
   if (typeof address !== "string") throw damaged("invalid address");
-  const parsed = parseAddress(address);
-  const canonical = parsed && (bareAddress(parsed) ?? namedAddress(parsed));
-  if (canonical !== address) throw damaged("invalid address");
+  if (directAddress(address) !== address) throw damaged("invalid address");
   if (typeof lastSuccessAt !== "number" || !Number.isFinite(lastSuccessAt)) {
     throw damaged("invalid time");
   }

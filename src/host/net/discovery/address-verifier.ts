@@ -11,8 +11,8 @@ import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
 import { netLimits } from "../limits.ts";
 import type { AddressBook } from "./address-book.ts";
-import { bareAddress, ipOf, isRelayed, portOf } from "../addresses.ts";
-import type { ConnectedPeers } from "../connections/connections.ts";
+import { bareAddress, ipOf, isRelayed, isWeb, portOf } from "../addresses.ts";
+import { type ConnectedPeers, pathKindOf } from "../connections/connections.ts";
 import type { Dialer } from "../connections/dialer.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
 
@@ -71,12 +71,13 @@ export class AddressVerifier {
     const seen = remoteIps(peers.connections(peer));
     const addresses = await dialer.signedAddresses(peer);
     return addresses.find(
-      (address) => seen.has(ipOf(address)) && !rendezvousPorts.includes(portOf(address)),
+      (address) =>
+        !isWeb(address) && seen.has(ipOf(address)) && !rendezvousPorts.includes(portOf(address)),
     );
   }
 
   #onIdentified(connection: Connection): void {
-    if (!connection.direct || this.#deps.peers.isPunched(connection)) return;
+    if (pathKindOf(connection) !== "tcp" || this.#deps.peers.isPunched(connection)) return;
     const peer = connection.remotePeer.toString();
     const address = this.#verifiedBy(connection);
     if (address === undefined) {
@@ -116,7 +117,7 @@ export class AddressVerifier {
     const { peers, dialer, book } = this.#deps;
     if (this.verifiedPeers().length >= verifiedPeersWanted) return;
     const signed = await dialer.signedAddresses(peer);
-    const addresses = signed.filter((address) => !isRelayed(address));
+    const addresses = signed.filter((address) => !isRelayed(address) && !isWeb(address));
     if (this.#stopped || !peers.isUp(peer) || addresses.length === 0) return;
     if (addresses.some((address) => book.has(peer, address))) return;
     const likely = mostLikelyFirst(addresses, peers.connections(peer));

@@ -220,7 +220,7 @@ export class MdnsDiscovery {
   #isWanted(peer: PeerId): boolean {
     const { peers, self, capacity, members } = this.#deps;
     if (peer === self || this.#deps.isBlocked(peer)) return false;
-    if (peers.isUp(peer)) return peers.directPath(peer) === undefined;
+    if (peers.isUp(peer)) return !peers.hasTcpPath(peer);
     if (capacity.isJoining) return this.#deps.isInTicket(peer);
     // a member that answers and is not live here is across a partition
     const connected = members.presenceOf(peer) === "live" ? peers.size : 0;

@@ -4,16 +4,17 @@
  */
 import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, PeerId } from "../../../core/ports.ts";
+import { isTicketAddress } from "../../../core/ticket.ts";
 import { netLimits } from "../limits.ts";
 import type { AddressBook } from "./address-book.ts";
 import {
   addressAt,
-  bareAddress,
+  directAddress,
   ipOf,
   isLoopback,
   isNamed,
   isRelayed,
-  namedAddress,
+  isWeb,
   parseAddress,
   peerIn,
   portOf,
@@ -43,10 +44,14 @@ type KnownAddressesDeps = {
 
 /** A signed record lists announced addresses first, then those of the main interface. */
 const rememberedAddressesMax = 3;
+/** The limit of web addresses from one signed record, and in one ticket. */
+const webAddressesMax = 3;
 
 export class KnownAddresses {
   readonly #deps: KnownAddressesDeps;
   readonly #fromTickets: ReadonlyMap<PeerId, readonly string[]>;
+  /** The peers of tickets that have sent their signed record since this node started. */
+  readonly #met = new Set<PeerId>();
   /** The peer that last answered at a rendezvous or fallback port, by bare address. */
   readonly #holders = new Map<string, PeerId>();
 
@@ -55,9 +60,22 @@ export class KnownAddresses {
     this.#fromTickets = addressesByPeer(deps.bootstrap, deps.log);
   }
 
-  /** Peers from tickets, then those from the address book with the latest success first. */
+  /** Peers from tickets, those with web addresses, then the address book, latest success first. */
   peers(): PeerId[] {
-    return [...new Set([...this.#fromTickets.keys(), ...this.#deps.book.peers()])];
+    const withWeb = this.webAddresses().keys();
+    return [...new Set([...this.#fromTickets.keys(), ...withWeb, ...this.#deps.book.peers()])];
+  }
+
+  /** The web addresses of peers. Those in a ticket count until the peer has named its own. */
+  webAddresses(): Map<PeerId, string[]> {
+    const { advertised } = this.#deps;
+    const found = new Map<PeerId, string[]>();
+    for (const peer of [...advertised.peers(), ...this.#fromTickets.keys()]) {
+      const ofTicket = this.#met.has(peer) ? [] : (this.#fromTickets.get(peer) ?? []);
+      const web = [...advertised.addressesOf(peer), ...ofTicket].filter(isWeb);
+      if (web.length > 0) found.set(peer, [...new Set(web)]);
+    }
+    return found;
   }
 
   isInTicket(peer: PeerId): boolean {
@@ -66,19 +84,20 @@ export class KnownAddresses {
 
   /** The known IPs of the peer. If there are none, it may be on this machine. */
   ipsOf(peer: PeerId): string[] {
-    const known = [...this.#recorded(peer), ...this.#deps.advertised.addressesOf(peer).slice(0, 1)];
+    const advertised = withoutWeb(this.#deps.advertised.addressesOf(peer));
+    const known = [...withoutWeb(this.#recorded(peer)), ...advertised.slice(0, 1)];
     const ips = new Set(known.flatMap((address) => (isNamed(address) ? [] : ipOf(address))));
     return ips.size > 0 ? [...ips] : this.#deps.ownIps.map(reachableIp);
   }
 
-  /** The peer's bare, named and relayed addresses, the most promising first. */
+  /** The peer's bare, named, web and relayed addresses, the most promising first. */
   async addressesOf(peer: PeerId): Promise<string[]> {
     const { advertised, dialer, rendezvous } = this.#deps;
     const signed = await dialer.signedAddresses(peer);
     const claimed = signed.length > 0 ? signed : advertised.addressesOf(peer);
     const recorded = this.#recorded(peer);
     return [...recorded.slice(0, 1), ...claimed, ...recorded.slice(1)].filter(
-      (address) => isNamed(address) || portOf(address) !== rendezvous?.port,
+      (address) => isNamed(address) || isWeb(address) || portOf(address) !== rendezvous?.port,
     );
   }
 
@@ -87,7 +106,16 @@ export class KnownAddresses {
     const { advertised, clock, dialer } = this.#deps;
     const signed = await dialer.signedAddresses(peer);
     const useful = signed.filter((address) => !isRelayed(address) && !isLoopback(ipOf(address)));
-    const kept = useful.slice(0, rememberedAddressesMax);
+    const web = signed.filter((each) => isWeb(each) && isTicketAddress(`${each}/p2p/${peer}`));
+    const kept = [
+      ...web.slice(0, webAddressesMax),
+      ...withoutWeb(useful).slice(0, rememberedAddressesMax),
+    ];
+    if (this.isInTicket(peer)) this.#met.add(peer);
+    // A withdrawn web address must not live on in this node's tickets.
+    for (const address of advertised.addressesOf(peer).filter(isWeb)) {
+      if (!kept.includes(address)) advertised.forget(peer, address);
+    }
     const saved = advertised.addressesOf(peer);
     if (kept.every((address, index) => address === saved[index])) return;
     for (const address of kept.toReversed())
@@ -134,13 +162,16 @@ export class KnownAddresses {
   }
 }
 
+function withoutWeb(addresses: readonly string[]): string[] {
+  return addresses.filter((address) => !isWeb(address));
+}
+
 function addressesByPeer(addresses: readonly string[], log: Log): Map<PeerId, string[]> {
   const peers = new Map<PeerId, string[]>();
   for (const text of addresses) {
     const parsed = parseAddress(text);
     const peer = parsed === undefined ? undefined : peerIn(parsed);
-    const address =
-      parsed === undefined ? undefined : (bareAddress(parsed) ?? namedAddress(parsed));
+    const address = directAddress(text);
     if (peer === undefined || address === undefined) {
       log.warn("ignoring an invalid bootstrap address", { address: text });
       continue;
@@ -159,20 +190,30 @@ type TicketSources = {
   readonly self: string;
   /** A verified address of each connected peer, with its id. */
   readonly others: readonly string[];
+  /** Web addresses of running members, with their ids. */
+  readonly othersWeb: readonly string[];
 };
 
 /** Addresses of other members in a ticket: this node may be off when it is used. */
 const othersAddressesMin = 2;
 
-/** Own addresses, then those of connected peers. One names the rendezvous port; nodes try it at the other IPs anyway. */
+/**
+ * Own addresses, those of connected peers, then web addresses, which always get room. One names the
+ * rendezvous port; nodes try it at the other IPs anyway.
+ */
 export function ticketAddresses(sources: TicketSources): string[] {
   const { outside, rendezvous } = sources;
   const listening = sources.listening.filter((address) => !outside.includes(address));
   const best = rendezvous.filter((address) => ipOf(address) === ipOf(listening[0] ?? ""));
   const loopback = listening.find((address) => isLoopback(ipOf(address)));
   const distinct = listening.filter((address) => ipOf(address) !== "::1" || address === loopback);
-  const own = [...new Set([...outside, ...best, ...distinct])];
-  const ownMax = limits.ticketAddressesMax - Math.min(othersAddressesMin, sources.others.length);
-  const named = own.slice(0, ownMax).map((address) => `${address}/p2p/${sources.self}`);
-  return [...named, ...sources.others].slice(0, limits.ticketAddressesMax);
+  const all = [...new Set([...outside, ...best, ...distinct])];
+  const own = all.map((address) => `${address}/p2p/${sources.self}`);
+  const web = [...own.filter(isWeb), ...sources.othersWeb]
+    .filter(isTicketAddress)
+    .slice(0, webAddressesMax);
+  const room = limits.ticketAddressesMax - web.length;
+  const ownMax = room - Math.min(othersAddressesMin, sources.others.length);
+  const tcp = [...withoutWeb(own).slice(0, ownMax), ...sources.others];
+  return [...tcp.slice(0, room), ...web];
 }

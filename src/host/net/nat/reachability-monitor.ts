@@ -2,7 +2,7 @@
 import type { Connection } from "@libp2p/interface";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
-import { bareAddress, portOf } from "../addresses.ts";
+import { bareAddress, isWeb, portOf } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
@@ -114,10 +114,8 @@ export class ReachabilityMonitor {
   #ports(): number[] {
     const listening = this.#deps.node.services.inner.transportManager.getAddrs();
     const own = listening.flatMap((address) => bareAddress(address) ?? []);
-    return [...new Set([...this.#deps.announce, ...own].map(portOf))].slice(
-      0,
-      netLimits.dialBackPortsMax,
-    );
+    const announced = this.#deps.announce.filter((address) => !isWeb(address));
+    return [...new Set([...announced, ...own].map(portOf))].slice(0, netLimits.dialBackPortsMax);
   }
 
   async #pause(): Promise<void> {

@@ -22,9 +22,12 @@ export type ReachQuestion = { readonly kind: "dialBack" | "canRelay"; readonly p
 /** The IP at which a neighbour sees this node, and over what kind of connection. */
 export type Sighting = {
   readonly ip: string;
-  /** `proxy` is an outbound connection through a TCP proxy on the neighbour's machine. */
+  /** `proxy` is outbound: a WebSocket, or through a TCP proxy on the neighbour's machine. */
   readonly over: "inbound" | "outbound" | "punched" | "proxy";
 };
+
+/** The IP of a sighting over a WebSocket, where the neighbour sees only a proxy. */
+export const unknownIp = "unknown";
 
 /** How long a yes is believed. */
 const validMs = { dialBack: netLimits.dialBackValidMs, canRelay: netLimits.relayCheckMs } as const;
@@ -120,7 +123,9 @@ export class Reachability {
 
   #seenIps(): string[] {
     const counts = ({ ip, over }: Sighting): boolean =>
-      over === "inbound" || this.#ownIps.some((own) => own.includes(":") === ip.includes(":"));
+      over === "inbound" ||
+      ip === unknownIp ||
+      this.#ownIps.some((own) => own.includes(":") === ip.includes(":"));
     return [...new Set([...this.#sightings.values()].filter(counts).map(({ ip }) => ip))];
   }
 }

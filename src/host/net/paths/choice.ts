@@ -2,8 +2,8 @@
  * Chooses the path to one member, without I/O. A *path* is a connection, either direct or through a
  * common neighbour. It is *silent* while a ping is overdue and nothing else arrives.
  *
- * 1. Traffic uses a path that answers, and among those a direct one.
- * 2. Until a direct path answers, the node searches for a better one, with back-off.
+ * 1. Traffic uses a path that answers, and among those TCP, then a WebSocket, then a relay.
+ * 2. Until a TCP path answers, the node searches for a better one, with back-off.
  * 3. A path is dropped for another only after that one has answered a later ping. Silence alone may
  *    be a Wi-Fi hiccup or a busy peer.
  * 4. Tunnels cannot move to another path, so a silent path that carries any gets more time.
@@ -18,9 +18,13 @@ import { ipOf, isLoopback } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
 import type { Presence } from "../neighbours/member-ring.ts";
 
+/** The best comes first. `tcp` and `web` are direct. */
+const pathKinds = ["tcp", "web", "relayed"] as const;
+export type PathKind = (typeof pathKinds)[number];
+
 /** All times are monotonic. */
 export type Path = {
-  readonly isDirect: boolean;
+  readonly kind: PathKind;
   readonly openedAtMs: number;
   readonly heardAtMs: number;
   /** Undefined while the path answers. */
@@ -44,19 +48,20 @@ export type PathAction<P extends Path> = {
     | "close";
 };
 
-/** `any` is a path of either kind, since none answers. */
-export type Goal = "any" | "direct";
+/** `any` is a path of any kind, since none answers. `direct` is TCP or a WebSocket. */
+export type Goal = "any" | "direct" | "tcp";
 
 /** Traffic uses the paths with the lowest rank. */
-export function rankOf(path: Pick<Path, "isDirect" | "silentSinceMs">): number {
-  return (path.silentSinceMs === undefined ? 0 : 2) + (path.isDirect ? 0 : 1);
+export function rankOf(path: Pick<Path, "kind" | "silentSinceMs">): number {
+  return (path.silentSinceMs === undefined ? 0 : pathKinds.length) + pathKinds.indexOf(path.kind);
 }
 
-/** The kind of path to search for, or undefined if a direct one answers. */
+/** The kind of path to search for, or undefined if a TCP path answers. */
 export function goalOf(paths: readonly Path[]): Goal | undefined {
   const answering = paths.filter(isAnswering);
   if (answering.length === 0) return "any";
-  return answering.some(({ isDirect }) => isDirect) ? undefined : "direct";
+  if (answering.some(({ kind }) => kind === "tcp")) return undefined;
+  return answering.some(({ kind }) => kind === "web") ? "tcp" : "direct";
 }
 
 /** `isLeader` is true at one end only, so that the two ends do not close different duplicates. */

@@ -49,6 +49,7 @@ export class FailureLog {
         address,
         relay,
         reason: reasonOf(error),
+        ...(error.hint !== undefined && { hint: error.hint }),
       };
     });
     if (this.#deps.peers.isAnswering(peer)) return;
@@ -92,7 +93,9 @@ export class FailureLog {
 }
 
 /** Shortens the message of a dial, since the list names the address beside it. */
-function reasonOf({ code, message }: CoterieError): string {
+function reasonOf({ code, hint, message }: CoterieError): string {
+  // The error of a web address may name the proxy instead.
+  if (hint !== undefined) return message;
   if (code === "TIMEOUT") return "no answer";
   return message.replace(`${unreachablePrefix}: `, "").replace(/ at \S+:\d+$/, "");
 }

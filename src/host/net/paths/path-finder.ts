@@ -1,7 +1,7 @@
 /** Opens a path to a member: at known addresses, through neighbours, and at addresses that others know. */
 import { CoterieError } from "../../../core/errors.ts";
 import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
-import { ipOf, isLoopback, isRelayed, relayedAddress, relayOf } from "../addresses.ts";
+import { ipOf, isLoopback, isRelayed, isWeb, relayedAddress, relayOf } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import {
   type Dialer,
@@ -118,20 +118,33 @@ export class PathFinder {
     const failed = await racePaths({
       clock,
       direct: addressesToTry(
-        addresses.filter((address) => !isRelayed(address)),
+        addresses.filter((address) => !isRelayed(address) && !isWeb(address)),
         number,
       ),
+      web: goal === "tcp" ? [] : addressesToTry(addresses.filter(isWeb), number),
       relayed: goal === "any" ? relayed : () => [],
       probe: probeAddress,
-      dial: (address) => {
+      dial: async (address) => {
         // A dial that is not forced joins one that libp2p has begun, which saves a handshake.
         const isFirst = dials++ === 0 && !peers.isUp(peer);
+        if (isWeb(address)) return dialer.dialWeb(address, peer);
+        const relay = relayOf(address);
+        if (relay !== undefined && !peers.isUp(relay)) await this.#reachWebRelay(relay, number);
         return dialer.dialPeer(peer, [address], { force: !isFirst || isRelayed(address) });
       },
       isOver: () => this.#isOver(attempt),
     });
     if (dials === 0 && failed.size > 0) metrics.count("net.dials_failed");
     for (const [address, error] of failed) errors.set(address, error);
+  }
+
+  /** Connects to a relay that has web addresses, which the relay transport may not dial itself. */
+  async #reachWebRelay(relay: PeerId, number: number): Promise<void> {
+    const known = await this.#deps.routes.addressesOf(relay);
+    if (!known.some(isWeb)) return;
+    const attempt: Attempt = { peer: relay, goal: "direct", number, errors: new Map() };
+    await this.#race(attempt, known);
+    if (!this.#hasSucceeded(attempt)) throw mostSpecificError([...attempt.errors.values()]);
   }
 
   #relayedAddresses(target: PeerId, addresses: readonly string[]): string[] {
@@ -151,6 +164,7 @@ export class PathFinder {
 
   #hasSucceeded({ peer, goal }: Attempt): boolean {
     const { peers } = this.#deps;
+    if (goal === "tcp") return peers.hasTcpPath(peer);
     return goal === "any" ? peers.isAnswering(peer) : peers.directPath(peer) !== undefined;
   }
 
@@ -163,7 +177,7 @@ export class PathFinder {
 /** Every member advertises loopback too. Failures there explain nothing if it has other addresses. */
 function tellingErrors({ errors }: Attempt): PathErrors {
   const telling = [...errors].filter(
-    ([address, error]) => !isLoopback(ipOf(address)) || isRejection(error),
+    ([address, error]) => isWeb(address) || !isLoopback(ipOf(address)) || isRejection(error),
   );
   return telling.some(([address]) => !isRelayed(address)) ? new Map(telling) : errors;
 }

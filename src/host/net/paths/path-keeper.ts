@@ -5,7 +5,7 @@ import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import { onTick } from "../../../core/ticks.ts";
 import { bulkProtocol } from "../channels/bulk-handshake.ts";
-import type { ConnectedPeers } from "../connections/connections.ts";
+import { type ConnectedPeers, pathKindOf } from "../connections/connections.ts";
 import type { ConnectionMonitor } from "../connections/keep-alive.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
@@ -46,7 +46,7 @@ const answersApartMs = 200;
 
 export class PathKeeper {
   readonly #deps: PathKeeperDeps;
-  /** Members with anything but a single direct path that answers. The others cost nothing per tick. */
+  /** Members with anything but a single TCP path that answers. The others cost nothing per tick. */
   readonly #unsettled = new Set<PeerId>();
   readonly #searches = new Map<PeerId, Search>();
   readonly #confirming = new WeakSet<Connection>();
@@ -104,7 +104,7 @@ export class PathKeeper {
     const { openedAtMs, heardAtMs } = this.#deps.pulse.activityOf(connection);
     return {
       connection,
-      isDirect: connection.direct,
+      kind: pathKindOf(connection),
       openedAtMs,
       heardAtMs,
       silentSinceMs: this.#deps.peers.silentSinceMs(connection),

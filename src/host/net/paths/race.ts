@@ -4,6 +4,9 @@
  *
  * All direct addresses get a plain TCP probe at the start. Handshakes are expensive, so they take
  * turns: first at the addresses where something listens, then through relays.
+ *
+ * Web addresses get no probe, which would bypass the proxy. They do not wait for a turn either,
+ * since some firewalls accept every TCP connection and then let it hang.
  */
 import { setImmediate as afterPoll } from "node:timers/promises";
 import { settledWithin } from "../../../core/concurrency.ts";
@@ -12,10 +15,14 @@ import type { Clock } from "../../../core/ports.ts";
 import { isRejection } from "../connections/dialer.ts";
 import { netLimits } from "../limits.ts";
 
+/** The time for TCP before a web address is dialled, and for each of those before the next. */
+export const tcpHeadStartMs = 500;
+
 export type Race = {
   readonly clock: Clock;
   /** Bare or named addresses, the most promising first. */
   readonly direct: readonly string[];
+  readonly web: readonly string[];
   /** Relayed addresses. The race asks repeatedly, since neighbours connect meanwhile. */
   relayed(): readonly string[];
   /** Rejects if nothing listens at the address. */
@@ -32,6 +39,9 @@ export type PathErrors = Map<string, CoterieError>;
 export async function racePaths(race: Race): Promise<PathErrors> {
   const { clock, direct } = race;
   const startedMs = clock.monotonicMs();
+  const webLeft = [...race.web];
+  let webAtMs = startedMs + tcpHeadStartMs;
+  const relayAtMs = (webLeft.length > 0 ? webAtMs : startedMs) + netLimits.directHeadStartMs;
   const errors: PathErrors = new Map();
   const listening = new Set<string>();
   const dialledAtMs = new Map<string, number>();
@@ -47,7 +57,7 @@ export async function racePaths(race: Race): Promise<PathErrors> {
     const hasTurn = (address: string): boolean =>
       nowMs < (dialledAtMs.get(address) ?? -Infinity) + netLimits.handshakeTurnMs;
     if ([...pending.keys()].some(hasTurn) || nowMs > startedMs + netLimits.dialMs) return undefined;
-    const mayRelay = pending.size === 0 || nowMs >= startedMs + netLimits.directHeadStartMs;
+    const mayRelay = pending.size + webLeft.length === 0 || nowMs >= relayAtMs;
     const ready = direct.filter((address) => listening.has(address));
     return [...ready, ...(mayRelay ? race.relayed() : [])].find((each) => !dialledAtMs.has(each));
   };
@@ -64,8 +74,15 @@ export async function racePaths(race: Race): Promise<PathErrors> {
       dialledAtMs.set(address, clock.monotonicMs());
       track(address, race.dial(address));
     }
+    const web = pending.size === 0 || clock.monotonicMs() >= webAtMs ? webLeft.shift() : undefined;
+    if (web !== undefined) {
+      webAtMs = clock.monotonicMs() + tcpHeadStartMs;
+      track(web, race.dial(web));
+    }
     if (pending.size === 0) break;
-    await settledWithin(clock, netLimits.directHeadStartMs, Promise.race(pending.values()));
+    const untilWebMs = webLeft.length > 0 ? Math.max(0, webAtMs - clock.monotonicMs()) : Infinity;
+    const pauseMs = Math.min(netLimits.directHeadStartMs, untilWebMs);
+    await settledWithin(clock, pauseMs, Promise.race(pending.values()));
     // In a busy process, the timer fires before the answers to the probes have been read.
     await afterPoll();
   }

@@ -13,14 +13,15 @@ import {
 const nowMs = 100_000;
 const ago = (seconds: number) => nowMs - seconds * 1_000;
 const direct: Path = {
-  isDirect: true,
+  kind: "tcp",
   openedAtMs: ago(90),
   heardAtMs: nowMs,
   silentSinceMs: undefined,
   confirmedAtMs: -Infinity,
   carries: "streams",
 };
-const relayed: Path = { ...direct, isDirect: false, openedAtMs: ago(60) };
+const relayed: Path = { ...direct, kind: "relayed", openedAtMs: ago(60) };
+const web: Path = { ...direct, kind: "web", openedAtMs: ago(95) };
 const tunnel: Path = { ...direct, carries: "tunnels" };
 const confirmed = (path: Path, seconds = 0): Path => ({ ...path, confirmedAtMs: ago(seconds) });
 const silent = (path: Path, seconds: number): Path => ({
@@ -32,6 +33,11 @@ const silent = (path: Path, seconds: number): Path => ({
 test.each<[string, Path[], string[], string | undefined]>([
   ["a direct path needs nothing", [direct], [], undefined],
   ["a relayed path stays during the search", [relayed], [], "direct"],
+  ["a WebSocket stays during the search for TCP", [web], [], "tcp"],
+  ["a WebSocket replaces a relayed path", [confirmed(web), relayed], ["close 1"], "tcp"],
+  ["a WebSocket replaces dead TCP", [silent(direct, 1), confirmed(web)], ["drop 0"], "tcp"],
+  ["TCP replaces a WebSocket", [web, confirmed(direct)], ["close 0"], undefined],
+  ["a relay replaces a dead WebSocket", [silent(web, 1), confirmed(relayed)], ["drop 0"], "direct"],
   ["a short silence drops nothing", [silent(direct, 10)], [], "any"],
   ["a long silence drops the path", [silent(direct, 15)], ["drop 0"], "any"],
   [
@@ -106,7 +112,7 @@ test("only one end closes duplicates", () => {
 test("no decision costs the best kind of path or a working tunnel, and every silent path ends", () => {
   const time = fc.integer({ min: 0, max: nowMs });
   const anyPath = fc.record<Path>({
-    isDirect: fc.boolean(),
+    kind: fc.constantFrom("tcp", "web", "relayed"),
     openedAtMs: time,
     heardAtMs: time,
     silentSinceMs: fc.option(time, { nil: undefined, freq: 2 }),

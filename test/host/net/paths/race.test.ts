@@ -4,13 +4,14 @@ import { racePaths } from "../../../../src/host/net/paths/race.ts";
 import { virtualClock } from "../fixture.ts";
 
 /** Each address is named after what happens there. Returns the handshakes with their times. */
-async function run(direct: string[], relayed: (nowMs: number) => string[]) {
+async function run(direct: string[], relayed: (nowMs: number) => string[], web: string[] = []) {
   const clock = virtualClock();
   const dials: string[] = [];
   let isUp = false;
   const race = racePaths({
     clock,
     direct,
+    web,
     relayed: () => relayed(clock.monotonicMs()),
     async probe(address) {
       if (address.startsWith("dropped")) await clock.sleep(3_000);
@@ -18,7 +19,7 @@ async function run(direct: string[], relayed: (nowMs: number) => string[]) {
     },
     async dial(address) {
       dials.push(`${address} ${clock.monotonicMs()}`);
-      await clock.sleep(address === "hangs" ? 4_000 : 100);
+      await clock.sleep(address.startsWith("hangs") ? 4_000 : 100);
       if (!address.startsWith("works"))
         throw new CoterieError(address === "rejects" ? "REFUSED" : "UNREACHABLE", address);
       isUp = true;
@@ -42,6 +43,18 @@ test.each([
   ["a rejection ends the race", ["rejects", "works"], ["rejects 0"]],
 ])("%s", async (_name, direct, dials) => {
   expect(await run(direct, () => ["works-relayed"])).toMatchObject({ dials });
+});
+
+test.each([
+  ["is not dialled if TCP works", ["works"], ["works-web"], ["works 0"]],
+  ["follows TCP, ahead of relays", ["dropped"], ["works-web"], ["works-web 500"]],
+  ["does not wait for a closed port", ["closed"], ["works-web"], ["works-web 0"]],
+  ["does not wait for a turn", ["hangs", "hangs-too"], ["works-web"], ["hangs 0", "works-web 500"]],
+  ["gets no probe", [], ["closed-web"], ["closed-web 0", "works-relayed 100"]],
+  ["that hangs yields to the next", [], ["hangs", "works-web"], ["hangs 0", "works-web 500"]],
+  ["that hangs yields to a relay", ["dropped"], ["hangs"], ["hangs 500", "works-relayed 800"]],
+])("a web address %s", async (_name, direct, web, dials) => {
+  expect(await run(direct, () => ["works-relayed"], web)).toMatchObject({ dials });
 });
 
 test("a neighbour that connects during the race is asked to relay", async () => {
