@@ -36,6 +36,7 @@ import type {
   RunningNet,
 } from "./types.ts";
 import { timeoutSignal } from "./timeout-signal.ts";
+import { proxyOf } from "./web/transport.ts";
 
 class Libp2pNet implements RunningNet {
   readonly self: PeerId;
@@ -373,6 +374,7 @@ class Libp2pNet implements RunningNet {
     const [connection] = connections;
     if (connection === undefined) return undefined;
     const { remoteAddr, direction, timeline, rtt } = connection;
+    const proxy = proxyOf(connection);
     const connectedMs = Math.max(0, this.#deps.options.clock.wallMs() - timeline.open);
     return {
       peerId,
@@ -381,6 +383,7 @@ class Libp2pNet implements RunningNet {
       path: connection.direct ? (peers.isPunched(connection) ? "punched" : "direct") : "relayed",
       relay: relayIn(remoteAddr) ?? null,
       ...(isWeb(remoteAddr) && { transport: "websocket" }),
+      ...(proxy !== undefined && { proxy }),
       connectedMs,
       rttMs: rtt ?? null,
       ...trafficOf([...connections.map(socketTraffic), ...this.#deps.bulk.directChannels(peerId)]),
