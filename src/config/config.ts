@@ -3,6 +3,7 @@
  * defaults. Unknown keys are errors, and every value is checked, even one that another overrides.
  */
 import { impliedDefaults, renamedSettings } from "../compat/settings.ts";
+import { hidePassword } from "../core/proxy-url.ts";
 import { suggest } from "../core/suggest.ts";
 import {
   badConfig,
@@ -40,7 +41,10 @@ export type ConfigItem = {
   readonly deprecated?: true;
 };
 
-/** `items` lists every key with the origin of its value; `warnings` are messages for the user. */
+/**
+ * `items` lists every key with the origin of its value, for display: only `config` has the proxy's
+ * password. `warnings` are messages for the user.
+ */
 export type LoadedConfig = {
   readonly config: Config;
   readonly items: readonly ConfigItem[];
@@ -86,11 +90,15 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   return {
     config,
     items: [
-      ...items,
+      ...items.map(withoutPassword),
       ...deprecatedKeys.map((key) => ({ ...itemOf(key), deprecated: true as const })),
     ],
     warnings: [...misspeltVariables(sources.env), ...deprecations(layers)],
   };
+}
+
+function withoutPassword(item: ConfigItem): ConfigItem {
+  return item.key === "network.proxy" ? { ...item, value: hidePassword(String(item.value)) } : item;
 }
 
 /** Tables under both names are merged. */
@@ -216,7 +224,7 @@ function unknownKey(key: string): string {
   const near = suggest(key, names);
   const known = names.join(", ");
   const rest = near === undefined ? `the keys are ${known}` : `did you mean ${near}?`;
-  return `unknown key ${key}; ${rest}`;
+  return `unknown key ${hidePassword(key)}; ${rest}`;
 }
 
 function checkValue(key: ConfigKey, given: unknown, place: string): TomlValue {
@@ -235,7 +243,10 @@ type ConfigDiff = {
 export function diffConfig(from: LoadedConfig, to: LoadedConfig): ConfigDiff {
   const changed = to.items.flatMap(({ key, value }) => {
     const before = from.items.find((item) => item.key === key)?.value;
-    const same = JSON.stringify(before) === JSON.stringify(value);
+    const same =
+      key === "network.proxy"
+        ? from.config.network.proxy === to.config.network.proxy
+        : JSON.stringify(before) === JSON.stringify(value);
     return same || renamedSettings.has(key) ? [] : [{ key, from: before, to: value }];
   });
   const names = changed.map(({ key }) => key);

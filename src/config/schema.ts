@@ -7,13 +7,16 @@ import { hostname } from "node:os";
 import { type Static, type TSchema, Type } from "typebox";
 import { Check } from "typebox/schema";
 import { renamedSettings, retiredSettings } from "../compat/settings.ts";
+import { toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { nameProblem } from "../core/names.ts";
+import { parseProxy } from "../core/proxy-url.ts";
 import { parseTag, type Tags, tagsProblem } from "../core/tags.ts";
 import { parseByteRate, parseByteSize } from "../core/units.ts";
 import type { TomlPath, TomlValue } from "./file.ts";
 import { isLoopbackHost, parseIpEndpoint } from "./ip-endpoint.ts";
 import { configLimits } from "./limits.ts";
+import { webAddressProblem, withoutWebSocket } from "./web-address.ts";
 
 /** Takes effect on a reload; other keys need a restart. */
 const reloadable = { reload: "live" } as const;
@@ -44,7 +47,18 @@ const configSchema = Type.Object({
     announce: Type.Array(Type.String(), {
       default: [],
       description:
-        "Additional addresses to advertise, such as 203.0.113.1:4001 or home.example.org:4001 if a router forwards that port to it; tickets contain them",
+        "Additional addresses to advertise, such as 203.0.113.1:4001 or home.example.org:4001 if a router forwards that port to it, or wss://home.example.org/coterie if that leads to network.websocket; tickets contain them",
+    }),
+    websocket: Type.String({
+      default: "off",
+      description:
+        "Address that accepts WebSockets from members, such as 127.0.0.1:4003 behind a reverse proxy; or off. Put its public URL in network.announce",
+    }),
+    proxy: Type.String({
+      default: "auto",
+      description:
+        "Proxy for members' WebSocket addresses, such as http://proxy:3128 or socks5://proxy:1080; or none. auto reads HTTPS_PROXY, ALL_PROXY and NO_PROXY",
+      ...reloadable,
     }),
     rendezvousPort: Type.Boolean({
       default: true,
@@ -232,8 +246,29 @@ const valueProblems: Readonly<Record<string, (value: never) => string | undefine
   "network.relayRate": (rate: string) => (rate === "auto" ? undefined : rateProblem(rate)),
   "network.listen": (addresses: readonly string[]) => addresses.map(listenProblem).find(Boolean),
   "network.announce": (addresses: readonly string[]) =>
-    addresses.map(announceProblem).find(Boolean),
+    addresses.map((each) => webAddressProblem(each) ?? announceProblem(each)).find(Boolean),
+  "network.websocket": websocketProblem,
+  "network.proxy": proxyProblem,
 };
+
+function websocketProblem(address: string): string | undefined {
+  if (address === "off" || parseIpEndpoint(address)?.port) return undefined;
+  return "expected off, or an IP address with a fixed port, such as 127.0.0.1:4003; the public URL belongs in network.announce";
+}
+
+function proxyProblem(text: string): string | undefined {
+  // A URL parser takes a number for an IPv4 address.
+  if (/^\d+$/.test(text))
+    return `name the proxy's protocol and host too, as in http://127.0.0.1:${text}`;
+  if (text.includes(":***@")) return "replace *** with the password";
+  try {
+    if (text !== "auto" && text !== "none") parseProxy(text);
+    return undefined;
+  } catch (error) {
+    const { message, hint } = toCoterieError(error);
+    return hint === undefined ? message : `${message}; ${hint}`;
+  }
+}
 
 function gatewayProblem(address: string): string | undefined {
   if (address === "off" || isLoopbackHost(parseIpEndpoint(address)?.host ?? "")) return undefined;
@@ -261,19 +296,21 @@ function stateQuotaProblem(text: string): string | undefined {
   return isTooSmall ? "the smallest quota is 1MiB" : sizeProblem(text);
 }
 
-function announceProblem(address: string): string | undefined {
+function announceProblem(announced: string): string | undefined {
+  const address = withoutWebSocket(announced);
   const isAny = /^\/ip4\/0\.0\.0\.0\/|^\/ip6\/::\/|\/tcp\/0+$/.test(address);
   const [, port] = /^\/dns[46]?\/(?![\d.]+\/)[\w.-]{1,230}\/tcp\/(\d{1,5})$/.exec(address) ?? [];
   const isUsable = (Number(port) <= 65_535 || listenProblem(address) === undefined) && !isAny;
   if (isUsable) return undefined;
-  return `${JSON.stringify(address)} is not an address that others can connect to, such as /ip4/203.0.113.1/tcp/4001 or home.example.org:4001`;
+  return `${JSON.stringify(announced)} is not an address that others can connect to, such as /ip4/203.0.113.1/tcp/4001, home.example.org:4001 or wss://home.example.org/coterie`;
 }
 
 function listenProblem(address: string): string | undefined {
   const [, ip, port] = /^\/ip[46]\/([^/]+)\/tcp\/(\d{1,5})$/.exec(address) ?? [];
   const family = address.startsWith("/ip4/") ? 4 : 6;
   if (ip !== undefined && isIP(ip) === family && Number(port) <= 65_535) return undefined;
-  return `${JSON.stringify(address)} is not an address such as /ip4/0.0.0.0/tcp/0`;
+  const advice = /^wss?:|\/wss?$/i.test(address) ? "; for WebSockets, set network.websocket" : "";
+  return `${JSON.stringify(address)} is not an address such as /ip4/0.0.0.0/tcp/0${advice}`;
 }
 
 type KeySchema = TSchema & {

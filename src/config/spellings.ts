@@ -4,9 +4,11 @@ import { currentValue } from "../compat/settings.ts";
 import { durationMs } from "../core/units.ts";
 import { asHostPort, parseHostPort } from "./ip-endpoint.ts";
 import type { ConfigKey } from "./schema.ts";
+import { asWebAddress } from "./web-address.ts";
 
 /** For these, a port alone is on loopback: opening one to other machines takes an explicit host. */
 const endpointKeys = new Set(["services.gateway", "metrics.listen", "web.listen"]);
+const offPattern = /^(?:off|none|no|false|direct|)$/i;
 
 export function canonicalValue({ key, schema }: ConfigKey, given: unknown): unknown {
   const value = currentValue(key, given);
@@ -17,8 +19,17 @@ export function canonicalValue({ key, schema }: ConfigKey, given: unknown): unkn
         isAddress(each) ? multiaddrsOf(String(each), key === "network.listen") : each,
       );
   }
+  if (key === "network.websocket" && isAddress(value)) {
+    const text = String(value).trim().toLowerCase().replace(/^ws:/, "http:");
+    return offPattern.test(text) ? "off" : asHostPort(text, "127.0.0.1");
+  }
   if (endpointKeys.has(key) && isAddress(value)) return asHostPort(String(value), "127.0.0.1");
   if (typeof value !== "string") return value;
+  if (key === "network.proxy")
+    return value
+      .trim()
+      .replace(offPattern, "none")
+      .replace(/^auto$/i, "auto");
   if (schema.type === "array") return [value];
   return key.endsWith("Ms") && /[a-z]$/.test(value) ? (durationMs(value) ?? value) : value;
 }
@@ -30,7 +41,7 @@ function isAddress(value: unknown): value is string | number {
 
 function multiaddrsOf(text: string, isListener: boolean): string[] {
   const endpoint = parseHostPort(text);
-  if (endpoint === undefined) return [text];
+  if (endpoint === undefined) return [isListener ? text : asWebAddress(text)];
   const { host, port } = endpoint;
   if (isIP(host) !== 0) return [`/ip${isIP(host)}/${host}/tcp/${port}`];
   if (isListener) return host === "" ? [`/ip4/0.0.0.0/tcp/${port}`, `/ip6/::/tcp/${port}`] : [text];

@@ -13,6 +13,7 @@ import type { Route } from "../api/route.ts";
 import { type ApiServer, startApiServer } from "../api/server.ts";
 import { clockProblem } from "../features/health/clock-problem.ts";
 import { type Config, diffConfig, type LoadedConfig } from "../config/config.ts";
+import { parseIpEndpoint } from "../config/ip-endpoint.ts";
 import type { Client, RouteClient } from "../client/client.ts";
 import { toHex } from "../core/hex.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
@@ -217,6 +218,8 @@ class RunningNode {
       gate: admission,
       roster: { size: () => roster.standings.byKey.size, isJoining: () => admission.needsRoster },
       ...config.network,
+      websocket: parseIpEndpoint(config.network.websocket),
+      proxy: () => this.#config.config.network.proxy,
       bootstrap,
       addressBookFile: paths.addresses,
       advertisedFile: paths.advertised,

@@ -5,12 +5,14 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
+import { parseIpEndpoint } from "../config/ip-endpoint.ts";
 import { CoterieError } from "../core/errors.ts";
 import { runCheck, runDoctor } from "../features/health/doctor.ts";
 import type { DoctorCheckResult } from "../features/feature.ts";
 import { loadPlugins } from "../features/plugins.ts";
 import { dataDirPaths, prepareControlSocket } from "../host/data-dir/data-dir.ts";
 import { acquireLock, lockHolder } from "../host/data-dir/lock.ts";
+import { addressAt } from "../host/net/addresses.ts";
 import { listenError } from "../host/net/network.ts";
 import { lmdbDataFile } from "../host/store/lmdb-file.ts";
 import { checkWhole } from "../host/store/store-errors.ts";
@@ -77,7 +79,9 @@ async function checkStore(dataDir: string): Promise<string> {
 }
 
 async function checkPorts(dataDir: string): Promise<string> {
-  const { listen } = (await readConfig(dataDir)).config.network;
+  const { network } = (await readConfig(dataDir)).config;
+  const web = parseIpEndpoint(network.websocket);
+  const listen = [...network.listen, ...(web ? [`${addressAt(web.host, web.port)}/ws`] : [])];
   for (const address of listen) {
     const [, , host, , port] = address.split("/");
     const server = createServer().listen({ host, port: Number(port), ipv6Only: true });

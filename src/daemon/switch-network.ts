@@ -120,7 +120,9 @@ function settingsBeside({ network }: Config): ConfigFlags {
     "network.cost": network.cost,
     "network.mdns": network.mdns,
     "network.portMapping": false,
+    "network.proxy": network.proxy,
     "network.rendezvousPort": false,
+    "network.websocket": "off",
     plugins: [],
   };
 }
