@@ -141,7 +141,7 @@ export interface RunningNet extends Net {
   bulkChannels(): Readonly<Record<BulkChannel["transport"], number>>;
   /** The addresses of this node, with `/p2p/`. */
   addresses(): string[];
-  /** Up to `limits.ticketAddressesMax` addresses: own ones, then verified ones of live members. */
+  /** Up to `limits.ticketAddressesMax` addresses: own ones, those of live members, then web addresses. */
   ticketAddresses(): string[];
   /** @internal The known web addresses of other members, without peer ids. */
   webAddresses(): Map<PeerId, string[]>;
