@@ -14,6 +14,7 @@ import { adminLimits } from "../features/admin/limits.ts";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../host/data-dir/data-dir.ts";
 import { readNetwork, requireIdentity } from "../host/data-dir/node-files.ts";
 import { hasPassphrase, unlockCopy } from "../host/data-dir/passphrase.ts";
+import { isWeb } from "../host/net/addresses.ts";
 import { waitUntil } from "../host/wait.ts";
 import { isFinalRefusal } from "../membership/admission.ts";
 import { migrateNode } from "../migrations/index.ts";
@@ -71,16 +72,19 @@ export async function admitSuccessor(
   { ticket, name = config.node.name, timeoutMs = adminLimits.admissionMs }: JoinRequest,
   signal?: AbortSignal,
 ): Promise<void> {
-  await prepareFolder(paths, decodeTicket(ticket).network);
+  const { addresses, network } = decodeTicket(ticket);
+  await prepareFolder(paths, network);
   const settings = { ...settingsBeside(config), "node.name": name };
   const { client, stop } = await openNode({ dataDir: paths.joining, ticket, settings });
   let reason: string | undefined;
+  let webHint: string | undefined;
   try {
     const isDecided = async (): Promise<boolean> => {
       const { connections, membership } = await client.request("GET /v1/status");
       const { problems } = await client.request("GET /v1/health");
       const isAdmitted = membership.rank !== null && connections > 0;
       reason = isAdmitted ? undefined : (problems[0]?.message ?? "no member has answered");
+      webHint = addresses.some(isWeb) ? problems[0]?.hint : undefined;
       return reason === undefined || isFinalRefusal(reason);
     };
     await waitUntil(isDecided, { timeoutMs, everyMs: pollMs, signal });
@@ -91,7 +95,9 @@ export async function admitSuccessor(
   const message = `not admitted, so this node stays in its network: ${reason}`;
   if (!isFinalRefusal(reason)) {
     throw new CoterieError("TIMEOUT", message, {
-      hint: "check that an admin is online and can be reached from here, then try again; --timeout waits longer",
+      hint:
+        webHint ||
+        "check that an admin is online and can be reached from here, then try again; --timeout waits longer",
     });
   }
   await rm(paths.joining, { recursive: true, force: true });

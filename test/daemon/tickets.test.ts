@@ -1,4 +1,7 @@
 /** Tickets in the hands of people: used twice, too late, or while no admin is there. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { decodeTicket, encodeTicket } from "../../src/core/ticket.ts";
@@ -71,6 +74,22 @@ test("up -d says at which addresses it looks for a member, also after the first 
   const { code, err } = await upDetached(dataDir);
   expect(err).toContain(`not admitted yet: no member has answered yet at ${address}; `);
   expect(code).toBe(5);
+});
+
+test("a node that cannot join names the failing step of the ticket's web address", async () => {
+  const server = createServer((_request, response) => response.writeHead(502).end());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  const ticket = encodeTicket({
+    network: testNetwork("home"),
+    invitation: testIdentity().seed,
+    addresses: [`/ip4/127.0.0.1/tcp/${port}/ws/p2p/${testIdentity().peer}`],
+  });
+  const { client } = await start(join(temporaryFolder(), "laptop"), ticket);
+  const problem = async () => (await client.request("GET /v1/health")).problems[0];
+  await until("it names the status", async () => /HTTP 502/.test((await problem())?.message ?? ""));
+  expect((await problem())?.hint).toContain("behind the reverse proxy");
 });
 
 test("a machine that was removed learns that a new ticket is not enough", async () => {

@@ -1,6 +1,7 @@
 /** Collects what `judgeHealth` needs from the running node. */
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { ticketPeers } from "../../core/ticket.ts";
 import { sumOf } from "../../durability/amount.ts";
 import type { DataReport } from "../../durability/auditor.ts";
 import type { LinkFaults } from "../../host/net/types.ts";
@@ -107,6 +108,11 @@ export function refusalOf({
   if (refusal !== undefined) return { message: refusal.message, hint: refusal.hint ?? "" };
   const ofTicket = daemon.bootstrap.slice(0, limits.ticketAddressesMax);
   if (ofTicket.length > 0 && net.peers().length === 0) {
+    const failed = ticketPeers(ofTicket).flatMap((peer) => net.failedPaths(peer));
+    const web = failed.find(({ hint }) => hint !== undefined);
+    if (web?.hint !== undefined) {
+      return { message: `no member has answered yet: ${web.reason}`, hint: web.hint };
+    }
     const tried = new Set(ofTicket.map((address) => address.replace(/\/p2p\/.*/, "")));
     return {
       message: `no member has answered yet at ${[...tried].join(", ")}`,
