@@ -1,20 +1,22 @@
-/** Finds what 0.2.0 would refuse, drop or send on this node. See docs/guides/upgrading.md. */
+/** Finds what an older release would refuse, drop or send. See docs/guides/upgrading.md. */
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { parseToml } from "../../config/file.ts";
 import { parseHostPort } from "../../config/ip-endpoint.ts";
+import { asWebAddress } from "../../config/web-address.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { Store } from "../../core/ports.ts";
 import { decodeTextFile } from "../../core/text-file.ts";
 import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { ifPresent } from "../../host/files.ts";
+import { isWeb } from "../../host/net/addresses.ts";
 import { folderTraps } from "../folders/downgrade-traps.ts";
 import type { FolderSettings } from "../folders/schema.ts";
 
-export function nodeTraps(paths: DataDirPaths): string[] {
+export function nodeTraps(paths: DataDirPaths, release: string): string[] {
   return [
-    ...checked("the settings", settingTraps(paths.config)),
-    ...checked("the services", serviceTraps(paths.services)),
+    ...checked("the settings", settingTraps(paths.config, release)),
+    ...(release === "0.2.0" ? checked("the services", serviceTraps(paths.services)) : []),
   ];
 }
 
@@ -40,16 +42,22 @@ function* boundFolderTraps(path: string, scope: string, store: Store): Generator
   for (const folder of folders) if (folder.id === scope) yield* folderTraps(folder, store);
 }
 
-function* settingTraps(path: string): Generator<string> {
+function* settingTraps(path: string, release: string): Generator<string> {
   const table = parseToml({ path, text: textOf(path) });
   const network = (table["network"] ?? {}) as Record<string, unknown>;
-  const unknown = ["relayRate", "handshake"].filter((name) => name in network);
-  if (network["connectionsWanted"] === 0) unknown.push("connectionsWanted");
+  const isOldest = release === "0.2.0";
+  const unknown = ["relayRate", "websocket", "proxy"].filter((name) => name in network);
+  if (isOldest && "handshake" in network) unknown.push("handshake");
+  if (isOldest && network["connectionsWanted"] === 0) unknown.push("connectionsWanted");
   for (const name of unknown)
-    yield `0.2.0 cannot read network.${name}; run: coterie config unset network.${name}`;
+    yield `${release} cannot read network.${name}; run: coterie config unset network.${name}`;
   for (const address of [network["announce"]].flat()) {
-    const host = typeof address === "string" ? parseHostPort(address)?.host : undefined;
-    if (host && isIP(host) === 0)
+    if (typeof address !== "string") continue;
+    if (isWeb(asWebAddress(address)))
+      yield `${release} cannot read the WebSocket address ${address} in network.announce; remove it from ${path}`;
+    const host =
+      /^\/dns[46]?\/([^/]+)\/tcp\/\d+$/.exec(address)?.[1] ?? parseHostPort(address)?.host;
+    if (isOldest && host && isIP(host) === 0)
       yield `0.2.0 cannot read the host name ${host} in network.announce; remove it from ${path}`;
   }
 }

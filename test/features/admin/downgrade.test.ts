@@ -38,6 +38,18 @@ test("downgrade names the traps that apply to this node, each time", async () =>
     ].map((text) => expect.stringContaining(text)),
   );
 
+  const announce = 'announce = ["HTTPS://a.example", "/dns/b/tcp/80/ws", "/dns/c/tcp/1"]';
+  const settings = ["websocket = 4003", 'proxy = "none"', 'handshake = "both"', announce];
+  write(join(dataDir, "config.toml"), `[network]\n${settings.join("\n")}`);
+  const web = ["unset network.websocket", "unset network.proxy", "a.example", "/dns/b/"].map(
+    (text) => expect.stringContaining(text),
+  );
+  expect(await warnings()).toEqual(
+    expect.arrayContaining([...web, expect.stringContaining("host name c ")]),
+  );
+  const { out } = await runPiped(["downgrade", "0.3.0", "--json"], dataDir);
+  expect(JSON.parse(out)).toEqual({ release: "0.3.0", converted: 0, warnings: web });
+
   rmSync(root, { recursive: true });
   expect((await downgrade()).err).toContain("warning: could not check a folder");
 });
