@@ -12,6 +12,7 @@ import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
 import { hasAutostart, jobManagerOf } from "../../host/platform/autostart/index.ts";
 import type { Job, JobManager } from "../../host/platform/autostart/manager.ts";
 import { lastingPath } from "../../host/platform/autostart/lasting-path.ts";
+import { proxyVariables } from "../health/proxy-variables.ts";
 import type { DoctorCheck } from "../health/schema.ts";
 import { unlockNode } from "./passphrase.ts";
 
@@ -80,6 +81,19 @@ async function turnOn(call: CommandContext): Promise<void> {
   await status(call);
   if (isRunning)
     out.noteUnlessJson("the running daemon keeps running; the next login starts a new one");
+  if (await needsShellProxy(call)) {
+    const command = call.commandLine("config set network.proxy URL");
+    out.note(
+      `warning: a daemon started at login lacks this shell's proxy variables; run: ${command}`,
+    );
+  }
+}
+
+async function needsShellProxy({ dataDir, io }: CommandContext): Promise<boolean> {
+  if (io.env["COTERIE_NETWORK_PROXY"]) return true;
+  if (proxyVariables(io.env) === undefined) return false;
+  const { readConfig } = await import("../../daemon/setup.ts");
+  return (await readConfig(dataDir)).config.network.proxy === "auto";
 }
 
 async function createNode(call: CommandContext): Promise<void> {

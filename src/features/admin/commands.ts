@@ -75,8 +75,13 @@ async function repair(call: CommandContext): Promise<void> {
 async function doctor(call: CommandContext): Promise<number> {
   const found = await requestDoctorReport(call);
   const { autostartChecks } = await import("./autostart.ts");
+  const { shellProxyChecks } = await import("../health/proxy-variables.ts");
   const report: Doctor = {
-    checks: [...found.checks, ...autostartChecks(call)].map((check) => ({
+    checks: [
+      ...found.checks,
+      ...shellProxyChecks(call.io.env, found),
+      ...autostartChecks(call),
+    ].map((check) => ({
       ...check,
       remedy: check.remedy && call.runnable(check.remedy),
     })),

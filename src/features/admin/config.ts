@@ -5,6 +5,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, valueText } from "../../cli/format.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { hidePassword } from "../../core/proxy-url.ts";
 import { suggest } from "../../core/suggest.ts";
 
 export function configCommands(config: Command): void {
@@ -111,7 +112,7 @@ async function get(call: CommandContext, key: string): Promise<void> {
       key,
       items.map((candidate) => candidate.key),
     );
-    throw new CoterieError("BAD_CONFIG", `there is no setting "${key}"`, {
+    throw new CoterieError("BAD_CONFIG", `there is no setting "${hidePassword(key)}"`, {
       hint: meant === undefined ? "see: coterie config show" : `did you mean "${meant}"?`,
     });
   }

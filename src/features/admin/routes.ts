@@ -6,6 +6,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { durabilityLimits } from "../../durability/limits.ts";
 import type { FeatureContext } from "../feature.ts";
+import { replaceProxyVariables } from "../health/proxy-variables.ts";
 import { healthRoutes } from "../health/routes.ts";
 import { Losses } from "../sync/loss-schema.ts";
 import { worstFirst } from "../sync/losses.ts";
@@ -98,6 +99,16 @@ export function adminRoutes(context: FeatureContext) {
       summary: "Reload the configuration file; returns the changes",
       response: { as: "json", schema: ConfigReload },
       handle: async () => jsonReply(await daemon.reloadConfig()),
+    }),
+    defineRoute("PUT /v1/proxy-variables", {
+      summary:
+        "Replace the daemon's HTTPS_PROXY, HTTP_PROXY, ALL_PROXY and NO_PROXY; other names are ignored",
+      body: { as: "json", schema: Type.Record(Type.String(), Type.String({ maxLength: 32_000 })) },
+      response: { as: "json", schema: Ok },
+      handle: ({ body }) => {
+        replaceProxyVariables(body.value);
+        return jsonReply({ ok: true });
+      },
     }),
     defineRoute("GET /v1/logs", {
       summary: "Get the latest log records, and with follow=true the following ones as they come",

@@ -2,11 +2,12 @@
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanDuration } from "../../cli/format.ts";
-import { cannotRestartError, stopsOnlyAtOnce } from "../../compat/older-daemon.ts";
+import { cannotRestartError, isMissingRoute, stopsOnlyAtOnce } from "../../compat/older-daemon.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { lockHolder } from "../../host/data-dir/lock.ts";
 import { waitForExit } from "../../host/process/process-tree.ts";
 import { adminLimits } from "./limits.ts";
+import { proxyVariables } from "../health/proxy-variables.ts";
 import type { Health, Status } from "../health/schema.ts";
 import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
 import { keepsProcessId } from "../../host/platform/replace-process.ts";
@@ -25,7 +26,7 @@ export function downCommand(command: Command): void {
 export function restartCommand(command: Command): void {
   command
     .description(
-      "Stops the daemon as coterie down does, which may take half of --timeout, and starts it again with the same options, wherever it runs: in a terminal, in the background, under systemd or launchd, or in a container. Then it runs the installed version. The exit code is 4 if it is not ready, or not healthy, by --timeout (60 s).",
+      "Stops the daemon as coterie down does, which may take half of --timeout, and starts it again with the same options, wherever it runs: in a terminal, in the background, under systemd or launchd, or in a container. Then it runs the installed version. If this shell sets a proxy, as with HTTPS_PROXY, its proxy variables replace the daemon's. The exit code is 4 if it is not ready, or not healthy, by --timeout (60 s).",
     )
     .option("--wait-healthy", "return when the node is healthy, as by coterie status --check")
     .option("--now", "do not drain connections and requests")
@@ -147,6 +148,7 @@ async function restart(
   const before = await requestStop(call, { drainMs, restart: true });
   const state = { before, log, startedMs, untilMs: startedMs + timeoutMs };
   const after = await untilStarted(call, state);
+  await passProxyVariables(call);
   const { summary } = waitHealthy ? await untilHealthy(call, after, state) : { summary: null };
   const ms = Math.round(performance.now() - startedMs);
   const { name, version: to } = after;
@@ -155,6 +157,16 @@ async function restart(
   const change = from === to ? to : `${from} -> ${to}`;
   const what = waitHealthy ? "healthy" : "ready";
   return out.printWrapped(escapeText(`${name}: ${change}, ${what} after ${humanDuration(ms)}`));
+}
+
+/** The daemon keeps its environment, which may date from a network without a proxy. */
+async function passProxyVariables({ client, io }: CommandContext): Promise<void> {
+  const json = proxyVariables(io.env);
+  try {
+    if (json !== undefined) await client.request("PUT /v1/proxy-variables", { json });
+  } catch (error) {
+    if (!isMissingRoute(error)) throw error; // Releases before 0.4.0 use no proxy.
+  }
 }
 
 type Restart = {

@@ -15,6 +15,7 @@ import {
   dataDirPaths,
 } from "../../host/data-dir/data-dir.ts";
 import { errnoOf, fileError, writeFileAtomic } from "../../host/files.ts";
+import { isWeb } from "../../host/net/addresses.ts";
 import { poolFullPrefix } from "../../host/net/channels/fair-pool.ts";
 import { localNetworkAdvice } from "../../host/platform/local-network.ts";
 import { healthLimits } from "./limits.ts";
@@ -35,6 +36,8 @@ export type DaemonDiagnostics = {
   readonly reachability: Status["reachability"];
   /** The setting `network.announce`. */
   readonly announced?: readonly string[];
+  /** True if this node has dialled a member over a WebSocket, as it does where TCP fails. */
+  readonly dialsWeb?: boolean;
   /** Why no member admits this node; undefined if one does. */
   readonly refusal: HealthProblem | undefined;
   /** Peers besides this node that it has heard of: members, or addresses from a ticket. */
@@ -69,16 +72,16 @@ export type DoctorInput = {
   readonly freeBytes?: (path: string) => Promise<number>;
 };
 
-type CheckResult = Omit<DoctorCheckResult, "name">;
+export type CheckResult = Omit<DoctorCheckResult, "name">;
 
 const MiB = 1024 * 1024;
 const socketTimeoutMs = 2_000;
 
-function ok(detail: string, remedy: string | null = null): CheckResult {
+export function ok(detail: string, remedy: string | null = null): CheckResult {
   return { verdict: "ok", detail, remedy };
 }
 
-function warn(detail: string, remedy: string): CheckResult {
+export function warn(detail: string, remedy: string): CheckResult {
   return { verdict: "warn", detail, remedy };
 }
 
@@ -206,7 +209,7 @@ async function checkKeyFiles(dataDir: string): Promise<CheckResult> {
   return ok(hasModes ? "only this user can read the keys" : "the keys are present");
 }
 
-async function modeOf(path: string): Promise<number | undefined> {
+export async function modeOf(path: string): Promise<number | undefined> {
   try {
     return (await stat(path)).mode;
   } catch (error) {
@@ -251,19 +254,26 @@ function checkAddresses({ addresses }: DaemonDiagnostics): CheckResult {
     : ok(shown);
 }
 
-function checkReachability({ reachability, announced = [] }: DaemonDiagnostics): CheckResult {
+function checkReachability(daemon: DaemonDiagnostics): CheckResult {
+  const { reachability, announced = [], dialsWeb } = daemon;
   const { reachable, relays, mapped } = reachability;
   if (mapped !== null) return ok(`the router lets others connect to this node, at ${mapped}`);
+  if (!reachable && announced.length > 0 && announced.every(isWeb)) {
+    const detail = "this node announces only WebSocket addresses; see the websocket checks";
+    return { verdict: "skip", detail, remedy: null };
+  }
   if (reachable === null) {
     return { verdict: "skip", detail: "no member has tried to connect yet", remedy: null };
   }
   if (reachable) return ok("its direct neighbours can connect to this node");
-  if (announced.length > 0) {
+  const overTcp = announced.filter((address) => !isWeb(address));
+  if (overTcp.length > 0) {
     return warn(
-      `some members could not connect to this node, which announces ${announced.join(", ")}`,
+      `some members could not connect to this node, which announces ${overTcp.join(", ")}`,
       "check that the router or tunnel forwards that address to the port in network.listen",
     );
   }
+  if (dialsWeb && relays.length === 0) return ok("this node connects to members by WebSocket");
   const cause = "a router or firewall keeps others from connecting to this node";
   return relays.length > 0
     ? ok(`${cause}; they reach it through ${relays.join(", ")}, which is slower for files`)
@@ -293,6 +303,7 @@ function checkIdentity({ hasCopy }: DaemonDiagnostics): CheckResult {
   );
 }
 
+const webAdvice = "where only HTTPS is allowed, a member needs a working wss:// address";
 const unreachableRemedy =
   "check the network and firewalls, or get a new ticket and run: coterie join";
 
@@ -302,7 +313,7 @@ function checkPeers({ connections, othersKnown, refusal }: DaemonDiagnostics): C
     warn(detail, localNetworkAdvice === undefined ? remedy : `${localNetworkAdvice}; ${remedy}`);
   if (refusal !== undefined) return alone(`none connected: ${refusal.message}`, refusal.hint);
   return othersKnown > 0
-    ? alone(`none connected, of ${othersKnown} known`, unreachableRemedy)
+    ? alone(`none connected, of ${othersKnown} known`, `${webAdvice}; ${unreachableRemedy}`)
     : ok("none yet: this node is alone in its network", "let others in: coterie invite");
 }
 

@@ -9,4 +9,7 @@ export const healthLimits = {
   reportRate: { burst: 20, perSecond: 4 },
   reportedProblemsMax: 16,
   reportedCharsMax: 500,
+  /** How many WebSocket addresses `doctor` probes, all at once, and how long it waits. */
+  webProbesMax: 32,
+  webProbeMs: 10_000,
 } as const;

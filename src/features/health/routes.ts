@@ -20,9 +20,11 @@ import { groupHealth } from "./group-health.ts";
 import { currentHealth, memberFacts, nodeProblems, refusalOf } from "./health-facts.ts";
 import { incompatibleMembers } from "./health.ts";
 import { reportProtocol } from "./member-report.ts";
+import { shownProxyVariables } from "./proxy-variables.ts";
 import { quotaProblems } from "./quota.ts";
 import { Doctor, GroupHealth, GroupQuery, Health, Status, StatusQuery } from "./schema.ts";
 import { problemView } from "./status-problems.ts";
+import { webChecks } from "./web-checks.ts";
 
 export function healthRoutes(context: FeatureContext) {
   const startedMs = context.clock.monotonicMs();
@@ -52,7 +54,13 @@ export function healthRoutes(context: FeatureContext) {
     defineRoute("GET /v1/doctor", {
       summary: "Check the installation and the network; each check has a verdict and a remedy",
       response: { as: "json", schema: Doctor },
-      handle: async () => jsonReply({ checks: await runChecks(context, startedMs) }),
+      handle: async () => {
+        const { config, net } = context;
+        const checks = await Promise.all([runChecks(context, startedMs), webChecks(context)]);
+        const usesVariables = config().network.proxy === "auto" && net.webAddresses().size > 0;
+        const variables = usesVariables && { proxyVariables: shownProxyVariables(process.env) };
+        return jsonReply({ checks: checks.flat(), ...variables });
+      },
     }),
   ];
 }
@@ -65,6 +73,8 @@ function nodeStatus(
   const wallMs = clock.wallMs();
   const counts = { alive: 0, suspect: 0, failed: 0, offline: 0 };
   for (const { status } of members.list(wallMs)) counts[status]++;
+  const web = net.peers().filter(({ transport }) => transport === "websocket");
+  const proxies = [...new Set(web.flatMap(({ proxy }) => proxy ?? []))];
   const usage = daemon.processStats();
   return {
     version,
@@ -79,6 +89,7 @@ function nodeStatus(
     connections: net.peers().length,
     metered: machine.isMetered,
     relayedConnections: net.peers().filter(({ relay }) => relay !== null).length,
+    websockets: { connections: web.length, proxies },
     reachability: reachabilityOf(context),
     dht: net.dht(),
     gossip: { topics: [...net.pubsub.topics()] },
@@ -167,6 +178,7 @@ async function runChecks(context: FeatureContext, startedMs: number): Promise<Do
       connections: net.connected().length - net.linkFaults().silent.length,
       reachability: reachabilityOf(context),
       announced: context.config().network.announce,
+      dialsWeb: net.peers().some((peer) => peer.transport && peer.direction === "outbound"),
       refusal: refusalOf(context),
       othersKnown: Math.max(others.length, daemon.bootstrap.length > 0 ? 1 : 0),
       routingTableSize: net.dht().routingTableSize,

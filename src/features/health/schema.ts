@@ -101,6 +101,12 @@ export const Status = Type.Object(
       minimum: 0,
       description: "of these, through other members",
     }),
+    websockets: Type.Optional(
+      Type.Object(
+        { connections: Count, proxies: Type.Array(Type.String()) },
+        { description: "the connections that are WebSockets, and the proxies that they use" },
+      ),
+    ),
     reachability: Type.Object({
       reachable: Type.Union([Type.Boolean(), Type.Null()], {
         description:
@@ -283,5 +289,15 @@ export const DoctorCheck = Type.Object(
   { title: "DoctorCheck" },
 );
 export type DoctorCheck = Static<typeof DoctorCheck>;
-export const Doctor = Type.Object({ checks: Type.Array(DoctorCheck) }, { title: "Doctor" });
+export const Doctor = Type.Object(
+  {
+    checks: Type.Array(DoctorCheck),
+    proxyVariables: Type.Optional(
+      Type.Array(Type.String(), {
+        description: "the daemon's, as NAME=VALUE without passwords; absent if it needs none",
+      }),
+    ),
+  },
+  { title: "Doctor" },
+);
 export type Doctor = Static<typeof Doctor>;

@@ -35,11 +35,14 @@ function listRow(title: string, items: readonly string[], none: string): StatusR
   return rest === 0 ? rows : [...rows, { title: "", text: `and ${rest} more (--json has all)` }];
 }
 
-function connectionsText({ connections, relayedConnections, reachability }: Status): string {
+function connectionsText(status: Status): string {
+  const { connections, relayedConnections, reachability, websockets } = status;
+  const web = websockets?.connections ? `, ${websockets.connections} by WebSocket` : "";
+  const proxies = websockets?.proxies.length ? ` (proxy ${websockets.proxies.join(", ")})` : "";
   const relayed = relayedConnections === 0 ? "" : `, ${relayedConnections} of them relayed`;
   const { relays } = reachability;
   const through = relays.length === 0 ? "" : `; others reach this node via ${relays.join(", ")}`;
-  return `${connections} connected${relayed}${through}`;
+  return `${connections} connected${relayed}${web}${proxies}${through}`;
 }
 
 function memberText({ members }: Status): string {

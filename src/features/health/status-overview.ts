@@ -105,7 +105,8 @@ function stateText({ member, peer, standing, condition }: MemberRow, now: number
 /** Members without a connection exchange state through others. */
 function connectionText({ peer, condition }: MemberRow): string {
   if (peer === undefined) return condition === "alive" ? "via others" : "-";
-  return peer.path === "relayed" ? "relayed" : "direct";
+  if (peer.proxy !== undefined) return "ws + proxy";
+  return peer.path === "relayed" ? "relayed" : (peer.transport ?? "direct");
 }
 
 function latencyText({ peer }: MemberRow): string {

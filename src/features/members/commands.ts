@@ -356,8 +356,9 @@ async function changeMember(
     await out.printWrapped(escapeText(at === 0 ? line : call.runnable(line)));
 }
 
-export function pathText({ path, relay }: Pick<Peer, "path" | "relay">): string {
-  return relay === null ? path : `via ${relay.name ?? shortPeerId(relay.peerId)}`;
+export function pathText(peer: Pick<Peer, "path" | "relay" | "transport">): string {
+  const { path, relay, transport } = peer;
+  return relay === null ? (transport ?? path) : `via ${relay.name ?? shortPeerId(relay.peerId)}`;
 }
 
 const peerColumns: readonly Column<Peer>[] = [
@@ -366,7 +367,8 @@ const peerColumns: readonly Column<Peer>[] = [
   { title: "WAY", plain: (peer) => peer.direction, human: (peer) => peer.direction.slice(0, -5) },
   {
     title: "PATH",
-    plain: ({ path, relay }) => (relay === null ? path : `via ${relay.name ?? relay.peerId}`),
+    plain: ({ path, relay, transport }) =>
+      relay === null ? (transport ?? path) : `via ${relay.name ?? relay.peerId}`,
     human: pathText,
     widthMax: 24,
   },
@@ -388,12 +390,14 @@ const peerColumns: readonly Column<Peer>[] = [
     human: (peer) => withoutPeerIds(peer.address),
   },
 ];
+const proxyColumn: Column<Peer> = { title: "PROXY", plain: ({ proxy }) => proxy ?? "-" };
 
 async function peers(call: CommandContext): Promise<void> {
   const { client, out } = call;
   const answer = await client.request("GET /v1/peers");
   if (out.json) return out.printJson(answer);
-  await out.printTable(peerColumns, answer.peers);
+  const hasProxy = answer.peers.some(({ proxy }) => proxy !== undefined);
+  await out.printTable(hasProxy ? [...peerColumns, proxyColumn] : peerColumns, answer.peers);
   if (answer.peers.length === 0)
     out.noteOnTerminal(`no peers yet; see ${call.commandLine("doctor")}`);
 }

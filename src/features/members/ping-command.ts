@@ -14,7 +14,7 @@ const lostCodes: readonly string[] = ["UNREACHABLE", "TIMEOUT"];
 export function pingCommand(command: Command): void {
   command
     .description(
-      "Connects to the member if necessary. The path is `direct`, `punched` (direct, by hole punching) or the member that relays the connection. Unless a direct path works, it also lists the paths that failed, and why.",
+      "Connects to the member if necessary. The path is `direct`, `punched` (direct, by hole punching), `websocket` or the member that relays the connection. Unless a direct path works, it also lists the paths that failed, and why.",
     )
     .argument("<member>", "its name or peer id")
     .option("-c, --count <n>", "how many pings, one a second (4)", countTo(countMax))
@@ -69,11 +69,12 @@ async function failedPathsTo({ client }: CommandContext, member: string): Promis
 
 function failureText(failed: FailedPath): string {
   const names = { direct: failed.address, punched: "hole punching", relayed: pathText(failed) };
-  return `tried ${names[failed.path]}: ${failed.reason}`;
+  return `tried ${names[failed.path]}: ${failed.reason}${failed.hint ? `; ${failed.hint}` : ""}`;
 }
 
 function pingText(result: Ping): string {
   if ("error" in result) return `no answer: ${result.error}`;
-  const { name, peerId, rttMs } = result;
-  return `${name ?? shortPeerId(peerId)}: ${rttMs?.toFixed(1)} ms, ${pathText(result)}, ${result.address}`;
+  const { name, peerId, proxy, rttMs } = result;
+  const through = proxy === undefined ? "" : ` through the proxy ${proxy}`;
+  return `${name ?? shortPeerId(peerId)}: ${rttMs?.toFixed(1)} ms, ${pathText(result)}${through}, ${result.address}`;
 }

@@ -2,6 +2,7 @@ import { type Static, Type } from "typebox";
 import { eventStream, jsonReply } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
 import { Ok, RankName } from "../../api/schema.ts";
+import { asWebAddress, webAddressProblem } from "../../config/web-address.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
 import { limits } from "../../core/limits.ts";
@@ -49,6 +50,8 @@ export const Peer = Type.Object(
     relay: Type.Union([Relay, Type.Null()], {
       description: "the member that relays the connection",
     }),
+    transport: Type.Optional(Type.String({ description: "websocket; absent for TCP and relays" })),
+    proxy: Type.Optional(Type.String({ description: "the proxy that this node dialled through" })),
     connectedMs: Type.Number({ minimum: 0 }),
     rttMs: RttMs,
     bytesIn: Type.Number({ minimum: 0, description: "over the connections that are open now" }),
@@ -69,6 +72,7 @@ const FailedPath = Type.Object(
     address: Type.Union([Type.String(), Type.Null()], { description: "null for hole punching" }),
     relay: Type.Union([Relay, Type.Null()]),
     reason: Type.String(),
+    hint: Type.Optional(Type.String()),
   },
   { title: "FailedPath" },
 );
@@ -217,11 +221,15 @@ export function memberRoutes(context: FeatureContext) {
       },
     }),
     defineRoute("POST /v1/dial", {
-      summary: "Connect to a peer at one of these addresses",
+      summary: "Connect to a peer at one of these multiaddrs or WebSocket URLs",
       body: { as: "json", schema: DialRequest },
       response: { as: "json", schema: Ok },
       handle: async ({ body, signal }) => {
-        await net.dial(body.value.addresses, signal);
+        const addresses = body.value.addresses.map(asWebAddress);
+        const usable = addresses.filter((address) => webAddressProblem(address) === undefined);
+        const [problem = ""] = addresses.map(webAddressProblem);
+        if (usable.length === 0) throw new CoterieError("BAD_REQUEST", problem);
+        await net.dial(usable, signal);
         return jsonReply({ ok: true });
       },
     }),

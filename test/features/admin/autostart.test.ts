@@ -102,6 +102,11 @@ test("autostart on, status and off: each data directory has a unit of its own", 
   expect(await autostart("status")).toMatchObject({ problem });
   expect(await autostart("on")).not.toHaveProperty("problem");
 
+  const office = { ...env, https_proxy: "http://ann:s3cret@127.0.0.1:3128" };
+  const { err } = await coterie(["autostart", "on"], { env: office });
+  expect(err).toContain("config set network.proxy");
+  expect(err + readFileSync(first, "utf8")).not.toContain("s3cret");
+
   expect((await autostart("off")).file).toBeNull();
   expect(existsSync(first)).toBe(false);
   expect((await autostart("status", other)).file).toBe(second);

@@ -342,3 +342,13 @@ test("without a daemon, what only it knows is skipped and the socket fails", asy
     state: "skip",
   });
 });
+
+test.each([{ announced: ["/dns/home.example/tcp/443/tls/ws"] }, { dialsWeb: true }])(
+  "a node with %j is not told to forward a port",
+  async (web) => {
+    const { facts } = await healthy();
+    const reachability = { reachable: false, relays: [], mapped: null };
+    const checks = await runDoctor({ ...facts, daemon: { ...daemon, ...web, reachability } });
+    expect(checks.find(({ name }) => name === "reachability")?.remedy).toBeNull();
+  },
+);

@@ -1,0 +1,73 @@
+/** The checks of `coterie doctor` for WebSockets and proxies. A node that uses neither has none. */
+import { toCoterieError } from "../../core/errors.ts";
+import { isWeb, webUrl } from "../../host/net/addresses.ts";
+import { timeoutSignal } from "../../host/net/timeout-signal.ts";
+import { proxyFor } from "../../host/net/web/proxy-setting.ts";
+import { hasModes, othersMayRead } from "../../host/platform/private-files.ts";
+import { quote } from "../../host/platform/shell.ts";
+import type { DoctorCheckResult, FeatureContext } from "../feature.ts";
+import { type CheckResult, modeOf, ok, runCheck, warn } from "./doctor.ts";
+import { healthLimits } from "./limits.ts";
+
+export function webChecks(context: FeatureContext): Promise<DoctorCheckResult[]> {
+  const { config, daemon, members, net, paths } = context;
+  const { announce, proxy, websocket } = config().network;
+  const own = announce.filter(isWeb);
+  const checks = [...new Map([[net.self, own], ...net.webAddresses()])]
+    .flatMap(([peer, addresses]) => addresses.map((address) => ({ peer, address })))
+    .slice(0, healthLimits.webProbesMax)
+    .map(({ peer, address }) => {
+      const owner = peer === net.self ? "this node" : (members.name(peer) ?? "a member");
+      return runCheck("websocket", () => probe(owner, address, proxy));
+    });
+  if (own.length > 0 || websocket !== "off")
+    checks.unshift(runCheck("announce", () => checkAnnounced(own, websocket, net.addresses())));
+  const shown = daemon.settings().items.find(({ key }) => key === "network.proxy");
+  if (hasModes && shown?.origin === paths.config && shown.value !== proxy)
+    checks.push(runCheck("config-file", () => checkPasswordFile(paths.config)));
+  return Promise.all(checks);
+}
+
+async function probe(owner: string, address: string, setting: string): Promise<CheckResult> {
+  const { probeWeb } = await import("../../host/net/web/connect.ts");
+  try {
+    const url = webUrl(address);
+    const { proxy } = await probeWeb(url, setting, timeoutSignal(healthLimits.webProbeMs));
+    const works = `${owner}: ${url.href} accepts WebSockets`;
+    if (proxy !== undefined) return ok(`${works} through the proxy ${proxy}`);
+    const skipped = proxyFor(url, setting, process.env);
+    return ok(skipped ? `${works} directly; the proxy ${skipped.name} is unreachable` : works);
+  } catch (error) {
+    const { message, hint = "check network.announce on that machine" } = toCoterieError(error);
+    return warn(`${owner}: ${message}`, hint);
+  }
+}
+
+function checkAnnounced(own: string[], listener: string, advertised: string[]): CheckResult {
+  if (own.length === 0) {
+    return warn(
+      `network.websocket is ${listener}, but no WebSocket address is announced to members`,
+      "add its public URL, such as wss://home.example.org/coterie, to network.announce; then: coterie restart",
+    );
+  }
+  const urls = own.map(webUrl).join(", ");
+  if (listener === "off") {
+    return warn(
+      `network.announce has ${urls}, but network.websocket is off`,
+      "set it to the address that the reverse proxy forwards to, such as 127.0.0.1:4003; then: coterie restart",
+    );
+  }
+  const inEffect = new Set(advertised.filter(isWeb).map((address) => webUrl(address).href));
+  return own.every((address) => inEffect.has(webUrl(address).href))
+    ? ok(`announces ${urls}; network.websocket is ${listener}`)
+    : warn("network.announce has changed since the daemon started", "coterie restart");
+}
+
+async function checkPasswordFile(path: string): Promise<CheckResult> {
+  return othersMayRead((await modeOf(path)) ?? 0)
+    ? warn(
+        `${path} has the proxy's password, and may be read by others`,
+        `chmod 600 ${quote(path)}`,
+      )
+    : ok("only this user can read the proxy's password");
+}
