@@ -5,11 +5,12 @@ import tls from "node:tls";
 import type { WebSocket } from "ws";
 import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
+import { type Endpoint, endpointOf, type ProxyServer } from "../../../core/proxy-url.ts";
 import { netLimits } from "../limits.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 import { type OpenWebSocket, webSocketOptions } from "./connection.ts";
 import { failure, hints, reasonOf, statusFailure } from "./failures.ts";
-import { type Endpoint, endpointOf, proxyFor, type ProxyServer } from "./proxy-setting.ts";
+import { proxyFor } from "./proxy-setting.ts";
 import { httpTunnel, socksTunnel } from "./tunnel.ts";
 
 type FirstHop = { readonly socket: Socket; readonly proxy?: ProxyServer };

@@ -4,11 +4,11 @@ import { createServer, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Clock, Metrics } from "../../../core/ports.ts";
+import type { Endpoint } from "../../../core/proxy-url.ts";
 import { addressAt, hostOf } from "../addresses.ts";
 import { FairPool } from "../channels/fair-pool.ts";
 import { netLimits } from "../limits.ts";
 import { type OpenWebSocket, webSocketOptions } from "./connection.ts";
-import type { Endpoint } from "./proxy-setting.ts";
 
 type WebListenerDeps = {
   readonly clock: Clock;

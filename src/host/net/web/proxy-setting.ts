@@ -7,8 +7,6 @@ import {
   type ProxyServer,
 } from "../../../core/proxy-url.ts";
 
-export * from "../../../core/proxy-url.ts";
-
 type Variables = Readonly<Record<string, string | undefined>>;
 
 /** Returns undefined for a direct dial. Only `auto` reads variables. Throws like `parseProxy`. */

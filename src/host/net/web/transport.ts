@@ -15,6 +15,7 @@ import {
 import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Clock, Metrics } from "../../../core/ports.ts";
+import type { Endpoint } from "../../../core/proxy-url.ts";
 import { isWeb, webAddress, webUrl } from "../addresses.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
 import { netLimits } from "../limits.ts";
@@ -22,7 +23,6 @@ import { timeoutSignal } from "../timeout-signal.ts";
 import { connectWeb } from "./connect.ts";
 import { type OpenWebSocket, WebConnection } from "./connection.ts";
 import { listenWeb } from "./listener.ts";
-import type { Endpoint } from "./proxy-setting.ts";
 
 export type WebSettings = {
   readonly websocket?: Endpoint | undefined;

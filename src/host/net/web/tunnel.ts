@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
+import { endpointOf, type ProxyServer, socksFieldBytesMax } from "../../../core/proxy-url.ts";
 import { failure, hints, statusFailure } from "./failures.ts";
-import { endpointOf, type ProxyServer, socksFieldBytesMax } from "./proxy-setting.ts";
 
 export async function httpTunnel(socket: Socket, proxy: ProxyServer, url: URL): Promise<void> {
   const path = `${url.hostname}:${endpointOf(url).port}`;
