@@ -145,6 +145,7 @@ function isolatedNet(self: string): TestNet {
     bulkChannels: () => ({ direct: 0, libp2p: 0 }),
     addresses: () => [`/ip4/127.0.0.1/tcp/4001/p2p/${self}`],
     ticketAddresses: () => [`/ip4/127.0.0.1/tcp/4001/p2p/${self}`],
+    webAddresses: () => new Map(),
     peers: () => [],
     ping: () => Promise.reject(new Error("no peers")),
     failedPaths: () => [],
