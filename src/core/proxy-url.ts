@@ -19,9 +19,9 @@ const proxyParts = /^\s*(?:(\w+):\/\/)?(?:([^:]*)(?::(.*))?@)?([^@]*)$/s;
 /** Parses `[SCHEME://][USER:PASSWORD@]HOST[:PORT]`. Throws `BAD_CONFIG` without quoting it. */
 export function parseProxy(text: string, source = "the proxy"): ProxyServer {
   const [, given = "http", ...parts] = proxyParts.exec(text) ?? [];
-  const [user = "", password = "", place] = parts.map((part) => part && percentDecode(part));
+  const [user = "", password = ""] = parts.map((part) => part && percentDecode(part));
   const scheme = given.toLowerCase();
-  const url = URL.parse(`${scheme}://${place}`);
+  const url = URL.parse(`${scheme}://${parts.at(-1)}`);
   const fits = [user, password].every((field) => Buffer.byteLength(field) <= socksFieldBytesMax);
   const isUsable = /^https?$/.test(scheme) || (/^socks(5h?)?$/.test(scheme) && fits);
   if (!isUsable || !url?.hostname || url.port === "0" || url.pathname.length > 1) {
@@ -36,7 +36,8 @@ export function parseProxy(text: string, source = "the proxy"): ProxyServer {
 /** Replaces the password in a proxy's URL, even an invalid one. */
 export function hidePassword(text: string): string {
   const [, scheme, user, password, place] = proxyParts.exec(text) ?? [];
-  if (password === undefined) return text;
+  // Without an `@`, whatever stands in place of the port may be a password.
+  if (password === undefined) return text.replace(/(:\/\/[^:[]*):(?!\d*\/?\s*$).*/s, "$1:***");
   return `${scheme === undefined ? "" : `${scheme}://`}${user}:***@${place}`;
 }
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { CoterieError } from "../../../core/errors.ts";
-import type { Clock, Metrics } from "../../../core/ports.ts";
+import type { Clock, Log, Metrics } from "../../../core/ports.ts";
 import type { Endpoint } from "../../../core/proxy-url.ts";
 import { addressAt, hostOf } from "../addresses.ts";
 import { FairPool } from "../channels/fair-pool.ts";
@@ -12,6 +12,7 @@ import { type OpenWebSocket, webSocketOptions } from "./connection.ts";
 
 type WebListenerDeps = {
   readonly clock: Clock;
+  readonly log: Log;
   readonly metrics: Metrics;
   /** Resolves when the peer has passed the handshake and the gate. */
   accept(opened: OpenWebSocket, address: string): Promise<void>;
@@ -50,7 +51,7 @@ export async function listenWeb(at: Endpoint, deps: WebListenerDeps): Promise<()
       hint: "set network.websocket to another address or port, or stop the program that uses it",
     });
   });
-  server.on("error", () => deps.metrics.count("net.websocket_accepts_failed"));
+  server.on("error", ({ message }) => deps.log.warn("cannot accept a socket", { reason: message }));
   return () => {
     server.close();
     for (const socket of pending.items()) socket.destroy();

@@ -14,7 +14,7 @@ import {
 } from "@libp2p/interface";
 import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
 import { CoterieError } from "../../../core/errors.ts";
-import type { Clock, Metrics } from "../../../core/ports.ts";
+import type { Clock, Log, Metrics } from "../../../core/ports.ts";
 import type { Endpoint } from "../../../core/proxy-url.ts";
 import { isWeb, webAddress, webUrl } from "../addresses.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
@@ -32,6 +32,7 @@ export type WebSettings = {
 
 type WebTransportDeps = WebSettings & {
   readonly clock: Clock;
+  readonly log: Log;
   readonly metrics: Metrics;
   readonly shaper: TrafficShaper | undefined;
 };

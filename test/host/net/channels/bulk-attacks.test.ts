@@ -27,6 +27,7 @@ import {
   type TestNode,
   until,
 } from "../fixture.ts";
+import { certificate, certificateKey } from "../../../support/certificate.ts";
 
 type Offer = Extract<BulkResponse, { kind: "socket" }>;
 const signal = (): AbortSignal => AbortSignal.timeout(20_000);
@@ -231,24 +232,6 @@ async function misled(name: string, port: number) {
   const channel = await second.bulk.open(first.self, "test", signal());
   return { first, second, channel, frame: await frame.promise };
 }
-
-/** For `localhost`, self-signed, valid until 2126. */
-const certificate = `-----BEGIN CERTIFICATE-----
-MIIBgDCCASWgAwIBAgIUfB2IXu2+0Aix6By4jmfR0FyadGMwCgYIKoZIzj0EAwIw
-FDESMBAGA1UEAwwJbG9jYWxob3N0MCAXDTI2MTIxNzE4MjYyMloYDzIxMjYxMTIz
-MTgyNjIyWjAUMRIwEAYDVQQDDAlsb2NhbGhvc3QwWTATBgcqhkjOPQIBBggqhkjO
-PQMBBwNCAAQhMXgkY4HxQC6svLElyQnyAsVSmyEhWZDIs69O66cgyDqAxB1ZjDXU
-6Va9ZwXEQU72gtVzNvcM1CiQ0CaVT64fo1MwUTAdBgNVHQ4EFgQU4uQK8yZ4MpvH
-uZ5RC2Jn/QQd6FswHwYDVR0jBBgwFoAU4uQK8yZ4MpvHuZ5RC2Jn/QQd6FswDwYD
-VR0TAQH/BAUwAwEB/zAKBggqhkjOPQQDAgNJADBGAiEAgmY1t7d105/SLJo3gSXe
-GJ8Ip88NkWffj5IBD61m9jsCIQDqenFABO7M/VuUJVdk3nGFNFcld54zhcPFKHLM
-7Ce/wg==
------END CERTIFICATE-----`;
-const certificateKey = `-----BEGIN PRIVATE KEY-----
-MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgSmrZkbQALwk7rge4
-IZD1TyIE+E8aoBjhlH1Ksf+aaXehRANCAAQhMXgkY4HxQC6svLElyQnyAsVSmyEh
-WZDIs69O66cgyDqAxB1ZjDXU6Va9ZwXEQU72gtVzNvcM1CiQ0CaVT64f
------END PRIVATE KEY-----`;
 
 test("a server that has a certificate but not the key gets no data, and is not tried again soon", async () => {
   const received: Buffer[] = [];
