@@ -22,6 +22,7 @@ const measurements: Readonly<Record<string, string>> = {
   sleep: "how fast laptops agree with the others after they wake in another network",
   roaming: "how fast all traffic is back after random events in random networks",
   relay: "rate of a relayed transfer, and how fast a relayed pair goes direct again",
+  websocket: "transfers over a WebSocket beside TCP; --against DIR adds its cost when unused",
   crash: "writes lost when a daemon is killed with -9 under load",
   power: "what Coterie, Redis, etcd and PostgreSQL lose in power failures",
   files: "copies of shared files after losses and partitions; many small files",

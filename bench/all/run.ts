@@ -62,6 +62,7 @@ const speed: Readonly<Record<string, Step>> = {
   sleep: bench("sleep --long 4m"),
   roaming: bench("roaming"),
   relay: bench("relay"),
+  websocket: bench("websocket"),
   nat: bench("nat --runs 10"),
   "nat-traffic": bench("nat-traffic --runs 1"),
   transfer: bench("--only transfer --only transfer-many --runs 3"),
