@@ -10,7 +10,7 @@ import { renamedSettings, retiredSettings } from "../compat/settings.ts";
 import { toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { nameProblem } from "../core/names.ts";
-import { parseProxy } from "../core/proxy-url.ts";
+import { hidePassword, parseProxy } from "../core/proxy-url.ts";
 import { parseTag, type Tags, tagsProblem } from "../core/tags.ts";
 import { parseByteRate, parseByteSize } from "../core/units.ts";
 import type { TomlPath, TomlValue } from "./file.ts";
@@ -368,7 +368,8 @@ function defaultNodeName(): string {
 export function valueProblem({ key, schema }: ConfigKey, value: unknown): string | undefined {
   if (!Check(schema, value)) return `${key} must be ${describeExpected(schema)}`;
   const problem = valueProblems[renamedSettings.get(key) ?? key]?.(value as never);
-  return problem === undefined ? undefined : `${key}: ${problem}`;
+  // A quoted value may be a proxy's URL under the wrong key, and a failed reload is logged.
+  return problem && `${key}: ${problem.replace(/(?<=").*(?=")/, hidePassword)}`;
 }
 
 function describeExpected({ type, enum: choices, minimum, maximum }: KeySchema): string {

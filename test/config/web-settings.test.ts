@@ -59,6 +59,8 @@ test.each([
   ["announce", "home.example/coterie"],
   ["announce", "/dns/home.example/tcp/80/ws/http-path/%"],
   ["announce", `wss://home.example/${"a".repeat(256)}`],
+  ["announce", "ann:s3cret@proxy:3128"],
+  ["listen", "http://ann:s3cret@proxy:3128"],
   ["listen", "ws://127.0.0.1:4003"],
   ["websocket", "wss://127.0.0.1:4003"],
   ["websocket", "0"],
