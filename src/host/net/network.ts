@@ -328,7 +328,7 @@ class Libp2pNet implements RunningNet {
       );
       const headStart = this.#deps.options.clock.sleep(tcpHeadStartMs);
       if (await Promise.race([overTcp, headStart])) return;
-      dials.push(...addresses.filter(isWeb).map(dial));
+      for (const text of addresses.filter(isWeb)) dials.push(dial(text));
     }
     await Promise.any(dials).catch((error: AggregateError) => {
       throw mostSpecificError(error.errors.map(toCoterieError));
