@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
 import tls from "node:tls";
-import type { WebSocket } from "ws";
+import { WebSocket } from "ws";
 import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { type Endpoint, endpointOf, type ProxyServer } from "../../../core/proxy-url.ts";
@@ -115,8 +115,7 @@ async function secure(socket: Socket, { host }: Endpoint, who: string): Promise<
 }
 
 async function upgrade(socket: Socket, url: URL): Promise<WebSocket> {
-  const ws = await import("ws");
-  const websocket = new ws.WebSocket(url, {
+  const websocket = new WebSocket(url, {
     ...webSocketOptions,
     followRedirects: false,
     // Some web application firewalls refuse requests without a user agent.

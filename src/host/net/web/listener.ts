@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { WebSocketServer } from "ws";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics } from "../../../core/ports.ts";
 import type { Endpoint } from "../../../core/proxy-url.ts";
@@ -20,7 +21,6 @@ type WebListenerDeps = {
 
 /** Returns a function that closes the port and all unfinished handshakes. Throws `NO_ADDRESS`. */
 export async function listenWeb(at: Endpoint, deps: WebListenerDeps): Promise<() => void> {
-  const { WebSocketServer } = await import("ws");
   const upgrades = new WebSocketServer({ ...webSocketOptions, noServer: true });
   const pending = new FairPool<Socket>({
     ...deps,

@@ -16,13 +16,11 @@ import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics } from "../../../core/ports.ts";
 import type { Endpoint } from "../../../core/proxy-url.ts";
-import { isWeb, webAddress, webUrl } from "../addresses.ts";
+import { isWeb, webUrl } from "../addresses.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
 import { netLimits } from "../limits.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
-import { connectWeb } from "./connect.ts";
 import { type OpenWebSocket, WebConnection } from "./connection.ts";
-import { listenWeb } from "./listener.ts";
 
 export type WebSettings = {
   readonly websocket?: Endpoint | undefined;
@@ -60,6 +58,7 @@ export class WebTransport implements Transport {
 
   async start(): Promise<void> {
     if (this.#deps.websocket === undefined) return;
+    const { listenWeb } = await import("./listener.ts");
     this.#stopListening = await listenWeb(this.#deps.websocket, {
       ...this.#deps,
       accept: async (opened, address) => {
@@ -75,7 +74,8 @@ export class WebTransport implements Transport {
   }
 
   async dial(address: Multiaddr, options: DialTransportOptions): Promise<Connection> {
-    const url = webUrl(webAddress(address) ?? "");
+    const { connectWeb } = await import("./connect.ts");
+    const url = webUrl(address.toString());
     const opened = await connectWeb(url, this.#deps.proxy?.() ?? "auto", options.signal);
     const connection = this.#adopt(opened, address, "outbound");
     return options.upgrader.upgradeOutbound(connection, options).catch((error: Error) => {
