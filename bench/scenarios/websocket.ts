@@ -13,7 +13,7 @@ import { parseArgs } from "node:util";
 import { stringify } from "smol-toml";
 import { countTo } from "../../src/cli/options.ts";
 import { median } from "../../src/core/percentile.ts";
-import { connected, joining, type Pair } from "../../test/support/daemon-pair.ts";
+import { connected, joining, launchPair, type Pair } from "../../test/support/daemon-pair.ts";
 import {
   type DaemonProcess,
   launchDaemon,
@@ -41,8 +41,9 @@ const { values } = parseArgs({
 });
 const mebibytes = countTo(1_024)(values.mib);
 const runs = countTo(20)(values.runs);
-const slowMebibytesPerSecond = 16;
+const slowMebibytesPerSecond = 24;
 const idleMs = 2_000;
+const codeCacheMs = 6_000;
 
 const paths = ["WebSocket", "TCP", "bulk TLS"] as const;
 type Path = (typeof paths)[number];
@@ -173,9 +174,17 @@ async function* unused(folder: string, against: string): AsyncGenerator<Measurem
     // The limit allows for noise.
     return { what: `${what} without WebSockets`, wanted: 3, value, unit: "% more", details };
   };
-  await compare("the first start, which fills the code cache,", 1, idleRss);
-  yield await compare("idle RSS in MiB", 2 * runs, idleRss);
-  yield await compare("start-up in ms", 8 * runs, async ({ readyMs }) => readyMs);
+  await Promise.all(sides.map(({ build, dataDir }) => fillCodeCache(build, `${dataDir}-pair`)));
+  await compare("the first start", 1, async ({ readyMs }) => readyMs);
+  yield await compare("idle RSS in MiB", runs, idleRss);
+  yield await compare("start-up in ms", 6 * runs, async ({ readyMs }) => readyMs);
+}
+
+/** A daemon saves its bytecode once it has been connected for a while. Both builds need theirs. */
+async function fillCodeCache(build: string, folder: string): Promise<void> {
+  const { one, other } = await launchPair(folder, [], build);
+  await sleep(codeCacheMs);
+  await Promise.all([one.kill(), other.kill()]);
 }
 
 async function idleRss({ pid }: DaemonProcess): Promise<number> {
