@@ -57,10 +57,7 @@ test("nodes connect through a proxy on any path, with counted bytes and injected
   await until("the server has the laptop", () => server.peers().length === 1);
   expect(insideOf(laptop).getConnections().map(proxyOf)).toContain(proxy);
   expect(server.addresses().filter(isWeb)).toEqual([]);
-  for (const [near, far] of [
-    [laptop, server],
-    [server, laptop],
-  ] as const) {
+  for (const near of [laptop, server]) {
     expect(
       insideOf(near)
         .getConnections()
@@ -68,12 +65,10 @@ test("nodes connect through a proxy on any path, with counted bytes and injected
     ).toBe(true);
     expect(near.peers()[0]?.bytesIn).toBeGreaterThan(500);
     expect(near.peers()[0]?.bytesOut).toBeGreaterThan(500);
-    near.setShapes(new Map([[far.self, { latencyMs: 100 }]]));
-    await expect.poll(() => near.ping(far.self, signal), { timeout: 25_000 }).toBeGreaterThan(90);
-    near.setShapes(new Map());
   }
-  await server.stop();
-  await until("the laptop notices", () => laptop.connected().length === 0);
+  const [connection] = insideOf(laptop).getConnections();
+  server.setShapes(new Map([[laptop.self, { resetPerSecond: 1 }]]));
+  await until("the fault resets it", () => connection?.status !== "open");
 });
 
 test("a stock libp2p node reaches the Noise handshake, and passes it only with the secret", async () => {
