@@ -87,7 +87,7 @@ const longTests = [
 ];
 
 /** Their daemons take all cores, and would make tests beside them time out. */
-const roamingTests = ["test/testnet/roaming/{examples,seeds,verdicts,wiring}.test.ts"];
+const roamingTests = ["test/testnet/roaming/{examples,office,seeds,verdicts,wiring}.test.ts"];
 /** These need the npm registry. */
 const installTests = ["test/packaging/{install,package,release-files}.test.ts"];
 const wineTests = ["test/windows/*.test.ts"];

@@ -31,7 +31,7 @@ function print(line: string): void {
 
 async function runSeed(seed: number): Promise<PlanResult> {
   print(`seed ${seed}`);
-  const result = await runPlan(planOf(seed, steps), {
+  const result = await runPlan(planOf(seed, steps, { allowsOffice: values.builds === "current" }), {
     launchers: launchersOf(values.builds),
     env: process.env,
     timeoutMs: parseDuration(values.timeout, "--timeout"),

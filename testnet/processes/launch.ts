@@ -183,7 +183,7 @@ async function startFailure(child: ChildProcess, { name, file, from }: StartLog)
   throw new CoterieError("INTERNAL", message, { hint: `see ${file}` });
 }
 
-export type DaemonLauncherOptions = Pick<LaunchOptions, "launcher" | "env"> & {
+export type DaemonLauncherOptions = Pick<LaunchOptions, "launcher" | "env" | "within"> & {
   /** Of the testnet. */
   readonly dir: string;
   /** For one daemon. */
@@ -207,6 +207,7 @@ export class DaemonLauncher {
     signal.throwIfAborted();
     const { netns } = readRecord(dir).record;
     const within = netns === undefined ? [] : enterNamespaceWords(netns.holder.pid, node.index);
+    within.push(...(this.#options.within ?? []));
     const listen = netns === undefined ? node.listen : (this.#options.listen ?? anyAddress);
     const launched = launch(
       { ...node, listen },

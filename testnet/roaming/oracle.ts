@@ -5,10 +5,13 @@
  * 2. Two members must have a direct path if one can dial the other. Hole punching may fail, so it is never required.
  * 3. Two members must work together if they have a direct path, or both have one to the same third member.
  * 4. Members that a chain of direct paths connects learn each other's addresses, and remember the latest. There is no mDNS.
+ * 5. From the office, only its LAN and the website can be dialled. A pair that can use TCP must.
  */
 import {
   allPairs,
   announcedIp,
+  announcedPort,
+  isInOffice,
   type Location,
   type Pair,
   partnersOf,
@@ -17,6 +20,8 @@ import {
 
 export type Expectation = {
   readonly direct: readonly Pair[];
+  /** The direct pairs that need no WebSocket. */
+  readonly overTcp: readonly Pair[];
   /** These pairs include the direct ones. */
   readonly working: readonly Pair[];
   /** `known[a][b]` is where member `a` last knew member `b` to be. */
@@ -37,24 +42,46 @@ export function expectationOf(world: World, before?: Pick<Expectation, "known">)
   const working = allPairs(world).filter(({ a, b }) =>
     partnersOf(direct, a).some((next) => next === b || partnersOf(direct, b).includes(next)),
   );
-  return { direct, working, known };
+  return { direct, overTcp: directPairs(world, known, ["tcp"]), working, known };
 }
 
-function directPairs(world: World, known: Expectation["known"]): Pair[] {
-  return allPairs(world).filter(
-    ({ a, b }) => canDial(world, a, b, known[a]![b]!) || canDial(world, b, a, known[b]![a]!),
+type Transport = "tcp" | "websocket";
+
+function directPairs(
+  world: World,
+  known: Expectation["known"],
+  transports: readonly Transport[] = ["tcp", "websocket"],
+): Pair[] {
+  return allPairs(world).filter(({ a, b }) =>
+    transports.some(
+      (over) =>
+        canDial(world, a, b, known[a]![b]!, over) || canDial(world, b, a, known[b]![a]!, over),
+    ),
   );
 }
 
-function canDial(world: World, from: number, to: number, knownAt: Location): boolean {
+function canDial(
+  world: World,
+  from: number,
+  to: number,
+  knownAt: Location,
+  over: Transport,
+): boolean {
   const dialler = world.members[from]!;
   const target = world.members[to]!;
   if (dialler.state !== "running" || target.state !== "running") return false;
+  const isWebsite = over === "websocket" && world.website !== undefined && to === 0;
+  // The proxy sends packets of its own, which no block matches.
+  if (isWebsite && isInOffice(world, from)) return true;
   if (partnersOf(world.blocks, from).includes(to)) return false;
   const isSameLan = dialler.at.place === target.at.place;
+  if (!isSameLan && (isInOffice(world, from) || isInOffice(world, to))) return false;
   // Routers do not forward ports for their own LAN (no hairpinning).
   const isHairpin = isSameLan && target.role === "forwarded";
-  if (announcedIp(world, target) !== undefined && !isHairpin) return true;
+  if (over === "websocket") return isWebsite && !isHairpin;
+  const isAnnounced =
+    announcedIp(world, target) !== undefined && announcedPort(world) !== undefined;
+  if (isAnnounced && !isHairpin) return true;
   if (knownAt.place !== target.at.place || knownAt.host !== target.at.host) return false;
   const here = world.places[dialler.at.place]!;
   const there = world.places[target.at.place]!;

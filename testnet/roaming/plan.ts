@@ -2,7 +2,14 @@
 import { seededRandom } from "../faults/random-faults.ts";
 import { expectationOf } from "./oracle.ts";
 import { afterStep, type Step } from "./steps.ts";
-import { allPairs, createWorld, type MemberLayout, type PlaceLayout, type World } from "./world.ts";
+import {
+  allPairs,
+  announcedIp,
+  createWorld,
+  type MemberLayout,
+  type PlaceLayout,
+  type World,
+} from "./world.ts";
 
 export type Plan = { readonly world: World; readonly steps: readonly Step[] };
 
@@ -32,10 +39,11 @@ const weights: Readonly<Record<Step["kind"], number>> = {
 };
 
 /** Consecutive seeds take turns in the group size. Of two consecutive steps, at least one leaves a pair that must work. */
-export function planOf(seed: number, stepCount: number): Plan {
+export function planOf(seed: number, stepCount: number, { allowsOffice = true } = {}): Plan {
   const random = seededRandom(seed);
   const choose: Choose = (choices) => choices[Math.floor(random() * choices.length)]!;
-  const first = randomWorld(groupSizes[seed % groupSizes.length]!, choose);
+  const plain = randomWorld(groupSizes[seed % groupSizes.length]!, choose);
+  const first = allowsOffice && seed % 2 === 0 ? withOffice(plain, choose) : plain;
   const steps: Step[] = [];
   let world = first;
   let expected = expectationOf(world);
@@ -90,6 +98,21 @@ function randomWorld(size: number, choose: Choose): World {
   return createWorld(places, [founder, ...others]);
 }
 
+/** Adds an office and a website, unless the world has no stable address for the website's name. */
+function withOffice(world: World, choose: Choose): World {
+  const { members, places } = world;
+  if (members.every((member) => announcedIp(world, member) === undefined)) return world;
+  const office: PlaceLayout = { name: "office", nat: "hard", proxy: "squid" };
+  const layouts = members.map(({ role, at }): MemberLayout => ({
+    role,
+    place: role === "laptop" ? choose([at.place, at.place, places.length]) : at.place,
+  }));
+  return {
+    ...createWorld([...places, office], layouts),
+    website: { server: "nginx", hasPeerPort: choose([true, false]) },
+  };
+}
+
 function possibleSteps(world: World): Step[] {
   const { members, places, blocks } = world;
   const hasTunnel = members.some(({ role }) => role === "tunnelled");
@@ -105,8 +128,9 @@ function possibleSteps(world: World): Step[] {
 function memberSteps({ members, places }: World, member: number): Step[] {
   const { role, state, at, home } = members[member]!;
   if (state === "stopped") return [{ kind: "start", member }];
-  // Home is listed again, since laptops return there most often.
-  const destinations = [...places.keys(), home.place, home.place];
+  const office = [...places.keys()].filter((place) => places[place]?.proxy !== undefined);
+  // Home and the office are listed again, since laptops return there most often.
+  const destinations = [...places.keys(), home.place, home.place, ...office, ...office];
   if (state === "asleep") return destinations.map((place) => ({ kind: "wake", member, place }));
   const kinds = ["new-address", "carrier-loss", "restart", "kill"] as const;
   const ofAnyMachine = kinds.map((kind): Step => ({ kind, member }));

@@ -17,6 +17,8 @@ import { disownTestnet, ownTestnet } from "../processes/owned-testnets.ts";
 import { changeRecord, createRecord, programDir, removeFiles } from "../record/testnet.ts";
 import { PairProbes } from "../traffic/pair-probes.ts";
 import { type Expectation, expectationOf } from "./oracle.ts";
+import { websiteSettings } from "./web/programs.ts";
+import { WebServers } from "./web/web-servers.ts";
 import { afterStep, type Step } from "./steps.ts";
 import { startTunnelEnd } from "./tunnel.ts";
 import { tunnelHostIndex, Wiring } from "./wiring.ts";
@@ -41,6 +43,8 @@ const readyMs = 90_000;
 
 export class RoamingNet extends LiveTestnet {
   readonly wiring: Wiring;
+  /** Only a world with a website has these. */
+  readonly web: WebServers | undefined;
   readonly probes = new PairProbes();
   readonly #options: RoamingOptions;
   readonly #stopped = new AbortController();
@@ -61,6 +65,8 @@ export class RoamingNet extends LiveTestnet {
   private constructor(dir: string, world: World, options: RoamingOptions) {
     super(dir);
     this.wiring = new Wiring(this.record().netns!.holder.pid, options.env);
+    this.web =
+      world.website && new WebServers(join(programDir(dir, 0), "web"), this.wiring, options.env);
     this.#options = options;
     this.#world = world;
     this.#expected = expectationOf(world);
@@ -84,7 +90,7 @@ export class RoamingNet extends LiveTestnet {
   async start(): Promise<void> {
     const indexes = [...this.#world.members.keys()];
     await this.wiring.build(this.#world);
-    await this.#startTunnel();
+    await Promise.all([this.#startTunnel(), this.web?.start(this.#world)]);
     for (const index of indexes) this.#configure(index);
     const ticket = this.#launch(0).then(async ({ client }) => {
       const invitation = await client.request("POST /v1/invite", {
@@ -102,6 +108,7 @@ export class RoamingNet extends LiveTestnet {
     this.#world = afterStep(this.#world, step);
     this.#expected = expectationOf(this.#world, this.#expected);
     if (breaksTunnel) await this.#stopTunnel();
+    this.web?.updateNames(this.#world);
     await this.#perform(step);
     if (breaksTunnel) await this.#startTunnel();
   }
@@ -113,6 +120,7 @@ export class RoamingNet extends LiveTestnet {
       [...record.nodes.flatMap(processesOf), record.netns!.holder].map(killProcess),
     );
     await this.#stopTunnel();
+    await this.web?.stop();
     this.probes.close();
     disownTestnet(this.dir);
     if (files === "remove") removeFiles(this.dir, record);
@@ -176,9 +184,10 @@ export class RoamingNet extends LiveTestnet {
 
   #configure(member: number): void {
     const { dataDir } = this.record().nodes[member]!;
-    const ip = announcedIp(this.#world, this.#world.members[member]!);
-    const announce = ip === undefined ? [] : [`/ip4/${ip}/tcp/${announcedPort}`];
-    const config = `[log]\nlevel = "debug"\n[network]\nannounce = ${JSON.stringify(announce)}\n`;
+    const settings = Object.entries(networkSettings(this.#world, member)).map(
+      ([name, value]) => `${name} = ${JSON.stringify(value)}\n`,
+    );
+    const config = `[log]\nlevel = "debug"\n[network]\n${settings.join("")}`;
     mkdirSync(dataDir, { recursive: true, mode: 0o700 });
     writeFileSync(join(dataDir, "config.toml"), config, { mode: 0o600 });
   }
@@ -190,6 +199,7 @@ export class RoamingNet extends LiveTestnet {
       launcher: launchers[member % launchers.length]!,
       listen: listenOf(this.#world.members[member]!.role),
       env,
+      ...this.web?.launchOptions(this.#world, member),
       readyMs,
       signal: this.#stopped.signal,
     }).start(this.record().nodes[member]!, ticket);
@@ -210,13 +220,24 @@ export class RoamingNet extends LiveTestnet {
     const folder = programDir(this.dir, server);
     for (const end of ["host", "server"] as const) {
       const within = this.wiring.within(end === "host" ? tunnelHostIndex(this.#world) : server);
-      this.#tunnelEnds.push(await startTunnelEnd(end, within, folder, this.#options.env));
+      this.#tunnelEnds.push(
+        await startTunnelEnd(end, this.#world, within, folder, this.#options.env),
+      );
     }
   }
 
   async #stopTunnel(): Promise<void> {
     await Promise.all(this.#tunnelEnds.splice(0).map(killProcess));
   }
+}
+
+function networkSettings(world: World, member: number): Record<string, string | string[]> {
+  const ip = announcedIp(world, world.members[member]!);
+  const port = announcedPort(world);
+  const announce = ip === undefined || port === undefined ? [] : [`/ip4/${ip}/tcp/${port}`];
+  if (member > 0 || world.website === undefined) return { announce };
+  const { websocket, url } = websiteSettings();
+  return { announce: [...announce, url], websocket };
 }
 
 function listenOf(role: Role): string {

@@ -2,7 +2,7 @@
  * The nftables rules of routers and hosts. Each member sends with a TTL of its own, which identifies it even behind NAT. A block drops
  * by TTL, so it follows a member that moves, and spares others behind the same router.
  */
-import { announcedPort, hostIp, partnersOf, serverPort, type World } from "./world.ts";
+import { forwardedPorts, hostIp, partnersOf, type World } from "./world.ts";
 
 /** Linux keeps the source port where it can, which allows hole punching. `fully-random` takes another port for each connection. */
 const translations = {
@@ -12,12 +12,15 @@ const translations = {
 } as const;
 
 export function routerRules(world: World, place: number): string {
-  const { nat, ipv6, reboots, renewals } = world.places[place]!;
+  const { nat, ipv6, reboots, renewals, proxy } = world.places[place]!;
+  if (proxy !== undefined) return table({ "filter hook forward priority 0": ["drop"] });
   const forwards = world.members
     .filter(({ role, at }) => role === "forwarded" && at.place === place)
-    .map(
-      ({ at }) =>
-        `iifname eth0 tcp dport ${announcedPort} dnat ip to ${hostIp(world, at)}:${serverPort}`,
+    .flatMap(({ at }) =>
+      forwardedPorts(world).map(
+        ({ outer, inner }) =>
+          `iifname eth0 tcp dport ${outer} dnat ip to ${hostIp(world, at)}:${inner}`,
+      ),
     );
   const onlyAnswers = (family: string): string[] => [
     `meta nfproto ${family} ct state invalid drop`,

@@ -5,34 +5,37 @@ import { quote } from "../../src/cli/next-steps.ts";
 import type { ProcessIdentity } from "../../src/host/process/process-tree.ts";
 import { type Env, toolEnvironment, withoutRoot } from "../netns/namespaces.ts";
 import { startInBackground } from "../processes/background-process.ts";
-import { announcedPort, serverPort, tunnelHostIp } from "./world.ts";
+import { forwardedPorts, tunnelHostIp, type World } from "./world.ts";
 
 export const sshdPath = "/usr/sbin/sshd";
 
 const sshd = [
   `${sshdPath} -f /dev/null -E "$PWD/log" -h "$PWD/key" -o "AuthorizedKeysFile='$PWD/key.pub'"`,
-  "-o StrictModes=no -o PidFile=none -o GatewayPorts=yes -o PasswordAuthentication=no",
+  "-o StrictModes=no -o PidFile=none -o GatewayPorts=clientspecified -o PasswordAuthentication=no",
 ].join(" ");
 
 /** With `-f`, ssh returns once the port is forwarded. */
 const ssh = [
   "ssh -f -N -F /dev/null -E log -i key -o BatchMode=yes -o ExitOnForwardFailure=yes -o ConnectionAttempts=10",
   "-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null",
-  `-R ${announcedPort}:127.0.0.1:${serverPort} ${tunnelHostIp}`,
 ].join(" ");
 
 /** Starts one end of the tunnel, the host's first. `within` enters its namespace, and `folder` holds the key and the log. */
 export async function startTunnelEnd(
   end: "host" | "server",
+  world: World,
   within: readonly string[],
   folder: string,
   env: Env,
 ): Promise<ProcessIdentity> {
   mkdirSync(folder, { recursive: true });
+  const forwards = forwardedPorts(world).map(
+    ({ outer, inner }) => `-R 0.0.0.0:${outer}:127.0.0.1:${inner}`,
+  );
   const script = [
     `cd ${quote(folder)}`,
     '{ [ -f key ] || ssh-keygen -q -t ed25519 -N "" -f key; }',
-    end === "host" ? sshd : ssh,
+    end === "host" ? sshd : [ssh, ...forwards, tunnelHostIp].join(" "),
     "echo ready",
     "read -r _",
   ].join(" && ");

@@ -8,7 +8,7 @@ import {
   type TrafficResult,
 } from "../traffic/traffic-check.ts";
 import type { RoamingNet } from "./roaming-net.ts";
-import { type Pair, partnersOf } from "./world.ts";
+import { isInOffice, type Pair, partnersOf } from "./world.ts";
 
 export type Verification = {
   readonly traffic: readonly TrafficResult[];
@@ -25,7 +25,12 @@ export async function verify(net: RoamingNet, timeoutMs: number): Promise<Verifi
   const traffic = await requiredTraffic(net, timeoutMs);
   let failures = trafficFailures(traffic);
   const isSettled = async (): Promise<boolean> => {
-    failures = [...(await indirectPaths(net)), ...(await statusFailures(net))];
+    failures = [
+      ...(await indirectPaths(net)),
+      ...(await needlessWebSockets(net)),
+      ...(await proxyFailures(net)),
+      ...(await statusFailures(net)),
+    ];
     return failures.length === 0;
   };
   if (failures.length === 0) await waitUntil(isSettled, { timeoutMs, everyMs: 250 });
@@ -65,6 +70,34 @@ export async function indirectPaths(net: RoamingNet): Promise<string[]> {
     return [`path ${from.node.index}>${to.node.index}: ${path}, though one can dial the other`];
   });
   return (await Promise.all(lines)).flat();
+}
+
+async function needlessWebSockets(net: RoamingNet): Promise<string[]> {
+  if (net.web === undefined) return [];
+  const lines = directionsOf(net, net.expected.overTcp).map(async ({ from, to }) => {
+    const { peers } = await from.client.request("GET /v1/peers");
+    return peers
+      .filter(({ peerId, transport }) => peerId === to.node.peerId && transport === "websocket")
+      .map(() => `path ${from.node.index}>${to.node.index}: a WebSocket, though TCP works`);
+  });
+  return (await Promise.all(lines)).flat();
+}
+
+/** Members in the office must show the proxy in their path, and the proxy must agree. */
+async function proxyFailures(net: RoamingNet): Promise<string[]> {
+  const inOffice = partnersOf(net.expected.direct, 0).filter((each) => isInOffice(net.world, each));
+  if (net.web === undefined || inOffice.length === 0) return [];
+  const failures: string[] = [];
+  for (const member of inOffice) {
+    const { peers } = await net.member(member).client.request("GET /v1/peers");
+    const server = peers.find(({ peerId }) => peerId === net.member(0).node.peerId);
+    if (server?.transport !== "websocket" || server.proxy === undefined)
+      failures.push(`path ${member}>0: not a WebSocket through the proxy`);
+  }
+  const carried = (await net.web.proxiedConnections(net.world)).length;
+  if (carried < inOffice.length)
+    failures.push(`the proxy carries ${carried} of ${inOffice.length} connections`);
+  return failures;
 }
 
 async function statusFailures(net: RoamingNet): Promise<string[]> {

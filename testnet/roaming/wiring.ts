@@ -11,6 +11,7 @@ import {
 } from "../netns/namespaces.ts";
 import { memberRules, routerRules, ttlOf } from "./rules.ts";
 import {
+  gatewayHost,
   hostIp,
   hostIpv6,
   routerIp,
@@ -19,8 +20,6 @@ import {
   tunnelledMember,
   type World,
 } from "./world.ts";
-
-const gatewayHost = 1;
 
 const routerSettings = `
 echo 1 > /proc/sys/net/ipv4/ip_forward

@@ -1,6 +1,15 @@
 /** The model of a roaming test: places, the members in them, and their addresses. It does no I/O. */
 import type { NatKind } from "../netns/nat.ts";
 
+export type ProxyKind = "squid" | "dante";
+
+/** A reverse proxy on the first member's machine, which must be `forwarded` or `tunnelled`. */
+export type Website = {
+  readonly server: "nginx" | "caddy";
+  /** The website takes port 443. This says whether port 4001 leads to the peer port as well. */
+  readonly hasPeerPort: boolean;
+};
+
 /** A LAN with a router. What a place lets through is in `rules.ts`, and what follows from that in `oracle.ts`. */
 export type Place = {
   readonly name: string;
@@ -8,6 +17,8 @@ export type Place = {
   readonly nat: NatKind;
   /** A `filtered` router lets in only answers. */
   readonly ipv6: "none" | "filtered" | "open";
+  /** An office's router forwards nothing, not even DNS. It runs this proxy instead. */
+  readonly proxy?: ProxyKind;
   /** How often the router has got a new public address, and has rebooted. */
   readonly renewals: number;
   readonly reboots: number;
@@ -37,12 +48,13 @@ export type World = {
   readonly places: readonly Place[];
   /** The first member invites the others, which must be able to dial it at the start. At most one is `tunnelled`. */
   readonly members: readonly Member[];
+  readonly website?: Website;
   readonly blocks: readonly Pair[];
   /** The next host number to give out. */
   readonly nextHost: number;
 };
 
-export type PlaceLayout = Pick<Place, "name" | "nat"> & Partial<Pick<Place, "ipv6">>;
+export type PlaceLayout = Pick<Place, "name" | "nat" | "proxy"> & Partial<Pick<Place, "ipv6">>;
 export type MemberLayout = { readonly role: Role; readonly place: number };
 
 const firstHost = 10;
@@ -77,7 +89,33 @@ export function tunnelledMember({ members }: World): number {
 }
 
 export const serverPort = 4001;
-export const announcedPort = 443;
+export const httpsPort = 443;
+export const gatewayHost = 1;
+export const websiteName = "home.example.org";
+
+/** The port of the announced IP that leads to the peer port. */
+export function announcedPort({ website }: World): number | undefined {
+  if (website === undefined) return httpsPort;
+  return website.hasPeerPort ? serverPort : undefined;
+}
+
+/** The ports that a router or a tunnel passes on to the server's machine. */
+export function forwardedPorts(world: World): { outer: number; inner: number }[] {
+  const outer = announcedPort(world);
+  return [
+    ...(outer === undefined ? [] : [{ outer, inner: serverPort }]),
+    ...(world.website === undefined ? [] : [{ outer: httpsPort, inner: httpsPort }]),
+  ];
+}
+
+/** The index of the only place with a proxy, or -1. */
+export function officeOf({ places }: World): number {
+  return places.findIndex(({ proxy }) => proxy !== undefined);
+}
+
+export function isInOffice(world: World, member: number): boolean {
+  return world.members[member]?.at.place === officeOf(world);
+}
 
 /** libp2p takes the ranges for documentation for private, so public addresses are ordinary ones. No packet leaves the namespaces. */
 export const tunnelHostIp = "11.0.0.250";
@@ -107,9 +145,13 @@ export function announcedIp(world: World, { role, at }: Member): string | undefi
 
 export function worldLines(world: World): string[] {
   const members = world.members.map(({ role, at, state }, index) => {
-    const { name, nat, ipv6 } = world.places[at.place]!;
-    const place = `${name} (router ${routerIp(world, at.place)}, NAT ${nat}, IPv6 ${ipv6})`;
+    const { name, nat, ipv6, proxy } = world.places[at.place]!;
+    const access = proxy === undefined ? `NAT ${nat}, IPv6 ${ipv6}` : `only ${proxy}`;
+    const place = `${name} (router ${routerIp(world, at.place)}, ${access})`;
     return `node-${index}: ${role}, ${state}, ${hostIp(world, at)} in ${place}`;
   });
+  const { website } = world;
+  if (website !== undefined)
+    members.push(`website: ${website.server}, peer port ${announcedPort(world) ?? "closed"}`);
   return [...members, ...world.blocks.map(({ a, b }) => `blocked: ${a}-${b}`)];
 }

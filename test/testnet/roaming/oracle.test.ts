@@ -3,7 +3,7 @@ import { expectationOf } from "../../../testnet/roaming/oracle.ts";
 import { afterStep, type Step } from "../../../testnet/roaming/steps.ts";
 import { isFalseAlarm } from "../../../testnet/roaming/verify.ts";
 import type { World } from "../../../testnet/roaming/world.ts";
-import { places, serverAndLaptops } from "./worlds.ts";
+import { places, serverAndLaptops, withOffice } from "./worlds.ts";
 
 /** The pairs that must work after the steps: `0-1` directly, `0~1` at least through a relay. */
 function required(world: World, ...steps: readonly Step[]): string {
@@ -67,4 +67,22 @@ test("status may complain only about members that need not work", () => {
   expect(isFalseAlarm(problem, [2], 3)).toBe(true);
   expect(isFalseAlarm({ code: "SYNC_STALLED", message: "" }, [1, 2], 3)).toBe(true);
   expect(isFalseAlarm({ code: "FAULTS_ENABLED", message: "" }, [1, 2], 3)).toBe(false);
+});
+
+test("from the office, only its LAN and the website can be dialled", () => {
+  const plain = serverAndLaptops("forwarded", "office", "office", "cloud");
+  const world = withOffice(plain, "squid", { server: "nginx", hasPeerPort: true });
+  expect(required(world)).toBe("0-1 0-2 1-2 0-3 1~3 2~3");
+  expect(required(world, { kind: "kill", member: 0 })).toBe("1-2");
+  expect(expectationOf(world).overTcp).toEqual([
+    { a: 1, b: 2 },
+    { a: 0, b: 3 },
+  ]);
+});
+
+test("a server with only a website must be reached from anywhere, and over TCP on its LAN", () => {
+  const plain = serverAndLaptops("forwarded", "cafe", "flat");
+  const world = withOffice(plain, "squid", { server: "nginx", hasPeerPort: false });
+  expect(required(world)).toBe("0-1 0-2 1~2");
+  expect(expectationOf(world).overTcp).toEqual([{ a: 0, b: 2 }]);
 });

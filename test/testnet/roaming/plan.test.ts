@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { expectationOf } from "../../../testnet/roaming/oracle.ts";
 import { planOf } from "../../../testnet/roaming/plan.ts";
 import { afterStep } from "../../../testnet/roaming/steps.ts";
-import { allPairs } from "../../../testnet/roaming/world.ts";
+import { allPairs, isInOffice, officeOf } from "../../../testnet/roaming/world.ts";
 
 const plans = Array.from({ length: 40 }, (_, seed) => planOf(seed, 5));
 
@@ -15,6 +15,15 @@ test("forty seeds cover every size, role and kind of step", () => {
   expect(new Set(plans.map(({ world }) => world.members.length))).toEqual(new Set([2, 3, 5]));
   expect(new Set(plans.map(({ world }) => world.members[0]!.role)).size).toBe(5);
   expect(new Set(plans.flatMap(({ steps }) => steps.map(({ kind }) => kind))).size).toBe(14);
+});
+
+test("laptops join in the office and move there, unless the builds know no proxies", () => {
+  expect(plans.some(({ world }) => isInOffice(world, 1))).toBe(true);
+  const seed = plans.findIndex(({ world, steps }) =>
+    steps.some((step) => step.kind === "move" && step.place === officeOf(world)),
+  );
+  expect(plans[seed]?.world.website).toBeDefined();
+  expect(planOf(seed, 5, { allowsOffice: false }).world.website).toBeUndefined();
 });
 
 test("a plan requires all pairs at first, and some after every second step and the last", () => {

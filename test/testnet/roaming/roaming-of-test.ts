@@ -20,6 +20,11 @@ export async function needsRouters({ skip }: TestContext): Promise<void> {
   for (const program of ["/usr/sbin/nft", "ssh", sshdPath]) needsProgram({ skip }, program);
 }
 
+export function needsProxies({ skip }: TestContext): void {
+  for (const program of ["/usr/sbin/nginx", "/usr/sbin/squid", "openssl"])
+    needsProgram({ skip }, program);
+}
+
 /** Makes the namespaces of a world. They end with the test, and the logs stay if it fails. */
 export async function createNet(world: World, builds = testedBuilds): Promise<RoamingNet> {
   const net = await RoamingNet.create(world, { launchers: launchersOf(builds), env: process.env });

@@ -4,6 +4,7 @@ import { runPlan } from "../../../testnet/roaming/run-plan.ts";
 import { launchersOf } from "./builds.ts";
 import {
   checkMs,
+  needsProxies,
   needsRouters,
   startWorkingGroup,
   testedBuilds,
@@ -15,12 +16,13 @@ import { serverAndLaptops } from "./worlds.ts";
 const seeds = [1, 2, 3].map((offset) => Number(process.env["PROPERTY_SEED"]) + offset);
 
 beforeEach(needsRouters);
+beforeEach(needsProxies);
 
 test.for(seeds)("members work together after each step of seed %i", veryPatient, async (seed) => {
   const lines = [
     `replay: npm run bench -- roaming --from ${seed} --seeds 1 --builds ${testedBuilds}`,
   ];
-  const { failure } = await runPlan(planOf(seed, 5), {
+  const { failure } = await runPlan(planOf(seed, 5, { allowsOffice: testedBuilds === "current" }), {
     launchers: launchersOf(testedBuilds),
     env: process.env,
     timeoutMs: checkMs,

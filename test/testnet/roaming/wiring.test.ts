@@ -2,9 +2,10 @@
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { runWithInput } from "../../../testnet/netns/namespaces.ts";
 import { startInBackground } from "../../../testnet/processes/background-process.ts";
-import { hostIp, hostIpv6, routerIp } from "../../../testnet/roaming/world.ts";
-import { createNet, needsRouters, veryPatient } from "./roaming-of-test.ts";
-import { places, serverAndLaptops } from "./worlds.ts";
+import { hostIp, hostIpv6, routerIp, websiteName } from "../../../testnet/roaming/world.ts";
+import { needsProgram } from "../../support/skipping.ts";
+import { createNet, needsProxies, needsRouters, veryPatient } from "./roaming-of-test.ts";
+import { places, serverAndLaptops, withOffice } from "./worlds.ts";
 
 const listener = `
 net.createServer((socket) => socket.destroy()).listen(4001, () => console.log("ready"));
@@ -47,4 +48,24 @@ test("routers, forwards and blocks let through only what they should", veryPatie
   await expect.poll(() => connects(3, ipv6)).toBe(true);
   await net.take({ kind: "block", pair: { a: 1, b: 3 } });
   expect(await Promise.all([connects(3, ipv6), connects(2, atHome)])).toEqual([false, false]);
+});
+
+test("the only way out of the office is its proxy, with the password", async (context) => {
+  needsProxies(context);
+  needsProgram(context, "curl");
+  const website = { server: "nginx", hasPeerPort: true } as const;
+  const net = await createNet(
+    withOffice(serverAndLaptops("forwarded", "office"), "squid", website),
+  );
+  await net.wiring.build(net.world);
+  await net.web!.start(net.world);
+  const { env, within } = net.web!.launchOptions(net.world, 1);
+  const run = (script: string): Promise<void> =>
+    runWithInput([...net.wiring.within(1), ...within, "sh"], script, process.env);
+  const proxy = new URL(env["HTTPS_PROXY"]!);
+  await run(`curl -qksS -x ${proxy.href} https://${websiteName}`);
+  await expect(run(`curl -qksS -x ${proxy.origin} https://${websiteName}`)).rejects.toThrow("407");
+  const ip = routerIp(net.world, places.flat);
+  await expect(run(`curl -qksS -m 1 https://${ip}`)).rejects.toThrow("(28)");
+  await expect(run(`timeout 1 getent hosts ${websiteName}`)).rejects.toThrow("Command failed");
 });

@@ -2,11 +2,13 @@
 import {
   createWorld,
   type PlaceLayout,
+  type ProxyKind,
   type Role,
+  type Website,
   type World,
 } from "../../../testnet/roaming/world.ts";
 
-export const places = { cloud: 0, home: 1, cafe: 2, flat: 3, dualStack: 4 } as const;
+export const places = { cloud: 0, home: 1, cafe: 2, flat: 3, dualStack: 4, office: 5 } as const;
 
 const layouts: readonly PlaceLayout[] = [
   { name: "cloud", nat: "none", ipv6: "open" },
@@ -23,4 +25,10 @@ export function serverAndLaptops(role: Role, ...laptops: readonly (keyof typeof 
     { role, place },
     ...laptops.map((name) => ({ role: "laptop", place: places[name] }) as const),
   ]);
+}
+
+/** Gives the server a website, and adds the office to the places. */
+export function withOffice(world: World, proxy: ProxyKind, website: Website): World {
+  const office = createWorld([{ name: "office", nat: "hard", proxy }], []);
+  return { ...world, places: [...world.places, ...office.places], website };
 }
