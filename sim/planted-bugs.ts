@@ -226,7 +226,12 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/engine/applier.ts",
     from: "await this.#settle(path, intent, seen, kept);",
     to: "index.intents.set(path, undefined);",
-    found: { mode: ["--folders"], seed: 481, seedsMax: 600, violation: lostContent },
+    found: {
+      mode: ["--folders"],
+      seed: 270,
+      seedsMax: 600,
+      violation: /^3: .* was replaced or deleted/,
+    },
   },
   /** With `--folders`: a disk that was rolled back is taken for one with edits. */
   "rollback-unseen": {
