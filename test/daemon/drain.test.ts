@@ -9,6 +9,7 @@ import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { launchPair } from "../support/daemon-pair.ts";
 import { type DaemonProcess, until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
+import { configure } from "./shared-files.ts";
 
 /** A daemon with an open connection to a service, through its own forward. */
 async function busyDaemon(): Promise<{ daemon: DaemonProcess; listen: string; client: Client }> {
@@ -75,7 +76,7 @@ test("a member that is told to stop finishes the file that it sends", async () =
     dataDir: one.info.dataDir,
   });
   expect(shared).toMatchObject({ code: 0 });
-  await coterie(["config", "set", "files.uploadRate", "2MiB"], { dataDir: one.info.dataDir });
+  await configure(one, "files.uploadRate", "2MiB");
   const get = coterie(["share", "get", "file", "--output", copy], { dataDir: other.info.dataDir });
   await until("it sends", async () => {
     return (await one.client.request("GET /v1/peers")).peers.some(

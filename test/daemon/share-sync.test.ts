@@ -8,7 +8,7 @@ import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { connected, joining } from "../support/daemon-pair.ts";
 import type { DaemonProcess } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { hashOf, resultOf } from "./shared-files.ts";
+import { configure, hashOf, resultOf } from "./shared-files.ts";
 
 vi.setConfig({ testTimeout: 300_000 });
 
@@ -65,11 +65,11 @@ test("a member that has lost its packs, or cannot open them, does not count unti
   };
   await nas.kill();
   rmSync(blocks, { recursive: true });
-  await run(laptop, "config", "set", "files.uploadRate", "100KiB");
+  await configure(laptop, "files.uploadRate", "100KiB");
   const damaged = await expectRefusal("its copy is damaged");
   const status = async () => (await run(damaged, "status")).out;
   expect(await status()).toContain("copy of film is damaged");
-  await run(laptop, "config", "set", "files.uploadRate", "0");
+  await configure(laptop, "files.uploadRate", "0");
   await expect.poll(status, { timeout: 90_000 }).not.toContain("is damaged");
   expect(await run(damaged, "share", "verify")).toMatchObject({ code: 0 });
   await damaged.kill();

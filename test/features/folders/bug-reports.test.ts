@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { coterieJson } from "../../support/coterie-command.ts";
+import { configure } from "../../daemon/shared-files.ts";
 import { needsOrdinaryUser, needsSymlinks } from "../../support/skipping.ts";
 import {
   detailsOf,
@@ -43,10 +43,9 @@ test("syncthing#492: a directory that is deleted during a download stays deleted
   onTestFinished,
 }) => {
   const { name, a, b, both } = await sharedFolder(pair, {});
-  const limit = (rate: string) =>
-    coterieJson(["config", "set", "files.downloadRate", rate], pair.other.info);
+  const limit = (rate: string) => configure(pair.other, "files.downloadRate", rate);
   await limit("1MiB");
-  onTestFinished(async () => void (await limit("0")));
+  onTestFinished(() => limit("0"));
   write(a, { "d/large": randomBytes(60_000_000) });
   const temps = () => fs.readdirSync(join(b, ".coterie/tmp"));
   await expect.poll(temps, soon).toHaveLength(1);

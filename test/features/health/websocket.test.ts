@@ -14,6 +14,7 @@ import { hasModes } from "../../../src/host/platform/private-files.ts";
 import { runOnTerminal, runPiped } from "../../support/cli-terminal.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { type DaemonProcess, launchDaemon } from "../../support/daemon-process.ts";
+import { freePort } from "../../support/free-port.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 const dataDir = join(folder, "laptop");
@@ -43,9 +44,7 @@ async function configure(name: string, value: string): Promise<void> {
 beforeAll(async () => {
   proxyHost = `127.0.0.1:${await listen(proxy)}`;
   url = `ws://127.0.0.1:${await listen(portal)}/a/b`;
-  const placeholder = createServer();
-  const port = await listen(placeholder);
-  placeholder.close();
+  const port = await freePort();
   proxy.on("connect", ({ headers }, socket) => {
     const isKnown = headers["proxy-authorization"] === `Basic ${btoa("ann:s3cret")}`;
     socket.on("error", () => socket.destroy()).write(`HTTP/1.1 ${isKnown ? 200 : 407} -\r\n\r\n`);
