@@ -38,6 +38,7 @@ test(
 
     await net.take({ kind: "unblock", pair });
     await expectWorking(net);
-    expect((await run("ping", "node-0", "-c1")).out).not.toContain("tried");
+    // A connection shows as the path before identify has finished, which clears the failures.
+    await expect.poll(async () => (await run("ping", "node-0", "-c1")).out).not.toContain("tried");
   },
 );

@@ -13,7 +13,7 @@ import type { PathErrors } from "./race.ts";
 type FailureLogDeps = {
   readonly clock: Clock;
   readonly members: MemberRing;
-  readonly peers: Pick<ConnectedPeers, "isAnswering">;
+  readonly peers: Pick<ConnectedPeers, "isAnswering" | "hasTcpPath">;
   /** True if this node wants to stay connected to the member. */
   isKept(peer: PeerId): boolean;
 };
@@ -59,6 +59,8 @@ export class FailureLog {
   }
 
   recordPunch(peer: PeerId, error: CoterieError): void {
+    // A dial may have won meanwhile, and then nothing would clear this failure.
+    if (this.#deps.peers.hasTcpPath(peer)) return;
     const reason = reasonOf(error);
     this.#entryOf(peer).punched = [{ path: "punched", address: null, relay: null, reason }];
   }

@@ -10,7 +10,7 @@ test("a member is reported only while it is live, needed, and without a path for
   const log = new FailureLog({
     clock,
     members,
-    peers: { isAnswering: (peer) => peer === "relayed" },
+    peers: { isAnswering: (peer) => peer === "relayed", hasTcpPath: () => false },
     isKept: (peer) => peer !== "asked" && peer !== "unwanted",
   });
   const all = ["kept", "asked", "unwanted", "relayed", "failed"];
@@ -27,4 +27,17 @@ test("a member is reported only while it is live, needed, and without a path for
   expect(reported()).toEqual(["kept"]);
   log.forget("kept");
   expect(reported()).toEqual([]);
+});
+
+test("hole punching that fails after a dial has succeeded is not reported", () => {
+  const log = new FailureLog({
+    clock: manualClock(),
+    members: new MemberRing(),
+    peers: { isAnswering: () => true, hasTcpPath: (peer) => peer === "direct" },
+    isKept: () => true,
+  });
+  for (const peer of ["direct", "relayed"])
+    log.recordPunch(peer, new CoterieError("TIMEOUT", "late"));
+  expect(log.failedPaths("direct")).toEqual([]);
+  expect(log.failedPaths("relayed")).toMatchObject([{ path: "punched" }]);
 });
