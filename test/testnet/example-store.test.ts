@@ -21,6 +21,11 @@ const example = (name: string) =>
 /** The first fault of one seed is a power failure of all nodes, and that of the other a partition. */
 const powerSeed = 5;
 const partitionSeed = 14;
+/**
+ * The clients choose keys at random, so some bugs show in only a few partitions. These get a long
+ * schedule with many, which ends at the first finding.
+ */
+const manyPartitionsSeed = 866;
 
 beforeEach(async (context) => {
   needsProgram(context, "python3");
@@ -50,8 +55,8 @@ test.for([
   ["stale-lock", powerSeed, 30_000, "FileExistsError"],
   ["local-reads", partitionSeed, 30_000, "model register: key"],
   ["wrong-quorum", partitionSeed, 30_000, "model register: key"],
-  ["early-ack", partitionSeed, 30_000, "model register: key"],
-  ["local-version", partitionSeed, 30_000, "model register: key"],
+  ["early-ack", manyPartitionsSeed, 240_000, "model register: key"],
+  ["local-version", manyPartitionsSeed, 240_000, "model register: key"],
   ["stuck-after-heal", partitionSeed, 5_000, "no success since the faults ended"],
 ] as const)("%s is found with seed %i", patient, async ([bug, seed, forMs, finding]) => {
   const { message } = await codedError(() => runStore(bug, seed, forMs), "SCENARIO_FAILED");
