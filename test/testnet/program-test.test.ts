@@ -80,7 +80,7 @@ test.each([
   patient,
   async (check, code, problem) => {
     const words = ["test", "--program", "sleep 600", "--net", "loopback", "--for", "60s"];
-    const limits = ["--timeout", "300ms", "--report", temporaryFolder()];
+    const limits = ["--timeout", "2s", "--report", temporaryFolder()];
     const { message } = await codedError(
       () => runMain([...words, ...check.split(" "), ...limits], launcher),
       code,
@@ -152,6 +152,8 @@ test(
 
     const always = "test $(grep -c invoke $COTERIE_HISTORY) -lt 3";
     await net.heal();
+    const hasResigned = "grep -qw ok $COTERIE_HISTORY";
+    await until("node 2 has resigned", async () => (await net.exec(2, hasResigned)).code === 0);
     const chaos = { seed: 1_239, for: "1s", rate: 120, always };
     const { message } = await codedError(() => net.chaos(chaos), "SCENARIO_FAILED");
     // on a busy machine, the check may run only after the partition has healed

@@ -1,29 +1,55 @@
 /**
- * A leader election with a bug. Node 0 leads, and node 2 takes over when it hears node 1, but not node 0. They forgot that node 1 may
- * hear both.
+ * A leader election with a bug. Node 0 leads, and node 2 takes over when it hears node 1, but not
+ * node 0. They forgot that node 1 may hear both.
+ *
+ * Node 1 forwards the heartbeats of node 0, and node 2 counts those that it missed. With a timeout
+ * instead, a busy machine would elect two leaders without any fault.
  */
 import { createSocket } from "node:dgram";
 import { appendFileSync } from "node:fs";
 
 const port = 7_000;
+const missedMax = 5;
 const index = Number(process.env["COTERIE_INDEX"]);
 const addresses = process.env["COTERIE_ADDRESSES"]!.split(",");
-const heardAtMs = new Map<number, number>();
 const socket = createSocket("udp4");
-socket.on("message", (from) => heardAtMs.set(Number(from.toString()), performance.now()));
-socket.bind(port);
+let isLeader = false;
+let lastDirectBeat = Infinity;
+let missed = 0;
 
-function hears(other: number): boolean {
-  return performance.now() - heardAtMs.get(other)! < 250;
+function send(to: number, beat: number): void {
+  socket.send(JSON.stringify({ from: index, beat }), port, addresses[to], () => undefined);
 }
 
-let isLeader = false;
-setInterval(() => {
-  for (const address of addresses) socket.send(String(index), port, address, () => undefined);
-  if (heardAtMs.size < addresses.length) return; // not all have started
-  const leads = index === 0 ? hears(1) || hears(2) : index === 2 && hears(1) && !hears(0);
+function setLeader(leads: boolean): void {
   if (leads === isLeader) return;
   isLeader = leads;
   const event = { process: index, type: leads ? "invoke" : "ok", f: "lead" };
   appendFileSync(process.env["COTERIE_HISTORY"]!, `${JSON.stringify(event)}\n`);
-}, 20);
+}
+
+function standBy(from: number, beat: number): void {
+  if (from === 0) {
+    lastDirectBeat = beat;
+    missed = 0;
+  } else if (beat > lastDirectBeat) missed++;
+  else if (beat === lastDirectBeat) send(0, beat); // Node 0 learns that all have started.
+  setLeader(missed > missedMax);
+}
+
+socket.on("message", (message) => {
+  const { from, beat } = JSON.parse(message.toString());
+  if (index === 0) setLeader(true);
+  else if (index === 1) send(2, beat);
+  else standBy(from, beat);
+});
+socket.bind(port);
+
+if (index === 0) {
+  let beat = 0;
+  setInterval(() => {
+    beat++;
+    send(2, beat);
+    send(1, beat);
+  }, 20);
+}

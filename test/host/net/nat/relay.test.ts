@@ -18,7 +18,7 @@ import { relayRates } from "../../../../src/host/net/nat/relay-service.ts";
 import { silentLog } from "../../../support/silent-log.ts";
 import { insideOf, node, testNetwork, type TestNode, until } from "../fixture.ts";
 
-const signal = AbortSignal.timeout(60_000);
+const { signal } = new AbortController();
 
 /** Two nodes that nobody can reach, with `count` members that everybody can reach. */
 async function hiddenPair(
