@@ -8,6 +8,7 @@ const measurements: Readonly<Record<string, string>> = {
   speed: "latency, throughput and memory; --only NAME selects a part",
   network: "start, latency, partition and restart of ten nodes",
   "large-group": "120 daemons join with one ticket, are split, and lose their founder",
+  healing: "false failures, gossip and time while a simulated split heals",
   detection: "how fast members notice failures, and how often they are wrong",
   nat: "how nodes behind routers connect to each other, and how long it takes",
   "nat-traffic": "writes and files between nodes behind routers",
