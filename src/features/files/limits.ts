@@ -60,8 +60,6 @@ export const fileLimits = {
   /** Time after storing a root in which its share may still be created, so that the root is not removed. */
   shareSettleMs: 60_000,
   filesProgressMs: 250,
-  /** Time for announcing a root before `add` responds. */
-  announceMs: 5_000,
   /** One step of the garbage collection. */
   collectBlocks: 256,
   /** At least the largest block with its header: two chunks of files. */
@@ -107,6 +105,8 @@ export const fileLimits = {
   blockAnswerMs: 10_000,
   /** Time until a block is also requested from an idle second provider. */
   blockStealMs: 1_000,
+  /** Time for which a fetch relies on the recorded holders before it searches the DHT too. */
+  holdersFirstMs: 3_000,
   fetchSourcesMax: 8,
   /** Fetches from one provider at the same time. It leaves one of `blockChannelsPerPeerMax` for a probe. */
   fetchesPerPeerMax: 5,

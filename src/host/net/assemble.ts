@@ -342,7 +342,7 @@ export async function createNetComponents(options: NetDeps) {
     bulk,
     neighbours,
     dialKnownPeers,
-    providers: new ContentRouting({ ...base, node, budget }),
+    providers: new ContentRouting({ ...base, node, budget, peers, members, connect }),
     discovery,
     reachability,
     relays,

@@ -231,6 +231,8 @@ export const netLimits = {
 
   // providers in the DHT
   providedMax: 10_000,
+  /** Members that get each record. */
+  providerRecordCopies: 4,
   provideMs: 15_000,
   findProvidersMs: 15_000,
   /** Results of one search. */
