@@ -104,7 +104,8 @@ async function startFiles(
   });
   const { hasher } = tools;
   const shares = createShareState(context);
-  const transfers = startTransfers({ ...context, ...tools, blocks, shares });
+  const sizeOf = (root: string): number | undefined => catalog.get(root)?.bytes;
+  const transfers = startTransfers({ ...context, ...tools, blocks, shares, sizeOf });
   const announcer = new Announcer({ ...context, ...transfers, blocks });
   const self = identity.peer;
   const freeSpace = () => freeSpaceOf(blocks.usage());

@@ -107,6 +107,8 @@ export const fileLimits = {
   blockStealMs: 1_000,
   /** Time for which a fetch relies on the recorded holders before it searches the DHT too. */
   holdersFirstMs: 3_000,
+  /** A share up to this size uses the libp2p connection. More would delay pings on a slow link. */
+  tinyShareBytesMax: 8 * KiB,
   fetchSourcesMax: 8,
   /** Fetches from one provider at the same time. It leaves one of `blockChannelsPerPeerMax` for a probe. */
   fetchesPerPeerMax: 5,

@@ -6,7 +6,7 @@ import type { Audience, Clock, Hasher, PeerId, Random, RateLimiter } from "../..
 import { ByteRateLimiter, type ByteRateLimits } from "../../../core/token-bucket.ts";
 import { parseRateLimit } from "../../../core/units.ts";
 import type { FeatureContext } from "../../feature.ts";
-import { type Blocks, discardingBlocks, isLeaf, orderedLinks } from "../blocks/cid.ts";
+import { type Blocks, discardingBlocks, orderedLinks } from "../blocks/cid.ts";
 import { fileLimits } from "../limits.ts";
 import type { ShareState } from "../shares.ts";
 import type { FetchProgress } from "./fetch.ts";
@@ -60,6 +60,8 @@ export type TransfersDeps = Pick<
 > & {
   readonly blocks: Blocks;
   readonly shares: Pick<ShareState, "holders">;
+  /** The size in bytes of the share with this root, if there is one. */
+  readonly sizeOf: (root: string) => number | undefined;
   readonly hasher: Hasher;
   readonly rateLimiters: RateLimiters;
 };
@@ -104,7 +106,7 @@ export function startTransfers(deps: TransfersDeps): Transfers {
     const moreSources = findSources(root, deps, AbortSignal.any([signal, done.signal]));
     await fetcher
       .fetch(only ?? root, {
-        ...transportFor(root),
+        ...transportFor(root, deps),
         sources,
         moreSources,
         signal,
@@ -119,7 +121,7 @@ export function startTransfers(deps: TransfersDeps): Transfers {
       fetch: (root, options) => (options.only ? fetch : fetchWhole)(root, options),
       probe: (root, peer, signal) =>
         probePeer(prober, root, {
-          ...transportFor(root),
+          ...transportFor(root, deps),
           sources: [peer],
           links: randomPaths(root, random),
           signal,
@@ -140,9 +142,10 @@ export function startTransfers(deps: TransfersDeps): Transfers {
   };
 }
 
-/** A DAG of one block is not worth the handshakes of a socket of its own. */
-function transportFor(root: CID): Pick<FetchOptions, "transport"> {
-  return isLeaf(root) ? { transport: "libp2p" } : {};
+/** A tiny share is not worth the handshakes of a socket of its own. */
+function transportFor(root: CID, { sizeOf }: TransfersDeps): Pick<FetchOptions, "transport"> {
+  const bytes = sizeOf(root.toString()) ?? Infinity;
+  return bytes <= fileLimits.tinyShareBytesMax ? { transport: "libp2p" } : {};
 }
 
 /** Yields providers from the DHT, then the holders, whose records may have arrived meanwhile. */
