@@ -79,7 +79,7 @@ test("a member learns only the code of a problem that is not meant for it", asyn
     message: "/secret is stuck",
     fix: "kick /secret",
   };
-  const problems = () => Array(100).fill(stuck);
+  const problems = () => Array.from({ length: 100 }, () => stuck);
   const daemon = { ...context.daemon, features: () => new Map([["pump", { problems }]]) };
   const sent = await reportFor({ ...context, daemon }, peerA);
   expect(JSON.stringify(sent)).not.toContain("secret");
