@@ -145,6 +145,8 @@ export const netLimits = {
   relayedBytesPerPeerPerSecond: 2 * MiB,
   /** Buffer of a link with an injected fault, per direction. The sender waits while it is full. */
   linkBufferBytesMax: 256 * KiB,
+  /** Bytes that travel on a link with latency, beside that buffer: the largest window of TCP. */
+  linkInFlightBytesMax: 32 * MiB,
   /** Silence before a ping, and the longest time between two, which also measure the latency. */
   pingIntervalMs: 12_000,
   pingIntervalMsMax: 60_000,
