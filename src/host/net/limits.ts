@@ -165,6 +165,11 @@ export const netLimits = {
   identifyMs: 5_000,
   streamsInboundMax: 256,
   streamWindowBytesMax: 1 * MiB,
+  /** The receive window of a channel or relayed connection, and the growth of all of them. */
+  bulkWindowBytesMax: 8 * MiB,
+  windowBudgetBytes: 64 * MiB,
+  /** Tunnels to one peer wait beyond this rate, which stays below the peer's limit on streams. */
+  tunnelsOpened: { burst: 192, perSecond: 3_800 },
   dhtStreamsInboundMax: 16,
   /** Time for the frames of libraries' protocols in one turn of the event loop. */
   libraryTurnMs: 10,

@@ -12,6 +12,7 @@ import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { BulkChannel, PeerId } from "../../../core/ports.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import type { Shapeable } from "../faults/shaped-connection.ts";
+import { releaseWindow, useBulkWindow } from "../libp2p/patches/window-updates.ts";
 import { StreamFlowControl } from "./frame-stream.ts";
 
 export interface ByteStream {
@@ -203,18 +204,21 @@ export class Libp2pByteStream implements ByteStream {
   readonly #closing = new CloseHandlers();
   #sent = 0;
   #peerEnded = false;
+  #isFlowing = true;
 
   constructor(stream: Stream) {
     this.#stream = stream;
-    let isFlowing = true;
-    this.#flow = new StreamFlowControl(stream, () => isFlowing);
+    useBulkWindow(stream);
+    this.#flow = new StreamFlowControl(stream, () => this.#isFlowing);
     this.queue = new ByteQueue((flowing) => {
-      isFlowing = flowing;
+      this.#isFlowing = flowing;
       this.#flow.regulate();
+      this.#releaseIfRead();
     });
     stream.addEventListener("remoteCloseWrite", () => (this.#peerEnded = true));
     stream.addEventListener("end", () => {
       if (this.#peerEnded) this.queue.end(); // otherwise the stream failed, and `close` has the reason
+      this.#releaseIfRead();
     });
     stream.addEventListener("close", ({ error }) => this.#closed(error));
     stream.addEventListener("message", ({ data }) => {
@@ -256,6 +260,7 @@ export class Libp2pByteStream implements ByteStream {
   abort(reason: Error): void {
     this.queue.fail(toCoterieError(reason));
     this.#stream.abort(reason);
+    this.#releaseIfRead();
   }
 
   onClose(handler: () => void): void {
@@ -276,6 +281,13 @@ export class Libp2pByteStream implements ByteStream {
   #closed(error: Error | undefined): void {
     if (error !== undefined) this.queue.fail(channelLostError(error.message));
     else if (!this.#peerEnded) this.queue.fail(channelLostError("the connection closed"));
+    this.#releaseIfRead();
     this.#closing.run();
+  }
+
+  /** A stream that has closed may still hold a whole window for a stalled reader. */
+  #releaseIfRead(): void {
+    const isRead = this.#stream.readableEnded && this.#isFlowing;
+    if (isRead || this.queue.failure !== undefined) releaseWindow(this.#stream);
   }
 }
