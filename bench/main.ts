@@ -32,6 +32,7 @@ const measurements: Readonly<Record<string, string>> = {
   "files-crash": "shared files of a daemon that is killed with -9",
   "files-quota": "disk use and write latency close to the file quota",
   services: "load balancing, failover and throughput of services",
+  tunnels: "a forward beside ssh -L at 50 ms, stalled tunnels, and new connections a second",
   watch: "changes missed by a watcher of a daemon that is killed with -9",
   links: "latency and throughput between ten programs, with and without shaped links",
   jobs: "jobs that are lost while members are killed, paused and partitioned",

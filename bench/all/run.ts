@@ -72,6 +72,7 @@ const speed: Readonly<Record<string, Step>> = {
   "two-authors": reading("friendsforever.json.gz", bench("replay INPUT")),
   histories: reading("jepsen", bench("histories INPUT")),
   services: bench("services"),
+  tunnels: bench("tunnels"),
   "council-speed": bench("council-speed"),
   photos: reading("photos", bench("job-overhead --each INPUT -- convert {} -resize 50% small-{}")),
   "hostile-jobs": bench("hostile-jobs"),
