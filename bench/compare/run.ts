@@ -15,13 +15,13 @@ import { growth } from "./growth.ts";
 import { largeStore } from "./large-store.ts";
 import { serve } from "./serve.ts";
 import { status } from "./status.ts";
-import { writes } from "./writes.ts";
+import { copies, writes } from "./writes.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { runs: { type: "string", default: "5" } },
 });
-const byDefault = [writes, spread, file, status, idle, testnet, ...folders];
+const byDefault = [writes, copies, spread, file, status, idle, testnet, ...folders];
 const all = [
   ...byDefault,
   ...growth,

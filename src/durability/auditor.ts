@@ -26,6 +26,9 @@ export type DurabilityHost = {
   readonly questions: MemberCalls;
   /** For asking a member to audit this node. These wait for questions, so they must not share a queue with them. */
   readonly reverseAudits: MemberCalls;
+  /** For the questions of writes that wait for copies. By default they use `questions`. */
+  readonly confirmations?: MemberCalls;
+  roundTripMs?(peer: PeerId): number;
   dataSets(): readonly DataSet[];
   /** Those that are not data sets, and so are never reported. */
   answerers?(): readonly Answerer[];
@@ -222,6 +225,21 @@ export class Auditor {
     if (receipt === undefined || isSettled(receipt.lack)) return false;
     const ageMs = Math.abs(this.#deps.clock.wallMs() - receipt.at);
     return receipt.lack.reason !== undefined || ageMs < durabilityLimits.findingMs;
+  }
+
+  /**
+   * Asks a question for a write that waits for copies. The answer leaves no receipt.
+   * @internal
+   */
+  async confirm(
+    data: DataSet,
+    peer: PeerId,
+    question: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
+    if (!data.mayAsk(peer)) throw new Obstacle("the member has no access");
+    const calls = this.#host.confirmations ?? this.#host.questions;
+    return this.#call(calls, peer, encodeRequest(data.id, question), signal);
   }
 
   async #unlessFailed(peer: PeerId, work: Promise<Lack>): Promise<Lack | PeerObstacle | undefined> {
