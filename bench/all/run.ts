@@ -48,6 +48,7 @@ const speed: Readonly<Record<string, Step>> = {
   folders: bench("compare first-sync small-files large-file --runs 3"),
   "idle-folders": bench("compare many-files idle-floor save quick-save --runs 1"),
   "age-and-http": bench("compare age connection serve --runs 3"),
+  memory: bench("compare memory --runs 3"),
   keys: bench("compare keys --runs 3"),
   million: bench("compare million --runs 1"),
   "slow-disk": bench("slow-disk"),

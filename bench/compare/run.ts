@@ -13,6 +13,7 @@ import { folders } from "./folders.ts";
 import { idle, spread, testnet } from "./groups.ts";
 import { growth } from "./growth.ts";
 import { largeStore } from "./large-store.ts";
+import { memory } from "./memory.ts";
 import { serve } from "./serve.ts";
 import { status } from "./status.ts";
 import { copies, writes } from "./writes.ts";
@@ -27,6 +28,7 @@ const all = [
   ...growth,
   largeStore("keys", 100_000),
   largeStore("million", 1_000_000),
+  memory,
   encryptedBackup,
   connection,
   serve,
