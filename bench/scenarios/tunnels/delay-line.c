@@ -2,6 +2,7 @@
 // argument. Many kernels lack netem, and the testnet's switch is slower than the tunnels under test.
 #define _GNU_SOURCE
 #include <err.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/if.h>
 #include <linux/if_tun.h>
@@ -40,7 +41,8 @@ int main(int argc, char **argv) {
     long long now = now_ns();
     for (; head != tail && ring[head % SLOTS].due_ns <= now; head++) {
       struct packet *due = &ring[head % SLOTS];
-      if (write(due->to, due->bytes, due->size) < 0) warn("a packet was lost");
+      // EIO means that the device is not up yet.
+      if (write(due->to, due->bytes, due->size) < 0 && errno != EIO) warn("a packet was lost");
     }
     struct timespec wait = {0, ring[head % SLOTS].due_ns - now};
     ppoll(fds, 3, head == tail ? NULL : &wait, NULL);

@@ -69,7 +69,8 @@ function line({ streamBytes = Infinity, framesPerTrip = Infinity } = {}) {
     const bytes = new Libp2pByteStream(stream);
     const { queue } = bytes;
     const read = async () => {
-      for await (const _chunk of queue) if (queue.read >= readBytes) return;
+      let left = readBytes;
+      for await (const { length } of queue) if ((left -= length) <= 0) return;
     };
     read().catch(ignore);
     return { stream, bytes, held: () => stream.readBufferLength + queue.received - queue.read };
