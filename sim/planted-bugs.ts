@@ -287,7 +287,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: {
       mode: ["--sync"],
-      seed: 14,
+      seed: 30,
       seedsMax: 60,
       violation: /^sync of .* could lose entries/,
     },
