@@ -210,6 +210,12 @@ export interface BulkChannel {
   readonly transport: "direct" | "libp2p";
   /** Received bytes, for one reader. Ends when the peer calls `end`; throws a `CoterieError` when the channel is lost. */
   readonly chunks: AsyncIterable<Uint8Array>;
+  /**
+   * Fills a buffer with the next bytes of `chunks`, at less cost, and calls `onBytes` whenever some
+   * arrive. Rejects if the channel ends or is lost first.
+   * @internal
+   */
+  fill?(buffer: Uint8Array, onBytes: () => void): Promise<void>;
   readonly bytesIn: number;
   readonly bytesOut: number;
   /** Resolves when more may be written. Do not change the bytes afterwards. Rejects when the channel is lost. */

@@ -6,7 +6,7 @@
 import { CID } from "multiformats/cid";
 import { badFormat, BinaryReader, BinaryWriter } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import type { Clock } from "../../../core/ports.ts";
+import type { BulkChannel, Clock } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
 
 export const blocksProtocol = "/coterie/blocks/1.0.0";
@@ -85,6 +85,7 @@ export function decodeAnswers(body: Uint8Array): AnswerHeader[] {
 
 /** Reads exact numbers of bytes from chunks. Returns a view without copying if one chunk has all of them. */
 export class ByteReader {
+  readonly #channel: BulkChannel;
   readonly #chunks: AsyncIterator<Uint8Array>;
   readonly #clock: Clock;
   readonly #buffers: BufferPool;
@@ -92,9 +93,10 @@ export class ByteReader {
   #waitingSinceMs: number | undefined;
 
   /** `buffers` are used for what spans several chunks. */
-  constructor(chunks: AsyncIterable<Uint8Array>, clock: Clock, buffers = new BufferPool()) {
+  constructor(channel: BulkChannel, clock: Clock, buffers = new BufferPool()) {
     this.#buffers = buffers;
-    this.#chunks = chunks[Symbol.asyncIterator]();
+    this.#channel = channel;
+    this.#chunks = channel.chunks[Symbol.asyncIterator]();
     this.#clock = clock;
   }
 
@@ -123,17 +125,31 @@ export class ByteReader {
     }
     const taken = this.#buffers.take(length);
     taken.set(rest);
-    for (let at = rest.length; at < length;) {
+    this.#rest = rest.subarray(rest.length);
+    await this.#fill(taken.subarray(rest.length));
+    return taken;
+  }
+
+  async #fill(buffer: Uint8Array): Promise<void> {
+    if (this.#channel.fill === undefined) return this.#fillFromChunks(buffer);
+    const beginWaiting = (): void => void (this.#waitingSinceMs = this.#clock.monotonicMs());
+    beginWaiting();
+    await this.#channel.fill(buffer, beginWaiting);
+    this.#waitingSinceMs = undefined;
+  }
+
+  async #fillFromChunks(buffer: Uint8Array): Promise<void> {
+    const { length } = buffer;
+    for (let at = 0; at < length;) {
       const chunk = await this.#next();
       if (chunk === undefined) {
         throw new CoterieError("UNREACHABLE", "the peer closed the stream within a frame");
       }
       const part = chunk.length > length - at ? chunk.subarray(0, length - at) : chunk;
-      taken.set(part, at);
+      buffer.set(part, at);
       at += part.length;
       this.#rest = chunk.subarray(part.length);
     }
-    return taken;
   }
 
   async #next(): Promise<Uint8Array | undefined> {

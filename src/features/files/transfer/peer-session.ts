@@ -44,7 +44,7 @@ export class PeerSession<W extends { readonly cid: CID }> {
   constructor(channel: BulkChannel, clock: Clock, buffers: BufferPool) {
     this.channel = channel;
     this.#clock = clock;
-    this.#reader = new ByteReader(channel.chunks, clock, buffers);
+    this.#reader = new ByteReader(channel, clock, buffers);
     this.#watch();
   }
 

@@ -5,7 +5,6 @@
  * hold: Node does not report whether TLS ended properly, so a peer whose process dies may look as if it had ended its
  * side. Protocols on a channel must therefore mark their own end.
  */
-import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Stream } from "@libp2p/interface";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
@@ -70,6 +69,7 @@ export function createBulkChannel(
   return {
     ...info,
     chunks: begun === undefined ? queue : chunksAfter(begun, queue),
+    ...(begun === undefined && { fill: queue.fill.bind(queue) }),
     get bytesIn() {
       return queue.received - before.received;
     },
@@ -97,19 +97,20 @@ export class SocketByteStream implements ByteStream {
   /** The hooks for injected faults. */
   readonly shapeable: Shapeable;
   readonly #socket: TLSSocket;
-  readonly #tcp: Socket;
+  readonly #reset: () => void;
+  readonly #push = (bytes: Uint8Array): void => this.queue.push(bytes);
   readonly #closing = new CloseHandlers();
   readonly #waiting: (() => void)[] = [];
   #sent = 0;
   #readDone = false;
   #writeDone = false;
 
-  /** `tcp` is the socket that carries the TLS connection. */
-  constructor(socket: TLSSocket, tcp: Socket) {
+  /** `reset` resets the TCP connection that carries the socket. */
+  constructor(socket: TLSSocket, reset: () => void) {
     this.#socket = socket;
-    this.#tcp = tcp;
+    this.#reset = reset;
     const shapeable: Shapeable = {
-      onData: (bytes) => this.queue.push(bytes),
+      onData: this.#push,
       onTransportClosed: (error) => this.#readEnded(error),
       sendPause: () => void socket.pause(),
       sendResume: () => void socket.resume(),
@@ -135,6 +136,13 @@ export class SocketByteStream implements ByteStream {
     return this.#sent;
   }
 
+  /** Takes what a socket with `onread` has read into its reused buffer. */
+  receiveBorrowed(bytes: Uint8Array): void {
+    // A shaper that intercepts reads may keep them for later.
+    if (this.shapeable.onData === this.#push) this.queue.pushBorrowed(bytes);
+    else this.shapeable.onData(new Uint8Array(bytes));
+  }
+
   async write(bytes: Uint8Array): Promise<void> {
     this.#check();
     this.#sent += bytes.length;
@@ -157,7 +165,7 @@ export class SocketByteStream implements ByteStream {
 
   abort(reason: Error): void {
     this.queue.fail(toCoterieError(reason));
-    this.#tcp.resetAndDestroy();
+    this.#reset();
     this.#socket.destroy();
     this.#wakeWriters();
     this.#closing.run();
