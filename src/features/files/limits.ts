@@ -27,6 +27,8 @@ export const fileLimits = {
   indexGroupLinks: 8_192,
   blockCacheBytesMax: 16 * MiB,
   cachedBlockBytesMax: 256 * KiB,
+  /** Memory for the names in served directories, enough for about 100,000. */
+  directoryCacheBytesMax: 16 * MiB,
   /** Chunk size of files, which determines their CIDs. */
   fileChunkBytes: 1 * MiB,
   /** Blocks of an added file that are stored together. */

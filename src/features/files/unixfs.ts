@@ -113,7 +113,12 @@ export type UnixfsNode =
     }
   | { readonly kind: "folder"; readonly links: readonly FolderLink[] }
   /** Names begin with `prefixLength` hexadecimal digits. A link whose name has nothing else is another shard of the folder. */
-  | { readonly kind: "shard"; readonly links: readonly FolderLink[]; readonly prefixLength: number }
+  | {
+      readonly kind: "shard";
+      readonly links: readonly FolderLink[];
+      readonly fanout: number;
+      readonly prefixLength: number;
+    }
   | { readonly kind: "symlink"; readonly target: Uint8Array };
 
 const unixfsTypes = ["file", "folder", "file", "metadata", "symlink", "shard"] as const;
@@ -145,7 +150,8 @@ function decodeDagPb(bytes: Uint8Array): UnixfsNode {
   }));
   if (kind === "folder") return { kind, links };
   if (kind === "symlink") return { kind, target: fields.data };
-  if (kind === "shard") return { kind, links, prefixLength: prefixLengthOf(fields.fanout) };
+  if (kind === "shard")
+    return { kind, links, fanout: fields.fanout, prefixLength: prefixLengthOf(fields.fanout) };
   if (kind !== "file") throw new Error("it has an unknown type");
   if (links.length !== fields.blockSizes.length)
     throw new Error("the sizes of its parts are missing");
