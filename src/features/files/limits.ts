@@ -45,8 +45,11 @@ export const fileLimits = {
   /** Files read or written concurrently by one `add` or `get`. */
   filesAtOnce: 8,
   extractLinksMax: 100_000,
-  /** A large file is flushed in steps while it is written, so that the disk works during the transfer. */
-  writeBehindBytes: 16 * MiB,
+  /** Packs and large files are flushed in steps, so that the disk works during the transfer. */
+  writeBehindBytes: 8 * MiB,
+  /** Blocks of a file that are read or awaited ahead, and the same while `get` writes no other file. */
+  readAheadBlocks: 4,
+  extractAheadBlocks: 12,
   extractFlushPaths: 512,
   /** Files, folders and links written by one `get`. */
   extractEntriesMax: 4_000_000,
@@ -94,11 +97,14 @@ export const fileLimits = {
   blockIntakeBytesMax: 8 * MiB,
   blockIntakeBatchBytes: 4 * MiB,
   /** Reusable buffers of one transfer, of at most `blockBytesMax` each. */
-  blockBuffersSpareMax: 8,
+  blockBuffersSpareMax: 16,
   /** Blocks of one provider that are verified in parallel. */
   blockChecksMax: 4,
   /** Smaller contents are hashed on the main thread, since a transfer to the worker would take as long. */
   hashInThreadBytesMin: 256 * KiB,
+  /** Downloads are hashed on the main thread with at most these cores and at least this speed. */
+  hashInlineCoresMax: 2,
+  hashInlineBytesPerSecondMin: 800 * MiB,
   hashHeapMiBMax: 32,
   hashYoungMiBMax: 1,
   hashMsMax: 30_000,

@@ -16,6 +16,7 @@ import type {
   PeerId,
   RateLimiter,
 } from "../../../core/ports.ts";
+import { isPooled } from "../blocks/buffer-pool.ts";
 import type { Blocks } from "../blocks/cid.ts";
 import { fileLimits } from "../limits.ts";
 import { type FetchProgress, FetchSession, type Want } from "./fetch.ts";
@@ -286,7 +287,7 @@ class FetchRun {
     }
   }
 
-  /** Sends wants and reads answers. Large blocks are hashed on a thread while the next ones arrive. */
+  /** Sends wants and reads answers. Large blocks may be hashed on a thread while the next ones arrive. */
   async #exchange(peerSession: PeerSession<Want>, report: SourceReport): Promise<void> {
     const session = this.#session;
     const failed = new AbortController();
@@ -310,7 +311,7 @@ class FetchRun {
           continue;
         }
         const answer = await peerSession.nextAnswer();
-        if (session.buffers.isPooled(answer.bytes)) {
+        if (isPooled(answer.bytes)) {
           void checks.add(() => check(answer));
           await checks.onSizeLessThan(1);
         } else {
@@ -358,7 +359,7 @@ class FetchRun {
   /** Returns the bytes, which may be in a new buffer, or undefined if they do not match the CID. */
   async #verify(want: Want, bytes: Uint8Array, peer: PeerId): Promise<Uint8Array | undefined> {
     const { buffers } = this.#session;
-    if (!buffers.isPooled(bytes)) return matchesCid(want.cid, bytes) ? bytes : undefined;
+    if (!isPooled(bytes)) return matchesCid(want.cid, bytes) ? bytes : undefined;
     try {
       const hashed = await this.#deps.hasher.sha256(bytes);
       buffers.adopt(hashed.bytes);

@@ -7,6 +7,7 @@ import { CID } from "multiformats/cid";
 import { badFormat, BinaryReader, BinaryWriter } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { BulkChannel, Clock } from "../../../core/ports.ts";
+import { BufferPool } from "../blocks/buffer-pool.ts";
 import { fileLimits } from "../limits.ts";
 
 export const blocksProtocol = "/coterie/blocks/1.0.0";
@@ -158,46 +159,4 @@ export class ByteReader {
     this.#waitingSinceMs = undefined;
     return done === true ? undefined : value;
   }
-}
-
-/** Reuses the buffers of large blocks. Allocating one for each block costs a fifth of a transfer in garbage collection. */
-export class BufferPool {
-  readonly #spare: ArrayBuffer[] = [];
-  /** Buffers that may return to the pool. */
-  readonly #own = new WeakSet<ArrayBufferLike>();
-
-  /** The buffer is not zeroed. */
-  take(length: number): Uint8Array {
-    if (length < fileLimits.hashInThreadBytesMin) return allocateBuffer(length);
-    const at = this.#spare.findIndex(({ byteLength }) => byteLength >= length);
-    // a buffer that is too small is given up
-    const [spare] = this.#spare.splice(Math.max(at, 0), 1);
-    if (at !== -1 && spare !== undefined) return new Uint8Array(spare, 0, length);
-    const bytes = allocateBuffer(length);
-    this.#own.add(bytes.buffer);
-    return bytes;
-  }
-
-  /** True for bytes in a buffer from this pool. */
-  isPooled({ buffer }: Uint8Array): boolean {
-    return this.#own.has(buffer);
-  }
-
-  /** Adds a buffer that came back from another thread as a new object. */
-  adopt({ buffer }: Uint8Array): void {
-    this.#own.add(buffer);
-  }
-
-  /** The bytes must not be used afterwards. */
-  release(bytes: Uint8Array): void {
-    const { buffer } = bytes;
-    const isFull = this.#spare.length >= fileLimits.blockBuffersSpareMax;
-    if (!isFull && buffer instanceof ArrayBuffer && this.#own.has(buffer)) this.#spare.push(buffer);
-  }
-}
-
-/** Not zeroed, and never a part of Node's shared pool. */
-function allocateBuffer(length: number): Uint8Array<ArrayBuffer> {
-  const { buffer, byteOffset } = Buffer.allocUnsafeSlow(length);
-  return new Uint8Array(buffer, byteOffset, length);
 }

@@ -9,6 +9,7 @@ import type { FeatureContext } from "../../feature.ts";
 import { type Blocks, discardingBlocks, orderedLinks } from "../blocks/cid.ts";
 import { fileLimits } from "../limits.ts";
 import type { ShareState } from "../shares.ts";
+import { downloadHasher } from "./download-hasher.ts";
 import type { FetchProgress } from "./fetch.ts";
 import { Fetcher, FetchError, type FetchOptions, problemOf } from "./fetcher.ts";
 import { blocksProtocol } from "./frames.ts";
@@ -94,6 +95,7 @@ export function startTransfers(deps: TransfersDeps): Transfers {
   const fetcherDeps = {
     ...deps,
     bulk: net.bulk,
+    hasher: downloadHasher(deps.hasher, deps.clock),
     rateLimiter: download,
     penalize: (peer: PeerId, reason: string) => node.penalize(peer, { code: "CORRUPT", reason }),
   };
