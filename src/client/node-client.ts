@@ -3,7 +3,6 @@
  * what it imports run in browsers too.
  */
 import type { CallOptions } from "../api/client/client.ts";
-import { sendWrite, type WriteOptions } from "../api/client/write-options.ts";
 import {
   type Fields,
   plainFieldChanges,
@@ -61,27 +60,23 @@ export class NodeClient {
     }
   }
 
-  /** Resolves once the value is on this node's disk, and on those of `copies` other members. */
+  /** Resolves once the value is on this node's disk; the other members receive it by themselves. */
   async put(
     namespace: string,
     key: string,
     value: unknown,
-    options: WriteOptions = {},
+    options: CallOptions = {},
   ): Promise<void> {
-    const target = { ns: namespace, key, ...plainValueBody(value) };
-    await sendWrite(options, (input) =>
-      this.client.request("PUT /v1/kv/{ns}/{key}", { ...input, ...target }),
-    );
+    const input = { ...options, ns: namespace, key, ...plainValueBody(value) };
+    await this.client.request("PUT /v1/kv/{ns}/{key}", input);
   }
 
-  async delete(namespace: string, key: string, options: WriteOptions = {}): Promise<void> {
-    await sendWrite(options, (input) =>
-      this.client.request("DELETE /v1/kv/{ns}/{key}", { ...input, ns: namespace, key }),
-    );
+  async delete(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
+    await this.client.request("DELETE /v1/kv/{ns}/{key}", { ...options, ns: namespace, key });
   }
 
   /** Writes and deletes up to 128 keys at once: every member sees all of it or nothing. */
-  async write(namespace: string, writes: Writes, options: WriteOptions = {}): Promise<void> {
+  async write(namespace: string, writes: Writes, options: CallOptions = {}): Promise<void> {
     const ops = [
       ...Object.entries(writes.put ?? {}).map(([key, value]) => ({
         key,
@@ -90,15 +85,8 @@ export class NodeClient {
       ...(writes.delete ?? []).map((key) => ({ key, delete: true as const })),
     ];
     if (ops.length === 0) return;
-    await sendWrite(options, (input) => {
-      const query = { ...input.query, atomic: true };
-      return this.client.request("POST /v1/kv/{ns}", {
-        ...input,
-        ns: namespace,
-        query,
-        json: { ops },
-      });
-    });
+    const input = { ...options, ns: namespace, query: { atomic: true }, json: { ops } };
+    await this.client.request("POST /v1/kv/{ns}", input);
   }
 
   /** The fields of a record by their names; undefined if there is none. */

@@ -3,11 +3,13 @@ import { type Static, Type } from "typebox";
 import { listReply } from "../../api/reply.ts";
 import { defineRoute, listOptions, ListQuery, type Reply } from "../../api/route.ts";
 import { keyParam } from "../../api/router.ts";
+import { jsonReply } from "../../api/reply.ts";
 import { PageEnd, WriteResult, WrittenValue } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { valueContentTypes, valueFromBody } from "../../core/value.ts";
 import type { Entry } from "../../state/entry.ts";
+import { timestampText } from "../../state/hybrid-clock.ts";
 import {
   getRegister,
   listRegisters,
@@ -16,7 +18,6 @@ import {
   type RegisterRecord,
 } from "../../crdt/register.ts";
 import { KvBatch, parseBatch } from "./write-operations.ts";
-import { copiesWaitMs, writeKeys, WriteQuery, type WriteRequest } from "./write-keys.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
 
 /** Exactly one of `value` and `valueBase64` is present. */
@@ -33,7 +34,6 @@ export type KvList = Static<typeof KvList>;
 
 const BatchQuery = Type.Object(
   {
-    ...WriteQuery.properties,
     atomic: Type.Optional(
       Type.Boolean({ description: "all in one signed batch, or nothing: up to 128 keys, 1 MiB" }),
     ),
@@ -43,14 +43,16 @@ const BatchQuery = Type.Object(
 
 export function registerRoutes(context: ResolverContext) {
   const write = async (
-    request: WriteRequest,
+    params: { readonly ns: string },
     entries: readonly Entry[],
-    batch?: { readonly atomic: boolean },
+    signal: AbortSignal,
+    options?: { readonly atomic?: boolean },
   ): Promise<Reply> => {
-    const opened = openNamespace(context, request.params, "write");
+    const { namespace, node } = openNamespace(context, params, "write");
     // access to a private namespace can end, or its copy move, between a reply and the seal
-    const isPlainPut = batch === undefined && !request.params.ns.startsWith("@");
-    return writeKeys(context, request, opened, entries, { ...batch, isPlainPut });
+    const isPlainPut = options === undefined && !params.ns.startsWith("@");
+    const stamp = await node.write(namespace, entries, signal, { ...options, isPlainPut });
+    return jsonReply({ written: entries.length, stamp: timestampText(stamp) });
   };
   return [
     defineRoute("GET /v1/kv/{ns}/{key}", {
@@ -67,22 +69,18 @@ export function registerRoutes(context: ResolverContext) {
     }),
     defineRoute("PUT /v1/kv/{ns}/{key}", {
       summary: "Write a key; the content type tells whether the value is text, JSON or bytes",
-      query: WriteQuery,
-      waitMs: copiesWaitMs,
       body: { as: "bytes", types: valueContentTypes, bytesMax: limits.valueBytesMax },
       response: { as: "json", schema: WriteResult },
-      handle: (request) => {
-        const { params, body } = request;
+      handle: ({ params, body, signal }) => {
         const entry = registerEntry(keyParam(params), valueFromBody(body.type, body.bytes));
-        return write(request, [entry]);
+        return write(params, [entry], signal);
       },
     }),
     defineRoute("DELETE /v1/kv/{ns}/{key}", {
       summary: "Delete a key",
-      query: WriteQuery,
-      waitMs: copiesWaitMs,
       response: { as: "json", schema: WriteResult },
-      handle: (request) => write(request, [registerEntry(keyParam(request.params), undefined)]),
+      handle: ({ params, signal }) =>
+        write(params, [registerEntry(keyParam(params), undefined)], signal),
     }),
     defineRoute("GET /v1/kv/{ns}", {
       summary: "List keys in order with their values; a page ends early when it grows large",
@@ -101,13 +99,12 @@ export function registerRoutes(context: ResolverContext) {
     defineRoute("POST /v1/kv/{ns}", {
       summary: "Write and delete many keys at once",
       query: BatchQuery,
-      waitMs: copiesWaitMs,
       body: { as: "json", schema: KvBatch, valueDepth: 3 },
       response: { as: "json", schema: WriteResult },
-      handle: (request) => {
-        const entries = parseBatch(request.body.text);
+      handle: ({ params, query, body, signal }) => {
+        const entries = parseBatch(body.text);
         if (entries.length === 0) throw new CoterieError("BAD_REQUEST", "body/ops is empty");
-        return write(request, entries, { atomic: request.query.atomic === true });
+        return write(params, entries, signal, query);
       },
     }),
   ];

@@ -32,7 +32,6 @@ import { AddressSearch } from "./discovery/address-search.ts";
 import { Capacity } from "./neighbours/capacity.ts";
 import { MemberRing } from "./neighbours/member-ring.ts";
 import { Neighbours } from "./neighbours/neighbours.ts";
-import { isReplaced } from "./neighbours/selection.ts";
 import { PortMapping } from "./nat/port-mapping.ts";
 import { ReconnectQueue } from "./connections/reconnect.ts";
 import { HolePuncher } from "./nat/hole-punching.ts";
@@ -172,7 +171,6 @@ export async function createNetComponents(options: NetDeps) {
     connectionsWanted: connectionsWanted || connectionsMax,
     connected: () => peers.size,
     missing: () => capacity.sought - peers.size,
-    isSpare: (peer) => isReplaced(members, peer),
     isUp: (peer) => peers.isUp(peer),
     isBlocked,
     ipsOf: (peer) => routes.ipsOf(peer),
@@ -342,7 +340,7 @@ export async function createNetComponents(options: NetDeps) {
     bulk,
     neighbours,
     dialKnownPeers,
-    providers: new ContentRouting({ ...base, node, budget, peers, members, connect }),
+    providers: new ContentRouting({ ...base, node, budget }),
     discovery,
     reachability,
     relays,

@@ -19,8 +19,7 @@ function createThread(): WorkerThread {
     youngMiBMax: 3,
     requestMsMax: 600_000,
     waitingMax: 1,
-    // V8 pools the pages of an ended thread, so it has to end before `HeapShrinker` frees those.
-    idleMs: 3_000,
+    idleMs: 10_000,
   });
 }
 

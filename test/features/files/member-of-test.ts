@@ -3,7 +3,6 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
 import type { Clock } from "../../../src/core/ports.ts";
-import { Announcer } from "../../../src/features/files/announcer.ts";
 import { createContentStore } from "../../../src/features/files/content.ts";
 import { Files } from "../../../src/features/files/files.ts";
 import { Replicator } from "../../../src/features/files/replicator.ts";
@@ -43,15 +42,13 @@ export async function member(
   const opened = await blocksOfTest({ quotaBytes: () => quotaBytes, clock });
   const { blocks, folder, store } = opened;
   network.join(peer, blocks);
-  const { providers } = network;
   const parts = {
     blocks,
     hasher,
     shares: network.stateOf(peer),
     candidates: network.candidatesOf(peer),
     fetcher: network.fetcherOf(peer),
-    providers,
-    announcer: new Announcer({ blocks, providers, clock, log: silentLog }),
+    providers: network.providers,
     clock,
     random: systemRandom,
     log: silentLog,
