@@ -1,7 +1,7 @@
 /**
  * `npm run sim -- [--seeds 1000] [--from 1] [--nodes 10] [--jobs 2] [--twice 0.01] [--plant NAME] [--json]`: runs seeds of
  * the simulator and says how many an hour; `--seed S [--trace]`: runs one. With `--absence`, nodes are away in every seed for
- * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one (scopes/), and `--folders` a synchronized folder (folders/). `--sync` checks `coterie sync`, alone (sync/) or with `--folders`. A seed that breaks something is printed with its
+ * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one (scopes/), and `--folders` a synchronized folder (folders/). `--sync` checks `coterie sync`, alone (sync/) or with `--folders`, and `--copies` checks `kv put --copies`. A seed that breaks something is printed with its
  * faults, and cut down. Exit code 1 when something broke.
  */
 import { fork } from "node:child_process";
@@ -24,6 +24,7 @@ const { values } = parseArgs({
     sharded: { type: "boolean", default: false },
     folders: { type: "boolean", default: false },
     sync: { type: "boolean", default: false },
+    copies: { type: "boolean", default: false },
     absence: { type: "boolean", default: false },
     "stop-at-first": { type: "boolean", default: false },
     json: { type: "boolean", default: false },
@@ -63,7 +64,8 @@ const { simulateMode } = await import("./modes.ts");
 const nodesMax = Number(values.nodes);
 const planOptions = { nodesMax, absence: values.absence };
 const flushesEarly = plant === "early-flush";
-const hasPlans = !values.private && !values.folders && !values.sharded && !values.sync;
+const hasPlans =
+  !values.private && !values.folders && !values.sharded && !values.sync && !values.copies;
 const from = Number(values.from);
 const seeds = Number(values.seeds);
 

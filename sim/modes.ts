@@ -7,7 +7,7 @@ import { simulateScope } from "./scopes/simulation.ts";
 import { type Outcome, simulate, type SimulationOptions } from "./simulation.ts";
 import { simulateSync } from "./sync/simulation.ts";
 
-export type ModeFlag = "absence" | "private" | "sharded" | "folders" | "sync";
+export type ModeFlag = "absence" | "private" | "sharded" | "folders" | "sync" | "copies";
 type Mode = Partial<Record<ModeFlag, boolean>> & { readonly nodesMax: number };
 
 export function simulateMode(
@@ -18,6 +18,7 @@ export function simulateMode(
   const { absence = false, nodesMax, sync = false } = mode;
   const options = { ...more, sync };
   if (mode.folders) return simulateFolder(seed, options);
+  if (mode.copies) return simulateSync(seed, { ...options, copies: true });
   if (sync) return simulateSync(seed, options);
   if (mode.sharded) return simulateSharded(seed, options);
   if (mode.private) return simulateScope(drawScopePlan(seed), options);

@@ -273,6 +273,13 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: { mode: ["--sync"], seed: 1, seedsMax: 30, violation: /^sync of .* could lose entries/ },
   },
+  /** With `--copies`: a write returns at a member's first answer, even if that is "not yet". */
+  "early-copies": {
+    file: "src/durability/copy-wait.ts",
+    from: 'rest.length === 0 ? "confirmed" : "asking"',
+    to: '"confirmed"',
+    found: { mode: ["--copies"], seed: 1, seedsMax: 40, violation: /^lost with/ },
+  },
   /** With `--sync`: an entry that is overwritten during the sync need not arrive. */
   "shrinking-snapshot": {
     file: "src/durability/state-snapshot.ts",
@@ -280,7 +287,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: {
       mode: ["--sync"],
-      seed: 14,
+      seed: 30,
       seedsMax: 60,
       violation: /^sync of .* could lose entries/,
     },

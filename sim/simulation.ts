@@ -48,6 +48,8 @@ export type SimulationOptions = {
   readonly flushesEarly?: boolean;
   /** For folders: machines also run `sync`. */
   readonly sync?: boolean;
+  /** For the simulation of `sync`: writes with `--copies` take its place. */
+  readonly copies?: boolean;
 };
 
 /** Virtual time within which everybody agrees after everything healed. */

@@ -10,6 +10,7 @@ import { shellWords } from "../testnet/scenario/parse.ts";
 
 const root = join(import.meta.dirname, "..");
 const pages = [
+  "bench/scale/README.md",
   ...readdirSync(root).filter((name) => name.endsWith(".md")),
   ...readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".md"))
@@ -23,6 +24,28 @@ test.each(pages)("the files that %s names exist", (page) => {
   );
   const tests = [...text.matchAll(/`(test\/[\w./-]+\.ts)`/g)].map(([, path = ""]) => path);
   expect([...links, ...tests].filter((path) => !existsSync(join(root, path)))).toEqual([]);
+});
+
+/** The anchors that GitHub gives to the headings of a page. */
+function anchorsOf(page: string): string[] {
+  const text = readFileSync(join(root, page), "utf8").replaceAll(/^```.*?^```/gms, "");
+  return [...text.matchAll(/^#+ (.*)/gm)].map(([, title = ""]) =>
+    title
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, "")
+      .replaceAll(" ", "-"),
+  );
+}
+
+test("the sections that the pages link to exist", () => {
+  const broken = pages.flatMap((page) => {
+    const text = readFileSync(join(root, page), "utf8");
+    return [...text.matchAll(/\]\(([^)#:]+\.md)?#([^)]+)\)/g)].flatMap(([, path, anchor = ""]) => {
+      const target = path === undefined ? page : join(dirname(page), path);
+      return anchorsOf(target).includes(anchor) ? [] : [`${page}: ${target}#${anchor}`];
+    });
+  });
+  expect(broken).toEqual([]);
 });
 
 /** Commands of `coterie` in blocks of shell commands, also behind `&&`, `ssh NODE` and the like. */

@@ -5,8 +5,8 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { plainEnvironment, program, root, until } from "./support/daemon-process.ts";
@@ -38,6 +38,7 @@ const endless: readonly { readonly begins: string; readonly nudge?: string }[] =
   { begins: "npx coterie event subscribe news", nudge: "npx coterie event publish news extra" },
   { begins: "npx coterie logs --follow" },
   { begins: "npx coterie status --watch" },
+  { begins: "npx coterie testnet ui" },
 ];
 
 class Reader {
@@ -47,17 +48,30 @@ class Reader {
   #ticket = "";
 
   constructor() {
+    onTestFinished(() => this.#stopDaemons());
+  }
+
+  /** The guides refer to files that their reader already has. The README must not. */
+  addOwnFiles(): void {
     mkdirSync(join(this.#folder, "photos"));
     writeFileSync(join(this.#folder, "photos", "cat.jpg"), "a cat");
     writeFileSync(join(this.#folder, "notes.md"), "to do\n");
     writeFileSync(join(this.#folder, "FILE"), '{"key":"imported","value":{"cpu":2.0}}\n');
-    onTestFinished(() => this.#stopDaemons());
   }
 
   async readBlock(commands: readonly string[]): Promise<void> {
+    if (commands.some((command) => command.startsWith("ln -s"))) return this.#link(commands);
     // "There:" is another machine
     this.#machine = commands.some((command) => command.includes("--join")) ? 2 : 1;
     for (const command of commands) await this.#read(command.replace(/^coterie /, "npx coterie "));
+  }
+
+  /** Runs the block that puts `coterie` on the PATH in one shell, as if in a checkout. */
+  async #link(commands: readonly string[]): Promise<void> {
+    needsUnix("sh");
+    symlinkSync(join(root, "bin"), join(this.#folder, "bin"));
+    const script = [...commands, "cd /", "command -v coterie", "coterie version"].join(" && ");
+    expect(await this.#exitsWell(script)).toContain(join(this.#folder, ".local/bin/coterie"));
   }
 
   async #read(command: string): Promise<void> {
@@ -74,7 +88,7 @@ class Reader {
       await this.#untilItSaysSomething(command);
     } else if (command.includes("partition-test")) {
       await this.#toItsEnd(bySuite(`${command} --for 1s --writes 20 --data public`, command));
-    } else if (command.startsWith("npx coterie ")) {
+    } else if (command.startsWith("npx coterie ") || command.startsWith("mkdir ")) {
       await this.#toItsEnd(command);
     } else {
       throw new Error(`The page has a command that this test does not know: ${command}`);
@@ -86,6 +100,8 @@ class Reader {
     const npx = `npx() { shift; exec '${process.execPath}' '${program}' "$@"; }`;
     const env = {
       ...plainEnvironment(),
+      HOME: this.#folder,
+      PATH: [dirname(process.execPath), process.env["PATH"]].join(delimiter),
       COTERIE_DATA_DIR: join(this.#folder, `machine-${this.#machine}`),
       COTERIE_NETWORK_LISTEN: "/ip4/127.0.0.1/tcp/0",
       COTERIE_NETWORK_MDNS: "false",
@@ -186,10 +202,9 @@ test.each(bySuite(["README.md"], ["README.md", "docs/get-started.md"]))(
     expect(blocks.flat().length).toBeGreaterThan(10);
     const reader = new Reader();
     // `npm test` takes the same steps in testnet/partition.test.ts
-    const quick = blocks.filter(([first]) => !first?.includes("testnet up"));
+    const quick = blocks.filter(([first]) => !first?.includes("./my-testnet"));
     for (const block of bySuite(quick, blocks)) await reader.readBlock(block);
   },
-  120_000,
 );
 
 slowTest.each(["docs/guides/state.md", "docs/guides/files.md"])(
@@ -198,9 +213,9 @@ slowTest.each(["docs/guides/state.md", "docs/guides/files.md"])(
     const blocks = blocksOf(readFileSync(join(root, page), "utf8"));
     expect(blocks.flat().length).toBeGreaterThan(10);
     const reader = new Reader();
+    reader.addOwnFiles();
     for (const block of [["coterie up"], ...blocks]) await reader.readBlock(block);
   },
-  120_000,
 );
 
 test("a command that nobody thought of is noticed", async () => {

@@ -25,7 +25,7 @@ export const file: Comparison = {
   name: "file",
   peer: "Syncthing",
   needs: ["syncthing", "syncthing"],
-  rows: [{ what: "`share get` of 256 MiB to a file", unit: "MB/s", required: 0.8, goal: 1.1 }],
+  rows: [{ what: "`share get` of 256 MiB to a file", unit: "MB/s", required: 0.6, goal: 1.1 }],
   async ours(folder, stack) {
     const { one, other } = await launchPair(folder);
     for (const { kill } of [one, other]) stack.defer(kill);

@@ -13,23 +13,27 @@ import { folders } from "./folders.ts";
 import { idle, spread, testnet } from "./groups.ts";
 import { growth } from "./growth.ts";
 import { largeStore } from "./large-store.ts";
+import { memory } from "./memory.ts";
+import { serveDirectory } from "./serve-directory.ts";
 import { serve } from "./serve.ts";
 import { status } from "./status.ts";
-import { writes } from "./writes.ts";
+import { copies, writes } from "./writes.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { runs: { type: "string", default: "5" } },
 });
-const byDefault = [writes, spread, file, status, idle, testnet, ...folders];
+const byDefault = [writes, copies, spread, file, status, idle, testnet, ...folders];
 const all = [
   ...byDefault,
   ...growth,
   largeStore("keys", 100_000),
   largeStore("million", 1_000_000),
+  memory,
   encryptedBackup,
   connection,
   serve,
+  serveDirectory,
 ];
 const chosen =
   positionals.length === 0 ? byDefault : all.filter(({ name }) => positionals.includes(name));

@@ -20,6 +20,7 @@ export type Cluster = {
   readonly pid: number;
   readonly seen: Seen;
   put(key: string): Promise<unknown>;
+  putOnTwoDisks(key: string): Promise<unknown>;
   putAll(keys: readonly string[]): Promise<unknown>;
   get(key: string): Promise<unknown>;
 };
@@ -84,6 +85,7 @@ export async function threeDaemons(
     pid,
     seen: await watchOn(daemons[1]!.info.socketPath),
     put: (key) => putTo(socketPath, key),
+    putOnTwoDisks: (key) => putTo(socketPath, `${key}?copies=1`),
     get: (key) => call({ socketPath }, `GET /v1/kv/default/${key}`),
     putAll: (keys) =>
       call(
@@ -108,28 +110,57 @@ export const writes: Comparison = {
     { what: "RSS after that load", unit: "MiB", required: 2.5, goal: 1.5 },
   ],
   ours: async (folder, stack) => measure(await threeDaemons(folder, stack)),
-  async theirs(folder, stack) {
-    const members = etcdMembers.map((index) =>
-      startProgram(stack, "etcd", etcdWords(folder, index)),
-    );
-    await until("etcd has a leader", async () => (await etcdLeader()) >= 0);
-    const leader = await etcdLeader(); // where etcd is fastest
-    const everything = JSON.stringify({
-      create_request: { key: base64("\0"), range_end: base64("\0") },
-    });
-    return measure({
-      pid: members[leader]!.pid!,
-      seen: countKeys(await open(etcdAt((leader + 1) % 3), "POST /v3/watch", everything)),
-      put: (key) => call(etcdAt(leader), "POST /v3/kv/put", JSON.stringify(etcdPut(key))),
-      get: (key) => call(etcdAt(leader), "POST /v3/kv/range", JSON.stringify({ key: base64(key) })),
-      putAll: (keys) =>
-        call(
-          etcdAt(leader),
-          "POST /v3/kv/txn",
-          JSON.stringify({ success: keys.map((key) => ({ requestPut: etcdPut(key) })) }),
-        ),
-    });
-  },
+  theirs: async (folder, stack) => measure(await threeEtcds(folder, stack)),
 };
+
+async function measureCopies({ put, putOnTwoDisks }: Cluster): Promise<number[]> {
+  const medianMs = async (write: Cluster["put"]): Promise<number> => {
+    await times(500, () => write(randomKey())); // warm-up
+    return median(await times(1_000, () => write(randomKey())));
+  };
+  const localMs = await medianMs(put);
+  const copiedMs = await medianMs(putOnTwoDisks);
+  const putInTurn = (): Promise<unknown> => times(50, () => putOnTwoDisks(randomKey()));
+  const crowdMs = await timed(() => Promise.all(Array.from({ length: 64 }, putInTurn)));
+  return [localMs, copiedMs, (64 * 50 * 1_000) / crowdMs];
+}
+
+/** Every put of etcd is on two disks when it returns. */
+export const copies: Comparison = {
+  name: "copies",
+  peer: "etcd",
+  needs: ["etcd", "etcd-server"],
+  rows: [
+    { what: "A put on the local disk", unit: "ms", required: 1, goal: 0.6 },
+    { what: "A put on two disks (`--copies 1`)", unit: "ms", required: 5, goal: 1 },
+    { what: "Puts on two disks, 64 in flight", unit: "/s" },
+  ],
+  ours: async (folder, stack) => measureCopies(await threeDaemons(folder, stack)),
+  theirs: async (folder, stack) => measureCopies(await threeEtcds(folder, stack)),
+};
+
+async function threeEtcds(folder: string, stack: AsyncDisposableStack): Promise<Cluster> {
+  const members = etcdMembers.map((index) => startProgram(stack, "etcd", etcdWords(folder, index)));
+  await until("etcd has a leader", async () => (await etcdLeader()) >= 0);
+  const leader = await etcdLeader(); // where etcd is fastest
+  const everything = JSON.stringify({
+    create_request: { key: base64("\0"), range_end: base64("\0") },
+  });
+  const put = (key: string): Promise<unknown> =>
+    call(etcdAt(leader), "POST /v3/kv/put", JSON.stringify(etcdPut(key)));
+  return {
+    pid: members[leader]!.pid!,
+    seen: countKeys(await open(etcdAt((leader + 1) % 3), "POST /v3/watch", everything)),
+    put,
+    putOnTwoDisks: put,
+    get: (key) => call(etcdAt(leader), "POST /v3/kv/range", JSON.stringify({ key: base64(key) })),
+    putAll: (keys) =>
+      call(
+        etcdAt(leader),
+        "POST /v3/kv/txn",
+        JSON.stringify({ success: keys.map((key) => ({ requestPut: etcdPut(key) })) }),
+      ),
+  };
+}
 
 const etcdPut = (key: string): object => ({ key: base64(key), value: base64(value) });

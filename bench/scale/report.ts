@@ -1,4 +1,4 @@
-/** docs/internals/scale.json holds the figures. scale.md shows them in tables between marks, and scale.svg plots them. */
+/** scale.json holds the figures. Two pages show them between marks, and scale.svg plots them. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { compare } from "./calibration.ts";
@@ -16,7 +16,7 @@ export type Figures = {
   readonly runs: readonly ScaleRow[];
 };
 
-const file = (name: string): string => join(import.meta.dirname, "../../docs/internals", name);
+const file = (name: string): string => join(import.meta.dirname, name);
 const endMark = "<!-- to here -->";
 
 export function readFigures(): Figures {
@@ -37,15 +37,15 @@ export function tablesOf({ seed, measured, footprints, runs }: Figures): Record<
 
 export function writeReport(figures: Figures): void {
   writeFileSync(file("scale.json"), `${JSON.stringify(figures, undefined, 2)}\n`);
-  let page = readFileSync(file("scale.md"), "utf8");
   for (const [name, table] of Object.entries(tablesOf(figures))) {
+    const path = file(name === "footprint" ? "../../docs/internals/scale.md" : "README.md");
+    const page = readFileSync(path, "utf8");
     const mark = `<!-- written by npm run bench -- scale: ${name} -->`;
     const from = page.indexOf(mark);
     const to = page.indexOf(endMark, from);
-    if (from < 0 || to < 0) throw new Error(`docs/internals/scale.md lacks the marks of ${name}`);
-    page = `${page.slice(0, from)}${mark}\n\n${table}\n\n${page.slice(to)}`;
+    if (from < 0 || to < 0) throw new Error(`${path} lacks the marks of ${name}`);
+    writeFileSync(path, `${page.slice(0, from)}${mark}\n\n${table}\n\n${page.slice(to)}`);
   }
-  writeFileSync(file("scale.md"), page);
   const panels = panelsOf(figures.runs, figures.measured);
   writeFileSync(file("scale.svg"), scalePlot("Simulated networks by size", panels));
 }

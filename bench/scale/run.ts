@@ -5,7 +5,7 @@
  *  - `--calibrate [--daemons 10,50]` measures the networks that the simulation is compared with.
  *  - `--footprint [--members 1000,10000]` measures what the number of members costs each node.
  *
- * Parts that do not run keep their figures in docs/internals/scale.json. `--write` updates that file, and the page and plot beside it.
+ * Parts that do not run keep their figures in scale.json. `--write` updates that file, the pages and the plot.
  */
 import { parseArgs } from "node:util";
 import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";

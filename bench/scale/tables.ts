@@ -1,4 +1,4 @@
-/** What docs/internals/scale.md shows of the runs and of the calibration. */
+/** What README.md shows of the runs and of the calibration. */
 import type { DetectResult } from "./model/detect.ts";
 import { linkProfiles } from "./model/links.ts";
 import type { SpreadResult } from "./model/spread.ts";

@@ -47,6 +47,11 @@ await withTemporaryFolder(async (folder) => {
   say("milliseconds until a write was read on all", await spreadMs(group, "whole"));
 
   say("seconds to heal an even split", (await healingMs(group)) / 1_000);
+  const ofOtherSide = 2 * Math.floor(group.length / 2) * Math.ceil(group.length / 2);
+  say(
+    "failures listed beyond one for each pair across the split",
+    failures() - whileForming - ofOtherSide,
+  );
   requireThat(failures() > whileForming, "the logs show the failures of the partition");
 
   const rest = group.slice(1);

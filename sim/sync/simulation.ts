@@ -2,6 +2,8 @@
  * One run of `coterie sync` over the public state, a private namespace and a sharded one, under writes and faults. At each success, the
  * others' disks must have all that the node had at the call, even after the worst power cut. In the end that happens for real: a node
  * that has synced is destroyed, the others lose their power, and they must converge on all that it had.
+ *
+ * With `copies`, single writes wait for their copies instead, and the same must hold for them.
  */
 import { toCoterieError } from "../../src/core/errors.ts";
 import type { SyncGoal } from "../../src/durability/data-sync.ts";
@@ -22,6 +24,7 @@ import { Trace } from "../trace.ts";
 import { VirtualTime } from "../virtual-clock.ts";
 import { Wires } from "../wires.ts";
 import { refusals, requestsOf } from "../workload.ts";
+import { keyWrites, writeWithCopies } from "./copies.ts";
 import { firstMissing, type Holdings, holdingsOf, publicState } from "./holdings.ts";
 
 const activeMs = 8_000;
@@ -50,10 +53,12 @@ class SyncSimulation {
   readonly #wires: Wires;
   readonly #model: Model;
   readonly #nodes: SimNode[];
+  readonly #command: "sync" | "put --copies";
   #acknowledged = 0;
   #syncs = 0;
 
-  constructor(seed: number, { print, flushesEarly = false }: SimulationOptions) {
+  constructor(seed: number, { print, flushesEarly = false, copies }: SimulationOptions) {
+    this.#command = copies ? "put --copies" : "sync";
     const prng = (this.#prng = new Prng(seed));
     this.#trace = new Trace(print);
     this.#time = new VirtualTime(prng.fork("ties"));
@@ -90,7 +95,7 @@ class SyncSimulation {
       sometime(1 + prng.below(4), (node) =>
         time.at(prng.between(time.nowMs, endMs), this.#injure(node)),
       );
-      sometime(6, (node) => void this.#syncAmidWrites(node, this.#drawGoal(node), 4_000));
+      sometime(6, (node) => void this.#runCommand(node, this.#drawGoal(node), 4_000));
       await time.runUntil(endMs + 1);
       const agreedMs = await this.#destroyOne();
       const counts = { events: time.events, acknowledged: this.#acknowledged, syncs: this.#syncs };
@@ -156,9 +161,10 @@ class SyncSimulation {
     return this.#unlessRefused(async () => process?.node.scopes.placer.setDraining(on));
   }
 
-  async #unlessRefused(work: () => Promise<void>): Promise<void> {
-    await work().catch((error: unknown) => {
+  async #unlessRefused<T>(work: () => Promise<T>): Promise<T | undefined> {
+    return await work().catch((error: unknown) => {
       if (!refusals.has(toCoterieError(error).code)) throw error;
+      return undefined;
     });
   }
 
@@ -176,6 +182,45 @@ class SyncSimulation {
         await node.write(held === undefined ? "default" : scopeNamespace, request!.writes);
         this.#acknowledged++;
       });
+  }
+
+  #runCommand(node: SimNode, goal: SyncGoal, timeoutMs: number): Promise<Holdings | undefined> {
+    if (this.#command === "sync") return this.#syncAmidWrites(node, goal, timeoutMs);
+    return this.#putAmidWrites(node, goal.copies, timeoutMs);
+  }
+
+  /** Others write the same key meanwhile. Resolves with the write, if it has succeeded. */
+  async #putAmidWrites(
+    node: SimNode,
+    copies: number,
+    timeoutMs: number,
+  ): Promise<Holdings | undefined> {
+    const prng = this.#prng;
+    const scopes = node.process?.node.scopes.held().map(({ id }) => id) ?? [];
+    const target = {
+      scope: prng.pick([publicState, ...scopes]),
+      key: prng.below(2),
+      copies,
+      timeoutMs,
+    };
+    const put = async (writer: SimNode): Promise<Holdings | undefined> => {
+      const write = { ...target, kind: prng.pick(keyWrites), value: this.#acknowledged++ };
+      const written = await writeWithCopies(writer, write);
+      if (written === undefined) return undefined;
+      this.#syncs++;
+      this.#checkSent(writer, { copies, members: [] }, written);
+      return written;
+    };
+    for (const withinMs of [0, 10, 300]) {
+      const rival = prng.pick([node, ...this.#nodes]);
+      this.#time.after(prng.between(0, withinMs), () => void this.#unlessRefused(() => put(rival)));
+    }
+    // A copy that is filling or leaving refuses the write, as a full disk does.
+    return put(node).catch((error: unknown) => {
+      if (!refusals.has(toCoterieError(error).code)) throw error;
+      target.scope = publicState;
+      return this.#unlessRefused(() => put(node));
+    });
   }
 
   /** The value that it has just written is overwritten meanwhile. Resolves with what it had, if it has succeeded. */
@@ -226,7 +271,7 @@ class SyncSimulation {
       if (others.length - lacking.length >= copies && !lacking.some(isNamed)) continue;
       const names = lacking.map(({ other }) => other.name).join();
       this.#model.violation(
-        `sync of ${node.name} succeeded, but ${names} could lose entries of ${scope}`,
+        `${this.#command} of ${node.name} succeeded, but ${names} could lose entries of ${scope}`,
       );
     }
   }
@@ -257,12 +302,12 @@ class SyncSimulation {
       if (each.process!.node.scopes.placer.isDraining(each.peer))
         void this.#setDraining(each, false);
     let had: Holdings | undefined;
-    void this.#syncAmidWrites(node, { copies: 1, members: [] }, settleMsMax).then(
+    void this.#runCommand(node, { copies: 1, members: [] }, settleMsMax).then(
       (synced) => (had = synced),
     );
     await time.runUntil(time.nowMs + settleMsMax + 1_000, () => had !== undefined);
     if (had === undefined) {
-      this.#model.violation(`sync of ${node.name} failed without any fault`);
+      this.#model.violation(`${this.#command} of ${node.name} failed without any fault`);
       return undefined;
     }
     for (const each of this.#nodes) each.crash("power cut");

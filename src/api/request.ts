@@ -131,8 +131,11 @@ export function admit(shared: ServerContext, { route }: RouteMatch): () => void 
 /** Under a deadline for the whole of it: reading the body, the work, and the client's reading of the answer. */
 async function handlePlainRequest(exchange: RequestContext, match: RouteMatch): Promise<void> {
   const { shared, response, abort } = exchange;
-  const cancel = shared.clock.after(limits.requestMsMax, () => {
-    abort.abort(new CoterieError("TIMEOUT", `timed out after ${limits.requestMsMax / 1000} s`));
+  const { route, search } = match;
+  const waitMs = search === "" ? 0 : (route.waitMs?.(parseQuery(search, route.query)) ?? 0);
+  const withinMs = limits.requestMsMax + waitMs;
+  const cancel = shared.clock.after(withinMs, () => {
+    abort.abort(new CoterieError("TIMEOUT", `timed out after ${withinMs / 1000} s`));
     if (response.headersSent) destroyUnreadResponse(exchange);
   });
   response.once("close", cancel);

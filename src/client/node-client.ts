@@ -3,6 +3,7 @@
  * what it imports run in browsers too.
  */
 import type { CallOptions } from "../api/client/client.ts";
+import { sendWrite, type WriteOptions } from "../api/client/write-options.ts";
 import {
   type Fields,
   plainFieldChanges,
@@ -60,23 +61,27 @@ export class NodeClient {
     }
   }
 
-  /** Resolves once the value is on this node's disk; the other members receive it by themselves. */
+  /** Resolves once the value is on this node's disk, and on those of `copies` other members. */
   async put(
     namespace: string,
     key: string,
     value: unknown,
-    options: CallOptions = {},
+    options: WriteOptions = {},
   ): Promise<void> {
-    const input = { ...options, ns: namespace, key, ...plainValueBody(value) };
-    await this.client.request("PUT /v1/kv/{ns}/{key}", input);
+    const target = { ns: namespace, key, ...plainValueBody(value) };
+    await sendWrite(options, (input) =>
+      this.client.request("PUT /v1/kv/{ns}/{key}", { ...input, ...target }),
+    );
   }
 
-  async delete(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
-    await this.client.request("DELETE /v1/kv/{ns}/{key}", { ...options, ns: namespace, key });
+  async delete(namespace: string, key: string, options: WriteOptions = {}): Promise<void> {
+    await sendWrite(options, (input) =>
+      this.client.request("DELETE /v1/kv/{ns}/{key}", { ...input, ns: namespace, key }),
+    );
   }
 
   /** Writes and deletes up to 128 keys at once: every member sees all of it or nothing. */
-  async write(namespace: string, writes: Writes, options: CallOptions = {}): Promise<void> {
+  async write(namespace: string, writes: Writes, options: WriteOptions = {}): Promise<void> {
     const ops = [
       ...Object.entries(writes.put ?? {}).map(([key, value]) => ({
         key,
@@ -85,8 +90,15 @@ export class NodeClient {
       ...(writes.delete ?? []).map((key) => ({ key, delete: true as const })),
     ];
     if (ops.length === 0) return;
-    const input = { ...options, ns: namespace, query: { atomic: true }, json: { ops } };
-    await this.client.request("POST /v1/kv/{ns}", input);
+    await sendWrite(options, (input) => {
+      const query = { ...input.query, atomic: true };
+      return this.client.request("POST /v1/kv/{ns}", {
+        ...input,
+        ns: namespace,
+        query,
+        json: { ops },
+      });
+    });
   }
 
   /** The fields of a record by their names; undefined if there is none. */

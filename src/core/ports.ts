@@ -210,6 +210,12 @@ export interface BulkChannel {
   readonly transport: "direct" | "libp2p";
   /** Received bytes, for one reader. Ends when the peer calls `end`; throws a `CoterieError` when the channel is lost. */
   readonly chunks: AsyncIterable<Uint8Array>;
+  /**
+   * Fills a buffer with the next bytes of `chunks`, at less cost, and calls `onBytes` whenever some
+   * arrive. Rejects if the channel ends or is lost first.
+   * @internal
+   */
+  fill?(buffer: Uint8Array, onBytes: () => void): Promise<void>;
   readonly bytesIn: number;
   readonly bytesOut: number;
   /** Resolves when more may be written. Do not change the bytes afterwards. Rejects when the channel is lost. */
@@ -277,10 +283,16 @@ export interface RateLimiter {
   spend(peer: PeerId, bytes: number, signal: AbortSignal): Promise<void>;
 }
 
+/**
+ * Who gets a provider record: the few members `closest` to its hash, which may take dials, a few
+ * connected `neighbours`, or `nobody`. The provider itself always answers lookups that reach it.
+ */
+export type Audience = "closest" | "neighbours" | "nobody";
+
 /** Provider records in the DHT. `hash` is a multihash, so CIDs that differ only in codec or version are equal. */
 export interface Providers {
   /** Announces this node as a provider, now and at an interval, until `withdraw`. */
-  provide(hash: Uint8Array, signal: AbortSignal): Promise<void>;
+  provide(hash: Uint8Array, signal: AbortSignal, audience?: Audience): Promise<void>;
   withdraw(hash: Uint8Array): void;
   /** Yields providers as they are found, without this node. */
   find(hash: Uint8Array, signal: AbortSignal): AsyncIterable<PeerId>;

@@ -4,7 +4,7 @@ import { raceSignal } from "../core/concurrency.ts";
 import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, MemberCalls, Metrics, PeerId, Random } from "../core/ports.ts";
 import type { MemberList } from "../membership/members.ts";
-import { type Amount, type Lack, nothing, sumOf } from "./amount.ts";
+import { type Amount, isSettled, type Lack, nothing, sumOf } from "./amount.ts";
 import { type Answerer, type Ask, type DataSet, Obstacle, type Snapshot } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
 import { decodeLack, decodeResponse, encodeLack, encodeRequest, PeerObstacle } from "./messages.ts";
@@ -26,6 +26,9 @@ export type DurabilityHost = {
   readonly questions: MemberCalls;
   /** For asking a member to audit this node. These wait for questions, so they must not share a queue with them. */
   readonly reverseAudits: MemberCalls;
+  /** For the questions of writes that wait for copies. By default they use `questions`. */
+  readonly confirmations?: MemberCalls;
+  roundTripMs?(peer: PeerId): number;
   dataSets(): readonly DataSet[];
   /** Those that are not data sets, and so are never reported. */
   answerers?(): readonly Answerer[];
@@ -46,6 +49,8 @@ export type HolderReport = Standing & {
   readonly contact: Contact;
   /** True if it is reached through others. It then gets changes without confirming them. */
   readonly isIndirect: boolean;
+  /** True if `lacks` is only unconfirmed: no recent audit has found a gap. */
+  readonly isPresumed?: boolean;
 };
 
 export type DataReport = Pick<DataSet, "id" | "kind" | "name"> & {
@@ -116,6 +121,9 @@ export class Auditor {
       peer,
       contact: this.contactOf(peer),
       isIndirect: !members.isConnected(peer) && !members.isDown(peer),
+      isPresumed:
+        !isSettled(standing.lacks) &&
+        (standing.checkedAt === undefined || !this.#hasFoundGap(id, peer)),
       ...standing,
     }));
     return {
@@ -209,6 +217,29 @@ export class Auditor {
     const answer = await this.#unlessFailed(peer, asked.then(decodeLack));
     if (answer instanceof PeerObstacle || answer?.reason === undefined) return undefined;
     return { reason: answer.reason, code: answer.code };
+  }
+
+  /** A gap with a reason, such as a paused folder, does not close by itself. */
+  #hasFoundGap(dataSet: string, peer: PeerId): boolean {
+    const receipt = this.receipts.get(dataSet, peer);
+    if (receipt === undefined || isSettled(receipt.lack)) return false;
+    const ageMs = Math.abs(this.#deps.clock.wallMs() - receipt.at);
+    return receipt.lack.reason !== undefined || ageMs < durabilityLimits.findingMs;
+  }
+
+  /**
+   * Asks a question for a write that waits for copies. The answer leaves no receipt.
+   * @internal
+   */
+  async confirm(
+    data: DataSet,
+    peer: PeerId,
+    question: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
+    if (!data.mayAsk(peer)) throw new Obstacle("the member has no access");
+    const calls = this.#host.confirmations ?? this.#host.questions;
+    return this.#call(calls, peer, encodeRequest(data.id, question), signal);
   }
 
   async #unlessFailed(peer: PeerId, work: Promise<Lack>): Promise<Lack | PeerObstacle | undefined> {

@@ -4,6 +4,7 @@
  */
 import { CoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
+import type { KeyRef } from "../state/tables.ts";
 import type { Amount, Lack } from "./amount.ts";
 import type { Reason } from "./reasons.ts";
 
@@ -61,6 +62,11 @@ export interface ReportedData {
   snapshot(options: { readonly scan: boolean; readonly signal: AbortSignal }): Promise<Snapshot>;
   /** A user waits for this member to catch up: skip any back-off. */
   hurry?(peer: PeerId): void;
+  /**
+   * Describes the live entries of a key in a state, unless their timestamps may still change.
+   * @internal
+   */
+  describeKey?(key: KeyRef): Uint8Array[] | undefined;
 }
 
 /** A data set at one moment. Later changes neither add to it nor take from it. */

@@ -1,10 +1,13 @@
 /** Answers "who has my data?" for all kinds of replicated data. Design and invariants: docs/internals/durability.md. */
+import QuickLRU from "quick-lru";
 import { settledWithin, withDeadline } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
 import { isNothing } from "./amount.ts";
 import { Auditor, type DataReport, type DurabilityDeps, type DurabilityHost } from "./auditor.ts";
+import { type CopiesRequest, type CopiesResult, CopyWait, type CopyWaitDeps } from "./copy-wait.ts";
 import type { DataSet } from "./data-set.ts";
+import { EntryQuestions } from "./entry-questions.ts";
 import { durabilityLimits } from "./limits.ts";
 import { pairKey, type Receipt } from "./receipts.ts";
 import { Refresher } from "./refresher.ts";
@@ -25,6 +28,7 @@ export type CheckRequest = {
 type Running = {
   readonly auditor: Auditor;
   readonly refresher: Refresher;
+  readonly copyWaits: CopyWaitDeps;
   readonly stops: readonly (() => void)[];
 };
 
@@ -47,7 +51,17 @@ export class Durability {
       host.reverseAudits.serve(responder.onReverseAudit),
       () => responder.stop(),
     ];
-    this.#running = { auditor, refresher, stops };
+    if (host.confirmations) stops.push(host.confirmations.serve(responder.onQuestion));
+    const stopped = this.#stopped.signal;
+    const copyWaits: CopyWaitDeps = {
+      ...this.#deps,
+      auditor,
+      questions: new EntryQuestions((...question) => auditor.confirm(...question, stopped)),
+      laggedMs: new QuickLRU({ maxSize: durabilityLimits.rememberedMax }),
+      roundTripMs: (peer) => host.roundTripMs?.(peer) ?? 0,
+      stopped,
+    };
+    this.#running = { auditor, refresher, copyWaits, stops };
     refresher.onChange();
   }
 
@@ -157,8 +171,20 @@ export class Durability {
     return runSync(this.#deps, this.#auditor, { ...request, signal });
   }
 
+  /**
+   * Waits until other members have on disk what was just written to some keys, or what replaces it.
+   * @internal
+   */
+  async awaitCopies(request: CopiesRequest): Promise<CopiesResult> {
+    return new CopyWait(this.#started.copyWaits, request).run();
+  }
+
   get #auditor(): Auditor {
+    return this.#started.auditor;
+  }
+
+  get #started(): Running {
     if (this.#running === undefined) throw new CoterieError("INTERNAL", "audits have not started");
-    return this.#running.auditor;
+    return this.#running;
   }
 }

@@ -31,6 +31,8 @@ export const durabilityLimits = {
   auditMsMax: 120_000,
   /** How long `status` waits for audits. */
   refreshMs: 300,
+  /** How long a gap that an audit found counts as known. The member may have caught up since. */
+  findingMs: 10_000,
   /** A verdict waits this long at most for a slow disk to show what has just changed. */
   catchUpMsMax: 1_000,
   /** How long a farewell waits for scans and audits. */

@@ -54,6 +54,16 @@ export function scopeData(scopes: Scopes, held: HeldScope, clock: Clock): DataSe
   };
 }
 
+/** For a write that waits for copies. It goes on asking if this node's copy is handed off. */
+export function writtenScopeData(scopes: Scopes, held: HeldScope, clock: Clock): DataSet {
+  const hasAccess = (peer: PeerId): boolean =>
+    (scopes.policies.get(held.id)?.accessOf(peer) ?? "none") !== "none";
+  return {
+    ...scopeData(scopes, held, clock),
+    mayAsk: (peer) => hasAccess(peer) && hasAccess(scopes.self),
+  };
+}
+
 const nameOf = (scopes: Scopes, { id }: HeldScope): string =>
   `@${scopes.policies.get(id)?.genesis.name ?? id.slice(0, 8)}`;
 

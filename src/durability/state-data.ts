@@ -7,7 +7,7 @@ import { stateHash } from "../state/fingerprints.ts";
 import type { State } from "../state/state.ts";
 import type { DataSet, Snapshot } from "./data-set.ts";
 import { changesSince, versionOf } from "./state-changes.ts";
-import { answerQuestion } from "./state-questions.ts";
+import { answerQuestion, describeEntry } from "./state-questions.ts";
 import { StateSnapshot } from "./state-snapshot.ts";
 
 export type StateDataDeps = {
@@ -22,12 +22,18 @@ export type StateDataDeps = {
 export function stateData(
   id: string,
   deps: StateDataDeps,
-): Pick<DataSet, "id" | "changesSince" | "snapshot" | "answer"> {
+): Omit<DataSet, "kind" | "name" | "holders" | "mayAsk"> {
   const { clock, state, store } = deps;
   return {
     id,
     changesSince: (version) => changesSince(state, version),
     snapshot: async () => snapshotOf(id, deps),
+    describeKey: (key) => {
+      if (!deps.isReady()) return undefined;
+      return Array.from(state.live(key), ({ writer, stamp, index, hash, encoded }) =>
+        describeEntry({ namespace: key.namespace, writer, stamp, index, hash, encoded }),
+      );
+    },
     answer: async (_peer, question) => {
       // a write that overwrites the asker's now could still move behind it
       if (!deps.isReady()) throw new CoterieError("OVERLOADED", notCompared);

@@ -7,7 +7,7 @@ import { Semaphore } from "../core/semaphore.ts";
 import { TokenBuckets } from "../core/token-bucket.ts";
 import type { FeatureContext } from "./feature.ts";
 
-type CallContext = Pick<FeatureContext, "clock" | "members" | "net" | "node">;
+export type CallContext = Pick<FeatureContext, "clock" | "members" | "net" | "node">;
 
 /** `since` is the first version of Coterie that answers it. */
 export type CallProtocol = { readonly purpose: string; readonly since: string };
@@ -89,10 +89,11 @@ async function exchange(
 }
 
 async function respond(
-  { clock, node }: CallContext,
+  context: CallContext,
   channel: BulkChannel,
   handler: MemberCalls["call"],
 ): Promise<void> {
+  const { clock } = context;
   const { peer } = channel;
   const closed = new AbortController();
   channel.onClose(() => closed.abort(new CoterieError("UNREACHABLE", "the caller is gone")));
@@ -101,20 +102,29 @@ async function respond(
   try {
     await sendMessage(channel, await handler(peer, await readMessage(channel), closed.signal));
   } catch (thrown) {
-    const error = toCoterieError(thrown);
-    if (error.code === "BAD_FORMAT")
-      node.penalize(peer, { code: error.code, reason: error.message });
-    channel.abort(error);
+    abortCall(context, channel, thrown);
   }
 }
 
+/** Ends a call that could not be answered, and penalizes the caller if it was malformed. */
+export function abortCall({ node }: CallContext, channel: BulkChannel, thrown: unknown): void {
+  const error = toCoterieError(thrown);
+  if (error.code === "BAD_FORMAT")
+    node.penalize(channel.peer, { code: error.code, reason: error.message });
+  channel.abort(error);
+}
+
+export function frameMessage(message: Uint8Array): Uint8Array {
+  return new BinaryWriter().u32(message.length).bytes(message).finish();
+}
+
 async function sendMessage(channel: BulkChannel, message: Uint8Array): Promise<void> {
-  await channel.write(new BinaryWriter().u32(message.length).bytes(message).finish());
+  await channel.write(frameMessage(message));
   await channel.end();
 }
 
 /** It does not wait for the end of the channel, which a caller sends a round trip later. */
-async function readMessage({ chunks }: BulkChannel): Promise<Uint8Array> {
+export async function readMessage({ chunks }: Pick<BulkChannel, "chunks">): Promise<Uint8Array> {
   let bytes: Uint8Array = new Uint8Array(0);
   for await (const chunk of chunks) {
     bytes = concatBytes(bytes, chunk);

@@ -1,5 +1,8 @@
 /** The one type of problem. `status`, `status --check`, `doctor`, the metrics and the page all derive from it. */
 import type { PeerId } from "../core/ports.ts";
+import type { FailureCode, WarningCode } from "./problem-registry.ts";
+
+export type { WarningCode };
 
 export type Problem = {
   /** Stable, such as `FOLDER_STOPPED`. Every member and the metrics see it, so it contains no name. */
@@ -16,11 +19,12 @@ export type Problem = {
   readonly messageFor?: (peer: PeerId) => string | undefined;
 };
 
-export function warning(code: string, message: string, fix: string): Problem {
+/** Built-in features report only registered codes. A plugin writes a `Problem` with any code. */
+export function warning(code: WarningCode, message: string, fix: string): Problem {
   return { code, severity: "warning", message, fix };
 }
 
-export function failure(code: string, message: string, fix: string): Problem {
+export function failure(code: FailureCode, message: string, fix: string): Problem {
   return { code, severity: "error", message, fix };
 }
 

@@ -2,7 +2,7 @@
 import type { LocalPort } from "../api/local-port.ts";
 import { plural } from "../cli/format.ts";
 import type { DoctorCheckResult, RunningFeature } from "./feature.ts";
-import { type Problem, warning } from "./problem.ts";
+import { type Problem, warning, type WarningCode } from "./problem.ts";
 
 /** One check for each problem. Without problems, one that passes with the detail `fine`, if that is given. */
 export function checksOf(
@@ -43,7 +43,7 @@ export function reportPort(
 }
 
 /** For a feature's file in the data directory. */
-export function fileProblems(code: string, message: string | undefined): Problem[] {
+export function fileProblems(code: WarningCode, message: string | undefined): Problem[] {
   const fix = "repair or remove the file, then restart the daemon";
   return message === undefined ? [] : [warning(code, message, fix)];
 }

@@ -6,7 +6,7 @@
  *    prober publishes its latest record marked as suspected.
  * 2. Only the member itself can refute a suspicion, by a record with a higher incarnation.
  * 3. A suspicion that is not refuted in time becomes `failed`, on each node by its own timer and never for others.
- * 4. Nodes exchange what they disagree on when they connect (push/pull).
+ * 4. Nodes exchange what they disagree on when they connect (push/pull). Suspicions learned that way may be stale (doubts.ts).
  * 5. A process that was paused distrusts itself first: it restarts its probes and extends all suspicions by the pause.
  *    After its machine slept or changed networks, it probes members without a connection only after there was time to connect.
  */
@@ -16,6 +16,7 @@ import type { PeerId, Random, ValidationResult } from "../core/ports.ts";
 import { randomSample } from "../core/random-sample.ts";
 import { TokenBuckets } from "../core/token-bucket.ts";
 import { lateTimerMsMin, LocalAwareness } from "./awareness.ts";
+import { Doubts, isMarkedAsDoubted } from "./doubts.ts";
 import {
   type DetectorEffect,
   type DetectorInput,
@@ -30,7 +31,6 @@ import {
   decodeProbeFrame,
   helloNumber,
   isMemberUpdate,
-  type MemberRecord,
   type MemberUpdate,
   type ProbeFrame,
   verifyRecord,
@@ -65,6 +65,7 @@ export class FailureDetector {
   readonly #pushPull: PushPull;
   readonly #rebroadcasts: RebroadcastQueue;
   readonly #refutations: Refutations;
+  readonly #doubts: Doubts;
   readonly #sweep: Sweep;
   readonly #effects = new EffectList();
   #nowMs = 0;
@@ -101,6 +102,7 @@ export class FailureDetector {
       send: (peer, frame) => this.#effects.send(peer, frame),
       onUnreachable: (peer) => this.#onUnreachable(peer),
     });
+    this.#doubts = new Doubts(this.#members, this.#pushPull);
     this.#sweep = new Sweep(this.#members, this.#pushPull);
     this.#refutations = new Refutations(this.#pushPull, this.#prober);
   }
@@ -180,6 +182,10 @@ export class FailureDetector {
       const update = this.#members.updateOf(peer);
       if (update !== undefined) this.#effects.publish(update);
     }
+    for (const member of this.#doubts.tick(nowMs, this.#awareness.suspicionMultiplier)) {
+      this.#believeSuspicion(member);
+      this.#rebroadcasts.add(member.peer, nowMs);
+    }
     this.#prober.tick(nowMs);
     if (this.#members.expire(nowMs) && this.#pushPull.isAlone) {
       this.#members.forgetAlive(nowMs + membershipLimits.unheardMs);
@@ -191,7 +197,7 @@ export class FailureDetector {
 
   #scheduleWakeup(): void {
     const parts = [this.#prober, this.#members, this.#local, this.#pushPull, this.#rebroadcasts];
-    const nextMs = parts.map((part) => part.nextMs());
+    const nextMs = [...parts, this.#doubts].map((part) => part.nextMs());
     const atMs = Math.min(...nextMs, this.#notifySuspectsMs, this.#chooseTargetsMs);
     if (atMs === this.#wakeupMs) return;
     this.#wakeupMs = atMs;
@@ -249,25 +255,23 @@ export class FailureDetector {
 
   /** A sender with outdated records gets the newer ones, including this node's own. */
   #onPushPull(from: PeerId, isRequest: boolean, updates: readonly MemberUpdate[]): void {
-    for (const update of updates) this.#onPushPullUpdate(from, update);
+    const mayBeStale = this.#doubts.mayBeStale(from, this.#nowMs);
+    for (const [index, update] of updates.entries()) {
+      const isDoubted = mayBeStale || isMarkedAsDoubted(update, updates[index - 1]);
+      this.#onPushPullUpdate(from, update, isDoubted);
+    }
     if (!this.#pushPull.isConnected(from)) return;
     if (isRequest) return this.#pushPull.onRequest(from);
     this.#refute();
-    const newer = updates.flatMap(({ record }) => this.#newerThan(record) ?? []);
-    this.#pushPull.sendUpdates(from, newer);
-  }
-
-  #newerThan({ peer, incarnation }: MemberRecord): MemberUpdate | undefined {
-    const known = this.#pushPull.updateOf(peer);
-    return (known?.record.incarnation ?? 0) > incarnation ? known : undefined;
+    this.#pushPull.sendNewer(from, updates);
   }
 
   /** Rebroadcasts what was new here, unless this node just joined and learns of all members for the first time. */
-  #onPushPullUpdate(from: PeerId, update: MemberUpdate): void {
+  #onPushPullUpdate(from: PeerId, update: MemberUpdate, isDoubted: boolean): void {
     const { peer } = update.record;
     if (peer === from) this.#pushPull.onOwnRecord(from);
     const wasKnown = this.#members.get(peer)?.record !== undefined;
-    const isNew = this.#apply(from, update) === "accept";
+    const isNew = this.#apply(from, update, isDoubted) === "accept";
     if (!isNew || !(wasKnown || peer === from)) return;
     // a newcomer has no other neighbour, and is suspect wherever its metadata arrives before its record
     if (!wasKnown && !this.#members.isMember(peer)) this.#effects.publish(update);
@@ -278,9 +282,13 @@ export class FailureDetector {
     if (!isMemberUpdate(bytes)) return "ignore";
     try {
       const update = decodeMemberUpdate(bytes);
-      const result = this.#apply(from, update);
-      if (this.#members.matches(update)) this.#rebroadcasts.cancel(update.record.peer);
-      return result;
+      // A connection that outlasts a partition delivers the gossip that it held back.
+      const isDoubted = this.#members.updateOf(from)?.suspected === true;
+      const result = this.#apply(from, update, isDoubted);
+      // Relaying replaces the rebroadcast, or the update would stop at this node.
+      const wasQueued =
+        this.#members.matches(update) && this.#rebroadcasts.cancel(update.record.peer);
+      return wasQueued ? "accept" : result;
     } catch (error) {
       this.#effects.penalize(from, error);
       return "reject";
@@ -288,7 +296,7 @@ export class FailureDetector {
   }
 
   /** Returns `accept` if the update is valid and changed something. */
-  #apply(from: PeerId, update: MemberUpdate): ValidationResult {
+  #apply(from: PeerId, update: MemberUpdate, isDoubted = false): ValidationResult {
     const { record, suspected } = update;
     if (record.peer === this.#self) {
       return this.#local.receive(update) ? "accept" : this.#rejectForgery(from);
@@ -309,10 +317,14 @@ export class FailureDetector {
     if (!isCurrent || !suspected || member?.status !== "alive") return "ignore";
     if (!equals(record.signature, known.signature)) return this.#rejectForgery(from);
     if (!this.#isWithinRate(from)) return "ignore";
-    if (!this.#refutations.checks(record.peer, this.#nowMs)) {
-      this.#members.suspect(member, this.#suspicionEndMs());
-    }
-    return "accept";
+    if (isDoubted) this.#doubts.add(known, from, this.#nowMs);
+    else this.#believeSuspicion(member);
+    return isDoubted ? "ignore" : "accept";
+  }
+
+  #believeSuspicion(member: MemberState): void {
+    if (this.#refutations.checks(member.peer, this.#nowMs)) return;
+    this.#members.suspect(member, this.#suspicionEndMs());
   }
 
   /** A new record costs a signature check, and a suspicion makes its member publish a refutation. */

@@ -34,6 +34,11 @@ export const membershipLimits = {
   indirectProbePeers: 2,
   /** Time for a suspected member to refute. */
   suspicionMs: 2_600,
+  /** How long a neighbour's suspicions are doubted after it connected or refuted one itself. */
+  staleTableMs: 60_000,
+  /** Doubts are passed on in rounds, and become suspicions after this many. */
+  doubtRoundMs: 100,
+  doubtRoundsMax: 120,
   /** How long the neighbours of a member check suspicions themselves after it has refuted one. */
   refutedMs: 60_000,
   /** Delay after a lost connection, to allow a redial, before its probers and its other neighbours probe the member. */

@@ -3,12 +3,13 @@
  * replaces the old one together with any suspicion. A suspicion that is not refuted in time turns into `failed`; only the
  * local monotonic clock decides that, so a changed wall clock has no effect.
  */
+import { equals } from "uint8arrays/equals";
 import { publicKeyOf } from "../core/ids.ts";
 import type { PeerId, Random } from "../core/ports.ts";
 import type { MemberStatus } from "./effects.ts";
 import { membershipLimits } from "./limits.ts";
 import { LiveMembers } from "./live-members.ts";
-import type { MemberRecord, MemberUpdate } from "./messages.ts";
+import { encodeMemberUpdate, type MemberRecord, type MemberUpdate } from "./messages.ts";
 import { TableDigests } from "./table-digests.ts";
 
 export type MemberState = {
@@ -65,9 +66,9 @@ export class MemberTable {
   }
 
   /** True if this node would send the same update. */
-  matches({ record, suspected }: MemberUpdate): boolean {
-    const known = this.updateOf(record.peer);
-    return known?.record.incarnation === record.incarnation && known.suspected === suspected;
+  matches(update: MemberUpdate): boolean {
+    const known = this.updateOf(update.record.peer);
+    return known !== undefined && equals(encodeMemberUpdate(known), encodeMemberUpdate(update));
   }
 
   /** Returns up to `max` updates. If there are more, it starts at a random one, so that repeated calls return all. */

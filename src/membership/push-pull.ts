@@ -25,6 +25,7 @@ type PushPullDeps = {
 };
 
 type Neighbour = {
+  readonly connectedAtMs: number;
   /** Of the next hello. */
   dueMs: number;
   intervalMs: number;
@@ -48,6 +49,7 @@ export class PushPull {
   connected(peer: PeerId, nowMs: number): void {
     const isFirst = this.#early.delete(peer) || this.#self < peer;
     this.#neighbours.set(peer, {
+      connectedAtMs: nowMs,
       dueMs: nowMs + (isFirst ? 0 : retryMsMin),
       intervalMs: retryMsMin,
       owesAnswer: false,
@@ -62,6 +64,10 @@ export class PushPull {
 
   isConnected(peer: PeerId): boolean {
     return this.#neighbours.has(peer);
+  }
+
+  connectedAtMs(peer: PeerId): number | undefined {
+    return this.#neighbours.get(peer)?.connectedAtMs;
   }
 
   /** False for earlier releases, and until the neighbour has sent or answered a hello. */
@@ -147,6 +153,16 @@ export class PushPull {
 
   sendUpdates(peer: PeerId, updates: readonly MemberUpdate[], isRequest = false): void {
     for (const frame of pushPullFrames(updates, isRequest)) this.#deps.effects.send(peer, frame);
+  }
+
+  /** Answers outdated updates with the newer ones. */
+  sendNewer(to: PeerId, updates: readonly MemberUpdate[]): void {
+    const newer = new Map<PeerId, MemberUpdate>();
+    for (const { record } of updates) {
+      const known = this.updateOf(record.peer);
+      if (known && known.record.incarnation > record.incarnation) newer.set(record.peer, known);
+    }
+    this.sendUpdates(to, [...newer.values()]);
   }
 
   /** As `MemberTable.updateOf`, for this node too. */

@@ -30,9 +30,9 @@ export class RebroadcastQueue {
     this.#dueMs.set(peer, nowMs + this.#random.float() * membershipLimits.rebroadcastDelayMs);
   }
 
-  /** Another node published the same update. */
-  cancel(peer: PeerId): void {
-    this.#dueMs.delete(peer);
+  /** Another node published the same update. Returns true if it was waiting here. */
+  cancel(peer: PeerId): boolean {
+    return this.#dueMs.delete(peer);
   }
 
   takeDue(nowMs: number): PeerId[] {

@@ -45,6 +45,7 @@ export class Member {
   readonly handlers = new Map<string, MemberCalls["call"]>();
   durability!: Durability;
   link: "up" | "cut" | "offline" | "old" = "up";
+  latencyMs = 5;
   copy = "";
   /** Its data sets besides the state. */
   more: DataSet[] = [];
@@ -82,10 +83,10 @@ export class Member {
     const memberOf = (peer: string) => group.members.find((each) => each.peer === peer)!;
     const callsOf = (purpose: string): MemberCalls => ({
       call: async (peer, request, signal) => {
-        const { link, handlers } = memberOf(peer);
+        const { link, latencyMs, handlers } = memberOf(peer);
         group.calls++;
         this.called.add(peer);
-        await clock.sleep(link === "cut" ? 20_000 : 5, signal);
+        await clock.sleep(link === "cut" ? 20_000 : latencyMs, signal);
         if (link !== "up") throw new CoterieError(link === "old" ? "NO_ROUTE" : "TIMEOUT", link);
         return handlers.get(purpose)!(this.peer, request, signal);
       },

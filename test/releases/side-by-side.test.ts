@@ -54,6 +54,12 @@ test.each(compatibleReleases)("nodes of %s and this build are one network", asyn
   expect(await coterie(sync, daemons[1]!.info)).toMatchObject(
     canConfirm ? { code: 0 } : { code: 4, out: expect.stringMatching(/ann.*too old/) },
   );
+  const put = ["kv", "put", "copied", "v", "--copies", "1"];
+  expect((await coterie(put, daemons[0]!.info)).err).toContain('too old for the option "copies"');
+  expect((await coterie(["kv", "get", "copied"], daemons[0]!.info)).code).toBe(1);
+  expect(await coterie(put, daemons[1]!.info)).toMatchObject(
+    canConfirm ? { code: 0 } : { code: 4, err: expect.stringContaining("ann is too old") },
+  );
   const lines = { ...daemons[0]!.info, input: "a\nb\n" };
   await coterieJson(["log", "append", "lines", "-", "--lines"], lines);
   expect((await coterie(["log", "tail", "lines"], daemons[0]!.info)).out).toMatch(/a\n.*b\n$/);

@@ -7,6 +7,12 @@ test.each([1, 2, 12])("a node that has synced can be destroyed: seed %i", async 
   expect(syncs).toBeGreaterThan(0);
 });
 
+test("a node can be destroyed after a put with one copy", async () => {
+  const { violations, syncs } = await simulateSync(2, { copies: true });
+  expect(violations).toEqual([]);
+  expect(syncs).toBeGreaterThan(0);
+});
+
 test("a success before the flush is found", async () => {
   const { violations } = await simulateSync(1, { flushesEarly: true });
   expect(violations.join()).toContain("could lose entries");

@@ -9,13 +9,13 @@ import { forwardedPorts, tunnelHostIp, type World } from "./world.ts";
 
 export const sshdPath = "/usr/sbin/sshd";
 
-const sshd = [
+export const sshd = [
   `${sshdPath} -f /dev/null -E "$PWD/log" -h "$PWD/key" -o "AuthorizedKeysFile='$PWD/key.pub'"`,
   "-o StrictModes=no -o PidFile=none -o GatewayPorts=clientspecified -o PasswordAuthentication=no",
 ].join(" ");
 
 /** With `-f`, ssh returns once the port is forwarded. */
-const ssh = [
+export const ssh = [
   "ssh -f -N -F /dev/null -E log -i key -o BatchMode=yes -o ExitOnForwardFailure=yes -o ConnectionAttempts=10",
   "-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null",
 ].join(" ");

@@ -101,9 +101,9 @@ export function valueBody({ kind, bytes }: ClientValue): { type: string; body: U
   return { type: valueTypes[kind], body: bytes };
 }
 
-const defaultTimeoutMs = 30_000;
+export const defaultTimeoutMs = 30_000;
 /** setTimeout fires at once for anything longer than this. */
-const timerMsMax = 2 ** 31 - 1;
+export const timerMsMax = 2 ** 31 - 1;
 
 /** A signal that aborts with the caller's, or with `TIMEOUT`. */
 export function startDeadline(options: CallOptions): { signal: AbortSignal; cancel: () => void } {

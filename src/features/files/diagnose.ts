@@ -34,7 +34,7 @@ export async function* diagnose(
   const holders = deps.shares.holders(root.toString());
   const others = holders.filter((peer) => peer !== deps.candidates.self);
   yield countMembers("holders", others, "reported a copy");
-  const providers = yield* checkProviders(deps, root, signal);
+  const providers = yield* checkProviders(deps, root, others, signal);
   let isDecided = false;
   for (const peer of new Set([...others, ...providers])) {
     const result = await checkPeer(deps, root, peer, signal);
@@ -61,11 +61,14 @@ function countMembers(step: string, peers: readonly PeerId[], what: string): Dia
 async function* checkProviders(
   { providers }: DiagnoseDeps,
   root: CID,
+  holders: readonly PeerId[],
   signal: AbortSignal,
 ): AsyncGenerator<DiagnosisStep, readonly PeerId[]> {
   try {
     const found = await providers.find(root, signal);
-    yield countMembers("providers", found, "found in the DHT");
+    const step = countMembers("providers", found, "found in the DHT");
+    // Recorded holders do not announce their copies.
+    yield holders.length > 0 ? { ...step, verdict: "ok" } : step;
     return found;
   } catch (error) {
     yield { step: "providers", verdict: "fail", detail: toCoterieError(error).message };

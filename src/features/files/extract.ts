@@ -7,7 +7,17 @@
  * number of entries by a constant, so that a huge DAG is refused before the disk is full.
  */
 import { constants } from "node:fs";
-import { link, lstat, mkdir, open, rm, stat, statfs, symlink } from "node:fs/promises";
+import {
+  type FileHandle,
+  link,
+  lstat,
+  mkdir,
+  open,
+  rm,
+  stat,
+  statfs,
+  symlink,
+} from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import type { CID } from "multiformats/cid";
 import PQueue from "p-queue";
@@ -23,12 +33,13 @@ import {
   badDag,
   type FileNode,
   type ReadBlock,
-  readFile,
+  readFileBatches,
   readFolder,
   readNode,
   tooDeep,
   type UnixfsNode,
 } from "./unixfs.ts";
+import { writeAll } from "./write-all.ts";
 import { rename } from "../../host/platform/rename.ts";
 import { fileNameProblem } from "../../host/platform/file-names.ts";
 import { syncFile, syncFolder } from "../../host/platform/flush.ts";
@@ -134,7 +145,7 @@ class Extractor {
   }
 
   async file(node: FileNode, path: string): Promise<void> {
-    const { areExecutable, onWritten, signal } = this.#options;
+    const { areExecutable } = this.#options;
     this.#bytesLeft -= node.size;
     if (this.#bytesLeft < 0) {
       throw new CoterieError("STORE_FULL", `the disk has too little free space for ${path}`, {
@@ -148,20 +159,7 @@ class Extractor {
       areExecutable || (node.mode ?? 0) & constants.S_IXUSR ? 0o777 : 0o666,
     );
     try {
-      let at = 0;
-      let flushed = { to: 0, done: Promise.resolve() };
-      for await (const piece of readFile(this.#read, node, signal, { frees: true })) {
-        for (let rest = piece; rest.length > 0;) {
-          const { bytesWritten } = await file.write(rest, 0, rest.length, at);
-          at += bytesWritten;
-          rest = rest.subarray(bytesWritten);
-        }
-        onWritten(piece.length);
-        if (at - flushed.to < fileLimits.writeBehindBytes) continue;
-        flushed = { to: at, done: flushed.done.then(() => file.datasync()) };
-        flushed.done.catch(() => undefined); // awaited below
-      }
-      await flushed.done;
+      await this.#writeContent(node, file);
     } finally {
       await file.close();
     }
@@ -181,6 +179,29 @@ class Extractor {
   /** Flushes what was written. */
   async settle(): Promise<void> {
     await Promise.all(this.#unsynced.splice(0).map((flush) => flush()));
+  }
+
+  /**
+   * Writes several blocks at a time, as the block store does. A writer that falls behind the
+   * download has to read and check each block again.
+   */
+  async #writeContent(node: FileNode, file: FileHandle): Promise<void> {
+    const { onWritten, signal } = this.#options;
+    const { extractAheadBlocks, readAheadBlocks, writeBehindBytes } = fileLimits;
+    const aheadMax = this.#files.pending > 1 ? readAheadBlocks : extractAheadBlocks;
+    const range = { frees: true, aheadMax, batchMax: aheadMax / 2 };
+    let at = 0;
+    let flushed = { to: 0, done: Promise.resolve() };
+    for await (const pieces of readFileBatches(this.#read, node, signal, range)) {
+      await writeAll(file, pieces, at);
+      const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
+      at += bytes;
+      onWritten(bytes);
+      if (at - flushed.to < writeBehindBytes) continue;
+      flushed = { to: at, done: flushed.done.then(() => file.datasync()) };
+      flushed.done.catch(() => undefined); // awaited below
+    }
+    await flushed.done;
   }
 
   async #flushLater(flush: () => Promise<void>): Promise<void> {

@@ -3,14 +3,15 @@
  * in the replicated state. `nameOrCid` is the name of a share or the CID of any file or folder.
  */
 import { CID } from "multiformats/cid";
-import { createYielder, withDeadline } from "../../core/concurrency.ts";
-import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { createYielder } from "../../core/concurrency.ts";
+import { CoterieError } from "../../core/errors.ts";
 import { normalizeName } from "../../core/names.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { Clock, Hasher, Log, Random } from "../../core/ports.ts";
 import { refuseDataDir } from "../../host/data-dir/guard.ts";
 import { addPath, fileBytesUnder } from "./add.ts";
 import { type AllocationCandidates, isAliveOrSuspect } from "./allocation.ts";
+import type { Announcer } from "./announcer.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
 import { isCid, parseRootCid } from "./blocks/cid.ts";
@@ -18,7 +19,6 @@ import { readCar, writeCar } from "./car.ts";
 import { OfflineDag } from "./dag.ts";
 import { diagnose } from "./diagnose.ts";
 import { checkPathFree, extract } from "./extract.ts";
-import { fileLimits } from "./limits.ts";
 import { OnlineDag } from "./online-dag.ts";
 import { PartialDag } from "./partial-dag.ts";
 import { countBytes, type ProgressCount, reportProgress } from "./progress.ts";
@@ -46,6 +46,7 @@ export type FilesDeps = {
   readonly candidates: AllocationCandidates;
   readonly fetcher: DagFetcher;
   readonly providers: ContentProviders;
+  readonly announcer: Pick<Announcer, "onShared">;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -354,22 +355,9 @@ export class Files {
       protection.setKnown(name, root);
       await shares.setHeld(root, true);
       for (const old of existing) await this.#cleanup.release(old.root);
-      await this.#provide(cid, signal);
+      this.#deps.announcer.onShared(cid);
       return { ...record, name, owner: candidates.self };
     });
-  }
-
-  /** Announces a root in the DHT. The replicator repeats it if it fails or takes too long. */
-  async #provide(root: CID, signal: AbortSignal): Promise<void> {
-    const { providers, clock, log } = this.#deps;
-    try {
-      await withDeadline(clock, fileLimits.announceMs, signal, (inTime) =>
-        providers.provide(root, inTime),
-      );
-    } catch (error) {
-      const { code } = toCoterieError(error);
-      log.debug("could not announce a root in the DHT", { root: root.toString(), code });
-    }
   }
 
   async #open(

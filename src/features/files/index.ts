@@ -8,6 +8,7 @@ import type { ContentStore } from "../content-store.ts";
 import type { Feature, FeatureContext, Gauge, RunningFeature } from "../feature.ts";
 import { failure, messagesOf } from "../problem.ts";
 import { checksOf, underWay } from "../reporting.ts";
+import { Announcer } from "./announcer.ts";
 import { BlockStore } from "./blocks/block-store.ts";
 import { createContentStore, unavailableContent } from "./content.ts";
 import { copyProblems, damageProblems, fetchProblems } from "./copy-problems.ts";
@@ -102,7 +103,10 @@ async function startFiles(
     quotaBytes: () => parseByteSize(settings().quota) ?? 0,
   });
   const { hasher } = tools;
-  const transfers = startTransfers({ ...context, ...tools, blocks });
+  const shares = createShareState(context);
+  const sizeOf = (root: string): number | undefined => catalog.get(root)?.bytes;
+  const transfers = startTransfers({ ...context, ...tools, blocks, shares, sizeOf });
+  const announcer = new Announcer({ ...context, ...transfers, blocks });
   const self = identity.peer;
   const freeSpace = () => freeSpaceOf(blocks.usage());
   const freeSpaces = new FreeSpaceCache(context);
@@ -111,7 +115,8 @@ async function startFiles(
     ...transfers,
     blocks,
     hasher,
-    shares: createShareState(context),
+    shares,
+    announcer,
     candidates: {
       self,
       list: () =>
@@ -172,7 +177,7 @@ async function startFiles(
       catalog.stop();
       data.stop();
       transfers.stopServing();
-      await Promise.all([hasher.stop(), replicator.stop(), repair.stop()]);
+      await Promise.all([hasher.stop(), replicator.stop(), announcer.stop(), repair.stop()]);
       await blocks.close();
     },
   };

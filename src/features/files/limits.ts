@@ -27,6 +27,8 @@ export const fileLimits = {
   indexGroupLinks: 8_192,
   blockCacheBytesMax: 16 * MiB,
   cachedBlockBytesMax: 256 * KiB,
+  /** Memory for the names in served directories, enough for about 100,000. */
+  directoryCacheBytesMax: 16 * MiB,
   /** Chunk size of files, which determines their CIDs. */
   fileChunkBytes: 1 * MiB,
   /** Blocks of an added file that are stored together. */
@@ -43,8 +45,11 @@ export const fileLimits = {
   /** Files read or written concurrently by one `add` or `get`. */
   filesAtOnce: 8,
   extractLinksMax: 100_000,
-  /** A large file is flushed in steps while it is written, so that the disk works during the transfer. */
-  writeBehindBytes: 16 * MiB,
+  /** Packs and large files are flushed in steps, so that the disk works during the transfer. */
+  writeBehindBytes: 8 * MiB,
+  /** Blocks of a file that are read or awaited ahead, and the same while `get` writes no other file. */
+  readAheadBlocks: 4,
+  extractAheadBlocks: 12,
   extractFlushPaths: 512,
   /** Files, folders and links written by one `get`. */
   extractEntriesMax: 4_000_000,
@@ -60,8 +65,6 @@ export const fileLimits = {
   /** Time after storing a root in which its share may still be created, so that the root is not removed. */
   shareSettleMs: 60_000,
   filesProgressMs: 250,
-  /** Time for announcing a root before `add` responds. */
-  announceMs: 5_000,
   /** One step of the garbage collection. */
   collectBlocks: 256,
   /** At least the largest block with its header: two chunks of files. */
@@ -94,11 +97,14 @@ export const fileLimits = {
   blockIntakeBytesMax: 8 * MiB,
   blockIntakeBatchBytes: 4 * MiB,
   /** Reusable buffers of one transfer, of at most `blockBytesMax` each. */
-  blockBuffersSpareMax: 8,
+  blockBuffersSpareMax: 16,
   /** Blocks of one provider that are verified in parallel. */
   blockChecksMax: 4,
   /** Smaller contents are hashed on the main thread, since a transfer to the worker would take as long. */
   hashInThreadBytesMin: 256 * KiB,
+  /** Downloads are hashed on the main thread with at most these cores and at least this speed. */
+  hashInlineCoresMax: 2,
+  hashInlineBytesPerSecondMin: 800 * MiB,
   hashHeapMiBMax: 32,
   hashYoungMiBMax: 1,
   hashMsMax: 30_000,
@@ -107,6 +113,10 @@ export const fileLimits = {
   blockAnswerMs: 10_000,
   /** Time until a block is also requested from an idle second provider. */
   blockStealMs: 1_000,
+  /** Time for which a fetch relies on the recorded holders before it searches the DHT too. */
+  holdersFirstMs: 3_000,
+  /** A share up to this size uses the libp2p connection. More would delay pings on a slow link. */
+  tinyShareBytesMax: 8 * KiB,
   fetchSourcesMax: 8,
   /** Fetches from one provider at the same time. It leaves one of `blockChannelsPerPeerMax` for a probe. */
   fetchesPerPeerMax: 5,

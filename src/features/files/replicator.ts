@@ -8,7 +8,6 @@
  * A member reports a copy only when all of it is on its disk. It withdraws the report before it drops the copy, so that
  * members that are about to drop theirs at the same moment see it in time.
  */
-import type { CID } from "multiformats/cid";
 import { backoffDelayMs } from "../../core/backoff.ts";
 import { type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { createYielder } from "../../core/concurrency.ts";
@@ -23,20 +22,21 @@ import {
   mergeCopies,
   type SharedRoot,
 } from "./allocation.ts";
+import type { Announcer } from "./announcer.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
 import { parseRootCid } from "./blocks/cid.ts";
 import { CopyChecks } from "./copy-checks.ts";
 import { fileLimits } from "./limits.ts";
 import type { ShareView } from "./schemas.ts";
 import type { ShareState } from "./shares.ts";
-import type { ContentProviders, DagFetcher } from "./transfer/transfer.ts";
+import type { DagFetcher } from "./transfer/transfer.ts";
 
 export type ReplicatorDeps = {
   readonly blocks: Pick<BlockStore, "retain" | "release" | "root" | "roots" | "session">;
   readonly shares: ShareState;
   readonly candidates: AllocationCandidates;
   readonly fetcher: DagFetcher;
-  readonly providers: ContentProviders;
+  readonly announcer: Pick<Announcer, "update">;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -91,9 +91,6 @@ export class Replicator {
   readonly #missingSinceMs = new Map<string, number>();
   /** Since when shares are short, in Unix ms. */
   readonly #shortSince = new Map<string, number>();
-  /** Roots that are announced in the DHT, or are about to be. */
-  readonly #provided = new Map<string, CID>();
-  #providing: Promise<void> = Promise.resolve();
   #nextScanAtMs = Number.POSITIVE_INFINITY;
   #cancelScan: (() => void) | undefined;
   #scanning: Promise<void> | undefined;
@@ -152,7 +149,6 @@ export class Replicator {
     for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe();
     await this.#scanning;
     await this.#copies.stop();
-    await this.#providing;
     await Promise.allSettled(this.#fetching.values());
   }
 
@@ -231,7 +227,7 @@ export class Replicator {
       }
       this.#shortShares = shortShares;
       await this.#releaseUnshared(shared, settledMs);
-      this.#updateProvided();
+      this.#deps.announcer.update(shared);
     } catch (error) {
       const { code, message } = toCoterieError(error);
       if (!signal.aborted) log.warn("could not check the shares", { code, reason: message });
@@ -454,34 +450,6 @@ export class Replicator {
       if (shared.has(root)) continue;
       if (isSettled) await shares.setHeld(root, false);
       await this.#drop(root);
-    }
-  }
-
-  /** Announces in the DHT every root of which this node has a complete copy, and no others. */
-  #updateProvided(): void {
-    const { blocks, providers } = this.#deps;
-    const complete = new Map<string, CID>();
-    for (const { cid, complete: whole } of blocks.roots())
-      if (whole) complete.set(cid.toString(), cid);
-    for (const [name, root] of this.#provided) {
-      if (complete.has(name)) continue;
-      this.#provided.delete(name);
-      providers.withdraw(root);
-    }
-    for (const [name, root] of complete) {
-      if (this.#provided.has(name)) continue;
-      this.#provided.set(name, root);
-      this.#providing = this.#providing.then(() => this.#provide(name, root));
-    }
-  }
-
-  async #provide(name: string, root: CID): Promise<void> {
-    if (this.#stopped.signal.aborted || !this.#provided.has(name)) return;
-    try {
-      await this.#deps.providers.provide(root, this.#stopped.signal);
-    } catch (error) {
-      const { code } = toCoterieError(error);
-      this.#deps.log.debug("could not announce a root in the DHT", { root: name, code });
     }
   }
 }

@@ -20,6 +20,7 @@ import type { CID } from "multiformats/cid";
 import { BinaryReader } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { BlockWriter } from "./blocks/block-writer.ts";
+import { isPooled, releasePooled } from "./blocks/buffer-pool.ts";
 import { blockCodecs } from "./blocks/cid.ts";
 import { fileLimits } from "./limits.ts";
 
@@ -113,7 +114,12 @@ export type UnixfsNode =
     }
   | { readonly kind: "folder"; readonly links: readonly FolderLink[] }
   /** Names begin with `prefixLength` hexadecimal digits. A link whose name has nothing else is another shard of the folder. */
-  | { readonly kind: "shard"; readonly links: readonly FolderLink[]; readonly prefixLength: number }
+  | {
+      readonly kind: "shard";
+      readonly links: readonly FolderLink[];
+      readonly fanout: number;
+      readonly prefixLength: number;
+    }
   | { readonly kind: "symlink"; readonly target: Uint8Array };
 
 const unixfsTypes = ["file", "folder", "file", "metadata", "symlink", "shard"] as const;
@@ -145,7 +151,8 @@ function decodeDagPb(bytes: Uint8Array): UnixfsNode {
   }));
   if (kind === "folder") return { kind, links };
   if (kind === "symlink") return { kind, target: fields.data };
-  if (kind === "shard") return { kind, links, prefixLength: prefixLengthOf(fields.fanout) };
+  if (kind === "shard")
+    return { kind, links, fanout: fields.fanout, prefixLength: prefixLengthOf(fields.fanout) };
   if (kind !== "file") throw new Error("it has an unknown type");
   if (links.length !== fields.blockSizes.length)
     throw new Error("the sizes of its parts are missing");
@@ -208,8 +215,6 @@ export type ReadBlock = (cid: CID, signal: AbortSignal) => Promise<Uint8Array>;
 export type FileNode = UnixfsNode & { readonly kind: "file" };
 export type FolderEntry = { readonly cid: CID; readonly name: string };
 
-const readAheadBlocks = 4;
-
 export async function readNode(
   read: ReadBlock,
   cid: CID,
@@ -232,22 +237,33 @@ export async function* readFile(
   signal: AbortSignal,
   range: FileRange = {},
 ): AsyncGenerator<Uint8Array> {
+  const oneByOne = { ...range, aheadMax: fileLimits.readAheadBlocks, batchMax: 1 };
+  for await (const batch of readFileBatches(read, file, signal, oneByOne)) yield* batch;
+}
+
+/** As `readFile`, but yields up to `batchMax` pieces together if they have arrived already. */
+export async function* readFileBatches(
+  read: ReadBlock,
+  file: FileNode,
+  signal: AbortSignal,
+  range: FileRange & { readonly aheadMax: number; readonly batchMax: number },
+): AsyncGenerator<Uint8Array[]> {
   const from = Math.min(range.offset ?? 0, file.size);
   const to = Math.min(file.size, from + (range.length ?? file.size));
   const waiting: FilePiece[] = [];
   const pieces = filePieces(read, file, signal, from, to);
   try {
     for (let isDone = false; ;) {
-      while (!isDone && waiting.length < readAheadBlocks) {
+      while (!isDone && waiting.length < range.aheadMax) {
         const next = await pieces.next();
         if (next.done) isDone = true;
         else waiting.push(next.value);
       }
-      const first = waiting.shift();
-      if (first === undefined) return;
-      const bytes = await first.piece;
-      yield bytes.subarray(Math.max(0, from - first.at), to - first.at);
-      if (range.frees === true && first.isLeaf) releaseBuffer(bytes);
+      if (waiting.length === 0) return;
+      const batch = await takeArrived(waiting, range.batchMax);
+      yield batch.map(({ bytes, at }) => bytes.subarray(Math.max(0, from - at), to - at));
+      if (range.frees !== true) continue;
+      for (const { bytes, isLeaf } of batch) if (isLeaf) releaseLeaf(bytes);
     }
   } finally {
     await Promise.allSettled(waiting.map(({ piece }) => piece));
@@ -278,11 +294,28 @@ type FilePiece = {
   readonly isLeaf: boolean;
 };
 
-/** Only large leaves: smaller ones may be in the cache of the block store. */
-function releaseBuffer({ buffer }: Uint8Array): void {
-  if (buffer instanceof ArrayBuffer && buffer.byteLength > fileLimits.cachedBlockBytesMax) {
-    buffer.transfer(0);
+type ArrivedPiece = FilePiece & { readonly bytes: Uint8Array };
+
+/** Waits for the first piece, and removes it and those that follow it without a wait. */
+async function takeArrived(waiting: FilePiece[], max: number): Promise<ArrivedPiece[]> {
+  await waiting[0]?.piece;
+  const arrived: ArrivedPiece[] = [];
+  for (const next of waiting.slice(0, max)) {
+    // Of two settled promises, the first wins.
+    const bytes = await Promise.race([next.piece, Promise.resolve(undefined)]);
+    if (bytes === undefined) break;
+    arrived.push({ ...next, bytes });
   }
+  waiting.splice(0, arrived.length);
+  return arrived;
+}
+
+/** Small leaves are not freed, since they may be in the cache of the block store. */
+function releaseLeaf(bytes: Uint8Array): void {
+  const { buffer, length } = bytes;
+  if (isPooled(bytes)) releasePooled(bytes);
+  else if (buffer instanceof ArrayBuffer && length > fileLimits.cachedBlockBytesMax)
+    buffer.transfer(0);
 }
 
 /** The pieces that overlap `[from, to)`, each with its offset in the file. */

@@ -56,9 +56,9 @@ function stateOf(member: ComparedMember, held: readonly Holding[]): MemberStandi
     // a member that is reached through others gets changes without confirming them
     const isKnown = member.isNeighbour || member.isDown;
     const hasAnswered = held.some(({ checkedAt }) => checkedAt !== undefined);
-    const isCertain = lacking.some(
-      ({ data, lacks }) => !isSettled(lacks) || data.onlyHere.items > 0,
-    );
+    // A neighbour whose audit is still running probably has what it has not confirmed.
+    const found = lacking.filter(({ isPresumed }) => member.isDown || isPresumed !== true);
+    const isCertain = found.some(({ data, lacks }) => !isSettled(lacks) || data.onlyHere.items > 0);
     return isKnown && hasAnswered && isCertain ? "behind" : "unconfirmed";
   }
   const answers = held.length > 0 && held.every(({ contact }) => contact === "online");

@@ -13,7 +13,7 @@ import { humanDuration, plural, shortPeerId } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { MemberStatus } from "../../membership/effects.ts";
-import { failure, type Problem, published, warning } from "../problem.ts";
+import { failure, type Problem, published, warning, type WarningCode } from "../problem.ts";
 import { namesText } from "../sync/text.ts";
 import type { CopiesSummary, Health, HealthProblem, MemberStanding } from "./schema.ts";
 
@@ -155,12 +155,10 @@ function linkProblems({ others }: NodeFacts): Problem[] {
   const those = (fault: OtherMember["linkFault"]): OtherMember[] =>
     alive.filter(({ linkFault }) => linkFault === fault);
   const asError = (problem: Problem): Problem => ({ ...problem, severity: "error" });
-  const unreachable = problemOf(
-    "MEMBER_UNREACHABLE",
+  const unreachable = clauseOf(
     those("unreachable"),
     ["is", "are"].map((verb) => `${verb} alive, but cannot be reached from this node`),
-    "open the peer port on either machine, or on a member that both can reach; to see the paths that failed, run: coterie ping NAME",
-  );
+  ).map((message) => failure("MEMBER_UNREACHABLE", message, unreachableHint));
   const rejecting = problemOf(
     "MEMBER_REJECTS",
     those("rejected"),
@@ -177,7 +175,7 @@ function linkProblems({ others }: NodeFacts): Problem[] {
   );
   // Any other neighbour passes the messages on.
   const hasGossip = alive.some(({ connected, linkFault }) => connected && linkFault === undefined);
-  return [...unreachable.map(asError), ...rejecting, ...(hasGossip ? gossip : gossip.map(asError))];
+  return [...unreachable, ...rejecting, ...(hasGossip ? gossip : gossip.map(asError))];
 }
 
 function clockProblems({ clock: { offsetMs, neighbours } }: NodeFacts): Problem[] {
@@ -240,6 +238,8 @@ function missingMembers(others: readonly OtherMember[]): Problem[] {
 
 const duplicateHint =
   "stop the duplicate, and let that machine join with a ticket and an empty data directory";
+const unreachableHint =
+  "open the peer port on either machine, or on a member that both can reach; to see the paths that failed, run: coterie ping NAME";
 const failedHint =
   "start it again, or check its network; if it is gone for good: coterie members remove NAME";
 const suspectHint = "wait a few seconds: it will either answer or be marked as failed";
@@ -247,7 +247,7 @@ const outOfSyncHint =
   "it catches up by itself unless it cannot write; on that machine run: coterie doctor";
 
 function problemOf(
-  code: string,
+  code: WarningCode,
   members: readonly OtherMember[],
   predicates: readonly string[],
   fix: string,

@@ -1,7 +1,7 @@
 /** Problems that follow from the figures of the status. The daemon lists them; for an older one, the command line does. */
 import { humanDuration, plural } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
-import { type Problem, published, warning } from "../problem.ts";
+import { type Problem, published, warning, type WarningCode } from "../problem.ts";
 import type { Health, HealthProblem, Status } from "./schema.ts";
 
 /** A warning is shown when no more namespaces than this can be created. */
@@ -32,7 +32,7 @@ export function problemsOf({ problems, copies }: Health, status: Status): Health
 
 export function stateProblems({ state, sync, clock, faultsEnabled }: Figures): Problem[] {
   const list: Problem[] = [];
-  const add = (code: string, message: string, fix: string): void =>
+  const add = (code: WarningCode, message: string, fix: string): void =>
     void list.push(published(warning(code, message, fix)));
   const room = limits.namespacesMax - state.namespaces.length;
   const makeRoom = "delete all keys of a namespace that is not needed";

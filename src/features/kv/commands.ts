@@ -1,5 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { valueBody } from "../../api/client/client.ts";
+import { sendWrite } from "../../api/client/write-options.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import {
@@ -29,6 +30,7 @@ import { type DeleteOptions, deletePrefix } from "./delete-prefix.ts";
 import { historyCommands } from "./history-commands.ts";
 import { transferCommands } from "./transfer-commands.ts";
 import { watchCommand } from "./watch-command.ts";
+import { copiesNote, copiesOption, type WriteFlags, writeOptionsOf } from "./write-flags.ts";
 import type { MultiItem } from "./multi-values.ts";
 import type { KvItem } from "./routes.ts";
 
@@ -69,7 +71,7 @@ export function kvCommands(kv: Command): void {
   kv.command("put")
     .summary("write a key")
     .description(
-      "A value is UTF-8 text unless --json-value or --bytes is given, and at most 256 KiB. The command returns when the value is on this node's disk. A value that begins with a hyphen goes after --.\n\nWith --multi, the write replaces only the values that this node has seen; concurrent values are kept beside it (see kv get --all). The same key with and without --multi is two keys.",
+      "A value is UTF-8 text unless --json-value or --bytes is given, and at most 256 KiB. The command returns when the value is on this node's disk. A value that begins with a hyphen goes after --.\n\nWith --copies, it also waits for the disks of other members. After --timeout it exits with 4; the write then exists here and will spread.\n\nWith --multi, the write replaces only the values that this node has seen; concurrent values are kept beside it (see kv get --all). The same key with and without --multi is two keys.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .argument("[value]", "the value; - reads it from stdin")
@@ -78,8 +80,10 @@ export function kvCommands(kv: Command): void {
     .option("--json-value", "the value is JSON")
     .option("--bytes", "the value is arbitrary bytes")
     .option("--multi", "keep all concurrent values of the key")
+    .addOption(copiesOption())
     .examples(
       "coterie kv put hello world",
+      "coterie kv put order/17 paid --copies 1",
       "coterie kv put owner alice --multi",
       `coterie kv put limits '{"cpu": 2}' --json-value`,
       "coterie kv put photo --file photo.jpg --bytes",
@@ -93,6 +97,7 @@ export function kvCommands(kv: Command): void {
     .option("--prefix <prefix>", "delete all keys with this prefix, after asking")
     .option("-y, --yes", "do not ask")
     .option("--multi", "the key was written with --multi")
+    .addOption(copiesOption())
     .examples(
       "coterie kv del hello",
       "coterie kv del owner --multi",
@@ -193,18 +198,20 @@ async function getConcurrentValues(
 }
 
 async function put(
-  { client, out, io }: CommandContext,
+  call: CommandContext,
   key: string,
   given: string | undefined,
-  options: MultiOptions & ValueOptions,
+  options: MultiOptions & ValueOptions & WriteFlags,
 ): Promise<void> {
+  const { client, out, io } = call;
   const value = await readValue(given, options, io.stdin);
-  const input = { ns: options.namespace, key, ...valueBody(value) };
-  const result = options.multi
-    ? await client.request("PUT /v1/multi/{ns}/{key}", input)
-    : await client.request("PUT /v1/kv/{ns}/{key}", input);
+  const route = options.multi ? "PUT /v1/multi/{ns}/{key}" : "PUT /v1/kv/{ns}/{key}";
+  const result = await sendWrite(writeOptionsOf(call, options), (input) =>
+    client.request(route, { ...input, ns: options.namespace, key, ...valueBody(value) }),
+  );
+  const size = plural(value.bytes.length, "byte");
   if (out.json) await out.printJson(result);
-  else out.noteOnTerminal(`wrote ${escapeText(key)}, ${plural(value.bytes.length, "byte")}`);
+  else out.noteOnTerminal(`wrote ${escapeText(key)}, ${size}${copiesNote(options)}`);
 }
 
 async function del(
@@ -217,11 +224,12 @@ async function del(
   if (key === undefined || prefix !== undefined) {
     throw new CoterieError("USAGE", "give either a key or --prefix");
   }
-  const result = multi
-    ? await client.request("DELETE /v1/multi/{ns}/{key}", { ns, key })
-    : await client.request("DELETE /v1/kv/{ns}/{key}", { ns, key });
+  const route = multi ? "DELETE /v1/multi/{ns}/{key}" : "DELETE /v1/kv/{ns}/{key}";
+  const result = await sendWrite(writeOptionsOf(call, options), (input) =>
+    client.request(route, { ...input, ns, key }),
+  );
   if (out.json) await out.printJson(result);
-  else out.noteOnTerminal(`deleted ${escapeText(key)}`);
+  else out.noteOnTerminal(`deleted ${escapeText(key)}${copiesNote(options)}`);
 }
 
 async function ls(call: CommandContext, options: ListingOptions & MultiOptions): Promise<void> {

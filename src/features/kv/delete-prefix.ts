@@ -1,4 +1,5 @@
 /** `kv del --prefix`. It deletes the very keys that it asked about, and none that were created meanwhile. */
+import { sendWrite, type WriteInput } from "../../api/client/write-options.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanCount, plural } from "../../cli/format.ts";
 import { confirm } from "../../cli/input.ts";
@@ -6,9 +7,11 @@ import { listPages } from "../../cli/listing.ts";
 import { quote } from "../../cli/next-steps.ts";
 import type { NamespaceOptions } from "../../cli/options.ts";
 import { ProgressLine } from "../../cli/output.ts";
-import { CoterieError } from "../../core/errors.ts";
+import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { type WriteFlags, writeOptionsOf } from "./write-flags.ts";
 
-export type DeleteOptions = NamespaceOptions & { readonly multi?: boolean; readonly yes?: boolean };
+export type DeleteOptions = NamespaceOptions &
+  WriteFlags & { readonly multi?: boolean; readonly yes?: boolean };
 
 const shownKeys = 5;
 const keysPerRequest = 256;
@@ -16,9 +19,10 @@ const keysPerRequest = 256;
 export async function deletePrefix(
   call: CommandContext,
   prefix: string,
-  { namespace: ns, multi = false, yes = false }: DeleteOptions,
+  options: DeleteOptions,
 ): Promise<void> {
-  const { client, io, out } = call;
+  const { client, out } = call;
+  const { namespace: ns, multi = false, yes = false } = options;
   if (prefix === "" && yes) {
     throw new CoterieError("USAGE", "the prefix is empty, as from an unset variable", {
       hint: "to delete every key, run this on a terminal without --yes",
@@ -31,23 +35,46 @@ export async function deletePrefix(
   for await (const { items } of pages) for (const { key } of items) keys.push(key);
   if (keys.length > 0 && !yes)
     await ask(call, keys, `-n ${quote(ns)} --prefix ${quote(prefix)}${multi ? " --multi" : ""}`);
+  await deleteKeys(call, keys, options);
+  if (out.json) await out.printJson({ deleted: keys.length });
+  else out.note(`deleted ${plural(keys.length, "key")}`);
+}
+
+/** If copies time out, the remaining keys are still deleted, as the error says that they are. */
+async function deleteKeys(
+  call: CommandContext,
+  keys: readonly string[],
+  options: DeleteOptions,
+): Promise<void> {
+  const { client, io } = call;
+  const { namespace: ns, multi, copies } = options;
+  const send = (at: number, input: WriteInput): Promise<unknown> => {
+    if (multi)
+      return client.request("DELETE /v1/multi/{ns}/{key}", { ...input, ns, key: keys[at]! });
+    const ops = keys.slice(at, at + keysPerRequest).map((key) => ({ key, delete: true as const }));
+    return client.request("POST /v1/kv/{ns}", { ...input, ns, json: { ops } });
+  };
   const progress = new ProgressLine(io.stderr);
+  let timeout: CoterieError | undefined;
   try {
     for (let at = 0; at < keys.length; at += multi ? 1 : keysPerRequest) {
       progress.show(() => `deleted ${humanCount(at)} of ${plural(keys.length, "key")}`);
-      if (multi) await client.request("DELETE /v1/multi/{ns}/{key}", { ns, key: keys[at]! });
-      else {
-        const ops = keys
-          .slice(at, at + keysPerRequest)
-          .map((key) => ({ key, delete: true as const }));
-        await client.request("POST /v1/kv/{ns}", { ns, json: { ops } });
-      }
+      if (copies === undefined || timeout !== undefined) await send(at, {});
+      else
+        timeout = await timeoutOf(
+          sendWrite(writeOptionsOf(call, options), (input) => send(at, input)),
+        );
     }
   } finally {
     progress.clear();
   }
-  if (out.json) await out.printJson({ deleted: keys.length });
-  else out.note(`deleted ${plural(keys.length, "key")}`);
+  if (timeout !== undefined) throw timeout;
+}
+
+async function timeoutOf(write: Promise<unknown>): Promise<CoterieError | undefined> {
+  const error = await write.then(() => undefined, toCoterieError);
+  if (error !== undefined && error.code !== "TIMEOUT") throw error;
+  return error;
 }
 
 async function ask(

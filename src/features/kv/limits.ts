@@ -1,6 +1,9 @@
 const KiB = 1024;
 
 export const kvLimits = {
+  copiesMax: 10_000,
+  /** A route waits this long for copies by default, so that it answers before a client gives up. */
+  copiesMs: 25_000,
   /** Live entries of one type shown by `explain`; all are counted. */
   explainEntriesMax: 256,
   /** Connected members that an undo asks for versions that it has missed, and how long it waits for each answer. */

@@ -3,12 +3,10 @@ import { type Static, Type } from "typebox";
 import { listReply } from "../../api/reply.ts";
 import { defineRoute, listOptions, ListQuery, type Reply } from "../../api/route.ts";
 import { keyParam } from "../../api/router.ts";
-import { jsonReply } from "../../api/reply.ts";
 import { PageEnd, WriteResult, WrittenValue } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { type Value, valueContentTypes, valueFromBody } from "../../core/value.ts";
-import { timestampText } from "../../state/hybrid-clock.ts";
 import {
   getMultiValue,
   listMultiValues,
@@ -16,6 +14,7 @@ import {
   multiValueWrite,
 } from "../../crdt/multi-value.ts";
 import { recordProperties } from "../../crdt/register.ts";
+import { copiesWaitMs, writeKeys, WriteQuery, type WriteRequest } from "./write-keys.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
 
 export const MultiItem = Type.Object(
@@ -37,14 +36,12 @@ export const MultiList = Type.Object(
 
 export function multiValueRoutes(context: ResolverContext) {
   const write = async (
-    params: { readonly ns: string; readonly key: string },
+    request: WriteRequest & { readonly params: { readonly key: string } },
     value: Value | undefined,
-    signal: AbortSignal,
   ): Promise<Reply> => {
-    const { namespace, node, state } = openNamespace(context, params, "write");
-    const writes = [multiValueWrite(state, namespace, keyParam(params), value)];
-    const stamp = await node.write(namespace, writes, signal);
-    return jsonReply({ written: 1, stamp: timestampText(stamp) });
+    const opened = openNamespace(context, request.params, "write");
+    const entry = multiValueWrite(opened.state, opened.namespace, keyParam(request.params), value);
+    return writeKeys(context, request, opened, [entry]);
   };
   return [
     defineRoute("GET /v1/multi/{ns}/{key}", {
@@ -59,15 +56,18 @@ export function multiValueRoutes(context: ResolverContext) {
     }),
     defineRoute("PUT /v1/multi/{ns}/{key}", {
       summary: "Write a multi-value key; replaces only the values that this node has received",
+      query: WriteQuery,
+      waitMs: copiesWaitMs,
       body: { as: "bytes", types: valueContentTypes, bytesMax: limits.valueBytesMax },
       response: { as: "json", schema: WriteResult },
-      handle: ({ params, body, signal }) =>
-        write(params, valueFromBody(body.type, body.bytes), signal),
+      handle: (request) => write(request, valueFromBody(request.body.type, request.body.bytes)),
     }),
     defineRoute("DELETE /v1/multi/{ns}/{key}", {
       summary: "Delete the values of a multi-value key that this node has received",
+      query: WriteQuery,
+      waitMs: copiesWaitMs,
       response: { as: "json", schema: WriteResult },
-      handle: ({ params, signal }) => write(params, undefined, signal),
+      handle: (request) => write(request, undefined),
     }),
     defineRoute("GET /v1/multi/{ns}", {
       summary: "List multi-value keys in order with their values; a page ends early if it is large",

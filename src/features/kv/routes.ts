@@ -3,13 +3,11 @@ import { type Static, Type } from "typebox";
 import { listReply } from "../../api/reply.ts";
 import { defineRoute, listOptions, ListQuery, type Reply } from "../../api/route.ts";
 import { keyParam } from "../../api/router.ts";
-import { jsonReply } from "../../api/reply.ts";
 import { PageEnd, WriteResult, WrittenValue } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { valueContentTypes, valueFromBody } from "../../core/value.ts";
 import type { Entry } from "../../state/entry.ts";
-import { timestampText } from "../../state/hybrid-clock.ts";
 import {
   getRegister,
   listRegisters,
@@ -18,6 +16,7 @@ import {
   type RegisterRecord,
 } from "../../crdt/register.ts";
 import { KvBatch, parseBatch } from "./write-operations.ts";
+import { copiesWaitMs, writeKeys, WriteQuery, type WriteRequest } from "./write-keys.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
 
 /** Exactly one of `value` and `valueBase64` is present. */
@@ -34,6 +33,7 @@ export type KvList = Static<typeof KvList>;
 
 const BatchQuery = Type.Object(
   {
+    ...WriteQuery.properties,
     atomic: Type.Optional(
       Type.Boolean({ description: "all in one signed batch, or nothing: up to 128 keys, 1 MiB" }),
     ),
@@ -43,16 +43,14 @@ const BatchQuery = Type.Object(
 
 export function registerRoutes(context: ResolverContext) {
   const write = async (
-    params: { readonly ns: string },
+    request: WriteRequest,
     entries: readonly Entry[],
-    signal: AbortSignal,
-    options?: { readonly atomic?: boolean },
+    batch?: { readonly atomic: boolean },
   ): Promise<Reply> => {
-    const { namespace, node } = openNamespace(context, params, "write");
+    const opened = openNamespace(context, request.params, "write");
     // access to a private namespace can end, or its copy move, between a reply and the seal
-    const isPlainPut = options === undefined && !params.ns.startsWith("@");
-    const stamp = await node.write(namespace, entries, signal, { ...options, isPlainPut });
-    return jsonReply({ written: entries.length, stamp: timestampText(stamp) });
+    const isPlainPut = batch === undefined && !request.params.ns.startsWith("@");
+    return writeKeys(context, request, opened, entries, { ...batch, isPlainPut });
   };
   return [
     defineRoute("GET /v1/kv/{ns}/{key}", {
@@ -69,18 +67,22 @@ export function registerRoutes(context: ResolverContext) {
     }),
     defineRoute("PUT /v1/kv/{ns}/{key}", {
       summary: "Write a key; the content type tells whether the value is text, JSON or bytes",
+      query: WriteQuery,
+      waitMs: copiesWaitMs,
       body: { as: "bytes", types: valueContentTypes, bytesMax: limits.valueBytesMax },
       response: { as: "json", schema: WriteResult },
-      handle: ({ params, body, signal }) => {
+      handle: (request) => {
+        const { params, body } = request;
         const entry = registerEntry(keyParam(params), valueFromBody(body.type, body.bytes));
-        return write(params, [entry], signal);
+        return write(request, [entry]);
       },
     }),
     defineRoute("DELETE /v1/kv/{ns}/{key}", {
       summary: "Delete a key",
+      query: WriteQuery,
+      waitMs: copiesWaitMs,
       response: { as: "json", schema: WriteResult },
-      handle: ({ params, signal }) =>
-        write(params, [registerEntry(keyParam(params), undefined)], signal),
+      handle: (request) => write(request, [registerEntry(keyParam(request.params), undefined)]),
     }),
     defineRoute("GET /v1/kv/{ns}", {
       summary: "List keys in order with their values; a page ends early when it grows large",
@@ -99,12 +101,13 @@ export function registerRoutes(context: ResolverContext) {
     defineRoute("POST /v1/kv/{ns}", {
       summary: "Write and delete many keys at once",
       query: BatchQuery,
+      waitMs: copiesWaitMs,
       body: { as: "json", schema: KvBatch, valueDepth: 3 },
       response: { as: "json", schema: WriteResult },
-      handle: ({ params, query, body, signal }) => {
-        const entries = parseBatch(body.text);
+      handle: (request) => {
+        const entries = parseBatch(request.body.text);
         if (entries.length === 0) throw new CoterieError("BAD_REQUEST", "body/ops is empty");
-        return write(params, entries, signal, query);
+        return write(request, entries, { atomic: request.query.atomic === true });
       },
     }),
   ];

@@ -1,11 +1,14 @@
 /**
  * Opens tunnels to the providers of a service. Until the first byte of a request is sent, the next provider is tried when one
  * does not answer. The last one may use all the time that is left, since there is nothing better to do than to wait for it.
+ * Only the last one is sent bytes before it has answered, so no request can reach two providers.
  */
+import type { Readable } from "node:stream";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { FeatureContext } from "../feature.ts";
 import { Balancer, type ProviderStats, type PickOptions, type RequestOutcome } from "./balancer.ts";
+import { sendEarly } from "./early-data.ts";
 import { serviceLimits } from "./limits.ts";
 import type { ServiceRegistry } from "./registry.ts";
 import type { Selection } from "./selection.ts";
@@ -23,6 +26,11 @@ type ConnectorDeps = Pick<FeatureContext, "clock" | "random" | "metrics" | "net"
   readonly registry: ServiceRegistry;
   /** Serves a tunnel from this node to itself. */
   readonly serve: (channel: TunnelChannel) => void;
+};
+
+type ConnectOptions = PickOptions & {
+  /** A paused client that has not been read yet, whose first bytes may precede the answer. */
+  readonly early?: Readable;
 };
 
 /** One request to one provider, from its selection to its end. Each method takes effect once. */
@@ -68,8 +76,8 @@ export class Connector {
    */
   async tryProviders<T>(
     service: Selection,
-    options: PickOptions,
-    attempt: (lease: ProviderAttempt, signal: AbortSignal) => Promise<T>,
+    options: ConnectOptions,
+    attempt: (lease: ProviderAttempt, signal: AbortSignal, isLast: boolean) => Promise<T>,
     signal: AbortSignal,
   ): Promise<{ lease: ProviderAttempt; result: T }> {
     const { clock, metrics, registry } = this.#deps;
@@ -89,8 +97,12 @@ export class Connector {
       const isLast = tried.size >= registry.selected(service).length;
       const withinMs = isLast ? untilMs - clock.monotonicMs() : this.#attemptMs(peer);
       const cancel = clock.after(withinMs, () => late.abort(lateError()));
+      // A listener costs far less than `AbortSignal.any`.
+      const follow = (): void => late.abort(signal.reason);
+      signal.addEventListener("abort", follow);
       try {
-        return { lease, result: await attempt(lease, AbortSignal.any([signal, late.signal])) };
+        signal.throwIfAborted();
+        return { lease, result: await attempt(lease, late.signal, isLast) };
       } catch (thrown) {
         const error = late.signal.aborted ? late.signal.reason : thrown;
         const isAborted = signal.aborted; // by the client, which is no failure of the provider
@@ -99,8 +111,11 @@ export class Connector {
         if (isAborted) throw new CoterieError("ABORTED", "the client closed the connection");
         metrics.count("services.attempts_failed");
         if (failure?.code !== "REFUSED") failure = toCoterieError(error);
+        // A provider that has appeared meanwhile would miss the bytes that were sent early.
+        if (options.early?.readableDidRead) break;
       } finally {
         cancel();
+        signal.removeEventListener("abort", follow);
       }
     }
     throw failure ?? registry.noProvider(service);
@@ -109,13 +124,18 @@ export class Connector {
   /** Opens a tunnel for one connection. Rejects as `tryProviders`. */
   async connect(
     service: Selection,
-    options: PickOptions,
+    options: ConnectOptions,
     signal: AbortSignal,
   ): Promise<{ lease: ProviderAttempt; channel: TunnelChannel }> {
     const { clock } = this.#deps;
-    const attempt = async (lease: ProviderAttempt, inTime: AbortSignal): Promise<TunnelChannel> => {
+    const attempt = async (
+      lease: ProviderAttempt,
+      inTime: AbortSignal,
+      isLast: boolean,
+    ): Promise<TunnelChannel> => {
       const beganMs = clock.monotonicMs();
-      const channel = await this.openTunnel(service.name, lease.peer, inTime);
+      const early = isLast ? options.early : undefined;
+      const channel = await this.openTunnel(service.name, lease.peer, inTime, early);
       lease.answered(clock.monotonicMs() - beganMs);
       return channel;
     };
@@ -124,13 +144,20 @@ export class Connector {
   }
 
   /** Opens a tunnel to one provider, which is connected to the program behind the service. */
-  async openTunnel(service: string, peer: PeerId, signal: AbortSignal): Promise<TunnelChannel> {
+  async openTunnel(
+    service: string,
+    peer: PeerId,
+    signal: AbortSignal,
+    early?: Readable,
+  ): Promise<TunnelChannel> {
     const channel = await this.#openChannel(peer, signal);
     const abort = (): void => channel.abort(toCoterieError(signal.reason));
     signal.addEventListener("abort", abort, { once: true });
+    let stopSending: (() => void) | undefined;
     try {
       signal.throwIfAborted();
       await channel.write(encodeTunnelRequest(service));
+      if (early !== undefined) stopSending = sendEarly(early, channel);
       const { clock } = this.#deps;
       const { head, rest } = await readFirstFrame(channel, decodeTunnelAnswer, {
         clock,
@@ -143,6 +170,7 @@ export class Connector {
       channel.abort(cause);
       throw cause;
     } finally {
+      stopSending?.();
       signal.removeEventListener("abort", abort);
     }
   }

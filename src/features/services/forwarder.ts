@@ -1,5 +1,5 @@
 import { createServer, type Socket } from "node:net";
-import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { toCoterieError } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
 import type { BalancerPolicy } from "./balancer.ts";
 import type { Connector } from "./connector.ts";
@@ -18,7 +18,6 @@ export class Forwarder {
   readonly port: LocalPort;
   readonly #deps: ForwarderDeps;
   readonly #service: Selection;
-  readonly #stopping = new AbortController();
   readonly #sockets = new Set<Socket>();
   #policy: BalancerPolicy;
 
@@ -47,24 +46,25 @@ export class Forwarder {
   }
 
   closeAllConnections(): void {
-    this.#stopping.abort(new CoterieError("SHUTTING_DOWN", "the forward was removed"));
     for (const socket of this.#sockets) abortSocket(socket);
   }
 
   async #serve(socket: Socket): Promise<void> {
     const { clock, connector, log, metrics, net } = this.#deps;
     const closed = new AbortController();
-    socket.on("error", () => closed.abort());
-    socket.once("close", () => closed.abort());
+    const abort = (): void => closed.abort();
+    socket.on("error", abort);
+    socket.once("close", abort);
     this.#sockets.add(socket);
     metrics.count("services.forwarded");
     try {
       const options = {
         policy: this.#policy,
         client: `${net.self} ${socket.remoteAddress ?? ""}`,
+        early: socket,
       };
-      const signal = AbortSignal.any([closed.signal, this.#stopping.signal]);
-      const { lease, channel } = await connector.connect(this.#service, options, signal);
+      const { lease, channel } = await connector.connect(this.#service, options, closed.signal);
+      socket.off("close", abort);
       try {
         await pipeTunnel(channel, socket, { clock, traffic: { bytesIn: 0, bytesOut: 0 } });
       } finally {

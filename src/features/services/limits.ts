@@ -13,6 +13,8 @@ export const serviceLimits = {
   tunnelsPerServiceMax: 128,
   /** Bytes that wait for a slow reader of a tunnel from this node to itself. */
   tunnelReadAheadBytesMax: 256 * KiB,
+  /** A client is no longer read once it has sent this much before the provider's answer. */
+  tunnelEarlyBytes: 64 * KiB,
   /** Timeout and size of the first frame of a tunnel. */
   tunnelHeadMs: 10_000,
   tunnelHeadBytesMax: 512,

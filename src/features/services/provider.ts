@@ -190,6 +190,9 @@ export class TunnelServer {
       metrics.count("services.tunnels");
       await rest.write(encodeTunnelAnswer("ok"));
       await pipeTunnel(rest, socket, { clock, traffic: known.traffic });
+    } catch (error) {
+      if (socket !== undefined) abortSocket(socket); // The client left before the answer.
+      throw error;
     } finally {
       known.open.delete(tunnel);
     }

@@ -3,7 +3,8 @@
  *
  * The client sends the name of the service, and the provider answers whether it accepts the tunnel; after `ok` the bytes of
  * client and program follow unchanged. The provider connects to its program only for members that have access, and answers
- * `ok` only once it is connected. A client that was refused can therefore try another provider: nothing has been sent yet.
+ * `ok` only once it is connected. A client that waits for the answer can therefore try another provider.
+ * Bytes that it sends earlier reach the program after `ok`, and are discarded after a refusal.
  */
 import { concatBytes, decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";

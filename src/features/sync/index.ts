@@ -1,6 +1,7 @@
 /** `coterie sync`. It also starts the node's audits (durability/) over the data sets of all features, and answers for the public state. */
 import type { Feature } from "../feature.ts";
 import { memberCalls, runsVersionBefore } from "../member-calls.ts";
+import { ConfirmCalls } from "./confirm-calls.ts";
 import { ReceiptsFile } from "./receipts-file.ts";
 import { syncRoutes } from "./routes.ts";
 import { answerVersions } from "./version-questions.ts";
@@ -12,8 +13,11 @@ export const feature: Feature = {
   async start(context) {
     const { daemon, node } = context;
     const file = new ReceiptsFile(context, () => node.durability.receipts());
+    const questions = memberCalls(context, { purpose: "/coterie/audit/1.0.0", since });
     node.durability.start({
-      questions: memberCalls(context, { purpose: "/coterie/audit/1.0.0", since }),
+      questions,
+      confirmations: new ConfirmCalls(context, questions),
+      roundTripMs: (peer) => context.net.roundTripMs(peer),
       reverseAudits: memberCalls(context, { purpose: "/coterie/reverse-audit/1.0.0", since }),
       dataSets: () => [...daemon.features().values()].flatMap((each) => each.dataSets?.() ?? []),
       answerers: () => [...daemon.features().values()].flatMap((each) => each.answerers?.() ?? []),
@@ -32,6 +36,8 @@ export const feature: Feature = {
     return {
       routes: syncRoutes(context),
       dataSets: () => [node.publicData],
+      // Questions about single writes then find it without listing every share and folder.
+      answerers: () => [node.publicData],
       stop: () => {
         stopAnswering();
         node.durability.stop();

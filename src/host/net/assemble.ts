@@ -32,6 +32,7 @@ import { AddressSearch } from "./discovery/address-search.ts";
 import { Capacity } from "./neighbours/capacity.ts";
 import { MemberRing } from "./neighbours/member-ring.ts";
 import { Neighbours } from "./neighbours/neighbours.ts";
+import { isReplaced } from "./neighbours/selection.ts";
 import { PortMapping } from "./nat/port-mapping.ts";
 import { ReconnectQueue } from "./connections/reconnect.ts";
 import { HolePuncher } from "./nat/hole-punching.ts";
@@ -171,6 +172,7 @@ export async function createNetComponents(options: NetDeps) {
     connectionsWanted: connectionsWanted || connectionsMax,
     connected: () => peers.size,
     missing: () => capacity.sought - peers.size,
+    isSpare: (peer) => isReplaced(members, peer),
     isUp: (peer) => peers.isUp(peer),
     isBlocked,
     ipsOf: (peer) => routes.ipsOf(peer),
@@ -340,7 +342,7 @@ export async function createNetComponents(options: NetDeps) {
     bulk,
     neighbours,
     dialKnownPeers,
-    providers: new ContentRouting({ ...base, node, budget }),
+    providers: new ContentRouting({ ...base, node, budget, peers, members, connect }),
     discovery,
     reachability,
     relays,

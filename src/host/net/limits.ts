@@ -145,6 +145,8 @@ export const netLimits = {
   relayedBytesPerPeerPerSecond: 2 * MiB,
   /** Buffer of a link with an injected fault, per direction. The sender waits while it is full. */
   linkBufferBytesMax: 256 * KiB,
+  /** Bytes that travel on a link with latency, beside that buffer: the largest window of TCP. */
+  linkInFlightBytesMax: 32 * MiB,
   /** Silence before a ping, and the longest time between two, which also measure the latency. */
   pingIntervalMs: 12_000,
   pingIntervalMsMax: 60_000,
@@ -163,6 +165,11 @@ export const netLimits = {
   identifyMs: 5_000,
   streamsInboundMax: 256,
   streamWindowBytesMax: 1 * MiB,
+  /** The receive window of a channel or relayed connection, and the growth of all of them. */
+  bulkWindowBytesMax: 8 * MiB,
+  windowBudgetBytes: 64 * MiB,
+  /** Tunnels to one peer wait beyond this rate, which stays below the peer's limit on streams. */
+  tunnelsOpened: { burst: 192, perSecond: 3_800 },
   dhtStreamsInboundMax: 16,
   /** Time for the frames of libraries' protocols in one turn of the event loop. */
   libraryTurnMs: 10,
@@ -231,6 +238,8 @@ export const netLimits = {
 
   // providers in the DHT
   providedMax: 10_000,
+  /** Members that get each record. */
+  providerRecordCopies: 4,
   provideMs: 15_000,
   findProvidersMs: 15_000,
   /** Results of one search. */

@@ -8,6 +8,7 @@ import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "n
 import { noteFullCollection } from "../metrics.ts";
 import { exposeGarbageCollector } from "../platform/garbage-collector.ts";
 import { systemClock } from "../system.ts";
+import { HeapShrinker } from "./heap-shrinker.ts";
 
 const MiB = 1024 * 1024;
 const buffersBytesMax = 8 * MiB;
@@ -18,10 +19,20 @@ const bufferCheckMs = { min: 2, max: 128 };
 /** Stops after this time without a minor collection. */
 const bufferQuietMs = 1_500;
 
-/** Sizes the heap and starts collecting early; the returned function stops it. Call it once per process, since V8's flags are global. */
+/**
+ * Sizes the heap, collects buffers early and shrinks the heap after a load, until the returned
+ * function is called. Call it once per process, since V8's flags are global.
+ */
 export function collectBuffersEarly(): () => void {
   setFlagsFromString(`--heap-growing-percent=${growthPercent}`);
   const watch = new BufferCollector();
+  const shrinker = new HeapShrinker({
+    clock: systemClock,
+    heapBytes: () => getHeapStatistics().total_physical_size,
+    busyMs: () => performance.eventLoopUtilization().active,
+    // Only this flavour compacts the heap and shrinks the young generation.
+    shrink: () => collect({ type: "major", flavor: "last-resort" }),
+  });
   const observer = new PerformanceObserver((list) => {
     // the types do not declare `detail`
     const entries = list.getEntries() as unknown as { detail: NodeGCPerformanceDetail }[];
@@ -33,12 +44,22 @@ export function collectBuffersEarly(): () => void {
       noteFullCollection();
     }
     limitYoungGeneration();
+    shrinker.onCollection();
   });
   observer.observe({ entryTypes: ["gc"] });
   return () => {
     observer.disconnect();
     watch.end();
+    shrinker.stop();
   };
+}
+
+/** The collector is created on first use, since its V8 context takes memory. */
+let collector: NodeJS.GCFunction | undefined;
+
+function collect(options: NodeJS.GCOptions): void {
+  collector ??= exposeGarbageCollector();
+  collector(options);
 }
 
 /** Under load V8 lets it take another 50 MiB. The flag for its size has no effect once Node runs. */
@@ -66,8 +87,6 @@ function limitYoungGeneration(): void {
 
 /** Starts after a full collection, which buffers may have caused, and stops when no more are allocated. */
 class BufferCollector {
-  /** Created on first use, since its V8 context takes memory. */
-  #collect: NodeJS.GCFunction | undefined;
   #cancel: (() => void) | undefined;
   /** The smallest size of all buffers since the last collection. */
   #leastBytes = 0;
@@ -91,8 +110,7 @@ class BufferCollector {
     const { external_memory: bytes } = getHeapStatistics();
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
     if (bytes - this.#leastBytes > buffersBytesMax) {
-      this.#collect ??= exposeGarbageCollector();
-      this.#collect({ type: "minor" });
+      collect({ type: "minor" });
       this.#leastBytes = getHeapStatistics().external_memory;
       this.#movedAtMs = systemClock.monotonicMs();
     } else if (systemClock.monotonicMs() - this.#movedAtMs > bufferQuietMs) {

@@ -19,7 +19,8 @@ function createThread(): WorkerThread {
     youngMiBMax: 3,
     requestMsMax: 600_000,
     waitingMax: 1,
-    idleMs: 10_000,
+    // V8 pools the pages of an ended thread, so it has to end before `HeapShrinker` frees those.
+    idleMs: 3_000,
   });
 }
 

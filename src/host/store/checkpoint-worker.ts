@@ -13,6 +13,21 @@ export type CheckpointRequest = {
 
 export type VacuumRequest = { readonly vacuum: string };
 
+/** A checkpoint writes in key order, so a larger cache would save it no reads or writes. */
+const cacheKiB = 512;
+/** glibc maps an allocation of this size by itself. It keeps smaller ones after they are freed. */
+const mappedBytesMin = 32 * 1024 * 1024;
+
+/** Moves the bytes out of a resizable buffer, which would make a checkpoint 40% slower. */
+function toFixedLength(resizable: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
+  // Only the pages that are written take memory.
+  const { buffer } = Buffer.allocUnsafeSlow(Math.max(resizable.length, mappedBytesMin));
+  const fixed = new Uint8Array(buffer, 0, resizable.length);
+  fixed.set(resizable);
+  resizable.buffer.transfer(0);
+  return fixed;
+}
+
 function vacuum(path: string): WorkerAnswer {
   try {
     Database.vacuum(path);
@@ -24,7 +39,7 @@ function vacuum(path: string): WorkerAnswer {
 
 function checkpoint({ path, generation, changes }: CheckpointRequest): WorkerAnswer {
   try {
-    using database = new Database(path);
+    using database = new Database(path, cacheKiB);
     database.checkpoint(generation, Memtable.decode(generation, changes).changes());
     return { value: generation };
   } catch (error) {
@@ -37,8 +52,7 @@ parentPort?.on("message", (request: CheckpointRequest | VacuumRequest) => {
     parentPort?.postMessage(vacuum(request.vacuum), []);
     return;
   }
-  // a checkpoint that reads the resizable buffer takes 40% longer
-  const changes = new Uint8Array(request.changes.buffer.transferToFixedLength());
+  const changes = toFixedLength(request.changes);
   parentPort?.postMessage(checkpoint({ ...request, changes }), []);
   changes.buffer.transfer(0); // frees it now; an idle thread collects no garbage
 });

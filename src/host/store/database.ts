@@ -26,7 +26,7 @@ const generationKey = Buffer.alloc(1).subarray(1); // an array without memory wo
 
 // secure_delete: a repair reads every page, and must not find removed rows on free ones
 const settings = `PRAGMA busy_timeout = 600000; PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA secure_delete = ON;
-  PRAGMA wal_autocheckpoint = 0; PRAGMA cell_size_check = ON; PRAGMA cache_size = -4096`;
+  PRAGMA wal_autocheckpoint = 0; PRAGMA cell_size_check = ON`;
 
 /**
  * Many rows in one blob, each after its lengths in decimal, since Node takes longer to allocate a blob than SQLite to find it.
@@ -65,10 +65,10 @@ export class Database {
   readonly #db: DatabaseSync;
   readonly #statements: Partial<Record<keyof typeof queries, StatementSync>> = {};
 
-  constructor(path: string) {
+  constructor(path: string, cacheKiB = 4_096) {
     this.#db = openDatabase(path);
     try {
-      this.#db.exec(settings);
+      this.#db.exec(`${settings}; PRAGMA cache_size = -${cacheKiB}`);
     } catch (error) {
       this.#db.close();
       throw error;

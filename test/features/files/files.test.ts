@@ -214,6 +214,17 @@ test("what another member holds comes when it is wanted, and why it cannot is to
   });
 });
 
+test("a file whose last block just fits the block cache can be written twice", async () => {
+  const { files, folder } = await member(new Network(), "a");
+  const bytes = bytesOf(1, MiB + 256 * KiB);
+  writeFileSync(join(folder, "file"), bytes);
+  await done(files.add(join(folder, "file"), options, signal));
+  for (const name of ["first", "second"]) {
+    await done(files.get("file", join(folder, name), signal));
+    expect(readFileSync(join(folder, name)).equals(bytes)).toBe(true);
+  }
+});
+
 test("a file is written while its blocks arrive, and nothing remains if they stop coming", async () => {
   const network = new Network();
   const [a, b] = [await member(network, "a"), await member(network, "b", { isReplicating: false })];

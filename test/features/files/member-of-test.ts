@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
 import type { Clock } from "../../../src/core/ports.ts";
+import { Announcer } from "../../../src/features/files/announcer.ts";
 import { createContentStore } from "../../../src/features/files/content.ts";
 import { Files } from "../../../src/features/files/files.ts";
 import { Replicator } from "../../../src/features/files/replicator.ts";
@@ -42,13 +43,15 @@ export async function member(
   const opened = await blocksOfTest({ quotaBytes: () => quotaBytes, clock });
   const { blocks, folder, store } = opened;
   network.join(peer, blocks);
+  const { providers } = network;
   const parts = {
     blocks,
     hasher,
     shares: network.stateOf(peer),
     candidates: network.candidatesOf(peer),
     fetcher: network.fetcherOf(peer),
-    providers: network.providers,
+    providers,
+    announcer: new Announcer({ blocks, providers, clock, log: silentLog }),
     clock,
     random: systemRandom,
     log: silentLog,

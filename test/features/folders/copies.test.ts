@@ -32,13 +32,15 @@ test("a 40 MiB file that no other member has is named, and keeps its node from l
   await pause(other, true);
   write(a, { video: randomBytes(40 * 2 ** 20) });
   await settled(one, name);
-  expect(await run(one, "folder", "status", name)).toEqual(
-    said(0, /: 1 file \(40.0 MiB\) only here[^]*video/),
-  );
+  await expect
+    .poll(() => run(one, "folder", "status", name), soon)
+    .toEqual(said(0, /: 1 file \(40.0 MiB\) only here[^]*video/));
   expect(await run(one, "folder", "leave", name)).toEqual(said(1, /may lack[^]*40.0 MiB\): video/));
   await pause(other, false);
   expect(await sync(name)).toMatchObject({ code: 0 });
-  expect(await run(one, "folder", "status", name)).toEqual(said(0, /up to date;[^]*other: 100%/));
+  await expect
+    .poll(() => run(one, "folder", "status", name), soon)
+    .toEqual(said(0, /up to date;[^]*other: 100%/));
   expect(await run(one, "folder", "leave", name)).toEqual(said(0, /^Left/));
   await expect.poll(async () => (await detailsOf(other, name)).members, soon).toEqual([]);
   expect(await run(other, "folder", "leave", name)).toEqual(

@@ -82,9 +82,9 @@ test("members do not agree while a file has no other copy", async () => {
   await eventually(ann, "status").toMatch(/Only on this machine: .*\(40\.0 MiB\) of folder wages/);
   const { verdict } = JSON.parse((await run(ann, "status --json")).slice(2));
   expect(verdict).toMatchObject({ healthy: true, summary: expect.not.stringContaining("agree") });
-  expect(verdict.copies.members).toContainEqual(
-    expect.objectContaining({ name: "nas", state: "behind" }),
-  );
+  await expect
+    .poll(async () => (await ann.client.request("GET /v1/health")).copies?.members, soon)
+    .toContainEqual(expect.objectContaining({ name: "nas", state: "behind" }));
   const metrics = (await ann.client.requestBytes("GET /v1/metrics")).bytes.toString();
   expect(metrics).toMatch(/^coterie_only_here_bytes 4\d{7}$/m);
   expect(metrics).not.toContain("wages");

@@ -6,7 +6,7 @@ import { groupLines, plainGroupLines } from "../../../src/features/health/group-
 import { healthLimits } from "../../../src/features/health/limits.ts";
 import { decodeReport, reportFor } from "../../../src/features/health/member-report.ts";
 import type { MemberHealth, MemberReport } from "../../../src/features/health/schema.ts";
-import { failure } from "../../../src/features/problem.ts";
+import type { Problem } from "../../../src/features/problem.ts";
 import { testWriter } from "../../state/fixture.ts";
 import { peerA } from "../../support/canned-answers.ts";
 import { createFeatureContext, grantTo } from "../../support/feature-context.ts";
@@ -73,7 +73,13 @@ test("a limited number of members is asked at once, and one deadline ends all", 
 test("a member learns only the code of a problem that is not meant for it", async () => {
   const context = await createFeatureContext();
   onTestFinished(() => context.stop());
-  const problems = () => Array(100).fill(failure("PUMP_STUCK", "/secret is stuck", "kick /secret"));
+  const stuck: Problem = {
+    code: "PUMP_STUCK",
+    severity: "error",
+    message: "/secret is stuck",
+    fix: "kick /secret",
+  };
+  const problems = () => Array.from({ length: 100 }, () => stuck);
   const daemon = { ...context.daemon, features: () => new Map([["pump", { problems }]]) };
   const sent = await reportFor({ ...context, daemon }, peerA);
   expect(JSON.stringify(sent)).not.toContain("secret");

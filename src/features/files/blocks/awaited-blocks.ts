@@ -1,10 +1,12 @@
+import { shareBytes } from "./buffer-pool.ts";
+
 type Reader = (bytes: Uint8Array | undefined) => void;
 
 /** Hands arriving blocks to those who wait for them, which saves reading and checking them again. */
 export class AwaitedBlocks {
   readonly #readers = new Map<string, Set<Reader>>();
 
-  /** Resolves with a copy of the block, or with undefined once `until` aborts. */
+  /** Resolves with the block, or with undefined once `until` aborts. */
   async wait(name: string, until: AbortSignal): Promise<Uint8Array | undefined> {
     if (until.aborted) return undefined;
     const { promise, resolve } = Promise.withResolvers<Uint8Array | undefined>();
@@ -20,6 +22,6 @@ export class AwaitedBlocks {
   }
 
   arrived(name: string, bytes: Uint8Array): void {
-    for (const resolve of this.#readers.get(name) ?? []) resolve(new Uint8Array(bytes));
+    for (const resolve of this.#readers.get(name) ?? []) resolve(shareBytes(bytes));
   }
 }

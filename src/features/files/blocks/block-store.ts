@@ -8,6 +8,7 @@ import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Hasher } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
 import type { FilesUsage } from "../schemas.ts";
+import { SizedCache } from "../sized-cache.ts";
 import { AwaitedBlocks } from "./awaited-blocks.ts";
 import { isOnlyCached } from "./block-index.ts";
 import { type Blocks, cidFromKey, isValidBlock, keyFromCid, keyString, linkedKeys } from "./cid.ts";
@@ -43,7 +44,7 @@ export class BlockStore implements Blocks {
   readonly #packs: PackLog;
   readonly #collector: GarbageCollector;
   readonly #awaited = new AwaitedBlocks();
-  readonly #cache = new BlockCache(fileLimits.blockCacheBytesMax);
+  readonly #cache = new SizedCache<Uint8Array>(fileLimits.blockCacheBytesMax);
   readonly #sessions = new Set<number>();
   readonly #rootListeners: ((cid: CID) => void)[] = [];
   #epoch = 1;
@@ -353,41 +354,6 @@ export class BlockStore implements Blocks {
       .finally(() => {
         this.#isCommitting = false;
       });
-  }
-}
-
-/** Keeps the most recently used blocks in memory, up to a number of bytes. */
-class BlockCache {
-  readonly #bytesMax: number;
-  /** The least recently used first. */
-  readonly #blocks = new Map<string, Uint8Array>();
-  #bytes = 0;
-
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
-  }
-
-  get(name: string): Uint8Array | undefined {
-    const block = this.#blocks.get(name);
-    if (block === undefined) return undefined;
-    this.#blocks.delete(name);
-    this.#blocks.set(name, block);
-    return block;
-  }
-
-  put(name: string, block: Uint8Array): void {
-    this.drop(name);
-    this.#blocks.set(name, block);
-    this.#bytes += block.length;
-    for (const oldest of this.#blocks.keys()) {
-      if (this.#bytes <= this.#bytesMax) break;
-      this.drop(oldest);
-    }
-  }
-
-  drop(name: string): void {
-    this.#bytes -= this.#blocks.get(name)?.length ?? 0;
-    this.#blocks.delete(name);
   }
 }
 

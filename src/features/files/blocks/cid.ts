@@ -19,7 +19,8 @@ export interface Blocks {
   claim(cid: CID): boolean;
   get(cid: CID, signal?: AbortSignal): Promise<Uint8Array | undefined>;
   /**
-   * Stores verified blocks. Resolves when they are written to a pack (but not flushed); the buffers may be reused then.
+   * Stores verified blocks. Resolves when they are written to a pack (but not flushed); the buffers may be reused then,
+   * pooled ones only through their pool.
    * Rejects with `FILES_QUOTA` or `STORE_FULL`.
    */
   putMany(blocks: readonly { readonly cid: CID; readonly bytes: Uint8Array }[]): Promise<void>;

@@ -16,6 +16,7 @@ import { CoterieError } from "../../../core/errors.ts";
 import type { Hasher } from "../../../core/ports.ts";
 import { errnoOf, freeBytesOn, pathError } from "../../../host/files.ts";
 import { fileLimits } from "../limits.ts";
+import { writeAll } from "../write-all.ts";
 import { blockKeyBytes, sha256Of } from "./cid.ts";
 import { syncFolder } from "../../../host/platform/flush.ts";
 
@@ -202,29 +203,6 @@ export class PackFiles {
       hint: "free disk space, or remove shares",
     });
   }
-}
-
-/** Repeats `writev`, which may write only a part. */
-async function writeAll(
-  file: FileHandle,
-  pieces: readonly Uint8Array[],
-  from: number,
-): Promise<void> {
-  let rest = pieces.filter(({ length }) => length > 0);
-  for (let at = from; rest.length > 0;) {
-    const { bytesWritten } = await file.writev(rest.slice(0, fileLimits.packPiecesMax), at);
-    at += bytesWritten;
-    rest = skipBytes(rest, bytesWritten);
-  }
-}
-
-function skipBytes(pieces: readonly Uint8Array[], bytes: number): Uint8Array[] {
-  let left = bytes;
-  for (const [index, piece] of pieces.entries()) {
-    if (left < piece.length) return [piece.subarray(left), ...pieces.slice(index + 1)];
-    left -= piece.length;
-  }
-  return [];
 }
 
 async function withStoreErrors<T>(verb: string, path: string, work: () => Promise<T>): Promise<T> {

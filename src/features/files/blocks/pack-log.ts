@@ -166,6 +166,10 @@ export class PackLog {
         this.#enqueue({ ...block, place });
         at += recordBytes(bytes.length);
       }
+      // Sealing blocks appends, so it should find little left to flush.
+      const step = fileLimits.writeBehindBytes;
+      const isStepDone = Math.floor(at / step) > Math.floor(start / step);
+      if (isStepDone && !this.#isFlushBroken) void this.#flush();
     });
   }
 

@@ -3,34 +3,42 @@ import { murmur3128 } from "@multiformats/murmur3";
 import type { CID } from "multiformats/cid";
 import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { toHex } from "../../../core/hex.ts";
+import { keyString } from "../blocks/cid.ts";
 import { linksOf } from "../entries.ts";
 import type { PartialDag } from "../partial-dag.ts";
-import { type FolderEntry, readNode, type UnixfsNode } from "../unixfs.ts";
+import { decodeUnixfs, type FolderEntry, readNode, type UnixfsNode } from "../unixfs.ts";
+import { type DirectoryCache, DirectoryIndex } from "./directory-index.ts";
 
-export type Found = { readonly cid: CID; readonly node: UnixfsNode };
+export type Tree = {
+  readonly dag: Pick<PartialDag, "root" | "read" | "fetch">;
+  readonly directories: DirectoryCache;
+};
 
+export type Found = {
+  readonly cid: CID;
+  readonly node: Extract<UnixfsNode, { kind: "file" | "symlink" }> | DirectoryIndex;
+};
+
+const usualFanout = 256;
 const symlinksMax = 16;
 /** Under each shard: the usual fanout. A forged one could have thousands of links. */
-const prefetchedShardsMax = 256;
+const prefetchedShardsMax = usualFanout;
 
 /** Follows symbolic links that stay inside the share. */
 export async function lookUp(
-  dag: PartialDag,
+  tree: Tree,
   path: readonly string[],
   signal: AbortSignal,
 ): Promise<Found | undefined> {
-  const open = async (cid: CID): Promise<Found> => ({
-    cid,
-    node: await readNode(dag.read, cid, signal),
-  });
-  const [trail, names] = [[await open(dag.root)], [...path]];
+  const trail = [await open(tree, tree.dag.root, signal)];
+  const names = [...path];
   let symlinks = 0;
   for (let name = names.shift(); name !== undefined && trail.length > 0; name = names.shift()) {
     if (name === "..") trail.pop();
     if (["", ".", ".."].includes(name)) continue;
-    const cid = await childOf(dag, trail.at(-1)!, name, signal);
+    const cid = await childOf(tree, trail.at(-1)!, name, signal);
     if (cid === undefined) return undefined;
-    const child = await open(cid);
+    const child = await open(tree, cid, signal);
     if (child.node.kind !== "symlink") {
       trail.push(child);
       continue;
@@ -44,8 +52,8 @@ export async function lookUp(
 }
 
 export async function entriesOf(
-  dag: PartialDag,
-  { cid, node }: Found,
+  dag: Tree["dag"],
+  cid: CID,
   signal: AbortSignal,
 ): Promise<FolderEntry[]> {
   const shardsIn = (each: UnixfsNode): CID[] =>
@@ -56,7 +64,7 @@ export async function entriesOf(
           .map((link) => link.cid)
       : [];
   // most are in the first two levels, so two transfers fetch them
-  const upper = shardsIn(node);
+  const upper = shardsIn(await readNode(dag.read, cid, signal));
   await dag.fetch(upper, signal);
   const lower: CID[][] = [];
   for (const shard of upper) lower.push(shardsIn(await readNode(dag.read, shard, signal)));
@@ -64,35 +72,61 @@ export async function entriesOf(
   return linksOf(dag.read, cid, signal);
 }
 
+async function open({ dag, directories }: Tree, cid: CID, signal: AbortSignal): Promise<Found> {
+  const key = keyString(cid.bytes);
+  const known = directories.get(key);
+  if (known !== undefined) return { cid, node: known };
+  const bytes = await dag.read(cid, signal);
+  // A concurrent request may have decoded the block meanwhile.
+  const node = directories.get(key) ?? decodeUnixfs(cid, bytes);
+  if (!("links" in node)) return { cid, node };
+  const index = new DirectoryIndex(node.links, node.kind === "shard" ? node.fanout : undefined);
+  directories.put(key, index);
+  return { cid, node: index };
+}
+
 async function childOf(
-  dag: PartialDag,
-  parent: Found,
+  tree: Tree,
+  { cid, node }: Found,
   name: string,
   signal: AbortSignal,
 ): Promise<CID | undefined> {
-  if (!("links" in parent.node)) return undefined;
-  const hashed = await findByHash(dag, parent.node, name, signal);
-  if (hashed !== undefined) return hashed;
-  const entries = await entriesOf(dag, parent, signal);
-  // macOS may have stored the name decomposed
-  const isAlike = (entry: FolderEntry): boolean => entry.name.normalize() === name.normalize();
-  return (entries.find((entry) => entry.name === name) ?? entries.find(isAlike))?.cid;
+  if (node.kind !== "directory") return undefined;
+  if (node.fanout === usualFanout) {
+    const hashed = await findByHash(tree, node, name, signal);
+    // Other names may be stored in another Unicode form, and so in any shard.
+    if (hashed !== undefined || /^\p{ASCII}*$/u.test(name)) return hashed;
+  }
+  const index = node.fanout === undefined ? node : await indexAllShards(tree, cid, signal);
+  return index.get(name) ?? index.get(name.normalize());
+}
+
+async function indexAllShards(
+  { dag, directories }: Tree,
+  cid: CID,
+  signal: AbortSignal,
+): Promise<DirectoryIndex> {
+  const key = `all ${keyString(cid.bytes)}`;
+  const index = directories.get(key) ?? new DirectoryIndex(await entriesOf(dag, cid, signal));
+  directories.put(key, index);
+  return index;
 }
 
 /** With the usual fanout of 256, each byte of the name's hash selects a link of the next shard. */
 async function findByHash(
-  dag: PartialDag,
-  top: UnixfsNode,
+  tree: Tree,
+  top: DirectoryIndex,
   name: string,
   signal: AbortSignal,
 ): Promise<CID | undefined> {
-  let node = top;
+  let shard = top;
   for (const byte of await murmur3128.encode(encodeUtf8(name))) {
     const prefix = toHex(Uint8Array.of(byte)).toUpperCase();
-    const link =
-      node.kind === "shard" ? node.links.find((each) => each.name.startsWith(prefix)) : undefined;
-    if (link?.name !== prefix) return link?.name === prefix + name ? link.cid : undefined;
-    node = await readNode(dag.read, link.cid, signal);
+    const below = shard.get(prefix);
+    if (below === undefined) return shard.get(prefix + name);
+    const { node } = await open(tree, below, signal);
+    if (node.kind !== "directory" || node.fanout === undefined) return undefined;
+    shard = node;
   }
   return undefined;
 }

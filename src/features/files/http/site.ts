@@ -8,7 +8,9 @@ import { escapeHtml } from "../../../core/html.ts";
 import { isLeaf } from "../blocks/cid.ts";
 import type { PartialDag } from "../partial-dag.ts";
 import { type FileNode, readNode } from "../unixfs.ts";
-import { entriesOf, type Found, lookUp } from "./lookup.ts";
+import { entriesOf, type Found, lookUp, type Tree } from "./lookup.ts";
+
+type Site = Tree & { readonly dag: PartialDag };
 
 export type Exchange = {
   readonly request: IncomingMessage;
@@ -18,23 +20,19 @@ export type Exchange = {
 };
 
 /** Resolves with false, and sends nothing, if there is no such path. If it rejects once the response has begun, cut the connection. */
-export async function serveShare(
-  dag: PartialDag,
-  share: string,
-  exchange: Exchange,
-): Promise<boolean> {
+export async function serveShare(site: Site, share: string, exchange: Exchange): Promise<boolean> {
   const { request, response, signal } = exchange;
   const [, target = "", query = ""] = /^([^?]*)(.*)$/s.exec(request.url ?? "")!;
   const path = namesIn(target);
-  const root = await lookUp(dag, [], signal);
+  const root = await lookUp(site, [], signal);
   const isWhole = root?.node.kind === "file" && ["", share].includes(path.join("/"));
-  const found = isWhole ? root : await lookUp(dag, path, signal);
+  const found = isWhole ? root : await lookUp(site, path, signal);
   if (found === undefined || found.node.kind === "symlink") return false;
   if (found.node.kind === "file") {
     if (target.endsWith("/") && !isWhole) return false;
     if (!answerIfUnchanged(found, exchange))
-      await sendFile(dag, found.node, path.at(-1) ?? share, exchange);
-  } else if (target.endsWith("/")) await sendDirectory(dag, found, [share, ...path], exchange);
+      await sendFile(site.dag, found.node, path.at(-1) ?? share, exchange);
+  } else if (target.endsWith("/")) await sendDirectory(site, found, [share, ...path], exchange);
   else response.writeHead(302, { location: `./${target.split("/").at(-1)}/${query}` }).end();
   return true;
 }
@@ -115,20 +113,21 @@ function contentType(name: string): string {
 
 /** `names` begin with that of the share. */
 async function sendDirectory(
-  dag: PartialDag,
+  site: Site,
   directory: Found,
   names: readonly string[],
   exchange: Exchange,
 ): Promise<void> {
+  const { dag } = site;
   const { response, signal } = exchange;
-  const index = await lookUp(dag, [...names.slice(1), "index.html"], signal);
+  const index = await lookUp(site, [...names.slice(1), "index.html"], signal);
   if (index?.node.kind === "file") {
     if (!answerIfUnchanged(index, exchange))
       await sendFile(dag, index.node, "index.html", exchange);
     return;
   }
   if (answerIfUnchanged(directory, exchange)) return;
-  const entries = await entriesOf(dag, directory, signal);
+  const entries = await entriesOf(dag, directory.cid, signal);
   await dag.fetch(
     entries.map(({ cid }) => cid).filter((cid) => !isLeaf(cid)),
     signal,

@@ -1,5 +1,8 @@
 import type { Files } from "../files.ts";
+import { fileLimits } from "../limits.ts";
 import type { Share } from "../schemas.ts";
+import { SizedCache } from "../sized-cache.ts";
+import type { DirectoryCache } from "./directory-index.ts";
 import type { Exchange } from "./site.ts";
 
 /** Shares as the gateway serves them. */
@@ -12,6 +15,7 @@ export type ShareSites = {
 
 /** `files` throws if the block store could not be opened. */
 export function shareSites(files: () => Files): ShareSites {
+  const directories: DirectoryCache = new SizedCache(fileLimits.directoryCacheBytesMax);
   return {
     find: (name) => {
       files().resolve(name);
@@ -19,7 +23,7 @@ export function shareSites(files: () => Files): ShareSites {
     },
     serve: async (name, exchange) => {
       const { serveShare } = await import("./site.ts"); // its table of content types is large
-      return serveShare(await files().openPartly(name), name, exchange);
+      return serveShare({ dag: await files().openPartly(name), directories }, name, exchange);
     },
   };
 }

@@ -6,9 +6,9 @@
 import type { CID } from "multiformats/cid";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, PeerId } from "../../../core/ports.ts";
+import { BufferPool, releasePooled } from "../blocks/buffer-pool.ts";
 import { type Blocks, isLeaf } from "../blocks/cid.ts";
 import { fileLimits } from "../limits.ts";
-import { BufferPool } from "./frames.ts";
 import { type LinkSelector, MissingBlocks } from "./missing-blocks.ts";
 import type { PeerSession } from "./peer-session.ts";
 
@@ -61,7 +61,7 @@ export class FetchSession {
           this.#blocks++;
           this.#bytes += bytes.length;
           // the links of a node may still be read from its bytes
-          if (isLeaf(cid)) this.buffers.release(bytes);
+          if (isLeaf(cid)) releasePooled(bytes);
         }
         onProgress({ blocks: this.#blocks, bytes: this.#bytes });
         this.notifyWaiters();

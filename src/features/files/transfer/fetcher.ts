@@ -16,6 +16,7 @@ import type {
   PeerId,
   RateLimiter,
 } from "../../../core/ports.ts";
+import { isPooled } from "../blocks/buffer-pool.ts";
 import type { Blocks } from "../blocks/cid.ts";
 import { fileLimits } from "../limits.ts";
 import { type FetchProgress, FetchSession, type Want } from "./fetch.ts";
@@ -41,6 +42,8 @@ export type FetcherDeps = {
 export type FetchOptions = {
   /** Peers that may have the DAG, in the order in which to ask them. */
   readonly sources: Iterable<PeerId> | AsyncIterable<PeerId>;
+  /** A costly search for other peers. It begins only if `sources` fail, lack a block or take long. */
+  readonly moreSources?: AsyncIterable<PeerId>;
   /** Selects the links to follow, for a part of a DAG; all by default. */
   readonly links?: LinkSelector;
   readonly signal: AbortSignal;
@@ -149,7 +152,7 @@ class FetchRun {
   }
 
   async untilOver(): Promise<void> {
-    const { signal, sources } = this.#options;
+    const { signal } = this.#options;
     const session = this.#session;
     const onAbort = (): void => session.fail(abortError(signal));
     signal.addEventListener("abort", onAbort, { once: true });
@@ -157,7 +160,7 @@ class FetchRun {
     try {
       // no peer is asked if all blocks are here
       while (!this.#isOver && !session.hasWork()) await session.changed();
-      if (!this.#isOver) void this.#askSources(sources);
+      if (!this.#isOver) void this.#askSources();
       while (!this.#isOver) {
         this.#checkAvailability();
         await session.changed();
@@ -192,11 +195,28 @@ class FetchRun {
     return peers.length >= fileLimits.fetchSourcesMax && !this.#session.unavailableCid(peers);
   }
 
+  /** True if the sources that have not failed may still have every block. */
+  get #maySourcesSuffice(): boolean {
+    const peers = [...this.#active.keys()].filter((peer) => !this.#reports.get(peer)?.failure);
+    return peers.length > 0 && !this.#session.unavailableCid(peers);
+  }
+
+  async *#sources(): AsyncGenerator<PeerId> {
+    const { clock } = this.#deps;
+    const { sources, moreSources } = this.#options;
+    const searchAtMs = clock.monotonicMs() + fileLimits.holdersFirstMs;
+    yield* sources;
+    if (moreSources === undefined) return;
+    while (!this.#isOver && this.#maySourcesSuffice && clock.monotonicMs() < searchAtMs)
+      await this.#session.changed();
+    if (!this.#isOver) yield* moreSources;
+  }
+
   /** Asks each source once. */
-  async #askSources(sources: FetchOptions["sources"]): Promise<void> {
+  async #askSources(): Promise<void> {
     const { signal } = this.#session;
     try {
-      for await (const peer of sources) {
+      for await (const peer of this.#sources()) {
         if (this.#reports.has(peer)) continue;
         while (this.#hasEnoughSources && !signal.aborted) {
           await this.#session.changed();
@@ -230,6 +250,7 @@ class FetchRun {
         const { code, message } = toCoterieError(error);
         report.failure = { code, message };
         this.#deps.metrics.count("files.holders_failed");
+        session.notifyWaiters();
         if (permanentErrorCodes.has(code)) break;
       }
       if (report.blocks > before) [tries, pauseMs] = [1, fileLimits.fetchRetryMs];
@@ -266,7 +287,7 @@ class FetchRun {
     }
   }
 
-  /** Sends wants and reads answers. Large blocks are hashed on a thread while the next ones arrive. */
+  /** Sends wants and reads answers. Large blocks may be hashed on a thread while the next ones arrive. */
   async #exchange(peerSession: PeerSession<Want>, report: SourceReport): Promise<void> {
     const session = this.#session;
     const failed = new AbortController();
@@ -290,7 +311,7 @@ class FetchRun {
           continue;
         }
         const answer = await peerSession.nextAnswer();
-        if (session.buffers.isPooled(answer.bytes)) {
+        if (isPooled(answer.bytes)) {
           void checks.add(() => check(answer));
           await checks.onSizeLessThan(1);
         } else {
@@ -338,7 +359,7 @@ class FetchRun {
   /** Returns the bytes, which may be in a new buffer, or undefined if they do not match the CID. */
   async #verify(want: Want, bytes: Uint8Array, peer: PeerId): Promise<Uint8Array | undefined> {
     const { buffers } = this.#session;
-    if (!buffers.isPooled(bytes)) return matchesCid(want.cid, bytes) ? bytes : undefined;
+    if (!isPooled(bytes)) return matchesCid(want.cid, bytes) ? bytes : undefined;
     try {
       const hashed = await this.#deps.hasher.sha256(bytes);
       buffers.adopt(hashed.bytes);

@@ -6,7 +6,8 @@
 import { CID } from "multiformats/cid";
 import { badFormat, BinaryReader, BinaryWriter } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import type { Clock } from "../../../core/ports.ts";
+import type { BulkChannel, Clock } from "../../../core/ports.ts";
+import { BufferPool } from "../blocks/buffer-pool.ts";
 import { fileLimits } from "../limits.ts";
 
 export const blocksProtocol = "/coterie/blocks/1.0.0";
@@ -85,6 +86,7 @@ export function decodeAnswers(body: Uint8Array): AnswerHeader[] {
 
 /** Reads exact numbers of bytes from chunks. Returns a view without copying if one chunk has all of them. */
 export class ByteReader {
+  readonly #channel: BulkChannel;
   readonly #chunks: AsyncIterator<Uint8Array>;
   readonly #clock: Clock;
   readonly #buffers: BufferPool;
@@ -92,9 +94,10 @@ export class ByteReader {
   #waitingSinceMs: number | undefined;
 
   /** `buffers` are used for what spans several chunks. */
-  constructor(chunks: AsyncIterable<Uint8Array>, clock: Clock, buffers = new BufferPool()) {
+  constructor(channel: BulkChannel, clock: Clock, buffers = new BufferPool()) {
     this.#buffers = buffers;
-    this.#chunks = chunks[Symbol.asyncIterator]();
+    this.#channel = channel;
+    this.#chunks = channel.chunks[Symbol.asyncIterator]();
     this.#clock = clock;
   }
 
@@ -123,17 +126,31 @@ export class ByteReader {
     }
     const taken = this.#buffers.take(length);
     taken.set(rest);
-    for (let at = rest.length; at < length;) {
+    this.#rest = rest.subarray(rest.length);
+    await this.#fill(taken.subarray(rest.length));
+    return taken;
+  }
+
+  async #fill(buffer: Uint8Array): Promise<void> {
+    if (this.#channel.fill === undefined) return this.#fillFromChunks(buffer);
+    const beginWaiting = (): void => void (this.#waitingSinceMs = this.#clock.monotonicMs());
+    beginWaiting();
+    await this.#channel.fill(buffer, beginWaiting);
+    this.#waitingSinceMs = undefined;
+  }
+
+  async #fillFromChunks(buffer: Uint8Array): Promise<void> {
+    const { length } = buffer;
+    for (let at = 0; at < length;) {
       const chunk = await this.#next();
       if (chunk === undefined) {
         throw new CoterieError("UNREACHABLE", "the peer closed the stream within a frame");
       }
       const part = chunk.length > length - at ? chunk.subarray(0, length - at) : chunk;
-      taken.set(part, at);
+      buffer.set(part, at);
       at += part.length;
       this.#rest = chunk.subarray(part.length);
     }
-    return taken;
   }
 
   async #next(): Promise<Uint8Array | undefined> {
@@ -142,46 +159,4 @@ export class ByteReader {
     this.#waitingSinceMs = undefined;
     return done === true ? undefined : value;
   }
-}
-
-/** Reuses the buffers of large blocks. Allocating one for each block costs a fifth of a transfer in garbage collection. */
-export class BufferPool {
-  readonly #spare: ArrayBuffer[] = [];
-  /** Buffers that may return to the pool. */
-  readonly #own = new WeakSet<ArrayBufferLike>();
-
-  /** The buffer is not zeroed. */
-  take(length: number): Uint8Array {
-    if (length < fileLimits.hashInThreadBytesMin) return allocateBuffer(length);
-    const at = this.#spare.findIndex(({ byteLength }) => byteLength >= length);
-    // a buffer that is too small is given up
-    const [spare] = this.#spare.splice(Math.max(at, 0), 1);
-    if (at !== -1 && spare !== undefined) return new Uint8Array(spare, 0, length);
-    const bytes = allocateBuffer(length);
-    this.#own.add(bytes.buffer);
-    return bytes;
-  }
-
-  /** True for bytes in a buffer from this pool. */
-  isPooled({ buffer }: Uint8Array): boolean {
-    return this.#own.has(buffer);
-  }
-
-  /** Adds a buffer that came back from another thread as a new object. */
-  adopt({ buffer }: Uint8Array): void {
-    this.#own.add(buffer);
-  }
-
-  /** The bytes must not be used afterwards. */
-  release(bytes: Uint8Array): void {
-    const { buffer } = bytes;
-    const isFull = this.#spare.length >= fileLimits.blockBuffersSpareMax;
-    if (!isFull && buffer instanceof ArrayBuffer && this.#own.has(buffer)) this.#spare.push(buffer);
-  }
-}
-
-/** Not zeroed, and never a part of Node's shared pool. */
-function allocateBuffer(length: number): Uint8Array<ArrayBuffer> {
-  const { buffer, byteOffset } = Buffer.allocUnsafeSlow(length);
-  return new Uint8Array(buffer, byteOffset, length);
 }

@@ -5,11 +5,11 @@
 import type { CID } from "multiformats/cid";
 import { CoterieError } from "../../../core/errors.ts";
 import type { BulkChannel, Clock } from "../../../core/ports.ts";
+import type { BufferPool } from "../blocks/buffer-pool.ts";
 import { fileLimits } from "../limits.ts";
 import {
   type AnswerHeader,
   answerHeaderBytes,
-  type BufferPool,
   ByteReader,
   decodeAnswers,
   encodeWants,
@@ -44,7 +44,7 @@ export class PeerSession<W extends { readonly cid: CID }> {
   constructor(channel: BulkChannel, clock: Clock, buffers: BufferPool) {
     this.channel = channel;
     this.#clock = clock;
-    this.#reader = new ByteReader(channel.chunks, clock, buffers);
+    this.#reader = new ByteReader(channel, clock, buffers);
     this.#watch();
   }
 

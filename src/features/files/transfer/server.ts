@@ -98,7 +98,7 @@ class ServedChannel {
     this.#channel = channel;
     this.#deps = deps;
     this.#absentWants = absentWants;
-    this.#reader = new ByteReader(channel.chunks, deps.clock);
+    this.#reader = new ByteReader(channel, deps.clock);
     this.#breathe = createYielder(deps.clock);
     this.#activeAtMs = deps.clock.monotonicMs();
     channel.onClose(() =>

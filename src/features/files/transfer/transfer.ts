@@ -2,13 +2,14 @@
 import type { CID } from "multiformats/cid";
 import type { Config } from "../../../config/config.ts";
 import { BinaryReader } from "../../../core/codec.ts";
-import type { Clock, Hasher, PeerId, Random, RateLimiter } from "../../../core/ports.ts";
+import type { Audience, Clock, Hasher, PeerId, Random, RateLimiter } from "../../../core/ports.ts";
 import { ByteRateLimiter, type ByteRateLimits } from "../../../core/token-bucket.ts";
 import { parseRateLimit } from "../../../core/units.ts";
-import type { RunningNet } from "../../../host/net/types.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { type Blocks, discardingBlocks, orderedLinks } from "../blocks/cid.ts";
 import { fileLimits } from "../limits.ts";
+import type { ShareState } from "../shares.ts";
+import { downloadHasher } from "./download-hasher.ts";
 import type { FetchProgress } from "./fetch.ts";
 import { Fetcher, FetchError, type FetchOptions, problemOf } from "./fetcher.ts";
 import { blocksProtocol } from "./frames.ts";
@@ -50,7 +51,7 @@ export type ProbeResult = {
 /** Provider records in the DHT. */
 export interface ContentProviders {
   find(root: CID, signal: AbortSignal): Promise<readonly PeerId[]>;
-  provide(root: CID, signal: AbortSignal): Promise<void>;
+  provide(root: CID, signal: AbortSignal, audience: Audience): Promise<void>;
   withdraw(root: CID): void;
 }
 
@@ -59,6 +60,9 @@ export type TransfersDeps = Pick<
   "net" | "node" | "clock" | "machine" | "random" | "log" | "metrics"
 > & {
   readonly blocks: Blocks;
+  readonly shares: Pick<ShareState, "holders">;
+  /** The size in bytes of the share with this root, if there is one. */
+  readonly sizeOf: (root: string) => number | undefined;
   readonly hasher: Hasher;
   readonly rateLimiters: RateLimiters;
 };
@@ -91,6 +95,7 @@ export function startTransfers(deps: TransfersDeps): Transfers {
   const fetcherDeps = {
     ...deps,
     bulk: net.bulk,
+    hasher: downloadHasher(deps.hasher, deps.clock),
     rateLimiter: download,
     penalize: (peer: PeerId, reason: string) => node.penalize(peer, { code: "CORRUPT", reason }),
   };
@@ -99,9 +104,17 @@ export function startTransfers(deps: TransfersDeps): Transfers {
   const prober = new Fetcher({ ...fetcherDeps, blocks: discardingBlocks });
   const fetch: DagFetcher["fetch"] = async (root, { only, holders, signal, onProgress }) => {
     const done = new AbortController();
-    const sources = findSources(root, holders, net, AbortSignal.any([signal, done.signal]));
+    const sources = holders.filter((peer) => peer !== net.self);
+    const moreSources = findSources(root, deps, AbortSignal.any([signal, done.signal]));
     await fetcher
-      .fetch(only ?? root, { sources, signal, onProgress, ...(only && { links: () => [] }) })
+      .fetch(only ?? root, {
+        ...transportFor(root, deps),
+        sources,
+        moreSources,
+        signal,
+        onProgress,
+        ...(only && { links: () => [] }),
+      })
       .finally(() => done.abort());
   };
   const fetchWhole = oneFetchPerRoot(fetch);
@@ -110,6 +123,7 @@ export function startTransfers(deps: TransfersDeps): Transfers {
       fetch: (root, options) => (options.only ? fetch : fetchWhole)(root, options),
       probe: (root, peer, signal) =>
         probePeer(prober, root, {
+          ...transportFor(root, deps),
           sources: [peer],
           links: randomPaths(root, random),
           signal,
@@ -121,7 +135,8 @@ export function startTransfers(deps: TransfersDeps): Transfers {
         for await (const peer of net.providers.find(root.multihash.bytes, signal)) found.push(peer);
         return found;
       },
-      provide: (root, signal) => net.providers.provide(root.multihash.bytes, signal),
+      provide: (root, signal, audience) =>
+        net.providers.provide(root.multihash.bytes, signal, audience),
       withdraw: (root) => net.providers.withdraw(root.multihash.bytes),
     },
     stopServing: net.bulk.on(blocksProtocol, server),
@@ -129,17 +144,20 @@ export function startTransfers(deps: TransfersDeps): Transfers {
   };
 }
 
-/** First the members that report a copy, then providers from the DHT. */
+/** A tiny share is not worth the handshakes of a socket of its own. */
+function transportFor(root: CID, { sizeOf }: TransfersDeps): Pick<FetchOptions, "transport"> {
+  const bytes = sizeOf(root.toString()) ?? Infinity;
+  return bytes <= fileLimits.tinyShareBytesMax ? { transport: "libp2p" } : {};
+}
+
+/** Yields providers from the DHT, then the holders, whose records may have arrived meanwhile. */
 async function* findSources(
   root: CID,
-  holders: readonly PeerId[],
-  { providers, self }: Pick<RunningNet, "providers" | "self">,
+  { net, shares }: TransfersDeps,
   signal: AbortSignal,
 ): AsyncGenerator<PeerId> {
-  yield* holders.filter((peer) => peer !== self);
-  for await (const peer of providers.find(root.multihash.bytes, signal)) {
-    if (!holders.includes(peer)) yield peer;
-  }
+  yield* net.providers.find(root.multihash.bytes, signal);
+  yield* shares.holders(root.toString()).filter((peer) => peer !== net.self);
 }
 
 export async function probePeer(

@@ -8,6 +8,7 @@ import {
 } from "node:http";
 import { finished, pipeline } from "node:stream/promises";
 import { type RawInput, refusalOf, streamedBody, toRequest } from "../../../api/client/request.ts";
+import { unknownOptionOf } from "../../../api/client/write-options.ts";
 import { valueTypes } from "../../../api/plain-value.ts";
 import type { ApiRequest, Reply, Route } from "../../../api/route.ts";
 import { untilConnected } from "../../../api/tunnel-agent.ts";
@@ -63,6 +64,9 @@ export async function askHolder(
     throw isSent && method !== "GET" ? unknownOutcome(message) : new NotDone(message);
   }
   if (!(answer instanceof CoterieError)) return answer;
+  const option = unknownOptionOf(answer);
+  if (option !== undefined && !upload)
+    throw new NotDone(`it is too old for the option "${option}"`);
   if (answer.code !== "UNREACHABLE" && answer.code !== "SHUTTING_DOWN") throw answer;
   if (answer.code === "SHUTTING_DOWN" && method !== "GET") throw unknownOutcome(answer.message);
   // the start of an upload is gone

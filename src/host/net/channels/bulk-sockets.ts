@@ -7,9 +7,10 @@
  * and number.
  */
 import { once } from "node:events";
-import { connect as connectTcp, createServer, isIPv6, type Server, type Socket } from "node:net";
+import { createServer, isIPv6, type Server, type Socket, type TcpNetConnectOpts } from "node:net";
 import {
   connect as connectTls,
+  type ConnectionOptions,
   createSecureContext,
   type TlsOptions,
   TLSSocket,
@@ -24,10 +25,13 @@ import { untilConnected } from "../paths/tcp-probe.ts";
 import type { PresharedKey } from "./bulk-handshake.ts";
 import { SocketByteStream } from "./byte-stream.ts";
 import { FairPool } from "./fair-pool.ts";
+import { resetTlsSocket } from "./tls-reset.ts";
 
 /** Without `PSK` Node turns pre-shared keys off. */
 const tlsOptions = { minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256:PSK" } as const;
 const ready = Uint8Array.of(1);
+/** Node hands over one TLS record at a time. */
+const tlsRecordBytes = 16 * 1024;
 
 type BulkListenerDeps = {
   /** IPs to listen on, including `0.0.0.0` and `::`. */
@@ -125,7 +129,9 @@ export class BulkListener {
         return keyOf(named) ?? null;
       },
     };
-    const bytes = new SocketByteStream(new TLSSocket(socket, options), socket);
+    const bytes = new SocketByteStream(new TLSSocket(socket, options), () =>
+      socket.resetAndDestroy(),
+    );
     const late = new CoterieError("TIMEOUT", "the TLS handshake took too long");
     const cancel = clock.after(netLimits.bulkPendingMs, () => bytes.abort(late));
     try {
@@ -156,29 +162,35 @@ export async function dialBulkSocket(
   connectMs: number = netLimits.bulkDirectMs,
 ): Promise<SocketByteStream> {
   signal.throwIfAborted();
-  const tcp = connectTcp({ host, port, allowHalfOpen: true });
-  // errors that arrive while nothing awaits the socket must not end the process
-  tcp.on("error", () => undefined);
-  const onAbort = (): void => void tcp.destroy(toCoterieError(signal.reason));
+  // Downloads arrive on this side, where a new buffer for each record would keep the collector busy.
+  const buffer = new Uint8Array(tlsRecordBytes);
+  const onRead = (length: number): boolean => {
+    bytes.receiveBorrowed(length === buffer.length ? buffer : buffer.subarray(0, length));
+    return !tls.isPaused();
+  };
+  const options: ConnectionOptions & TcpNetConnectOpts = {
+    ...tlsOptions,
+    host,
+    port,
+    allowHalfOpen: true,
+    onread: { buffer, callback: onRead },
+    pskCallback: () => ({ psk: key, identity }),
+    // only the key authenticates the server: no certificate is good enough
+    ca: [],
+    checkServerIdentity: () => new Error("the server does not know the pre-shared key"),
+  };
+  const tls = connectTls(options);
+  const bytes = new SocketByteStream(tls, () => resetTlsSocket(tls));
+  const onAbort = (): void => void tls.destroy(toCoterieError(signal.reason));
   signal.addEventListener("abort", onAbort, { once: true });
   try {
-    await untilConnected(tcp, connectMs);
-    const tls = connectTls({
-      ...tlsOptions,
-      socket: tcp,
-      pskCallback: () => ({ psk: key, identity }),
-      // only the key authenticates the server: no certificate is good enough
-      ca: [],
-      checkServerIdentity: () => new Error("the server does not know the pre-shared key"),
-    });
-    tls.on("error", () => undefined);
+    await untilConnected(tls, connectMs);
     await once(tls, "secureConnect");
-    const bytes = new SocketByteStream(tls, tcp);
     await bytes.write(ready);
     await bytes.queue.take(ready.length);
     return bytes;
   } catch (error) {
-    tcp.destroy();
+    tls.destroy();
     if (signal.aborted) throw signal.reason;
     if (error instanceof CoterieError) throw error;
     throw new CoterieError("UNREACHABLE", toCoterieError(error).message, { cause: error });

@@ -17,6 +17,7 @@ import type {
   PeerId,
   Random,
 } from "../../../core/ports.ts";
+import { TokenBuckets } from "../../../core/token-bucket.ts";
 import type { AddressBook } from "../discovery/address-book.ts";
 import { bareAddress, ipOf, isRelayed } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
@@ -46,6 +47,7 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer } from "../connections/dialer.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { setJoining } from "../libp2p/patches/joined-frames.ts";
 import type { Neighbours } from "../neighbours/neighbours.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
@@ -90,6 +92,7 @@ export class BulkTransport implements BulkNet {
   /** After a failed connection: when to try a TLS socket with the peer again. */
   readonly #directRetryMs = new Map<PeerId, number>();
   readonly #tunnels = new WeakSet<Stream>();
+  readonly #tunnelRates = new TokenBuckets(netLimits.tunnelsOpened);
 
   constructor(deps: BulkTransportDeps) {
     this.#deps = deps;
@@ -166,6 +169,7 @@ export class BulkTransport implements BulkNet {
     const pool = this.#channels.outbound(purpose);
     if (!pool.hasRoom(peer)) throw tooManyError();
     await this.#deps.neighbours.connect(peer, signal);
+    if (purpose === tunnelPurpose) await this.#paceTunnel(peer, signal);
     const connection = this.#deps.peers.pathTo(peer);
     const hosts = transport === "libp2p" ? [] : await this.#hostsOf(peer, connection);
     const stream = await this.#request(connection, { purpose, hosts }, signal);
@@ -191,6 +195,19 @@ export class BulkTransport implements BulkNet {
     }
   }
 
+  /** A peer closes the whole connection if streams are opened too fast. */
+  async #paceTunnel(peer: PeerId, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps;
+    while (!signal.aborted && !this.#tunnelRates.take(peer, clock.monotonicMs()))
+      await clock.sleep(5);
+  }
+
+  /** Only tunnels go on joining their frames: a council's messages must not wait for other work. */
+  #classify(stream: Stream, purpose: string): void {
+    if (purpose === tunnelPurpose) this.#tunnels.add(stream);
+    setJoining(stream, purpose === tunnelPurpose);
+  }
+
   async #request(
     connection: Connection,
     request: BulkRequest,
@@ -201,7 +218,7 @@ export class BulkTransport implements BulkNet {
         signal,
         maxOutboundStreams: netLimits.bulkStreamsMax,
       });
-      if (request.purpose === tunnelPurpose) this.#tunnels.add(stream);
+      this.#classify(stream, request.purpose);
       const bytes = new Libp2pByteStream(stream);
       await bytes.write(encodeBulkRequest(request));
       return bytes;
@@ -290,7 +307,7 @@ export class BulkTransport implements BulkNet {
       await this.#within(netLimits.bulkRequestMs, stream, readBulkFrame(stream.queue)),
     );
     const { purpose } = request;
-    if (purpose === tunnelPurpose) this.#tunnels.add(inner);
+    this.#classify(inner, purpose);
     const found = this.#handlers.get(purpose);
     const handler = found?.isOpen === false ? undefined : found;
     const pool = handler && this.#channels.inbound(handler);
@@ -373,8 +390,9 @@ export class BulkTransport implements BulkNet {
 
   /** Aborts the stream when it takes longer. */
   async #within<T>(ms: number, stream: Libp2pByteStream, work: Promise<T>): Promise<T> {
-    const late = new CoterieError("TIMEOUT", "the peer did not respond in time");
-    const cancel = this.#deps.clock.after(ms, () => stream.abort(late));
+    const cancel = this.#deps.clock.after(ms, () =>
+      stream.abort(new CoterieError("TIMEOUT", "the peer did not respond in time")),
+    );
     return work.finally(cancel);
   }
 }

@@ -16,6 +16,9 @@ export function appendChunk(chunks: Uint8Array[], chunk: Uint8Array): void {
   else chunks[chunks.length - 1] = concatBytes(last, chunk);
 }
 
+/** A buffer that the reader waits to have filled. */
+type Target = { readonly bytes: Uint8Array; filled: number; readonly onBytes: () => void };
+
 export class ByteQueue implements AsyncIterable<Uint8Array> {
   readonly #setFlowing: (flowing: boolean) => void;
   readonly #waiting: Uint8Array[] = [];
@@ -24,6 +27,7 @@ export class ByteQueue implements AsyncIterable<Uint8Array> {
   #ended = false;
   #failure: CoterieError | undefined;
   #wake: (() => void) | undefined;
+  #target: Target | undefined;
   #received = 0;
 
   constructor(setFlowing: (flowing: boolean) => void) {
@@ -52,6 +56,16 @@ export class ByteQueue implements AsyncIterable<Uint8Array> {
     this.#wakeReader();
   }
 
+  /** As `push`, for bytes that the caller overwrites afterwards. */
+  pushBorrowed(bytes: Uint8Array): void {
+    if (this.#ended || this.#failure !== undefined) return;
+    const target = this.#waiting.length === 0 ? this.#target : undefined;
+    const copied = target === undefined ? 0 : copyTo(target, bytes);
+    this.#received += copied;
+    if (copied < bytes.length) this.push(new Uint8Array(bytes.subarray(copied)));
+    else if (target !== undefined && isFull(target)) this.#wakeReader();
+  }
+
   end(): void {
     this.#ended = true;
     this.#wakeReader();
@@ -72,16 +86,30 @@ export class ByteQueue implements AsyncIterable<Uint8Array> {
   /** Takes exactly `length` bytes. Throws `UNREACHABLE` if the stream ends first. */
   async take(length: number): Promise<Uint8Array> {
     const taken = new Uint8Array(length);
-    for (let at = 0; at < length;) {
-      if (!(await this.#available()))
-        throw new CoterieError("UNREACHABLE", "the stream ended early");
-      const bytes = this.#shift();
-      const part = bytes.subarray(0, length - at);
-      taken.set(part, at);
-      at += part.length;
-      if (part.length < bytes.length) this.#unshift(bytes.subarray(part.length));
-    }
+    await this.fill(taken);
     return taken;
+  }
+
+  /** As `take`, into a buffer. Borrowed bytes go straight there, and wake the reader only once. */
+  async fill(bytes: Uint8Array, onBytes: () => void = () => undefined): Promise<void> {
+    const target: Target = { bytes, filled: 0, onBytes };
+    this.#target = target;
+    try {
+      while (!isFull(target)) {
+        if (this.#failure !== undefined) throw this.#failure;
+        if (this.#waiting.length > 0) {
+          const chunk = this.#shift();
+          const copied = copyTo(target, chunk);
+          if (copied < chunk.length) this.#unshift(chunk.subarray(copied));
+        } else if (this.#ended) {
+          throw new CoterieError("UNREACHABLE", "the stream ended early");
+        } else {
+          await this.#changed();
+        }
+      }
+    } finally {
+      this.#target = undefined;
+    }
   }
 
   /** Waits for bytes; returns false at the end. */
@@ -90,8 +118,12 @@ export class ByteQueue implements AsyncIterable<Uint8Array> {
       if (this.#failure !== undefined) throw this.#failure;
       if (this.#waiting.length > 0) return true;
       if (this.#ended) return false;
-      await new Promise<void>((resolve) => (this.#wake = resolve));
+      await this.#changed();
     }
+  }
+
+  #changed(): Promise<void> {
+    return new Promise((resolve) => (this.#wake = resolve));
   }
 
   #shift(): Uint8Array {
@@ -118,4 +150,18 @@ export class ByteQueue implements AsyncIterable<Uint8Array> {
     this.#wake?.();
     this.#wake = undefined;
   }
+}
+
+function isFull({ bytes, filled }: Target): boolean {
+  return filled === bytes.length;
+}
+
+/** Returns the number of bytes that the target had room for. */
+function copyTo(target: Target, chunk: Uint8Array): number {
+  const room = target.bytes.length - target.filled;
+  const part = chunk.length > room ? chunk.subarray(0, room) : chunk;
+  target.bytes.set(part, target.filled);
+  target.filled += part.length;
+  target.onBytes();
+  return part.length;
 }

@@ -5,13 +5,13 @@
  * hold: Node does not report whether TLS ended properly, so a peer whose process dies may look as if it had ended its
  * side. Protocols on a channel must therefore mark their own end.
  */
-import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Stream } from "@libp2p/interface";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { BulkChannel, PeerId } from "../../../core/ports.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import type { Shapeable } from "../faults/shaped-connection.ts";
+import { releaseWindow, useBulkWindow } from "../libp2p/patches/window-updates.ts";
 import { StreamFlowControl } from "./frame-stream.ts";
 
 export interface ByteStream {
@@ -69,6 +69,7 @@ export function createBulkChannel(
   return {
     ...info,
     chunks: begun === undefined ? queue : chunksAfter(begun, queue),
+    ...(begun === undefined && { fill: queue.fill.bind(queue) }),
     get bytesIn() {
       return queue.received - before.received;
     },
@@ -96,19 +97,20 @@ export class SocketByteStream implements ByteStream {
   /** The hooks for injected faults. */
   readonly shapeable: Shapeable;
   readonly #socket: TLSSocket;
-  readonly #tcp: Socket;
+  readonly #reset: () => void;
+  readonly #push = (bytes: Uint8Array): void => this.queue.push(bytes);
   readonly #closing = new CloseHandlers();
   readonly #waiting: (() => void)[] = [];
   #sent = 0;
   #readDone = false;
   #writeDone = false;
 
-  /** `tcp` is the socket that carries the TLS connection. */
-  constructor(socket: TLSSocket, tcp: Socket) {
+  /** `reset` resets the TCP connection that carries the socket. */
+  constructor(socket: TLSSocket, reset: () => void) {
     this.#socket = socket;
-    this.#tcp = tcp;
+    this.#reset = reset;
     const shapeable: Shapeable = {
-      onData: (bytes) => this.queue.push(bytes),
+      onData: this.#push,
       onTransportClosed: (error) => this.#readEnded(error),
       sendPause: () => void socket.pause(),
       sendResume: () => void socket.resume(),
@@ -134,6 +136,13 @@ export class SocketByteStream implements ByteStream {
     return this.#sent;
   }
 
+  /** Takes what a socket with `onread` has read into its reused buffer. */
+  receiveBorrowed(bytes: Uint8Array): void {
+    // A shaper that intercepts reads may keep them for later.
+    if (this.shapeable.onData === this.#push) this.queue.pushBorrowed(bytes);
+    else this.shapeable.onData(new Uint8Array(bytes));
+  }
+
   async write(bytes: Uint8Array): Promise<void> {
     this.#check();
     this.#sent += bytes.length;
@@ -156,7 +165,7 @@ export class SocketByteStream implements ByteStream {
 
   abort(reason: Error): void {
     this.queue.fail(toCoterieError(reason));
-    this.#tcp.resetAndDestroy();
+    this.#reset();
     this.#socket.destroy();
     this.#wakeWriters();
     this.#closing.run();
@@ -203,18 +212,21 @@ export class Libp2pByteStream implements ByteStream {
   readonly #closing = new CloseHandlers();
   #sent = 0;
   #peerEnded = false;
+  #isFlowing = true;
 
   constructor(stream: Stream) {
     this.#stream = stream;
-    let isFlowing = true;
-    this.#flow = new StreamFlowControl(stream, () => isFlowing);
+    useBulkWindow(stream);
+    this.#flow = new StreamFlowControl(stream, () => this.#isFlowing);
     this.queue = new ByteQueue((flowing) => {
-      isFlowing = flowing;
+      this.#isFlowing = flowing;
       this.#flow.regulate();
+      this.#releaseIfRead();
     });
     stream.addEventListener("remoteCloseWrite", () => (this.#peerEnded = true));
     stream.addEventListener("end", () => {
       if (this.#peerEnded) this.queue.end(); // otherwise the stream failed, and `close` has the reason
+      this.#releaseIfRead();
     });
     stream.addEventListener("close", ({ error }) => this.#closed(error));
     stream.addEventListener("message", ({ data }) => {
@@ -256,6 +268,7 @@ export class Libp2pByteStream implements ByteStream {
   abort(reason: Error): void {
     this.queue.fail(toCoterieError(reason));
     this.#stream.abort(reason);
+    this.#releaseIfRead();
   }
 
   onClose(handler: () => void): void {
@@ -276,6 +289,13 @@ export class Libp2pByteStream implements ByteStream {
   #closed(error: Error | undefined): void {
     if (error !== undefined) this.queue.fail(channelLostError(error.message));
     else if (!this.#peerEnded) this.queue.fail(channelLostError("the connection closed"));
+    this.#releaseIfRead();
     this.#closing.run();
+  }
+
+  /** A stream that has closed may still hold a whole window for a stalled reader. */
+  #releaseIfRead(): void {
+    const isRead = this.#stream.readableEnded && this.#isFlowing;
+    if (isRead || this.queue.failure !== undefined) releaseWindow(this.#stream);
   }
 }

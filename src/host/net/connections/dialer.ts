@@ -322,10 +322,8 @@ export class Dialer {
     try {
       const connection = await node.dial(targets, { signal, force: options.force ?? false });
       await peers.untilIdentified(connection, signal);
-      metrics.count("net.dials_ok");
       return connection;
     } catch (error) {
-      metrics.count("net.dials_failed");
       throw dialError(error);
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Reconnects to lost peers, and never gives up. Every known peer that is not connected has its own exponential back-off with
+ * Reconnects to lost peers, however long it takes. Every known peer that is not connected has its own exponential back-off with
  * jitter. Peers that were connected are redialled regardless of other connections, since they may be on the other side of a
  * partition. Peers from the address book or a ticket are dialled only while the node wants more connections. If a peer does
  * not answer at its known addresses, the rendezvous port of its IPs is tried, once per IP. All dials share a rate limit, so
@@ -22,6 +22,11 @@ export type ReconnectQueueDeps = {
    * Without it, all are dialled at once while there are fewer than `connectionsWanted`.
    */
   missing?(): number;
+  /**
+   * True if a lost peer is dialled only to find the other side of a partition. One link is enough
+   * for that, so such peers take turns.
+   */
+  isSpare?(peer: PeerId): boolean;
   isUp(peer: PeerId): boolean;
   isBlocked(peer: PeerId): boolean;
   /** The known IPs of the peer. */
@@ -66,6 +71,8 @@ const restartMs = 5_000;
 const promisingMs = 500;
 /** The members of a small group, and their rendezvous ports. */
 const fewTargets = 3 * netLimits.meshMembersMax;
+/** The pause between two dials of spare peers. */
+const spareTurnMs = 1_000;
 const idleMs = 1_000;
 const tickMsMin = 20;
 
@@ -81,6 +88,7 @@ export class ReconnectQueue {
   /** Redialled regardless of the number of connections. */
   #wanted: ReadonlySet<PeerId> = new Set();
   readonly #wantedLists = new Map<string, readonly PeerId[]>();
+  #spareTurnAtMs = Number.NEGATIVE_INFINITY;
   #busy = 0;
   #cancelTick: (() => void) | undefined;
   #stopped = false;
@@ -121,6 +129,11 @@ export class ReconnectQueue {
 
   peerConnected(peer: PeerId): void {
     this.#targets.delete(peer);
+  }
+
+  /** Stops dialling a peer, unless a list of `setWanted` names it. */
+  forget(peer: PeerId): void {
+    if (!this.isKept(peer)) this.#targets.delete(peer);
   }
 
   peerLost(peer: PeerId): void {
@@ -187,8 +200,10 @@ export class ReconnectQueue {
   #untilNextMs(): number {
     const nowMs = this.#deps.clock.monotonicMs();
     let untilMs = idleMs;
-    for (const target of this.#targets.values()) {
-      if (!target.busy) untilMs = Math.min(untilMs, target.dueAtMs - nowMs);
+    for (const [key, target] of this.#targets) {
+      if (target.busy) continue;
+      const turnAtMs = this.#takesTurns(key, target, nowMs) ? this.#spareTurnAtMs : nowMs;
+      untilMs = Math.min(untilMs, Math.max(target.dueAtMs, turnAtMs) - nowMs);
     }
     return Math.max(untilMs, tickMsMin + this.#targets.size / 10);
   }
@@ -203,6 +218,8 @@ export class ReconnectQueue {
     let room = missing - this.#promisingDials(nowMs);
     for (const [key, target] of due) {
       const isOptional = this.#isOptional(key, target);
+      const takesTurns = this.#takesTurns(key, target, nowMs);
+      if (takesTurns && nowMs < this.#spareTurnAtMs) continue;
       if (
         target.kind === "rendezvous" ? !this.#isWanted(key, target) : isOptional && missing <= 0
       ) {
@@ -212,6 +229,7 @@ export class ReconnectQueue {
       } else if (isOptional && room-- <= 0) {
         continue;
       } else if (this.#mayStart()) {
+        if (takesTurns) this.#spareTurnAtMs = nowMs + spareTurnMs;
         void this.#attempt(key, target);
       } else {
         break;
@@ -222,6 +240,12 @@ export class ReconnectQueue {
 
   #isOptional(key: string, { kind, wasUp }: ReconnectTarget): boolean {
     return kind === "peer" && !wasUp && !this.#wanted.has(key);
+  }
+
+  /** A node that is alone or has just moved needs any link at once. */
+  #takesTurns(key: string, { wasUp }: ReconnectTarget, nowMs: number): boolean {
+    if (this.#deps.connected() === 0 || nowMs < this.#restartedMs + restartMs) return false;
+    return wasUp && !this.isKept(key) && this.#deps.isSpare?.(key) === true;
   }
 
   #promisingDials(nowMs: number): number {

@@ -1,6 +1,6 @@
 /**
  * Delays, slows, stalls or resets what one connection receives. As in TCP, bytes are late but never lost or reordered. Bytes that are held back
- * stay in the socket buffers, which the sender notices as it would in a real network: at most `netLimits.linkBufferBytesMax` and
+ * stay in the socket buffers, which the sender notices as it would in a real network: at most `capacityOf` the link and
  * one read are buffered here.
  */
 import type { Clock, Random } from "../../../core/ports.ts";
@@ -25,6 +25,17 @@ const resetCheckMs = 1_000;
 /** When a sender repeats what was lost. It waits twice as long each time, and gives up at last (RFC 6298; Linux has these times). */
 const retransmissionMs = 200;
 const retransmissionsMax = 15;
+
+/** A link holds its buffer and the bytes in flight. Without those, latency would limit the rate. */
+function capacityOf({
+  latencyMs = 0,
+  jitterMs = 0,
+  bitsPerSecond = Infinity,
+}: LinkShape = {}): number {
+  const delayMs = latencyMs + jitterMs;
+  const inFlight = delayMs === 0 ? 0 : (bitsPerSecond * delayMs) / 8_000;
+  return netLimits.linkBufferBytesMax + Math.min(inFlight, netLimits.linkInFlightBytesMax);
+}
 
 export class ShapedConnection {
   readonly #raw: Reads;
@@ -117,7 +128,7 @@ export class ShapedConnection {
       this.#raw.onData(data);
     }
     this.#awaitNext();
-    this.#setHeld(this.#isStopped() || this.#queuedBytes >= netLimits.linkBufferBytesMax);
+    this.#setHeld(this.#isStopped() || this.#queuedBytes >= capacityOf(this.#shape));
     if (this.#queue.length > 0) return;
     const end = this.#end;
     this.#end = undefined;

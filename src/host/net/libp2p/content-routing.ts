@@ -1,5 +1,5 @@
 /**
- * Publishes and finds provider records in the DHT. The K nodes closest to a hash keep its records in memory for 48 hours.
+ * Publishes and finds provider records in the DHT. A few nodes closest to a hash keep its records in memory for 48 hours.
  * These nodes can leave, so each record is published again at intervals, one at a time, and sooner after a failure. The
  * DHT accepts SHA-256 multihashes.
  */
@@ -7,10 +7,21 @@ import { CID } from "multiformats/cid";
 import { decode as decodeMultihash } from "multiformats/hashes/digest";
 import { badFormat, bytesKey } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import type { Clock, Log, Metrics, PeerId, Providers, Random } from "../../../core/ports.ts";
+import type {
+  Audience,
+  Clock,
+  Log,
+  Metrics,
+  PeerId,
+  Providers,
+  Random,
+} from "../../../core/ports.ts";
+import type { ConnectedPeers } from "../connections/connections.ts";
 import type { DialLimiter } from "../connections/dialer.ts";
 import { netLimits } from "../limits.ts";
 import type { Libp2pNode } from "./libp2p.ts";
+import { addProvider, closestTo, getProviders } from "./provider-records.ts";
+import type { MemberRing } from "../neighbours/member-ring.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
 type ContentRoutingDeps = {
@@ -20,9 +31,12 @@ type ContentRoutingDeps = {
   readonly log: Log;
   readonly metrics: Metrics;
   readonly budget: DialLimiter;
+  readonly peers: ConnectedPeers;
+  readonly members: MemberRing;
+  connect(peer: PeerId, signal: AbortSignal): Promise<unknown>;
 };
 
-type ProvidedKey = { readonly key: CID; dueMs: number };
+type ProvidedKey = { readonly key: CID; readonly audience: Audience; dueMs: number };
 
 const rawCodec = 0x55;
 
@@ -50,7 +64,11 @@ export class ContentRouting implements Providers {
   }
 
   /** Throws `OVERLOADED` over the limit, and `UNREACHABLE` if the DHT fails; it is retried in the background. */
-  async provide(hash: Uint8Array, signal: AbortSignal): Promise<void> {
+  async provide(
+    hash: Uint8Array,
+    signal: AbortSignal,
+    audience: Audience = "closest",
+  ): Promise<void> {
     const key = cidOfHash(hash);
     const name = bytesKey(hash);
     if (!this.#entries.has(name) && this.#entries.size >= netLimits.providedMax) {
@@ -59,10 +77,9 @@ export class ContentRouting implements Providers {
         `at most ${netLimits.providedMax} roots can be provided`,
       );
     }
-    const entry = { key, dueMs: 0 };
+    const entry = { key, audience, dueMs: 0 };
     this.#entries.set(name, entry);
     this.#scheduleCheck();
-    if (this.#deps.node.getConnections().length === 0) return; // it is due, and announced later
     await this.#announce(entry, signal);
   }
 
@@ -79,50 +96,87 @@ export class ContentRouting implements Providers {
   }
 
   async *find(hash: Uint8Array, signal: AbortSignal): AsyncGenerator<PeerId> {
-    const { node, log, budget } = this.#deps;
     const until = [signal, this.#stopping.signal, timeoutSignal(netLimits.findProvidersMs)];
-    const key = cidOfHash(hash);
-    const found = node.contentRouting.findProviders(key, { signal: AbortSignal.any(until) });
-    const end = budget.lookup();
-    let count = 0;
-    try {
-      for await (const { id } of found) {
-        if (id.equals(node.peerId)) continue;
-        yield id.toString();
-        if (++count >= netLimits.providersMax) return;
-      }
-    } catch (error) {
-      if (signal.aborted) throw new CoterieError("ABORTED", "the search was cancelled");
+    const seen = new Set([this.#deps.node.peerId.toString()]);
+    for await (const peer of this.#search(cidOfHash(hash), AbortSignal.any(until))) {
+      if (seen.has(peer)) continue;
+      seen.add(peer);
+      yield peer;
+      if (seen.size > netLimits.providersMax) return;
+    }
+    if (signal.aborted) throw new CoterieError("ABORTED", "the search was cancelled");
+  }
+
+  /** Also asks the closest members directly: routing tables are sparse, so a lookup can miss them. */
+  async *#search(key: CID, signal: AbortSignal): AsyncGenerator<PeerId> {
+    const { node, log, budget, connect } = this.#deps;
+    const onError = (error: unknown): PeerId[] => {
       log.debug("a search for providers ended early", { reason: toCoterieError(error).message });
+      return [];
+    };
+    const answers = this.#membersFor(key, "closest").map((peer) =>
+      connect(peer, signal)
+        .then(() => getProviders(node, peer, key.multihash.bytes, signal))
+        .catch(onError),
+    );
+    const end = budget.lookup();
+    try {
+      for await (const { id } of node.contentRouting.findProviders(key, { signal }))
+        yield id.toString();
+    } catch (error) {
+      onError(error);
     } finally {
       end();
     }
+    for (const answer of answers) yield* await answer;
+  }
+
+  #membersFor(key: CID, audience: Exclude<Audience, "nobody">): PeerId[] {
+    const { node, peers, members } = this.#deps;
+    const candidates = new Set([...peers.names(), ...(audience === "closest" ? members.live : [])]);
+    candidates.delete(node.peerId.toString());
+    return closestTo(key.multihash.bytes, candidates);
   }
 
   async #announce(entry: ProvidedKey, signal: AbortSignal): Promise<void> {
-    const { node, clock, random, metrics, budget } = this.#deps;
-    const until = [signal, this.#stopping.signal, timeoutSignal(netLimits.provideMs)];
-    entry.dueMs = clock.monotonicMs() + netLimits.reprovideRetryMs;
-    const end = budget.lookup();
-    try {
-      await node.contentRouting.provide(entry.key, { signal: AbortSignal.any(until) });
-    } catch (error) {
-      metrics.count("net.provides_failed");
-      throw new CoterieError("UNREACHABLE", `cannot provide: ${toCoterieError(error).message}`);
-    } finally {
-      end();
-      // it was withdrawn meanwhile, perhaps before kad-dht wrote its record
-      if (!this.#entries.has(bytesKey(entry.key.multihash.bytes))) this.#forget(entry.key);
+    const { node, peers, clock, random } = this.#deps;
+    const { key, audience } = entry;
+    // Renewing the local record also keeps kad-dht from publishing it to twenty peers.
+    await node.services.dht.providers.addProvider(key, node.peerId);
+    // The root may have been withdrawn before kad-dht wrote its record.
+    if (!this.#entries.has(bytesKey(key.multihash.bytes))) return this.#forget(key);
+    if (audience !== "nobody") {
+      if (peers.size === 0) return; // The record stays due.
+      entry.dueMs = clock.monotonicMs() + netLimits.reprovideRetryMs;
+      await this.#publish(key, this.#membersFor(key, audience), signal);
     }
-    metrics.count("net.provides");
     entry.dueMs = clock.monotonicMs() + netLimits.reprovideMs * (0.75 + random.float() / 2);
   }
 
+  /** Throws `UNREACHABLE` if none of the members got the record. */
+  async #publish(key: CID, members: readonly PeerId[], given: AbortSignal): Promise<void> {
+    const { node, metrics, connect } = this.#deps;
+    const until = [given, this.#stopping.signal, timeoutSignal(netLimits.provideMs)];
+    const signal = AbortSignal.any(until);
+    const results = await Promise.allSettled(
+      members.map(async (peer) => {
+        await connect(peer, signal);
+        await addProvider(node, peer, key.multihash.bytes, signal);
+      }),
+    );
+    const failures = results.filter((result) => result.status === "rejected");
+    if (failures.length < members.length) return metrics.count("net.provides");
+    metrics.count("net.provides_failed");
+    const { message } = toCoterieError(failures[0]?.reason);
+    throw new CoterieError("UNREACHABLE", `cannot provide: ${message}`);
+  }
+
   async #reprovideDue(): Promise<void> {
-    const { clock, log } = this.#deps;
+    const { clock, log, peers } = this.#deps;
     const { signal } = this.#stopping;
     for (const [name, entry] of this.#entries) {
       if (entry.dueMs > clock.monotonicMs() || !this.#entries.has(name)) continue;
+      if (entry.audience !== "nobody" && peers.size === 0) continue;
       await this.#announce(entry, signal).catch((error: unknown) => {
         log.debug("cannot publish a provider record again", {
           reason: toCoterieError(error).message,

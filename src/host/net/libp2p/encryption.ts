@@ -19,7 +19,7 @@ import type { HandshakeMode } from "../types.ts";
 import { passGate } from "./gate.ts";
 import { noiseCrypto } from "./noise-crypto.ts";
 import { withJoinedWrites } from "./patches/joined-writes.ts";
-import { withQuietDecoder } from "./patches/noise-frames.ts";
+import { withoutCopies, withQuietDecoder } from "./patches/noise-frames.ts";
 
 /** The error of a dial to a peer with another secret. `dialError` recognizes it by its text, since libp2p keeps only that. */
 export const handshakeRefusedMessage =
@@ -76,7 +76,7 @@ function encrypterOf(handshake: Handshake, { metrics, gate }: EncrypterDeps): En
     signal?: AbortSignal,
   ): Promise<SecuredConnection> => {
     if (!handshake.isDowngrade?.(secured))
-      return passGate(gate, withQuietDecoder(secured), hostOf(stream), signal);
+      return passGate(gate, withoutCopies(withQuietDecoder(secured)), hostOf(stream), signal);
     // the peer is not at fault, so it is not banned
     metrics.count("net.handshakes_downgraded");
     throw new Error("something on the path blocks the standard handshake");

@@ -24,6 +24,7 @@ import type { Multiaddr } from "@multiformats/multiaddr";
 import { MemoryDatastore } from "datastore-core";
 import type { Key } from "interface-datastore";
 import { createLibp2p } from "libp2p";
+import type { CID } from "multiformats/cid";
 import { concatBytes } from "../../../core/codec.ts";
 import { toHex } from "../../../core/hex.ts";
 import { CoterieError } from "../../../core/errors.ts";
@@ -43,6 +44,7 @@ import { withLinkLocal } from "./patches/tcp.ts";
 import { patchedYamux } from "./patches/yamux.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
 import { shapedTransport } from "./patches/intercept-reads.ts";
+import { countedTransport } from "./counted-transport.ts";
 import { createGossipRouter, type GossipRouter } from "./gossipsub.ts";
 import { LibraryStreams } from "./patches/library-streams.ts";
 import { Mdns } from "../discovery/mdns.ts";
@@ -102,10 +104,18 @@ type Dht = SingleKadDHT & {
     /** Sends one request. Errors are among the events. */
     sendRequest(
       to: PeerId,
-      request: { readonly type: "FIND_NODE"; readonly key: Uint8Array },
+      request: { readonly type: "FIND_NODE" | "GET_PROVIDERS"; readonly key: Uint8Array },
+      options: AbortOptions,
+    ): AsyncIterable<QueryEvent>;
+    /** As `sendRequest`, for a message without a response. */
+    sendMessage(
+      to: PeerId,
+      message: { readonly type: "ADD_PROVIDER"; readonly key: Uint8Array },
       options: AbortOptions,
     ): AsyncIterable<QueryEvent>;
   };
+  /** The records that this node serves. */
+  readonly providers: { addProvider(key: CID, provider: PeerId): Promise<void> };
 };
 
 export type Libp2pNode = Libp2p<{
@@ -183,9 +193,9 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
     },
     datastore: new BoundedDatastore(deps.metrics),
     transports: [
-      shapedTransport(tcpTransport(), deps.shaper),
-      shapedTransport(relayTransport(deps), deps.shaper),
-      (components) => new WebTransport(components, deps),
+      countedTransport(shapedTransport(tcpTransport(), deps.shaper), deps.metrics),
+      countedTransport(shapedTransport(relayTransport(deps), deps.shaper), deps.metrics),
+      countedTransport((components) => new WebTransport(components, deps), deps.metrics),
     ],
     connectionEncrypters: networkEncrypters(deps),
     streamMuxers: [

@@ -28,6 +28,7 @@ import type { Uint8ArrayList } from "uint8arraylist";
 import { CoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { peerIn, relayedAddress, relayIn } from "../addresses.ts";
+import { releaseWindow, useBulkWindow } from "../libp2p/patches/window-updates.ts";
 import { netLimits } from "../limits.ts";
 import {
   decodePeer,
@@ -196,7 +197,11 @@ class RelayedConnection extends AbstractMultiaddrConnection {
   constructor(stream: Stream, remoteAddr: Multiaddr, logger: RelayTransportComponents["logger"]) {
     super({ remoteAddr, direction: stream.direction, log: logger.forComponent("relayed") });
     this.#stream = stream;
-    stream.addEventListener("close", ({ error }) => this.onTransportClosed(error));
+    useBulkWindow(stream);
+    stream.addEventListener("close", ({ error }) => {
+      releaseWindow(stream);
+      this.onTransportClosed(error);
+    });
     stream.addEventListener("remoteCloseWrite", () => {
       this.close().catch((error: Error) => this.abort(error));
     });

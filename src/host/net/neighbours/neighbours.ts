@@ -12,6 +12,7 @@ import { Parting, type PartingDeps } from "./parting.ts";
 import {
   agreesToPart,
   type Group,
+  isReplaced,
   keptMembers,
   type Link,
   membersToDial,
@@ -78,9 +79,12 @@ export class Neighbours {
 
   setPresence(peer: PeerId, presence: Presence | undefined): void {
     const { self, members, redial, failures } = this.#deps;
+    const wasReplaced = isReplaced(members, peer);
     if (peer === self || !members.set(peer, presence)) return;
     if (presence === "live") this.#liveSinceMs.set(peer, this.#nowMs);
     else this.#liveSinceMs.delete(peer);
+    // The member is back through other links, and is dialled again only if it is chosen anew.
+    if (presence === "live" && wasReplaced && this.#links.size > 0) redial.forget(peer);
     if (presence === "live") redial.hurry(peer, this.#dialDelayMs(peer));
     failures.forget(peer);
     this.#evaluateIn(changeMs);

@@ -110,6 +110,13 @@ export function agreesToPart(group: Group, links: readonly Link[], peer: PeerId)
   return others.length > 0 && spareLinks(group, others) >= 0;
 }
 
+/** True for an absent member of a larger group, where other links have replaced the one to it. */
+export function isReplaced(members: MemberRing, peer: PeerId): boolean {
+  return (
+    !isSmall(members.live.length + members.absent.length) && members.presenceOf(peer) === "absent"
+  );
+}
+
 export function isSmall(members: number): boolean {
   return members <= netLimits.meshMembersMax;
 }

@@ -1,10 +1,10 @@
 /** The kernel gives up pages that it could not write, and reports that only once. */
-import { cpSync, readdirSync, truncateSync } from "node:fs";
+import { cpSync, readdirSync, truncateSync, writeFileSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { closeBlocks, KiB, leaf, node, openBlocks } from "../fixture.ts";
+import { closeBlocks, KiB, leaf, MiB, node, openBlocks } from "../fixture.ts";
 import { blocksOfTest } from "./block-store-of-test.ts";
 
 const failure = Object.assign(new Error("input/output error"), { code: "EIO" });
@@ -54,6 +54,20 @@ test.each([1, 2, 3, 4])(
     expect(diskBytes).toBe(liveBytes);
   },
 );
+
+test("a pack is flushed while it fills, without delaying writes or losing a failure", async () => {
+  const { blocks, folder } = await blocksOfTest({ packBytes: 32 * MiB });
+  blocks.session();
+  const slow = Promise.withResolvers<void>();
+  const flush = (await spyOnFlushes()).mockReturnValueOnce(slow.promise);
+  const leaves = Array.from({ length: 10 }, (_, seed) => leaf(seed, MiB));
+  for (const block of leaves) await blocks.putMany([block]);
+  expect(flush).toHaveBeenCalled();
+  slow.reject(failure);
+  await blocks.flush();
+  writeFileSync(join(folder, "blocks", "00000001.pack"), "");
+  for (const { cid } of leaves) expect((await blocks.get(cid))?.length).toBe(MiB);
+});
 
 test("earlier packs stay whole though a file cannot be closed after a failed flush", async () => {
   const { blocks } = await blocksOfTest({ packBytes: 100 * KiB });

@@ -359,7 +359,7 @@ test("wants that are none end the channel", async () => {
       AbortSignal.timeout(10_000),
     );
     await channel.write(bytes);
-    await codedError(() => new ByteReader(channel.chunks, systemClock).take(1), "UNREACHABLE");
+    await codedError(() => new ByteReader(channel, systemClock).take(1), "UNREACHABLE");
   }
 });
 

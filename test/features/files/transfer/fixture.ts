@@ -110,7 +110,7 @@ export function serveByHand(
 ): BulkChannel[] {
   const channels: BulkChannel[] = [];
   const talk = async (channel: BulkChannel): Promise<void> => {
-    const reader = new ByteReader(channel.chunks, systemClock);
+    const reader = new ByteReader(channel, systemClock);
     let count = 0;
     for (;;) {
       const head = await reader.takeUnlessEnded(wantHeaderBytes);

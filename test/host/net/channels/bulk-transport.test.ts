@@ -73,10 +73,11 @@ test.each(transports)(
   },
 );
 
-slowTest.each(transports)(
+slowTest.each([...transports, "an accepted socket"] as const)(
   "a writer over %s waits for a slow reader, which buffers little",
-  async (transport) => {
-    const { near, far } = await channels(await pair(`slow ${transport}`), transport);
+  async (way) => {
+    const ends = await channels(await pair(`slow ${way}`), way === "libp2p" ? way : "direct");
+    const { near, far } = way === "an accepted socket" ? { near: ends.far, far: ends.near } : ends;
     const chunk = new Uint8Array(256 * 1024).fill(3);
     const count = 256;
     let written = 0;

@@ -136,6 +136,31 @@ test("the rendezvous port of an IP is dialled once for all its peers, until a me
   expect(dialled.length).toBeGreaterThan(3);
 });
 
+test("spare peers take turns until they are forgotten, and wanted ones do not wait", async () => {
+  const { redial, clock, dialled, up } = lonely({ isSpare: () => true });
+  up.add("friend");
+  for (const peer of peers(8)) redial.peerLost(peer);
+  redial.setWanted(["peer7"]);
+  await clock.pass(200);
+  expect(dialled).toEqual(["peer0", "peer7"]);
+  await clock.pass(7_000);
+  expect(new Set(take(dialled)).size).toBe(8);
+  for (const peer of peers(8)) redial.forget(peer);
+  await clock.pass(10_000);
+  expect(new Set(dialled)).toEqual(new Set(["peer7"]));
+});
+
+test.each(["is alone", "has moved"])("a node that %s dials spare peers at once", async (how) => {
+  const { redial, clock, dialled, up } = lonely({ isSpare: () => true });
+  for (const peer of peers(8)) redial.peerLost(peer);
+  if (how === "has moved") {
+    up.add("friend");
+    redial.restart();
+  }
+  await clock.pass(200);
+  expect(dialled).toEqual(peers(8));
+});
+
 test("after a restart all peers are dialled at once, also by the one that usually waits", async () => {
   const { redial, clock, dialled } = lonely({ self: "zoe" });
   redial.start();

@@ -96,16 +96,23 @@ test("a paused reader receives nothing until it resumes, then everything in orde
   expect(arrived.map(({ data }) => data[0])).toEqual([1, 2]);
 });
 
-test("delayed bytes are limited: over the limit the socket is not read", async () => {
-  const { clock, seen, connection, shape } = shaped();
-  shape.setShape({ latencyMs: 1_000 });
-  connection.onData(bytes(netLimits.linkBufferBytesMax - 1));
-  expect(seen.flowing).toBe(true);
-  connection.onData(bytes(1));
-  expect(seen.flowing).toBe(false);
-  await clock.pass(1_000);
-  expect(seen.flowing).toBe(true);
-});
+test.each([
+  [{ latencyMs: 25 }, netLimits.linkInFlightBytesMax],
+  [{ latencyMs: 100, bitsPerSecond: 80e6 }, 1e6],
+  [{ bitsPerSecond: 80e6 }, 0],
+])(
+  "a link of %o is read until its buffer is full and %i bytes are in flight",
+  async (link, inFlight) => {
+    const { clock, seen, connection, shape } = shaped();
+    shape.setShape(link);
+    connection.onData(bytes(netLimits.linkBufferBytesMax + inFlight - 1));
+    expect(seen.flowing).toBe(true);
+    connection.onData(bytes(1));
+    expect(seen.flowing).toBe(false);
+    await clock.pass(1_000);
+    expect(seen.flowing).toBe(true);
+  },
+);
 
 test("a connection is reset with its probability in each second", async () => {
   const resets: number[] = [];

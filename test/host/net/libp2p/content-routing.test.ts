@@ -4,12 +4,29 @@ import { expect, test } from "vitest";
 import { concatBytes } from "../../../../src/core/codec.ts";
 import { sha256 } from "../../../../src/core/identity.ts";
 import { codedError } from "../../../support/coded-error.ts";
-import { chain, connectedAll, insideOf, testNetwork, type TestNode, until } from "../fixture.ts";
+import {
+  chain,
+  connectedAll,
+  insideOf,
+  node,
+  testNetwork,
+  type TestNode,
+  until,
+} from "../fixture.ts";
 
 const signal = (): AbortSignal => AbortSignal.timeout(20_000);
 
 function hashOf(content: number): Uint8Array {
   return concatBytes(Uint8Array.of(0x12, 0x20), sha256(Uint8Array.of(content)));
+}
+
+const keyOf = (content: number): CID => CID.createV1(0x55, decode(hashOf(content)));
+
+function recordsAt(keeper: TestNode, content: number): Promise<unknown[]> {
+  const { providers } = insideOf(keeper).services.dht as unknown as {
+    readonly providers: { getProviders(key: CID): Promise<unknown[]> };
+  };
+  return providers.getProviders(keyOf(content));
 }
 
 async function found(by: TestNode, hash: Uint8Array): Promise<string[]> {
@@ -45,10 +62,7 @@ test("the DHT has no record left to publish again of what was withdrawn", async 
   const nodes = await chain(2, testNetwork("withdraw"));
   const [first] = nodes as [TestNode];
   await until("the DHT knows somebody", () => first.dht().routingTableSize > 0);
-  const { providers } = insideOf(first).services.dht as unknown as {
-    readonly providers: { getProviders(key: CID): Promise<unknown[]> };
-  };
-  const records = () => providers.getProviders(CID.createV1(0x55, decode(hashOf(1))));
+  const records = () => recordsAt(first, 1);
   await first.providers.provide(hashOf(1), signal());
   expect(await records()).toHaveLength(1);
   first.providers.withdraw(hashOf(1));
@@ -58,4 +72,41 @@ test("the DHT has no record left to publish again of what was withdrawn", async 
   first.providers.withdraw(hashOf(1));
   await providing;
   await expect.poll(records).toEqual([]);
+});
+
+test("a record goes to four members at most, and the lookup of older releases finds it", async () => {
+  const nodes = await chain(7, testNetwork("few"));
+  await until("all are connected", () => connectedAll(nodes, 6));
+  const [first, ...others] = nodes as [TestNode, ...TestNode[]];
+  const audiences = [
+    ["closest", 4],
+    ["neighbours", 4],
+    ["nobody", 0],
+  ] as const;
+  for (const [index, [audience, copies]] of audiences.entries()) {
+    await first.providers.provide(hashOf(index), signal(), audience);
+    const records = async () =>
+      (await Promise.all(others.map((each) => recordsAt(each, index)))).flat();
+    await expect.poll(records).toHaveLength(copies);
+    const { contentRouting } = insideOf(others[0]!);
+    const lookup = () => contentRouting.findProviders(keyOf(index), { signal: signal() });
+    await expect
+      .poll(() => Array.fromAsync(lookup(), ({ id }) => id.toString()))
+      .toEqual([first.self]);
+  }
+});
+
+test("dials that libp2p makes by itself are counted, and a reused connection is not", async () => {
+  const network = testNetwork("counted");
+  const first = await node(network);
+  const second = await node(network);
+  let opened = 0;
+  insideOf(first).addEventListener("connection:open", ({ detail }) => {
+    if (detail.direction === "outbound") opened++;
+  });
+  await first.dial(second.addresses(), signal());
+  await first.dial(second.addresses(), signal());
+  await expect.poll(() => (first.metrics.read()["net.dials_ok"] ?? 0) - opened).toBe(0);
+  await insideOf(first).dial(insideOf(second).peerId, { force: true });
+  await expect.poll(() => (first.metrics.read()["net.dials_ok"] ?? 0) - opened).toBe(0);
 });

@@ -1,6 +1,9 @@
 import type { Socket } from "node:net";
 import type { MessageStream } from "@libp2p/interface";
 
+/** With Node's own limit, all streams would stop and resume for each full message of Noise. */
+const writeAheadBytes = 256 * 1024;
+
 /**
  * Makes one system call, and usually one packet, of what is written to a socket at once. Noise alone writes the length and the text of
  * each message by themselves. A microtask sends them, not the next tick: that would wait for all work that is ready, during which the
@@ -23,7 +26,7 @@ export function withJoinedWrites<Connection extends MessageStream>(
       socket.cork();
       queueMicrotask(uncork);
     }
-    return write(...args);
+    return write(...args) || (socket.writable && socket.writableLength < writeAheadBytes);
   };
   return connection;
 }

@@ -2,15 +2,14 @@
  * The changes to `@libp2p/yamux` 8.0:
  * 1. A new stream sends its first frame in a microtask. If the connection has died by then, the error cannot be caught and
  *    ends the process. Here the frame is dropped; the end of the connection, which follows, ends its streams.
- * 2. yamux answers every frame with a window update, which costs encryption and a system call: twice as many frames for
- *    gossip and probes, and an eighth of a receiver's time in transfers. Here an update waits until half of the window is
- *    used, as in Go's yamux. The sender still has the other half and never stalls.
+ * 2. Window updates are fewer, and the windows of bulk streams share a budget (window-updates.ts).
  * 3. A stream for a single protocol does not wait until the peer confirms it (protocol-request.ts).
  * 4. Streams that a peer opens together are accepted in several turns of the event loop. Accepting 160 in one turn takes up to
  *    60 ms of CPU time on a busy machine.
  * 5. yamux forgets a ping whose signal aborts, and closes the connection when the answer comes. Here the ping stays open.
  * 6. yamux has no rate limit for streams or pings, so a peer could keep the event loop busy with them.
  * 7. Streams share a `SendWindow`. Otherwise each could put 1 MiB in front of a probe, which takes 33 s at 256 kbit/s.
+ * 8. Small frames of new streams and of tunnels are sent together (joined-frames.ts).
  */
 import type { AbortOptions, MessageStream, Stream, StreamMuxerFactory } from "@libp2p/interface";
 import type { AbstractStream } from "@libp2p/utils";
@@ -18,14 +17,19 @@ import { yamux, type YamuxMuxerInit } from "@libp2p/yamux";
 import { raceSignal } from "../../../../core/concurrency.ts";
 import type { Clock } from "../../../../core/ports.ts";
 import { TokenBucket, type TokenRate } from "../../../../core/token-bucket.ts";
+import { bulkProtocol } from "../../channels/bulk-handshake.ts";
+import { WindowBudget } from "../../connections/receive-window.ts";
 import { SendWindow } from "../../connections/send-window.ts";
 import { netLimits } from "../../limits.ts";
+import { joinFrames, setJoining } from "./joined-frames.ts";
 import { delayEnd, TurnQueue } from "./library-streams.ts";
-import { requestProtocol } from "./protocol-request.ts";
+import { acceptProtocol, requestProtocol } from "./protocol-request.ts";
+import { manageWindow } from "./window-updates.ts";
 
 export function patchedYamux(init: YamuxMuxerInit, clock: Clock): () => StreamMuxerFactory {
   const makeFactory = yamux(init);
   const turns = new TurnQueue(clock, netLimits.libraryTurnMs);
+  const budget = new WindowBudget();
   return () => {
     const factory = makeFactory();
     const createMuxer = factory.createStreamMuxer.bind(factory);
@@ -40,6 +44,7 @@ export function patchedYamux(init: YamuxMuxerInit, clock: Clock): () => StreamMu
           throw error;
         }
       };
+      joinFrames(muxer, connection);
       const inside = muxer as unknown as YamuxMuxerInternals;
       const window = new SendWindow({
         clock,
@@ -55,8 +60,9 @@ export function patchedYamux(init: YamuxMuxerInit, clock: Clock): () => StreamMu
       muxer.createStream = async (options) => {
         options?.signal?.throwIfAborted();
         const stream = await createStream(options);
-        delayWindowUpdates(stream);
+        manageWindow(stream, budget, clock);
         sendWithin(window, stream);
+        setJoining(stream, options?.protocol === bulkProtocol);
         if (options?.protocol !== undefined) requestProtocol(stream, options.protocol);
         return stream;
       };
@@ -67,7 +73,11 @@ export function patchedYamux(init: YamuxMuxerInit, clock: Clock): () => StreamMu
         let isAccepted = false;
         const end = delayEnd(stream, () => !isAccepted);
         void turns.run(() => {
-          if (stream.status === "open") dispatch(type, event); // else the peer has reset it
+          // The peer may have reset the stream meanwhile.
+          if (stream.status === "open") {
+            acceptProtocol(stream, bulkProtocol);
+            dispatch(type, event);
+          }
           // libp2p reads what has arrived in a microtask
           queueMicrotask(() => {
             isAccepted = true;
@@ -90,7 +100,7 @@ export function patchedYamux(init: YamuxMuxerInit, clock: Clock): () => StreamMu
       // not by the event `stream`: a listener from before libp2p's own would take early streams from it
       const onRemoteStream = inside.onRemoteStream.bind(muxer);
       inside.onRemoteStream = limited(streamRate, (stream) => {
-        delayWindowUpdates(stream);
+        manageWindow(stream, budget, clock);
         sendWithin(window, stream);
         onRemoteStream(stream);
       });
@@ -121,11 +131,7 @@ type YamuxMuxerInternals = {
   ping(options?: AbortOptions): Promise<number>;
 };
 type YamuxStreamInternals = {
-  /** The size of the receive window, and what is left of it. */
-  readonly recvWindow: number;
-  readonly recvWindowCapacity: number;
   readonly sendWindowCapacity: number;
-  sendWindowUpdate(): void;
 } & Pick<AbstractStream, "sendData" | "onMuxerDrain">;
 
 function sendWithin(window: SendWindow, stream: Stream): void {
@@ -136,18 +142,5 @@ function sendWithin(window: SendWindow, stream: Stream): void {
     const bytes = window.take(Math.min(data.byteLength, inside.sendWindowCapacity), resume);
     if (bytes === data.byteLength) return sendData(data);
     return { ...sendData(data.sublist(0, bytes)), canSendMore: false };
-  };
-}
-
-function delayWindowUpdates(stream: Stream): void {
-  const inside = stream as unknown as YamuxStreamInternals;
-  const update = inside.sendWindowUpdate.bind(stream);
-  let isFirst = true;
-  inside.sendWindowUpdate = () => {
-    const used = inside.recvWindow - inside.recvWindowCapacity;
-    // the first one accepts the stream
-    if (!isFirst && used < inside.recvWindow / 2) return;
-    isFirst = false;
-    update();
   };
 }

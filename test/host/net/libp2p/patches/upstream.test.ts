@@ -12,6 +12,8 @@ const reviewed = [
   ["yamux.ts", "@libp2p/yamux", "muxer.js", "efca13dc3737"],
   ["yamux.ts", "@libp2p/yamux", "stream.js", "6cf5de4a7178"],
   ["yamux.ts", "@libp2p/utils", "abstract-stream-muxer.js", "3e1ca913ed6a"],
+  ["window-updates.ts", "@libp2p/yamux", "stream.js", "6cf5de4a7178"],
+  ["joined-frames.ts", "@libp2p/yamux", "muxer.js", "efca13dc3737"],
   ["library-streams.ts", "@libp2p/utils", "abstract-message-stream.js", "eee5dea6c4c2"],
   ["library-streams.ts", "libp2p", "registrar.js", "b77a2a34a948"],
   ["protocol-request.ts", "libp2p", "connection.js", "22a68560caa9"],

@@ -1,0 +1,49 @@
+/**
+ * Options of writes travel as query parameters, because every release refuses an unknown one before
+ * it writes. An older daemon would ignore a header, and report a success that it has not checked.
+ */
+import { CoterieError } from "../../core/errors.ts";
+import { type CallOptions, defaultTimeoutMs, timerMsMax } from "./request.ts";
+
+export type WriteOptions = CallOptions & {
+  /**
+   * Waits until this many other members have the write on disk. After `timeoutMs` the call rejects
+   * with `TIMEOUT`, but the write is not undone.
+   */
+  readonly copies?: number | undefined;
+};
+
+export type WriteInput = CallOptions & {
+  readonly query?: { readonly copies?: number; readonly timeoutMs?: number };
+};
+
+/** The daemon keeps the deadline, and says who lacks the write. This is for a daemon that hangs. */
+const graceMs = 10_000;
+
+/** Calls a route with the options. Rejects with `BAD_RUNTIME` if the daemon is too old for one. */
+export async function sendWrite<Result>(
+  options: WriteOptions,
+  send: (input: WriteInput) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await send(inputOf(options));
+  } catch (error) {
+    const option = unknownOptionOf(error);
+    if (option === undefined) throw error;
+    const message = `the running daemon is too old for the option "${option}"; nothing was written`;
+    const hint = "to upgrade it, run: coterie down; then: coterie up";
+    throw new CoterieError("BAD_RUNTIME", message, { hint, cause: error });
+  }
+}
+
+/** Returns the query parameter for which a daemon has refused a request, if that is the error. */
+export function unknownOptionOf(error: unknown): string | undefined {
+  if (!(error instanceof CoterieError) || error.code !== "BAD_REQUEST") return undefined;
+  return /^unknown query parameter "(\w+)"$/.exec(error.message)?.[1];
+}
+
+function inputOf({ copies, ...call }: WriteOptions): WriteInput {
+  if (copies === undefined) return call;
+  const timeoutMs = Math.min(Math.ceil(call.timeoutMs ?? defaultTimeoutMs), timerMsMax);
+  return { ...call, query: { copies, timeoutMs }, timeoutMs: timeoutMs + graceMs };
+}

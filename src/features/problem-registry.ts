@@ -1,0 +1,383 @@
+/**
+ * Every problem that a built-in feature can report. `npm run reference` turns this into
+ * docs/reference/problems.md. Scripts and alerts match on the codes, so a code is never renamed.
+ */
+
+type ProblemDescription = {
+  /** With `either`, the meaning says when the problem is an error. */
+  readonly severity: "error" | "warning" | "either";
+  /** The meaning and the fix are Markdown. A reported problem has more specific texts. */
+  readonly meaning: string;
+  readonly fix: string;
+};
+
+const stopDuplicate =
+  "Stop the duplicate, and let that machine join with a ticket and an empty data directory.";
+const exportAndPurge =
+  "Save the copy with `coterie kv export`, then delete it with `coterie namespace purge`. `coterie status` shows the arguments.";
+const repairFile = "Repair or remove the file that the message names, then restart the daemon.";
+
+export const problemRegistry = {
+  CLOCK_WRONG: {
+    severity: "either",
+    meaning:
+      "This node's clock differs from its neighbours' clocks. More than a minute is an error.",
+    fix: "Turn on time synchronization on the machine whose clock is wrong.",
+  },
+  COUNCIL_LACKS_VOTERS: {
+    severity: "warning",
+    meaning:
+      "A council has no reachable majority, or one of its voters was removed from the network or restored from a backup.",
+    fix: "Start the missing voters, or choose the voters again with `coterie council voters`.",
+  },
+  DATA_DIR_UNREADABLE: {
+    severity: "warning",
+    meaning: "The daemon cannot examine its data directory.",
+    fix: "Check the disk, then run `coterie doctor`.",
+  },
+  DISK_NEARLY_FULL: {
+    severity: "warning",
+    meaning: "The disk of the data directory has less than 64 MiB free.",
+    fix: "Free space before the node has to refuse writes.",
+  },
+  ENTRIES_HELD_BACK: {
+    severity: "warning",
+    meaning: "Some writes are dated in the future, so this node has not applied them yet.",
+    fix: "Check the clocks of all members.",
+  },
+  ENTRIES_MISSING: {
+    severity: "warning",
+    meaning: "Some entries have repeatedly failed to sync.",
+    fix: "Look for errors in `coterie logs --level warn`.",
+  },
+  FAULTS_ENABLED: {
+    severity: "warning",
+    meaning: "The daemon accepts requests to inject faults, as in a testnet.",
+    fix: "Unless this is a test, start it without `--enable-faults`.",
+  },
+  FILES_QUOTA: {
+    severity: "warning",
+    meaning: "The setting `files.quota` leaves no room for a share that this node should keep.",
+    fix: "Remove or unpin shares, or raise `files.quota`.",
+  },
+  FOLDERS_UNREADABLE: {
+    severity: "error",
+    meaning: "The file that lists this node's folders cannot be read.",
+    fix: repairFile,
+  },
+  FOLDER_CONFLICTS: {
+    severity: "warning",
+    meaning: "Members made concurrent changes to a file that could not be merged.",
+    fix: "List the files with `coterie folder conflicts NAME`. Take what you need from each conflict copy, then delete it.",
+  },
+  FOLDER_DELETIONS_HELD: {
+    severity: "warning",
+    meaning:
+      "Most of a folder's files were deleted or destroyed here, and that change has not been sent.",
+    fix: "Get the files back with `coterie folder restore DIRECTORY`, or send the change with `coterie folder confirm NAME --deletions`.",
+  },
+  FOLDER_DISK_FULL: {
+    severity: "error",
+    meaning: "Files cannot be written because the folder's disk is full.",
+    fix: "Free space on that disk. The daemon retries every minute.",
+  },
+  FOLDER_FILLING: {
+    severity: "warning",
+    meaning: "This node has not yet received the folder's complete list of files.",
+    fix: "Keep a writer of the folder online until the list has arrived.",
+  },
+  FOLDER_PATHS_FAILING: {
+    severity: "warning",
+    meaning: "Some paths cannot be synchronized. The rest of the folder is unaffected.",
+    fix: "`coterie folder status NAME` gives the reason for each path.",
+  },
+  FOLDER_PATHS_UNCONFIRMED: {
+    severity: "warning",
+    meaning: "Files that used to be ignored no longer are, and wait for your consent to be sent.",
+    fix: "Ignore them again, or run `coterie folder confirm NAME --unignored`.",
+  },
+  FOLDER_PATTERN_MISTAKEN: {
+    severity: "warning",
+    meaning: "An ignore pattern does not match what it seems to mean, so those files may be sent.",
+    fix: "Rewrite the pattern as `coterie folder status NAME` suggests.",
+  },
+  FOLDER_PAUSED: {
+    severity: "warning",
+    meaning: "A folder was paused on this machine.",
+    fix: "Run `coterie folder resume NAME`.",
+  },
+  FOLDER_QUOTA: {
+    severity: "error",
+    meaning: "Changes cannot be sent because the folder's list of files has used up its quota.",
+    fix: "Ignore some files, or have a manager run `coterie namespace quota @NAME SIZE`.",
+  },
+  FOLDER_STOPPED: {
+    severity: "error",
+    meaning:
+      "A folder cannot sync, for example because its disk is not mounted or its ignore file is unreadable.",
+    fix: "Remove the cause that `coterie folder status NAME` shows. If the directory was restored or replaced, run `coterie folder confirm NAME --rejoin`.",
+  },
+  FOLDER_UNWATCHED: {
+    severity: "warning",
+    meaning:
+      "The system does not report changes in a folder, so they take up to a minute to be noticed.",
+    fix: "Keep the folder on a local disk. If it is on one, raise the system's limit on watches, or ignore large directories.",
+  },
+  FOLDER_UNWRITABLE: {
+    severity: "error",
+    meaning: "The daemon cannot write some files of a folder.",
+    fix: "Check the disk and the directory's permissions.",
+  },
+  GOSSIP_BROKEN: {
+    severity: "either",
+    meaning:
+      "A neighbour exchanges no gossip with this node, so events can be lost and writes arrive late. It is an error if gossip works with no neighbour.",
+    fix: "Upgrade that member if it is older. Otherwise run `coterie restart` there, and then here.",
+  },
+  HOOKS_UNREADABLE: {
+    severity: "warning",
+    meaning: "The file that lists this node's hooks cannot be read.",
+    fix: repairFile,
+  },
+  HOOK_FAILING: {
+    severity: "warning",
+    meaning: "A hook's command is failing.",
+    fix: "Run the command by hand, or read its output in `coterie logs`.",
+  },
+  JOBS_UNAVAILABLE: {
+    severity: "warning",
+    meaning:
+      "This machine is lent for jobs but cannot run them, for example because it has no sandbox.",
+    fix: "`coterie lend` shows the details.",
+  },
+  MEMBER_FAILED: {
+    severity: "warning",
+    meaning: "A member vanished without announcing that it was going offline.",
+    fix: "Start it, or check its network. If it is gone for good, run `coterie members remove NAME`.",
+  },
+  MEMBER_INCOMPATIBLE: {
+    severity: "either",
+    meaning:
+      "A member runs a version that cannot work with this node's. It is an error if no member is connected.",
+    fix: "Install the same version on all members. `coterie members` shows their versions.",
+  },
+  MEMBER_OUT_OF_SYNC: {
+    severity: "warning",
+    meaning: "A live member's state has differed from this node's for at least 10 seconds.",
+    fix: "It catches up by itself unless it cannot write. Run `coterie doctor` on that member.",
+  },
+  MEMBER_REJECTS: {
+    severity: "warning",
+    meaning:
+      "A member rejects this node's connections. It may have reached `network.connectionsMax`, or banned this node.",
+    fix: "Run `coterie doctor` on that member.",
+  },
+  MEMBER_RUNS_TWICE: {
+    severity: "warning",
+    meaning: "Two daemons are running with copies of one member's data directory.",
+    fix: stopDuplicate,
+  },
+  MEMBER_SEES_DUPLICATE: {
+    severity: "warning",
+    meaning: "A member reports a second daemon with this node's identity.",
+    fix: stopDuplicate,
+  },
+  MEMBER_SUSPECT: {
+    severity: "warning",
+    meaning: "A member has stopped answering probes.",
+    fix: "Wait a few seconds. It will either answer or be marked as failed.",
+  },
+  MEMBER_UNREACHABLE: {
+    severity: "error",
+    meaning: "A member is alive, but this node cannot reach it directly or through a relay.",
+    fix: "Open the peer port on either machine, or on a member that both can reach. `coterie ping NAME` lists the paths that failed.",
+  },
+  NAMESPACE_ACCESS_LOST: {
+    severity: "warning",
+    meaning: "This node has lost access to a namespace, but still has its old copy.",
+    fix: exportAndPurge,
+  },
+  NAMESPACE_DIFFERS: {
+    severity: "warning",
+    meaning:
+      "This node's copy has differed from a neighbour's for longer than replication should take.",
+    fix: "Run `coterie doctor` on both machines.",
+  },
+  NAMESPACE_INCOMPLETE: {
+    severity: "warning",
+    meaning: "This node has not yet received a complete copy of a namespace.",
+    fix: "Bring a writer with a complete copy online.",
+  },
+  NAMESPACE_LACKS_COPIES: {
+    severity: "warning",
+    meaning: "A sharded namespace has fewer copies online than it should.",
+    fix: "Start its missing holders, or give more members write access.",
+  },
+  NAMESPACE_LIMIT: {
+    severity: "warning",
+    meaning: "The number of public namespaces is near or at its limit.",
+    fix: "Delete all keys of a namespace that you no longer need.",
+  },
+  NAMESPACE_NAME_SHARED: {
+    severity: "warning",
+    meaning: "Separate namespaces or folders were created with the same name.",
+    fix: "Move the data into one of them. `coterie status` lists the steps.",
+  },
+  NAMESPACE_NEARLY_FULL: {
+    severity: "warning",
+    meaning: "A namespace uses at least 90% of its quota.",
+    fix: "Delete data, or have a manager run `coterie namespace quota @NAME SIZE`.",
+  },
+  NAMESPACE_POLICY_MISSING: {
+    severity: "warning",
+    meaning: "This node has a copy of a namespace, but not its access rules.",
+    fix: "Connect the node to another member, which will send the rules.",
+  },
+  NAMESPACE_SET_ASIDE: {
+    severity: "warning",
+    meaning:
+      "A copy was set aside because it contains writes that the namespace's writers refused.",
+    fix: exportAndPurge,
+  },
+  NAMESPACE_UNAVAILABLE: {
+    severity: "error",
+    meaning: "No member with a copy of a sharded namespace is online.",
+    fix: "Start a member that holds a copy.",
+  },
+  NAMESPACE_UNSHARDED: {
+    severity: "warning",
+    meaning: "A namespace is no longer sharded, because its creator is not a member any more.",
+    fix: "Have a manager run `coterie namespace copies @NAME COUNT`.",
+  },
+  NAMESPACE_WITHOUT_WRITER: {
+    severity: "warning",
+    meaning: "No member with write access has a complete copy.",
+    fix: "Have a manager run `coterie namespace recover @NAME MEMBER`. For a sharded namespace, follow the fix that `status` shows.",
+  },
+  NODE_ALONE: {
+    severity: "error",
+    meaning: "Other members should be online, but none is connected to this node.",
+    fix: "Check the network and firewalls. `coterie doctor` has the details.",
+  },
+  NODE_OUT_OF_SYNC: {
+    severity: "error",
+    meaning: "This node's state has differed from that of all its neighbours for over two minutes.",
+    fix: "Look for errors in `coterie logs --level warn`.",
+  },
+  NODE_RUNS_TWICE: {
+    severity: "error",
+    meaning: "Another daemon is running with a copy of this node's data directory.",
+    fix: stopDuplicate,
+  },
+  NOT_ADMITTED: {
+    severity: "error",
+    meaning: "The network has not admitted this node, or has removed it.",
+    fix: "If the node is joining, bring an admin online. Otherwise follow the message, which says why it was refused.",
+  },
+  PORT_UNAVAILABLE: {
+    severity: "warning",
+    meaning: "The daemon cannot listen on the port of `metrics.listen` or `web.listen`.",
+    fix: "Free the port, or change the setting and restart the daemon.",
+  },
+  SCHEDULES_UNREADABLE: {
+    severity: "warning",
+    meaning: "The file that lists this node's schedules cannot be read.",
+    fix: repairFile,
+  },
+  SCHEDULE_FAILING: {
+    severity: "warning",
+    meaning: "A schedule has a problem, such as a failed run on any machine.",
+    fix: "Read the command's output in `coterie logs` on the machine that ran it.",
+  },
+  SERVICE_UNAVAILABLE: {
+    severity: "warning",
+    meaning: "A saved service, a forward or the gateway could not be started.",
+    fix: "Free the port that the message names, or repair the file and restart the daemon.",
+  },
+  SERVICE_UNHEALTHY: {
+    severity: "warning",
+    meaning: "A service that this node exposes fails its health check.",
+    fix: "Start its program. `coterie service status NAME` shows the check.",
+  },
+  SHARES_UNAVAILABLE: {
+    severity: "error",
+    meaning: "The daemon could not open its storage for shared files.",
+    fix: "Remove the cause that the message names, then restart the daemon.",
+  },
+  SHARE_AWAITS_REPAIR: {
+    severity: "warning",
+    meaning:
+      "This node's copy of a share is damaged, and will be fetched again unless the connection is metered.",
+    fix: "Check the other shares with `coterie share verify`.",
+  },
+  SHARE_DAMAGED: {
+    severity: "error",
+    meaning: "This node's copy of a share is damaged, and could not be repaired.",
+    fix: "Check the disk. Then start a member that has a copy, add the original again, or remove or unpin the share.",
+  },
+  SHARE_FETCH_FAILED: {
+    severity: "warning",
+    meaning: "This node could not fetch a share that it should keep.",
+    fix: "`coterie share diag NAME` says why.",
+  },
+  SHARE_LACKS_COPIES: {
+    severity: "warning",
+    meaning: "A share has fewer reachable copies than its minimum.",
+    fix: "Start more members, or make room for a copy on those that are running.",
+  },
+  SHARE_UNREACHABLE: {
+    severity: "error",
+    meaning: "No reachable member has a copy of a share.",
+    fix: "Start a member that has a copy.",
+  },
+  SHARE_UNWRITABLE: {
+    severity: "error",
+    meaning:
+      "A share cannot be stored because the disk of the data directory is full or not writable.",
+    fix: "Free space, or make the disk writable.",
+  },
+  STATE_QUOTA: {
+    severity: "warning",
+    meaning: "The public state, or one member's part of it, is near or over its quota.",
+    fix: "Delete data on the nodes that wrote it, or raise `state.quota` on all nodes.",
+  },
+  STORE_READ_ONLY: {
+    severity: "error",
+    meaning: "Writes are refused because the disk of the data directory is full or read-only.",
+    fix: "Free space, or make the disk writable. Writes resume automatically.",
+  },
+  STORE_REPAIRED: {
+    severity: "warning",
+    meaning: "The store was damaged, and the daemon has repaired it.",
+    fix: "Check the disk. `coterie doctor` says how to clear the warning.",
+  },
+  SYNC_STALLED: {
+    severity: "error",
+    meaning: "Connections to members open, but no state has got through for over 30 seconds.",
+    fix: "Try a smaller MTU on the interface, since some VPNs drop large packets.",
+  },
+  TIMESTAMPS_AHEAD: {
+    severity: "warning",
+    meaning: "The timestamps of writes are more than a minute ahead of this node's clock.",
+    fix: "Check the clocks of all members.",
+  },
+  TOKENS_UNREADABLE: {
+    severity: "warning",
+    meaning: "The tokens of web applications cannot be read.",
+    fix: "Repair or remove `tokens.json` in the data directory, then restart the daemon.",
+  },
+  WRITER_FORKED: {
+    severity: "warning",
+    meaning:
+      "A member has signed conflicting writes, usually because its data directory was copied or restored.",
+    fix: "Find the member with `coterie members`, and make sure that only one copy of it runs.",
+  },
+} as const satisfies Record<string, ProblemDescription>;
+
+type Registry = typeof problemRegistry;
+type CodeOf<Severity> = {
+  [Code in keyof Registry]: Registry[Code]["severity"] extends Severity | "either" ? Code : never;
+}[keyof Registry];
+
+export type WarningCode = CodeOf<"warning">;
+export type FailureCode = CodeOf<"error">;

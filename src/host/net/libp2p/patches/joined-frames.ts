@@ -1,0 +1,70 @@
+/**
+ * Joins small frames of yamux into one Noise message. A short tunnel has a dozen, and each would
+ * cost an encryption and a system call. A frame waits at most until the end of this turn of the
+ * event loop. Any frame that may not wait takes the waiting ones along, so their order is kept.
+ */
+import type { MessageStream, Stream, StreamMuxer } from "@libp2p/interface";
+import type { Uint8ArrayList } from "uint8arraylist";
+import { concatBytes } from "../../../../core/codec.ts";
+import { toCoterieError } from "../../../../core/errors.ts";
+
+type Bytes = Uint8Array | Uint8ArrayList;
+type FrameHeader = { readonly flag: number; readonly streamID: number };
+type MuxerInternals = {
+  readonly streams: readonly (Stream & { readonly streamId: number })[];
+  /** Encodes a frame and passes it to `send`. */
+  sendFrame(header: FrameHeader, data?: Uint8ArrayList): boolean;
+  send(data: Bytes): boolean;
+};
+
+/** SYN and ACK. The name of the stream's protocol follows them. */
+const openingFlags = 0b11;
+const waitingBytesMax = 16 * 1024;
+const joining = new WeakSet<Stream>();
+
+/** Sets whether the frames of a stream may wait. */
+export function setJoining(stream: Stream, isJoining: boolean): void {
+  if (isJoining) joining.add(stream);
+  else joining.delete(stream);
+}
+
+export function joinFrames(muxer: StreamMuxer, connection: MessageStream): void {
+  const inside = muxer as unknown as MuxerInternals;
+  const send = inside.send.bind(muxer);
+  const sendFrame = inside.sendFrame.bind(muxer);
+  const waiting: Uint8Array[] = [];
+  let waitingBytes = 0;
+  let mayWait = false;
+  const flush = (): boolean => {
+    waitingBytes = 0;
+    return send(concatBytes(...waiting.splice(0)));
+  };
+  const endTurn = (): void => {
+    try {
+      if (waiting.length > 0) flush();
+    } catch (error) {
+      connection.abort(toCoterieError(error));
+    }
+  };
+  inside.sendFrame = (header, data) => {
+    mayWait = !connection.writableNeedsDrain && isJoinable(header, inside);
+    return sendFrame(header, data);
+  };
+  inside.send = (data) => {
+    const waits = mayWait && waitingBytes + data.length <= waitingBytesMax;
+    if (waiting.length === 0) {
+      if (!waits) return send(data);
+      setImmediate(endTurn);
+    }
+    waiting.push(data.subarray());
+    waitingBytes += data.length;
+    return waits || flush();
+  };
+}
+
+function isJoinable({ flag, streamID }: FrameHeader, { streams }: MuxerInternals): boolean {
+  if (streamID === 0) return false; // It is a ping, or the end of the connection.
+  if ((flag & openingFlags) !== 0) return true;
+  const stream = streams.find(({ streamId }) => streamId === streamID);
+  return stream !== undefined && joining.has(stream);
+}

@@ -1,0 +1,145 @@
+/** Real muxers and byte streams, on a line that takes 25 ms of virtual time each way. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Logger, Stream } from "@libp2p/interface";
+import { AbstractMessageStream } from "@libp2p/utils";
+import { yamux } from "@libp2p/yamux";
+import type { Uint8ArrayList } from "uint8arraylist";
+import { expect, test } from "vitest";
+import { Libp2pByteStream } from "../../../../../src/host/net/channels/byte-stream.ts";
+import { initialWindowBytes } from "../../../../../src/host/net/connections/receive-window.ts";
+import { setJoining } from "../../../../../src/host/net/libp2p/patches/joined-frames.ts";
+import { patchedYamux } from "../../../../../src/host/net/libp2p/patches/yamux.ts";
+import { netLimits } from "../../../../../src/host/net/limits.ts";
+import { virtualClock } from "../../fixture.ts";
+
+const MiB = 2 ** 20;
+const block = new Uint8Array(64 * 1024);
+const ignore = (): void => undefined;
+const log: Logger = Object.assign(() => undefined, {
+  enabled: false,
+  error: ignore,
+  trace: ignore,
+  newScope: () => log,
+});
+
+class LineEnd extends AbstractMessageStream {
+  readonly sent: Uint8ArrayList[] = [];
+  sendData(data: Uint8ArrayList) {
+    this.sent.push(data);
+    return { sentBytes: data.length, canSendMore: true };
+  }
+  sendReset(): void {}
+  sendPause(): void {}
+  sendResume(): void {}
+  async close(): Promise<void> {}
+}
+
+/** The far end sends `streamBytes` on each stream. The line carries `framesPerTrip` at a time. */
+function line({ streamBytes = Infinity, framesPerTrip = Infinity } = {}) {
+  const clock = virtualClock();
+  const near = new LineEnd({ log, direction: "outbound" });
+  const far = new LineEnd({ log, direction: "inbound" });
+  const init = { enableKeepAlive: false };
+  const muxer = patchedYamux(init, clock)().createStreamMuxer(near);
+  const send = async (stream: Stream) => {
+    const bytes = new Libp2pByteStream(stream);
+    while (bytes.sent < streamBytes) await bytes.write(block);
+    await bytes.end();
+  };
+  yamux(init)()
+    .createStreamMuxer(far)
+    .addEventListener("stream", ({ detail }) => void send(detail).catch(ignore));
+  const deliver = async (from: LineEnd, to: LineEnd) => {
+    await nextTurn();
+    await clock.pass(25);
+    for (const data of from.sent.splice(0, framesPerTrip)) {
+      to.onData(data);
+      await new Promise((resolve) => process.nextTick(resolve));
+    }
+  };
+  const roundTrips = async (count: number) => {
+    for (let trip = 0; trip < count; trip++) {
+      await deliver(near, far);
+      await deliver(far, near);
+    }
+  };
+  /** Its reader stalls after `readBytes`. */
+  const download = async (readBytes = Infinity) => {
+    const stream = await muxer.createStream();
+    const bytes = new Libp2pByteStream(stream);
+    const { queue } = bytes;
+    const read = async () => {
+      let left = readBytes;
+      for await (const { length } of queue) if ((left -= length) <= 0) return;
+    };
+    read().catch(ignore);
+    return { stream, bytes, held: () => stream.readBufferLength + queue.received - queue.read };
+  };
+  /** Returns the most that a new download moves in one round trip. */
+  const peakBytes = async () => {
+    const { bytes } = await download();
+    let peak = 0;
+    for (let trip = 0; trip < 10; trip++) {
+      const before = bytes.queue.read;
+      await roundTrips(1);
+      peak = Math.max(peak, bytes.queue.read - before);
+    }
+    bytes.abort(new Error("done"));
+    return peak;
+  };
+  return { near, muxer, roundTrips, download, peakBytes };
+}
+
+test("a window grows to its limit on a long, fast line", async () => {
+  const peak = await line().peakBytes();
+  expect(peak).toBeGreaterThan(6 * MiB);
+  expect(peak).toBeLessThanOrEqual(netLimits.bulkWindowBytesMax);
+});
+
+test("a window stays small where the line is the limit", async () => {
+  const { download, roundTrips } = line({ framesPerTrip: 8 });
+  const { held } = await download(10 * MiB);
+  await roundTrips(80);
+  expect(held()).toBeGreaterThan(0);
+  expect(held()).toBeLessThan(2.5 * MiB);
+});
+
+test("a hundred stalled streams stay within the budget, let others move, and return it", async () => {
+  const { download, roundTrips, peakBytes } = line();
+  const stalled = await Promise.all(Array.from({ length: 100 }, () => download(3 * MiB)));
+  await roundTrips(18);
+  const total = stalled.reduce((sum, { held }) => sum + held(), 0);
+  const ownBytes = initialWindowBytes + netLimits.bulkReadAheadBytesMax;
+  expect(total).toBeGreaterThan(netLimits.windowBudgetBytes / 2);
+  expect(total).toBeLessThanOrEqual(netLimits.windowBudgetBytes + 100 * ownBytes);
+  expect(stalled.every(({ stream }) => stream.status === "open")).toBe(true);
+  expect(await peakBytes()).toBeGreaterThanOrEqual(initialWindowBytes);
+  for (const { bytes } of stalled) bytes.abort(new Error("done"));
+  expect(await peakBytes()).toBeGreaterThan(6 * MiB);
+});
+
+test("streams that have closed keep their share until they are read", async () => {
+  const { download, roundTrips, peakBytes } = line({ streamBytes: 24 * MiB });
+  const stalled = await Promise.all(Array.from({ length: 8 }, () => download(23 * MiB)));
+  for (const { bytes } of stalled) await bytes.end();
+  await roundTrips(25);
+  expect(stalled.every(({ stream }) => stream.status === "closed")).toBe(true);
+  const peak = await peakBytes();
+  expect(peak).toBeGreaterThanOrEqual(netLimits.streamWindowBytesMax);
+  expect(peak).toBeLessThan(4 * MiB);
+  for (const { bytes } of stalled) await Array.fromAsync(bytes.queue);
+  expect(await peakBytes()).toBeGreaterThan(6 * MiB);
+});
+
+test("a tunnel's small frames leave together, and no other frame waits for them", async () => {
+  const { near, muxer } = line();
+  const tunnel = await muxer.createStream();
+  const other = await muxer.createStream();
+  setJoining(tunnel, true);
+  for (let count = 0; count < 5; count++) tunnel.send(Uint8Array.of(count));
+  await nextTurn();
+  expect(near.sent.splice(0)).toHaveLength(1);
+  tunnel.send(Uint8Array.of(7));
+  other.send(Uint8Array.of(8));
+  expect(near.sent.map((message) => [message.get(12), message.get(25)])).toEqual([[7, 8]]);
+});
