@@ -1,12 +1,13 @@
 /**
  * Joins small frames of yamux into one Noise message. A short tunnel has a dozen, and each would
- * cost an encryption and a system call. A frame waits at most until the end of this turn of the
- * event loop. Any frame that may not wait takes the waiting ones along, so their order is kept.
+ * cost an encryption and a system call. Frames wait until a turn of the event loop adds no more.
+ * Any frame that may not wait takes the waiting ones along, so their order is kept.
  */
 import type { MessageStream, Stream, StreamMuxer } from "@libp2p/interface";
 import type { Uint8ArrayList } from "uint8arraylist";
 import { concatBytes } from "../../../../core/codec.ts";
 import { toCoterieError } from "../../../../core/errors.ts";
+import type { Clock } from "../../../../core/ports.ts";
 
 type Bytes = Uint8Array | Uint8ArrayList;
 type FrameHeader = { readonly flag: number; readonly streamID: number };
@@ -20,6 +21,10 @@ type MuxerInternals = {
 /** SYN and ACK. The name of the stream's protocol follows them. */
 const openingFlags = 0b11;
 const waitingBytesMax = 16 * 1024;
+/** Node accepts one connection per turn, so the tunnels of a crowd of clients open in several. */
+const waitingTurnsMax = 8;
+/** The turns of a busy daemon are too long to wait for several. */
+const waitingMsMax = 10;
 const joining = new WeakSet<Stream>();
 
 /** Sets whether the frames of a stream may wait. */
@@ -28,18 +33,24 @@ export function setJoining(stream: Stream, isJoining: boolean): void {
   else joining.delete(stream);
 }
 
-export function joinFrames(muxer: StreamMuxer, connection: MessageStream): void {
+export function joinFrames(muxer: StreamMuxer, connection: MessageStream, clock: Clock): void {
   const inside = muxer as unknown as MuxerInternals;
   const send = inside.send.bind(muxer);
   const sendFrame = inside.sendFrame.bind(muxer);
   const waiting: Uint8Array[] = [];
   let waitingBytes = 0;
+  let waitingSinceMs = 0;
   let mayWait = false;
   const flush = (): boolean => {
     waitingBytes = 0;
     return send(concatBytes(...waiting.splice(0)));
   };
-  const endTurn = (): void => {
+  const endTurn = (turn: number, bytesBefore: number): void => {
+    const isDue = turn === waitingTurnsMax || clock.monotonicMs() - waitingSinceMs >= waitingMsMax;
+    if (waitingBytes > bytesBefore && !isDue) {
+      setImmediate(endTurn, turn + 1, waitingBytes);
+      return;
+    }
     try {
       if (waiting.length > 0) flush();
     } catch (error) {
@@ -54,7 +65,8 @@ export function joinFrames(muxer: StreamMuxer, connection: MessageStream): void 
     const waits = mayWait && waitingBytes + data.length <= waitingBytesMax;
     if (waiting.length === 0) {
       if (!waits) return send(data);
-      setImmediate(endTurn);
+      waitingSinceMs = clock.monotonicMs();
+      setImmediate(endTurn, 1, 0);
     }
     waiting.push(data.subarray());
     waitingBytes += data.length;
