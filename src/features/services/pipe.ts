@@ -4,6 +4,7 @@ import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { toCoterieError } from "../../core/errors.ts";
 import type { Clock } from "../../core/ports.ts";
+import { resetSocket } from "../../host/net/channels/socket-reset.ts";
 import { serviceLimits } from "./limits.ts";
 import type { TunnelChannel } from "./tunnel.ts";
 
@@ -85,7 +86,7 @@ async function untilDrained(socket: Duplex): Promise<void> {
  */
 export function abortSocket(socket: Duplex): void {
   const isTcp = socket instanceof Socket && socket.remoteFamily !== undefined;
-  if (isTcp) socket.resetAndDestroy();
+  if (isTcp) resetSocket(socket);
   else socket.destroy();
 }
 

@@ -25,7 +25,7 @@ import { untilConnected } from "../paths/tcp-probe.ts";
 import type { PresharedKey } from "./bulk-handshake.ts";
 import { SocketByteStream } from "./byte-stream.ts";
 import { FairPool } from "./fair-pool.ts";
-import { resetTlsSocket } from "./tls-reset.ts";
+import { resetSocket, resetTlsSocket } from "./socket-reset.ts";
 
 /** Without `PSK` Node turns pre-shared keys off. */
 const tlsOptions = { minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256:PSK" } as const;
@@ -129,9 +129,8 @@ export class BulkListener {
         return keyOf(named) ?? null;
       },
     };
-    const bytes = new SocketByteStream(new TLSSocket(socket, options), () =>
-      socket.resetAndDestroy(),
-    );
+    const tls = new TLSSocket(socket, options);
+    const bytes = new SocketByteStream(tls, () => resetSocket(socket, tls));
     const late = new CoterieError("TIMEOUT", "the TLS handshake took too long");
     const cancel = clock.after(netLimits.bulkPendingMs, () => bytes.abort(late));
     try {

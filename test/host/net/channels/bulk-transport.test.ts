@@ -116,6 +116,20 @@ test.each(transports)(
   },
 );
 
+test.each([
+  ["near", "far"],
+  ["far", "near"],
+] as const)("a socket that its %s side aborts while ending it is closed", async (side, peer) => {
+  const ends = await channels(await pair(`ending ${side}`), "direct");
+  await ends[side].write(Uint8Array.of(1));
+  await until("it has arrived", () => ends[peer].bytesIn === 1);
+  void ends[side].end();
+  process.nextTick(() => ends[side].abort(new CoterieError("ABORTED", "cancelled")));
+  await expect
+    .poll(() => ends[peer].write(Uint8Array.of(2)).catch((error: unknown) => error))
+    .toMatchObject({ code: "UNREACHABLE" });
+});
+
 test("channels without a handler, or over its limit, fail with the reason", async () => {
   const [first, second] = await pair("refused");
   const open = (): Promise<BulkChannel> => second.bulk.open(first.self, "test", signal());
