@@ -6,6 +6,8 @@ import { SizedCache } from "../../../src/features/files/sized-cache.ts";
 import { buildFolder } from "../../../src/features/files/unixfs.ts";
 import { blocksOfTest } from "./blocks/block-store-of-test.ts";
 import { leaf, MiB } from "./fixture.ts";
+import { done, member, options, plant } from "./member-of-test.ts";
+import { Network } from "./memory-network.ts";
 import { readerOf, signal } from "./unixfs-fixture.ts";
 
 const file = leaf(1, 10);
@@ -54,4 +56,21 @@ test("a missing name does not fetch all shards", async () => {
 test("a directory that does not fit the cache is still served", async () => {
   const { find } = await directoryOf(100, 1_000);
   expect(await find(nameOf(7))).toBe(file.cid.toString());
+});
+
+test("a share that was evicted is cached again, although its directory is in memory", async () => {
+  const network = new Network();
+  const ann = await member(network, "ann", { isReplicating: false });
+  const { files, blocks } = await member(network, "bob", { isReplicating: false });
+  const { name } = await done(ann.files.add(plant(ann.folder, 1), options, signal));
+  const directories: DirectoryCache = new SizedCache(MiB);
+  for (let round = 0; round < 2; round++) {
+    const dag = await files.openPartly(name);
+    const found = await lookUp({ dag, directories }, ["0"], signal);
+    await blocks.collect(signal);
+    expect(found && blocks.has(found.cid), `round ${round}`).toBe(true);
+    blocks.release(dag.root, "cached");
+    await blocks.collect(signal);
+    expect(blocks.has(dag.root)).toBe(false);
+  }
 });

@@ -91,7 +91,7 @@ export class Network {
   /** Copies from the first holder that is alive. */
   fetcherOf(self: string): DagFetcher {
     return {
-      fetch: async (root, { holders, signal, onProgress }) => {
+      fetch: async (root, { only, holders, signal, onProgress }) => {
         const source = holders.find(
           (peer) => peer !== self && this.members.get(peer)?.status === "alive",
         );
@@ -102,6 +102,7 @@ export class Network {
         const read = async (cid: CID) => (await from.get(cid)) ?? new Uint8Array(0);
         let bytes = 0;
         for await (const block of walkDag(read, root, signal)) {
+          if (only !== undefined && !only.some((cid) => cid.equals(block.cid))) continue;
           await to.putMany([block]);
           bytes += block.bytes.length;
           onProgress({ bytes, blocks: 1 });

@@ -75,7 +75,11 @@ export async function entriesOf(
 async function open({ dag, directories }: Tree, cid: CID, signal: AbortSignal): Promise<Found> {
   const key = keyString(cid.bytes);
   const known = directories.get(key);
-  if (known !== undefined) return { cid, node: known };
+  if (known !== undefined) {
+    // The block may have been evicted, and the files below it stay cached only through its links.
+    await dag.fetch([cid], signal);
+    return { cid, node: known };
+  }
   const bytes = await dag.read(cid, signal);
   // A concurrent request may have decoded the block meanwhile.
   const node = directories.get(key) ?? decodeUnixfs(cid, bytes);
