@@ -119,7 +119,10 @@ test("several holders share the work, though none has all of it", async () => {
   for (const [index, holder] of others.entries()) {
     const part = new MemoryBlocks();
     for (const [at, entry] of [...there.blocks].entries()) {
-      if (at % 3 !== index || at > 590) part.blocks.set(...entry);
+      // Each holder is needed, however late its channel opens.
+      const isItsOwn = at % 6 === index;
+      const isOneOfTwo = at % 6 >= 3 && at % 3 !== index;
+      if (isItsOwn || isOneOfTwo || at > 590) part.blocks.set(...entry);
     }
     serve(holder, part);
   }
@@ -127,6 +130,14 @@ test("several holders share the work, though none has all of it", async () => {
   stored(here, there);
   expect(sources.filter(({ blocks }) => blocks > 50)).toHaveLength(3);
 });
+
+/** An honest holder that did not wait could finish the fetch before the liar's turn. */
+function serveAfterLiar(holder: TestNode, there: MemoryBlocks, charged: readonly PeerId[]): void {
+  serveByHand(holder, async (cid) => {
+    if (charged.length === 0) await until("the liar is charged", () => charged.length > 0);
+    return honest(there, cid);
+  });
+}
 
 test("a liar's block is not stored: it is charged and dropped, and the others carry on", async () => {
   const { others, here, charged, get, getter } = await group("liar", 2);
@@ -138,7 +149,7 @@ test("a liar's block is not stored: it is charged and dropped, and the others ca
     if (count === 30) bytes[17]! ^= 1;
     return block(bytes);
   });
-  serve(other, there);
+  serveAfterLiar(other, there, charged);
   const { sources } = await get(root, others);
   stored(here, there);
   expect(charged).toEqual([liar.self]);
@@ -164,7 +175,7 @@ slowTest("the same of blocks so large that they are checked beside the loop", as
     if (count >= 3) bytes[1_048_575]! ^= 1;
     return block(bytes);
   });
-  serve(other, there);
+  serveAfterLiar(other, there, charged);
   const { sources } = await get(root, others);
   stored(here, there);
   expect(charged).toEqual([liar.self]);

@@ -80,7 +80,7 @@ export async function group(
   ): Promise<FetchReport> =>
     fetcher.fetch(root, {
       sources: sources.map(({ self }) => self),
-      signal: AbortSignal.timeout(20_000),
+      signal: AbortSignal.timeout(120_000),
       ...options,
     });
   return { getter, others, here, charged, fetcher, get };

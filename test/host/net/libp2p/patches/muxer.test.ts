@@ -13,7 +13,10 @@ test("a stream on a connection that dies at the same moment does not end the pro
   const below = (connection as unknown as { maConn: { writeStatus: string } }).maConn;
   below.writeStatus = "closed";
   const [opened] = await Promise.allSettled([connection!.newStream("/ipfs/ping/1.0.0")]);
-  await until("it has failed", () => opened.status === "rejected" || opened.value.status !== "open");
+  await until(
+    "it has failed",
+    () => opened.status === "rejected" || opened.value.status !== "open",
+  );
   connection!.abort(new Error("reset"));
   await until("they are connected again", () => connectedAll(nodes));
   expect(uncaught).toEqual([]);
