@@ -50,7 +50,7 @@ const slowTests = [
   "test/hostile/peer-attacks.test.ts",
   "test/hostile/smallest-frames.test.ts",
   "test/migrations/interrupted.test.ts",
-  "test/releases/{handshake,mixed-data,side-by-side,web-addresses}.test.ts",
+  "test/releases/{handshake,lifetimes,mixed-data,side-by-side,web-addresses}.test.ts",
   "test/sim/{planted-bugs,split}.test.ts",
   "test/testnet/clock.test.ts",
   "test/testnet/converge.test.ts",

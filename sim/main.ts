@@ -1,7 +1,7 @@
 /**
  * `npm run sim -- [--seeds 1000] [--from 1] [--nodes 10] [--jobs 2] [--twice 0.01] [--plant NAME] [--json]`: runs seeds of
  * the simulator and says how many an hour; `--seed S [--trace]`: runs one. With `--absence`, nodes are away in every seed for
- * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one (scopes/), and `--folders` a synchronized folder (folders/). `--sync` checks `coterie sync`, alone (sync/) or with `--folders`, and `--copies` checks `kv put --copies`. A seed that breaks something is printed with its
+ * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one (scopes/), and `--folders` a synchronized folder (folders/). `--sync` checks `coterie sync`, alone (sync/) or with `--folders`, `--copies` checks `kv put --copies`, and `--lifetimes` `kv put --ttl`. A seed that breaks something is printed with its
  * faults, and cut down. Exit code 1 when something broke.
  */
 import { fork } from "node:child_process";
@@ -25,6 +25,7 @@ const { values } = parseArgs({
     folders: { type: "boolean", default: false },
     sync: { type: "boolean", default: false },
     copies: { type: "boolean", default: false },
+    lifetimes: { type: "boolean", default: false },
     absence: { type: "boolean", default: false },
     "stop-at-first": { type: "boolean", default: false },
     json: { type: "boolean", default: false },
@@ -65,7 +66,12 @@ const nodesMax = Number(values.nodes);
 const planOptions = { nodesMax, absence: values.absence };
 const flushesEarly = plant === "early-flush";
 const hasPlans =
-  !values.private && !values.folders && !values.sharded && !values.sync && !values.copies;
+  !values.private &&
+  !values.folders &&
+  !values.sharded &&
+  !values.sync &&
+  !values.copies &&
+  !values.lifetimes;
 const from = Number(values.from);
 const seeds = Number(values.seeds);
 

@@ -1,5 +1,6 @@
 /** Chooses the simulation that the flags of `npm run sim` ask for. */
 import { simulateFolder } from "./folders/simulation.ts";
+import { simulateLifetimes } from "./lifetimes.ts";
 import { drawPlan } from "./plan.ts";
 import { drawScopePlan } from "./scopes/plan.ts";
 import { simulateSharded } from "./scopes/sharded.ts";
@@ -7,7 +8,14 @@ import { simulateScope } from "./scopes/simulation.ts";
 import { type Outcome, simulate, type SimulationOptions } from "./simulation.ts";
 import { simulateSync } from "./sync/simulation.ts";
 
-export type ModeFlag = "absence" | "private" | "sharded" | "folders" | "sync" | "copies";
+export type ModeFlag =
+  | "absence"
+  | "private"
+  | "sharded"
+  | "folders"
+  | "sync"
+  | "copies"
+  | "lifetimes";
 type Mode = Partial<Record<ModeFlag, boolean>> & { readonly nodesMax: number };
 
 export function simulateMode(
@@ -18,6 +26,7 @@ export function simulateMode(
   const { absence = false, nodesMax, sync = false } = mode;
   const options = { ...more, sync };
   if (mode.folders) return simulateFolder(seed, options);
+  if (mode.lifetimes) return simulateLifetimes(seed, options);
   if (mode.copies) return simulateSync(seed, { ...options, copies: true });
   if (sync) return simulateSync(seed, options);
   if (mode.sharded) return simulateSharded(seed, options);

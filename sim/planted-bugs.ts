@@ -280,6 +280,20 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: '"confirmed"',
     found: { mode: ["--copies"], seed: 1, seedsMax: 40, violation: /^lost with/ },
   },
+  /** An expiry is an ordinary deletion, as a user's sweeper would write it. */
+  "expiry-beats-refresh": {
+    file: "src/state/lifetimes.ts",
+    from: ", epoch: stamp",
+    to: "",
+    found: { mode: ["--lifetimes"], seed: 1, seedsMax: 60, violation: /^an expiry beat a refresh/ },
+  },
+  /** A member without neighbours expires keys by its own clock. */
+  "unconfirmed-clock": {
+    file: "src/features/kv/expiry-clock.ts",
+    from: "node.clocks.neighbours > 0",
+    to: "true",
+    found: { mode: ["--lifetimes"], seed: 1, seedsMax: 60, violation: /^early: / },
+  },
   /** With `--sync`: an entry that is overwritten during the sync need not arrive. */
   "shrinking-snapshot": {
     file: "src/durability/state-snapshot.ts",

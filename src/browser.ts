@@ -4,7 +4,7 @@ import { withOldMethods } from "./compat/client.ts";
 import { NodeClient } from "./client/node-client.ts";
 
 export type { ConnectOptions } from "./api/client/fetch.ts";
-export type { WriteOptions } from "./api/client/write-options.ts";
+export type { PutOptions, WriteOptions } from "./api/client/write-options.ts";
 export { CoterieError, type ErrorCode } from "./core/errors.ts";
 export type { FollowEvent, FollowOptions } from "./client/follow.ts";
 export type { Item, NodeClient, Writes } from "./client/node-client.ts";

@@ -7,7 +7,7 @@ export { CoterieError };
 
 export type { NodeOptions, OpenNode, ReadyInfo } from "./daemon/node-options.ts";
 export type { CallOptions, ClientOptions } from "./api/client/client.ts";
-export type { WriteOptions } from "./api/client/write-options.ts";
+export type { PutOptions, WriteOptions } from "./api/client/write-options.ts";
 export { StoredJson } from "./api/stored-json.ts";
 export { createClient } from "./client/client.ts";
 export type * from "./client/client.ts";

@@ -146,6 +146,7 @@ export class Node implements Replication {
       unshared: state.unshared,
       reconcile: () => this.#reconcile(),
     });
+    state.nowMs = () => this.clocks.medianMs();
     if (deps.historyLimits) state.keepHistory(deps.historyLimits, clock.wallMs());
     const gracePeriodMs = deps.gracePeriodMs ?? (() => limits.gracePeriodMs);
     const recency = new Recency({ ...shared, gracePeriodMs, replication: this });

@@ -49,6 +49,7 @@ const speed: Readonly<Record<string, Step>> = {
   "idle-folders": bench("compare many-files idle-floor save quick-save --runs 1"),
   "age-and-http": bench("compare age connection serve --runs 3"),
   memory: bench("compare memory --runs 3"),
+  expiry: bench("expiry"),
   keys: bench("compare keys --runs 3"),
   million: bench("compare million --runs 1"),
   "slow-disk": bench("slow-disk"),

@@ -3,7 +3,7 @@
  * what it imports run in browsers too.
  */
 import type { CallOptions } from "../api/client/client.ts";
-import { sendWrite, type WriteOptions } from "../api/client/write-options.ts";
+import { type PutOptions, sendWrite, type WriteOptions } from "../api/client/write-options.ts";
 import {
   type Fields,
   plainFieldChanges,
@@ -20,7 +20,12 @@ import type { SyncProgress, SyncRequest } from "../features/sync/schema.ts";
 import { followNamespace, type FollowEvent, type FollowOptions } from "./follow.ts";
 
 /** A key with its value, as `get` returns it. */
-export type Item = { readonly key: string; readonly value: unknown };
+export type Item = {
+  readonly key: string;
+  readonly value: unknown;
+  /** When a value with a lifetime expires, in Unix milliseconds. */
+  readonly expiresAt?: number;
+};
 
 export type Writes = {
   /** Values by their keys. */
@@ -66,7 +71,7 @@ export class NodeClient {
     namespace: string,
     key: string,
     value: unknown,
-    options: WriteOptions = {},
+    options: PutOptions = {},
   ): Promise<void> {
     const target = { ns: namespace, key, ...plainValueBody(value) };
     await sendWrite(options, (input) =>
@@ -75,13 +80,13 @@ export class NodeClient {
   }
 
   async delete(namespace: string, key: string, options: WriteOptions = {}): Promise<void> {
-    await sendWrite(options, (input) =>
+    await sendWrite({ ...options, ttlMs: undefined }, (input) =>
       this.client.request("DELETE /v1/kv/{ns}/{key}", { ...input, ns: namespace, key }),
     );
   }
 
   /** Writes and deletes up to 128 keys at once: every member sees all of it or nothing. */
-  async write(namespace: string, writes: Writes, options: WriteOptions = {}): Promise<void> {
+  async write(namespace: string, writes: Writes, options: PutOptions = {}): Promise<void> {
     const ops = [
       ...Object.entries(writes.put ?? {}).map(([key, value]) => ({
         key,
@@ -153,7 +158,10 @@ export class NodeClient {
     const items = allItems(options, (input): Promise<KvList> =>
       this.client.request("GET /v1/kv/{ns}", { ...input, ns: namespace }),
     );
-    for await (const item of items) yield { key: item.key, value: readPlainValue(item) };
+    for await (const item of items) {
+      const { key, expiresAt } = item;
+      yield { key, value: readPlainValue(item), ...(expiresAt !== undefined && { expiresAt }) };
+    }
   }
 
   /**

@@ -1,7 +1,6 @@
 /** What a key of any type holds, as JSON text for events. */
-import { valueProperty } from "../core/value.ts";
 import { type Change, type followChanges } from "../state/change-feed.ts";
-import { decodeEntry, mergeClasses, recordType } from "../state/entry.ts";
+import { mergeClasses, recordType } from "../state/entry.ts";
 import type { LiveEntry } from "../state/live-entries.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/tables.ts";
@@ -9,7 +8,7 @@ import { anyBody } from "../state/write.ts";
 import { counterType, readCounter } from "./counter.ts";
 import { multiValueType, readMultiValue } from "./multi-value.ts";
 import { fieldsJson, readRecord } from "./record.ts";
-import { recordOf, recordProperties, registerType } from "./register.ts";
+import { contentProperties, currentRecord, recordProperties, registerType } from "./register.ts";
 import { readElement, setKeyParts, setType } from "./set.ts";
 
 export type WatchContext = Parameters<typeof followChanges>[0] & {
@@ -69,7 +68,7 @@ export async function readKey(
     if (entries.length % readSliceEntries === 0) await clock.sleep(0);
   }
   if (newest === undefined) return undefined;
-  return { newest, content: anyBody(entries) ? contentText(keyRef, entries) : undefined };
+  return { newest, content: anyBody(entries) ? contentText(state, keyRef, entries) : undefined };
 }
 
 /**
@@ -77,12 +76,13 @@ export async function readKey(
  * content is not valid for its type.
  */
 function contentText(
+  state: State,
   { class: entryClass, type, key }: KeyRef,
   entries: readonly LiveEntry[],
 ): string | undefined {
   switch (`${entryClass} ${type}`) {
     case `${mergeClasses.lastWriterWins} ${registerType}`:
-      return registerText(entries[0]!);
+      return registerText(state, entries[0]!);
     case `${mergeClasses.multiValue} ${multiValueType}`: {
       const values = readMultiValue(key, entries)?.values.map(
         (record) => `{${recordProperties(record)}}`,
@@ -105,9 +105,9 @@ function contentText(
 }
 
 /** Like `contentText`, of the live entry of a register. */
-export function registerText(entry: Change): string | undefined {
-  const record = recordOf(entry.keyRef.key, decodeEntry(entry.encoded), entry);
-  return record && `,${valueProperty(record.value)}`;
+export function registerText(state: State, entry: Change): string | undefined {
+  const record = currentRecord(state, entry);
+  return record && `,${contentProperties(record)}`;
 }
 
 /** The properties of a key and its content, as JSON text on one line without braces. */

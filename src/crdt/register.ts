@@ -3,8 +3,10 @@ import { compareBytes, concatBytes, decodeUtf8, encodeUtf8 } from "../core/codec
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import { decodeValue, encodeValue, type Value, valueProperty } from "../core/value.ts";
+import type { Change } from "../state/change-feed.ts";
 import { mergeClasses, decodeEntry, type Entry } from "../state/entry.ts";
 import { timestampMs, timestampText } from "../state/hybrid-clock.ts";
+import { deadlineOf } from "../state/lifetimes.ts";
 import { liveEntriesBetween } from "../state/live-entries.ts";
 import { liveKeys, type Page, type PageOptions } from "../state/list-keys.ts";
 import type { State } from "../state/state.ts";
@@ -17,6 +19,8 @@ export type RegisterRecord = {
   readonly value: Value;
   readonly author: PeerId;
   readonly stamp: bigint;
+  /** When a value with a lifetime expires, in Unix milliseconds. */
+  readonly expiresAt?: number;
 };
 
 /** Yields the keys of the registers that begin with `prefix`. */
@@ -41,7 +45,7 @@ export function getRegister(
   key: string,
 ): RegisterRecord | undefined {
   for (const row of state.live(registerKeyRef(namespace, key))) {
-    return recordOf(key, decodeEntry(row.encoded), row);
+    return currentRecord(state, row);
   }
   return undefined;
 }
@@ -75,10 +79,25 @@ export function listRegisters(
     if (items.length >= options.limit || rows >= rowsPerPageMax) return { items, next: key };
     rows++;
     ({ key } = row.keyRef);
-    const record = recordOf(key, decodeEntry(row.encoded), row);
+    const record = currentRecord(state, row);
     if (record !== undefined) items.push(record);
   }
   return { items, next: undefined };
+}
+
+/** Returns the value of a register's live entry, unless it is deleted or its lifetime has ended. */
+export function currentRecord(state: State, live: Change): RegisterRecord | undefined {
+  const entry = decodeEntry(live.encoded);
+  const record = recordOf(entry.key, entry, live);
+  const expiresAt = deadlineOf(live.keyRef.namespace, entry, live.stamp);
+  if (record === undefined || expiresAt === undefined) return record;
+  return expiresAt > state.nowMs() ? { ...record, expiresAt } : undefined;
+}
+
+/** Returns the value and any `expiresAt` as JSON text on one line, without braces. */
+export function contentProperties(record: Pick<RegisterRecord, "value" | "expiresAt">): string {
+  const { value, expiresAt } = record;
+  return valueProperty(value) + (expiresAt === undefined ? "" : `,"expiresAt":${expiresAt}`);
 }
 
 /** Returns the value in an entry, also for other types with the same encoding. Undefined for deletions. */
@@ -96,8 +115,9 @@ export function recordOf(
   };
 }
 
-/** Returns `value` or `valueBase64`, `author`, `stamp` and `writtenAt` as JSON text on one line, without braces. */
-export function recordProperties({ value, author, stamp }: Omit<RegisterRecord, "key">): string {
+/** Returns the content, `author`, `stamp` and `writtenAt` as JSON text on one line, without braces. */
+export function recordProperties(record: Omit<RegisterRecord, "key">): string {
+  const { author, stamp } = record;
   const origin = { author, stamp: timestampText(stamp), writtenAt: timestampMs(stamp) };
-  return `${valueProperty(value)},${JSON.stringify(origin).slice(1, -1)}`;
+  return `${contentProperties(record)},${JSON.stringify(origin).slice(1, -1)}`;
 }

@@ -1,12 +1,14 @@
 /** Watches keys of all types: turns the change feed into events with the content of the changed keys. */
+import QuickLRU from "quick-lru";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../core/errors.ts";
 import { fromHex, toHex } from "../core/hex.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import { type Change, followChanges } from "../state/change-feed.ts";
 import { collectedRevision } from "../state/deletions.ts";
-import { mergeClasses } from "../state/entry.ts";
+import { decodeEntry, mergeClasses } from "../state/entry.ts";
 import { timestampText } from "../state/hybrid-clock.ts";
+import { lifetimeOf } from "../state/lifetimes.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/tables.ts";
 import {
@@ -22,13 +24,31 @@ import {
 import { registerType } from "./register.ts";
 
 /** The state of a key after a change: `data` is a `WatchEvent` of the API. */
-export type WatchedKey = Required<KeyEvent>;
+export type WatchedKey = Required<KeyEvent> & {
+  /** Names the value whose expiry the event reports. */
+  readonly expiry?: string;
+};
+
+/** Both sides of a partition may expire a value, of which a reader should hear once. */
+export class ReportedExpiries {
+  readonly #recent = new QuickLRU<string, true>({ maxSize: 50_000 });
+
+  has(expiry: string): boolean {
+    return this.#recent.has(expiry);
+  }
+
+  add(events: readonly WatchedKey[]): void {
+    for (const { expiry } of events) if (expiry !== undefined) this.#recent.set(expiry, true);
+  }
+}
 
 export type WatchOptions = KeySelection & {
   /** Where to continue; from now on if undefined, and from the start if `0`. */
   readonly cursor: string | undefined;
   /** Called with the cursor of each page of the feed whose events were all taken, also if it had none. */
   readonly onPageRead?: (cursor: string) => void;
+  /** A reader that watches again for each page keeps this in between. */
+  readonly reported?: ReportedExpiries;
 };
 
 /**
@@ -43,7 +63,7 @@ export async function* watchKeys(
   signal: AbortSignal,
 ): AsyncGenerator<readonly WatchedKey[], void> {
   const { state } = context;
-  const { cursor } = options;
+  const { cursor, reported = new ReportedExpiries() } = options;
   const after = cursor === undefined ? state.revision() : parseCursor(state, namespace, cursor);
   const { storeId } = state;
   const storeText = toHex(storeId);
@@ -51,7 +71,15 @@ export async function* watchKeys(
   for await (const page of followChanges(context, after, signal)) {
     if (!equals(storeId, state.storeId)) throw wrongCursor("values were removed from this node");
     const changes = lastChangePerKey(page.filter(matches));
-    yield* eventPages(changes, (change) => changeEvent(context, storeText, change));
+    const pages = eventPages(changes, (change) =>
+      isRegister(change.keyRef)
+        ? registerEvent(context, storeText, change, reported)
+        : changeEvent(context, storeText, change),
+    );
+    for await (const events of pages) {
+      yield events;
+      reported.add(events);
+    }
     const last = page.at(-1);
     if (last !== undefined) options.onPageRead?.(cursorText(storeId, last.revision));
   }
@@ -69,15 +97,29 @@ export function lastChangePerKey(page: readonly Change[]): Iterable<Change> {
   return last.values();
 }
 
+/** The change of a register is its only live entry, so nothing else has to be read. */
+function registerEvent(
+  context: WatchContext,
+  storeText: string,
+  change: Change,
+  reported: ReportedExpiries,
+): WatchedKey | undefined {
+  const content = registerText(context.state, change);
+  const event = eventOf(context, storeText, change, content);
+  if (content !== undefined) return event;
+  const entry = decodeEntry(change.encoded);
+  if (lifetimeOf(entry) === undefined) return event;
+  const expiry = `${entry.epoch ?? change.stamp} ${entry.key}`;
+  return reported.has(expiry) ? undefined : { ...event, expiry };
+}
+
 /** A `WatchEvent`, unless the key has changed again since. */
 function changeEvent(
   context: WatchContext,
   storeText: string,
   change: Change,
-): WatchedKey | Promise<WatchedKey | undefined> {
-  const { keyRef } = change;
-  if (isRegister(keyRef)) return eventOf(context, storeText, change, registerText(change)); // its only live entry
-  return readKey(context, keyRef).then((held) => {
+): Promise<WatchedKey | undefined> {
+  return readKey(context, change.keyRef).then((held) => {
     const { newest = change, content } = held ?? {};
     const isLatest = held !== undefined && newest.revision === change.revision;
     return isLatest ? eventOf(context, storeText, newest, content) : undefined;

@@ -12,10 +12,12 @@ import { encodeValue } from "../core/value.ts";
 import { listRegisters, registerEntry, registerKeyRef, registerType } from "../crdt/register.ts";
 import type { BroughtKeys } from "../features/admin/join-schema.ts";
 import { adminLimits } from "../features/admin/limits.ts";
+import { entryLifetime } from "../features/kv/put-lifetime.ts";
 import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { unlockCopy } from "../host/data-dir/passphrase.ts";
 import type { Node } from "../node.ts";
 import { decodeEntry, mergeClasses } from "../state/entry.ts";
+import { withLifetime } from "../state/lifetimes.ts";
 import { liveTypes } from "../state/list-keys.ts";
 import { systemNamespaces } from "../core/ids.ts";
 import type { State } from "../state/state.ts";
@@ -84,6 +86,7 @@ export class KeyBringer {
   async #copy(old: State, oldPaths: DataDirPaths): Promise<BroughtKeys> {
     const { node, state, clock } = this.#deps;
     const { signal } = this.#stopped;
+    old.nowMs = state.nowMs;
     const namespaces = old.namespaces().filter((name) => !systemNamespaces.includes(name));
     const notCopied = otherData(old, namespaces, oldPaths);
     const brought: BroughtKeys = { copied: 0, skipped: 0, firstSkipped: [], notCopied };
@@ -98,7 +101,11 @@ export class KeyBringer {
         const entryOf = (key: string) => [...state.live(registerKeyRef(namespace, key))][0];
         const writes = page.items
           .filter(({ key }) => entryOf(key) === undefined)
-          .map(({ key, value }) => writeIfAbsent(registerEntry(key, value)));
+          .map(({ key, value, expiresAt }) => {
+            const place = { clock, state, shownAs: namespace };
+            const lifetimeMs = entryLifetime(place, expiresAt && expiresAt - state.nowMs());
+            return writeIfAbsent(withLifetime(registerEntry(key, value), lifetimeMs));
+          });
         if (writes.length > 0) await node.write(namespace, writes, signal);
         for (const { key, value } of page.items) {
           const row = entryOf(key);

@@ -21,6 +21,7 @@ const queuedKeyAt = 10;
 /** Rows that 0.2.0 would not update, so that they would be wrong after the next upgrade. */
 const droppedPrefixes = [
   metaKey("received/"),
+  metaKey("lifetimes/"),
   metaKeys.inode,
   new BinaryWriter().u8(32).text("ruleFile\0").finish(), // a folder's ignore files
   Uint8Array.of(38), // a folder's shelf

@@ -1,10 +1,11 @@
 /** The rows of the history. Layout: docs/reference/formats/storage.md, "Storage". */
-import { BinaryReader, BinaryWriter, decodeUtf8 } from "../core/codec.ts";
+import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../core/codec.ts";
 import { authorBytes } from "../core/ids.ts";
 import { decodeEntry } from "./entry.ts";
+import { lifetimeOf } from "./lifetimes.ts";
 import type { LiveEntry } from "./live-entries.ts";
 import { predecessorOf } from "./predecessors.ts";
-import { keyTextOf, tables } from "./tables.ts";
+import { keyTextOf, metaKey, tables } from "./tables.ts";
 
 /** Without a body, it is a deletion. */
 export type PastEntry = {
@@ -15,7 +16,19 @@ export type PastEntry = {
   /** See predecessors.ts. */
   readonly predecessor: bigint | undefined;
   readonly body: Uint8Array | undefined;
+  /** @internal */
+  readonly lifetimeMs?: number | undefined;
 };
+
+/** An expiry has the timestamp and the lifetime of the value that it ends. */
+export function isExpiry({ body, lifetimeMs }: PastEntry): boolean {
+  return body === undefined && lifetimeMs !== undefined;
+}
+
+/** A version's lifetime has a row of its own, so that earlier releases still read the history. */
+export function lifetimeKey(versionKey: Uint8Array): Uint8Array {
+  return concatBytes(metaKey("lifetimes/1/history/"), versionKey);
+}
 
 export type RegisterName = { readonly namespace: string; readonly key: string };
 
@@ -33,6 +46,7 @@ export function versionOf({
     rank: new BinaryReader(hash).u32(),
     predecessor: predecessorOf(entry),
     body: entry.body,
+    lifetimeMs: lifetimeOf(entry),
   };
 }
 

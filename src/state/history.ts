@@ -6,12 +6,14 @@
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { authorBytes, systemNamespaces } from "../core/ids.ts";
-import type { Store, StoreWriter } from "../core/ports.ts";
+import type { Row, Store, StoreReader, StoreWriter } from "../core/ports.ts";
 import type { VerifiedBundle } from "./bundle.ts";
 import { type Entry, mergeClasses } from "./entry.ts";
 import {
   decodeRow,
   encodeRow,
+  isExpiry,
+  lifetimeKey,
   type PastEntry,
   type RegisterName,
   stampPrefix,
@@ -19,6 +21,7 @@ import {
   versionsPrefix,
 } from "./history-rows.ts";
 import { timestampMax, timestampMs } from "./hybrid-clock.ts";
+import { lifetimeOf } from "./lifetimes.ts";
 import { stateLimits } from "./limits.ts";
 import { liveEntries, type LiveEntry } from "./live-entries.ts";
 import type { ApplyResult } from "./live-entries-writer.ts";
@@ -100,7 +103,8 @@ export class History {
   /** Adds the predecessor to a new local entry. */
   link(tx: StoreWriter, namespace: string, entry: Entry): Entry {
     const keyRef = keyRefOf(namespace, entry);
-    if (!this.#covers(keyRef) || entry.epoch !== undefined || entry.unknownFields) return entry;
+    if (!this.#covers(keyRef) || entry.epoch !== undefined) return entry;
+    if (entry.unknownFields && lifetimeOf(entry) === undefined) return entry;
     const [live] = liveEntries(tx, keyRef);
     return withPredecessor(entry, live?.isDeletion ? versionOf(live).stamp : (live?.stamp ?? 0n));
   }
@@ -151,10 +155,10 @@ export class History {
     const from = stampPrefix(name, after + 1n).finish();
     const rows = tx.range({ from, to: prefixEnd(versionsPrefix(name).finish()) });
     for (const row of Array.from(rows)) {
-      const { version: old } = decodeRow(row);
+      const old = readVersion(tx, row);
       if (!equals(old.author, this.#author)) continue;
       const [stamp, predecessor] = [move(old.stamp), old.predecessor && move(old.predecessor)];
-      tx.remove(row.key);
+      removeVersion(tx, row.key);
       this.#add(tx, {
         name,
         version: { ...old, stamp, predecessor },
@@ -172,7 +176,8 @@ export class History {
   *versionsOf(name: RegisterName, upTo = timestampMax): Generator<PastEntry> {
     if (!this.isOn) return;
     const [from, to] = [versionsPrefix(name).finish(), prefixEnd(stampPrefix(name, upTo).finish())];
-    for (const row of this.#store.range({ from, to, reverse: true })) yield decodeRow(row).version;
+    for (const row of this.#store.range({ from, to, reverse: true }))
+      yield readVersion(this.#store, row);
   }
 
   /** The live entry counts too. */
@@ -245,8 +250,11 @@ export class History {
   }
 
   #add(tx: StoreWriter, { name, version, replacedMs }: ReplacedVersion): void {
+    if (isExpiry(version)) return; // The lifetime of its value tells the same.
     const { key, value } = encodeRow(name, version);
     tx.put(key, value);
+    if (version.lifetimeMs !== undefined)
+      tx.put(lifetimeKey(key), new BinaryWriter().u48(version.lifetimeMs).finish());
     const bytes = 2 * key.length + authorBytes + (version.body?.length ?? 0) + overheadBytes;
     tx.put(queueKey(this.#next), new BinaryWriter().u32(bytes).u48(replacedMs).bytes(key).finish());
     this.#next += bytes;
@@ -261,7 +269,7 @@ export class History {
       const [position, bytes, replacedMs] = [positionOf(key), row.u32(), row.u48()];
       const isWithin = this.#next - position <= bytesMax && replacedMs >= beforeMs;
       if (isWithin || dropped === prunedMax) break;
-      tx.remove(row.bytes(row.remaining));
+      removeVersion(tx, row.bytes(row.remaining));
       tx.remove(key);
       this.#first = position + bytes;
       sinceMs = Math.max(sinceMs, replacedMs + 1);
@@ -270,6 +278,17 @@ export class History {
     if (sinceMs > this.completeSinceMs) putSince(tx, sinceMs);
     return dropped === prunedMax;
   }
+}
+
+function readVersion(store: StoreReader, row: Row): PastEntry {
+  const { version } = decodeRow(row);
+  const lifetime = store.get(lifetimeKey(row.key));
+  return lifetime ? { ...version, lifetimeMs: new BinaryReader(lifetime).u48() } : version;
+}
+
+function removeVersion(tx: StoreWriter, key: Uint8Array): void {
+  if (tx.get(lifetimeKey(key)) !== undefined) tx.remove(lifetimeKey(key));
+  tx.remove(key);
 }
 
 function putSince(tx: StoreWriter, ms: number): void {

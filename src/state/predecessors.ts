@@ -13,11 +13,21 @@ import type { Entry } from "./entry.ts";
 import { metaKey } from "./tables.ts";
 
 const field = 8;
+const noFields = new Uint8Array(0);
 
-/** `stamp` is 0 if the key had no entry. It replaces the unknown fields. */
+/** `stamp` is 0 if the key had no entry. */
 export function withPredecessor(entry: Entry, stamp: bigint): Entry {
   const out = new BinaryWriter().u8(field);
-  return { ...entry, unknownFields: (stamp === 0n ? out.u8(0) : out.u8(8).u64(stamp)).finish() };
+  if (stamp === 0n) out.u8(0);
+  else out.u8(8).u64(stamp);
+  return { ...entry, unknownFields: out.bytes(fieldsAfterPredecessor(entry)).finish() };
+}
+
+export function fieldsAfterPredecessor({ unknownFields: fields = noFields }: Entry): Uint8Array {
+  if (fields[0] !== field) return fields;
+  const reader = new BinaryReader(fields.subarray(1));
+  reader.prefixed(fields.length);
+  return reader.bytes(reader.remaining);
 }
 
 export function predecessorOf({ unknownFields: fields }: Entry): bigint | undefined {

@@ -144,6 +144,11 @@ export class State {
   readonly #signings = { committed: 0, flushed: 0 };
   #forks: number;
   #events: StateEvents | undefined;
+  /**
+   * The time by which reads hide expired values. A node sets it; a state without one hides nothing.
+   * @internal
+   */
+  nowMs: () => number = () => 0;
 
   /** Throws `STORE_VERSION` if the store has a schema that it cannot read. */
   constructor(options: StateDeps) {

@@ -18,6 +18,7 @@ import type { VerifiedBundle } from "./bundle.ts";
 import { decodeEntry, type Entry, recordType } from "./entry.ts";
 import type { History } from "./history.ts";
 import { type HybridClock, timestampAt, timestampMax, timestampMs } from "./hybrid-clock.ts";
+import { extendLifetime } from "./lifetimes.ts";
 import type { LiveEntriesWriter } from "./live-entries-writer.ts";
 import { metaKeys } from "./metadata.ts";
 import { predecessorOf, withPredecessor } from "./predecessors.ts";
@@ -116,7 +117,7 @@ export class UnsharedWrites {
         })),
       );
       tx.put(metaKeys.stamp, new BinaryWriter().u64(last).finish());
-      return [...shardsOf(tx)].flatMap((shard) => this.#moveIn(tx, shard, moves));
+      return [...shardsOf(tx)].flatMap((shard) => this.#moveIn(tx, shard, moves, correction.nowMs));
     });
     clock.moveBack(clock.last - last);
     if (keys.length > 0) changed(keys);
@@ -130,7 +131,7 @@ export class UnsharedWrites {
   }
 
   /** Returns the keys of the entries. */
-  #moveIn(tx: StoreWriter, shard: string, moves: readonly Move[]): KeyRef[] {
+  #moveIn(tx: StoreWriter, shard: string, moves: readonly Move[], nowMs: number): KeyRef[] {
     const { history, signer, openWriter } = this.#deps;
     const author = signer().identity.publicKey;
     const known = moves.reduce((least, { after }) => (after < least ? after : least), timestampMax);
@@ -142,7 +143,11 @@ export class UnsharedWrites {
     const live = openWriter(tx);
     const keys: KeyRef[] = [];
     for (const { namespace, nonce, stamp, encoded } of batches) {
-      const entries = encoded.map((entry) => moveEntry(decodeEntry(entry), author, move));
+      // A move is an estimate that errs on the early side, and must not shorten a lifetime.
+      const doubtMs = Math.min(timestampMs(stamp), nowMs) - timestampMs(move(stamp));
+      const entries = encoded.map((entry) =>
+        extendLifetime(moveEntry(decodeEntry(entry), author, move), doubtMs),
+      );
       for (const entry of entries) keys.push(keyRefOf(namespace, entry));
       signAndApply(tx, live, { ...signer(), nonce }, { namespace, entries, stamp: move(stamp) });
     }

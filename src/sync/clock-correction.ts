@@ -33,6 +33,8 @@ type ClockCorrectionDeps = {
 const votesMs = 1_000;
 /** Two readings of a clock agree if they differ by no more. */
 const agreementMs = 2_000;
+/** A smaller offset may be only the delay of a message. */
+const noiseMs = 1_000;
 /** No connection survives a longer stall, so a larger offset needs no second reading. */
 const stallMsMax = 60_000;
 /** Reconciliation sends the others, and large ones. */
@@ -85,6 +87,17 @@ export class ClockCorrection {
     if (offsets.length <= 1) return offsets[0] === undefined ? undefined : 0 - offsets[0];
     const sorted = [0, ...offsets].toSorted((a, b) => a - b);
     return 0 - sorted[Math.floor((sorted.length - 1) / 2)]!;
+  }
+
+  /**
+   * Returns the time by the median clock. Of this clock and a single neighbour's, the earlier counts.
+   * @internal
+   */
+  medianMs(): number {
+    this.#checkWallClock();
+    const aheadMs = this.offsetMs() ?? 0;
+    const isOff = aheadMs > noiseMs || (aheadMs < -noiseMs && this.neighbours > 1);
+    return this.#deps.clock.wallMs() - (isOff ? aheadMs : 0);
   }
 
   /** False while there are writes whose timestamps may still be moved. Entries must not be sent or received then. */

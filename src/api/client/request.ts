@@ -69,6 +69,11 @@ export type UntypedClient = {
 export function toRequest(name: RouteName, input: RawInput, accept?: string): HttpRequest {
   const [method = "", pattern = ""] = name.split(" ");
   const parameters = input as Readonly<Record<string, unknown>>;
+  if (parameters["ttlMs"] !== undefined) {
+    throw new CoterieError("BAD_REQUEST", "this call cannot give a lifetime; nothing was written", {
+      hint: "only put and write take the option ttlMs",
+    });
+  }
   const path = pattern.replaceAll(/\{(\w+)\}/g, (_, parameter: string) =>
     encodeSegment(String(parameters[parameter])),
   );

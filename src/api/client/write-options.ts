@@ -13,8 +13,17 @@ export type WriteOptions = CallOptions & {
   readonly copies?: number | undefined;
 };
 
+export type PutOptions = WriteOptions & {
+  /** The values expire after this time. Only keys of public namespaces can have a lifetime. */
+  readonly ttlMs?: number | undefined;
+};
+
 export type WriteInput = CallOptions & {
-  readonly query?: { readonly copies?: number; readonly timeoutMs?: number };
+  readonly query?: {
+    readonly copies?: number;
+    readonly timeoutMs?: number;
+    readonly ttlMs?: number;
+  };
 };
 
 /** The daemon keeps the deadline, and says who lacks the write. This is for a daemon that hangs. */
@@ -22,7 +31,7 @@ const graceMs = 10_000;
 
 /** Calls a route with the options. Rejects with `BAD_RUNTIME` if the daemon is too old for one. */
 export async function sendWrite<Result>(
-  options: WriteOptions,
+  options: PutOptions,
   send: (input: WriteInput) => Promise<Result>,
 ): Promise<Result> {
   try {
@@ -42,8 +51,9 @@ export function unknownOptionOf(error: unknown): string | undefined {
   return /^unknown query parameter "(\w+)"$/.exec(error.message)?.[1];
 }
 
-function inputOf({ copies, ...call }: WriteOptions): WriteInput {
-  if (copies === undefined) return call;
+function inputOf({ copies, ttlMs, ...call }: PutOptions): WriteInput {
+  const query = ttlMs === undefined ? {} : { ttlMs };
+  if (copies === undefined) return { ...call, query };
   const timeoutMs = Math.min(Math.ceil(call.timeoutMs ?? defaultTimeoutMs), timerMsMax);
-  return { ...call, query: { copies, timeoutMs }, timeoutMs: timeoutMs + graceMs };
+  return { ...call, query: { ...query, copies, timeoutMs }, timeoutMs: timeoutMs + graceMs };
 }

@@ -104,7 +104,7 @@ async function* itemPages(
     if (reason !== undefined) skip(reason);
     else if (type === "log") yield* logItems(source, prefix);
     else if (type === "doc") yield* documents(source, prefix, leftOut);
-    else if (type === "register") yield* registers(source, prefix);
+    else if (type === "register") yield* registers(source, prefix, skip);
     else yield* keyPages(source, type, prefix, readers[type]);
   }
 }
@@ -157,9 +157,21 @@ function keyPages<T>(
   return pagesOf((after) => listKeys(state, space, { prefix, after, limit }, read));
 }
 
-function* registers({ state, namespace }: Source, prefix: string): Generator<Item[], void> {
-  for (const page of pagesOf((after) => listRegisters(state, namespace, { prefix, after, limit })))
-    yield page.map(({ key, value }) => ({ type: "register", key, value }));
+/** The format has no lifetimes, so an import would make such keys permanent. */
+function* registers(
+  { state, namespace }: Source,
+  prefix: string,
+  skip: (reason: string) => void,
+): Generator<Item[], void> {
+  let expiring = 0;
+  for (const page of pagesOf((after) =>
+    listRegisters(state, namespace, { prefix, after, limit }),
+  )) {
+    const permanent = page.filter(({ expiresAt }) => expiresAt === undefined);
+    expiring += page.length - permanent.length;
+    yield permanent.map(({ key, value }) => ({ type: "register", key, value }));
+  }
+  if (expiring > 0) skip("keys with a lifetime, which kv export keeps");
 }
 
 function* keysOf(source: Source, type: ItemType, prefix: string): Generator<string, void> {

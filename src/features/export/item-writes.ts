@@ -7,6 +7,7 @@ import { readRecord, recordChange } from "../../crdt/record.ts";
 import { registerEntry } from "../../crdt/register.ts";
 import { setAdd } from "../../crdt/set.ts";
 import { decodeEntry, entryBytesUpperBound } from "../../state/entry.ts";
+import { lifetimeOf } from "../../state/lifetimes.ts";
 import { anyBody, type DeferredWrite, type KeyEntries } from "../../state/write.ts";
 import type { OpenNamespace } from "../namespace-resolver.ts";
 import type { Item } from "./format.ts";
@@ -47,8 +48,9 @@ export function itemWrites(
 function registerWrite(key: string, value: Value): DeferredWrite {
   const entry = registerEntry(key, value);
   const make: DeferredWrite["make"] = ([live]) => {
-    const body = live && decodeEntry(live.encoded).body;
-    return body !== undefined && equals(body, entry.body!) ? undefined : entry;
+    const held = live && decodeEntry(live.encoded);
+    if (held?.body === undefined || lifetimeOf(held) !== undefined) return entry;
+    return equals(held.body, entry.body!) ? undefined : entry;
   };
   return { class: entry.class, type: entry.type, key, bytes: entryBytesUpperBound(entry), make };
 }

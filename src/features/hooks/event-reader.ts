@@ -4,7 +4,7 @@
  */
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { defaultNamespace } from "../../core/ids.ts";
-import { currentCursor, watchKeys } from "../../crdt/watch.ts";
+import { currentCursor, ReportedExpiries, type WatchedKey, watchKeys } from "../../crdt/watch.ts";
 import { feature as eventsFeature } from "../events/index.ts";
 import { eventMessage, topicParam } from "../events/routes.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
@@ -46,13 +46,13 @@ class ChangeReader implements EventReader {
   position: string;
   readonly #context: FeatureContext;
   readonly #options: ReaderOptions;
-  #read: string;
+  readonly #reported = new ReportedExpiries();
+  #read: readonly WatchedKey[] = [];
 
   constructor(context: FeatureContext, options: ReaderOptions) {
     this.#context = context;
     this.#options = options;
     this.position = options.position ?? currentCursor(this.#open().state);
-    this.#read = this.position;
   }
 
   async read(max: number, signal: AbortSignal): Promise<readonly string[]> {
@@ -78,21 +78,22 @@ class ChangeReader implements EventReader {
       prefix,
       cursor: this.position,
       types: types && new Set(types),
+      reported: this.#reported,
       onPageRead: (cursor: string) => {
         this.position = cursor;
         this.#options.onSkip();
       },
     };
     for await (const page of watchKeys(open, open.namespace, options, open.until(signal))) {
-      const events = page.slice(0, max);
-      this.#read = events.at(-1)!.id;
-      return events.map(({ data }) => `{"event":"change",${data.slice(1)}`);
+      this.#read = page.slice(0, max);
+      return this.#read.map(({ data }) => `{"event":"change",${data.slice(1)}`);
     }
     throw new CoterieError("ABORTED", "the change feed has ended");
   }
 
   confirm(): void {
-    this.position = this.#read;
+    this.position = this.#read.at(-1)?.id ?? this.position;
+    this.#reported.add(this.#read);
   }
 }
 

@@ -27,10 +27,17 @@ import { CoterieError } from "../../core/errors.ts";
 import { followLinks } from "../../cli/output-file.ts";
 import { refuseNodeFile } from "../../host/data-dir/guard.ts";
 import { type DeleteOptions, deletePrefix } from "./delete-prefix.ts";
+import { expiryPrefix } from "./expiry-text.ts";
 import { historyCommands } from "./history-commands.ts";
 import { transferCommands } from "./transfer-commands.ts";
 import { watchCommand } from "./watch-command.ts";
-import { copiesNote, copiesOption, type WriteFlags, writeOptionsOf } from "./write-flags.ts";
+import {
+  copiesNote,
+  copiesOption,
+  parseTtl,
+  type WriteFlags,
+  writeOptionsOf,
+} from "./write-flags.ts";
 import type { MultiItem } from "./multi-values.ts";
 import type { KvItem } from "./routes.ts";
 
@@ -71,7 +78,7 @@ export function kvCommands(kv: Command): void {
   kv.command("put")
     .summary("write a key")
     .description(
-      "A value is UTF-8 text unless --json-value or --bytes is given, and at most 256 KiB. The command returns when the value is on this node's disk. A value that begins with a hyphen goes after --.\n\nWith --copies, it also waits for the disks of other members. After --timeout it exits with 4; the write then exists here and will spread.\n\nWith --multi, the write replaces only the values that this node has seen; concurrent values are kept beside it (see kv get --all). The same key with and without --multi is two keys.",
+      "A value is UTF-8 text unless --json-value or --bytes is given, and at most 256 KiB. The command returns when the value is on this node's disk. A value that begins with a hyphen goes after --.\n\nWith --copies, it also waits for the disks of other members. After --timeout it exits with 4; the write then exists here and will spread.\n\nWith --ttl, the key expires unless it is written again. A put without --ttl makes it permanent.\n\nWith --multi, the write replaces only the values that this node has seen; concurrent values are kept beside it (see kv get --all). The same key with and without --multi is two keys.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .argument("[value]", "the value; - reads it from stdin")
@@ -80,10 +87,12 @@ export function kvCommands(kv: Command): void {
     .option("--json-value", "the value is JSON")
     .option("--bytes", "the value is arbitrary bytes")
     .option("--multi", "keep all concurrent values of the key")
+    .option("--ttl <time>", "delete the key after this time, such as 30s or 10m", parseTtl)
     .addOption(copiesOption())
     .examples(
       "coterie kv put hello world",
       "coterie kv put order/17 paid --copies 1",
+      "coterie kv put online/laptop yes --ttl 10m",
       "coterie kv put owner alice --multi",
       `coterie kv put limits '{"cpu": 2}' --json-value`,
       "coterie kv put photo --file photo.jpg --bytes",
@@ -125,7 +134,7 @@ async function get(call: CommandContext, key: string, options: GetOptions): Prom
   try {
     await printValue(call, key, options);
   } catch (error) {
-    throw await withOtherType(call, error, { ns: options.namespace, key });
+    throw await withOtherType(call, error, { ns: options.namespace, key }, options.all);
   }
 }
 
@@ -134,13 +143,15 @@ async function withOtherType(
   { client }: CommandContext,
   error: unknown,
   target: { readonly ns: string; readonly key: string },
+  isMulti = false,
 ): Promise<unknown> {
   if (!(error instanceof CoterieError) || error.code !== "NOT_FOUND") return error;
   const { types } = await client.request("GET /v1/explain/{ns}/{key}", target);
   const other = types.find(({ entries }) => entries.some(({ deletes }) => !deletes));
   if (other === undefined) return error;
+  const hasExpired = other.type === "register" && !isMulti;
   return new CoterieError(error.code, error.message, {
-    hint: `there is a ${other.type} of this name`,
+    hint: hasExpired ? "its lifetime has ended" : `there is a ${other.type} of this name`,
     cause: error,
   });
 }
@@ -204,6 +215,10 @@ async function put(
   options: MultiOptions & ValueOptions & WriteFlags,
 ): Promise<void> {
   const { client, out, io } = call;
+  if (options.multi && options.ttl !== undefined) {
+    const hint = "leave out --multi or --ttl";
+    throw new CoterieError("USAGE", "only a key with a single value can expire", { hint });
+  }
   const value = await readValue(given, options, io.stdin);
   const route = options.multi ? "PUT /v1/multi/{ns}/{key}" : "PUT /v1/kv/{ns}/{key}";
   const result = await sendWrite(writeOptionsOf(call, options), (input) =>
@@ -257,7 +272,12 @@ function kvColumns(now: number): readonly Column<KvItem>[] {
       human: (item) => humanAgo(item.writtenAt, now),
     },
     { title: "AUTHOR", plain: (item) => item.author, human: (item) => shortPeerId(item.author) },
-    { title: "VALUE", plain: valueText, widthMax: valueColumns },
+    {
+      title: "VALUE",
+      plain: valueText,
+      human: (item) => expiryPrefix(item, now) + valueText(item),
+      widthMax: valueColumns,
+    },
   ];
 }
 

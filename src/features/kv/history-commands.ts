@@ -15,6 +15,7 @@ import { ProgressLine } from "../../cli/output.ts";
 import { type Column, truncate } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import type { KeyUndo, KeyVersion } from "./history-routes.ts";
+import { expiryPrefix } from "./expiry-text.ts";
 
 export function historyCommands(kv: Command): void {
   kv.command("history")
@@ -51,8 +52,11 @@ function parseStamp(text: string): string {
 }
 
 const valueColumns = 60;
-const shownValue = (version: KeyVersion): string =>
-  version.deleted ? "(deleted)" : valueText(version);
+
+function shownValue(version: KeyVersion): string {
+  if (!version.deleted) return valueText(version);
+  return version.expiresAt === undefined ? "(deleted)" : "(expired)";
+}
 
 async function history(call: CommandContext, key: string, options: NamespaceOptions) {
   const { client, out } = call;
@@ -67,7 +71,12 @@ async function history(call: CommandContext, key: string, options: NamespaceOpti
       human: ({ writtenAt }) => humanAgo(writtenAt, Date.now()),
     },
     { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => nameOf(author) },
-    { title: "VALUE", plain: shownValue, widthMax: valueColumns },
+    {
+      title: "VALUE",
+      plain: shownValue,
+      human: (each) => expiryPrefix(each, Date.now()) + shownValue(each),
+      widthMax: valueColumns,
+    },
   ];
   await out.printTable(columns, found.versions);
   if (found.truncated) out.note("Older versions are not shown; kv undo --since reaches them.");
@@ -110,7 +119,8 @@ function undoText(
     return `left ${key}: this node's history may lack its value of that time; run it on ${member}`;
   if (action === "changed") return `left ${key}: it was written meanwhile`;
   const value = truncate(valueText(version!), valueColumns);
-  return `${dryRun ? "would restore" : "restored"} ${key}: ${value}`;
+  const note = version?.expiresAt === undefined ? "" : " (its lifetime starts anew)";
+  return `${dryRun ? "would restore" : "restored"} ${key}: ${value}${note}`;
 }
 
 async function undoPrefix(

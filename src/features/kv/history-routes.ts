@@ -7,17 +7,19 @@ import { peerIdOf } from "../../core/ids.ts";
 import { decodeValue, valueProperty } from "../../core/value.ts";
 import type { PastEntry } from "../../state/history-rows.ts";
 import { timestampMs, timestampText } from "../../state/hybrid-clock.ts";
+import { deadlineAfter } from "../../state/lifetimes.ts";
 import type { FeatureContext } from "../feature.ts";
 import { type OpenNamespace, openNamespace } from "../namespace-resolver.ts";
 import { planUndo, registersAfter, undoWrite, versionsOf } from "./history.ts";
 import { type CheckedUndo, Witnesses } from "./history-witnesses.ts";
+import { ExpiresAt } from "./key-schema.ts";
 
 /** One answer ends after so many versions or keys, or so many bytes of values. */
 const answerMax = { items: 1_000, bytes: 4 * 1024 * 1024 };
 
 const exactly = { additionalProperties: false };
 const KeyVersion = Type.Object(
-  { deleted: Type.Boolean(), ...WrittenValue.properties },
+  { deleted: Type.Boolean(), ...WrittenValue.properties, expiresAt: ExpiresAt },
   { title: "KeyVersion" },
 );
 export type KeyVersion = Static<typeof KeyVersion>;
@@ -116,15 +118,17 @@ export function historyRoutes(context: FeatureContext) {
 
 /** Returns each as a `KeyUndo`. */
 async function carryOut(
-  { node, namespace }: OpenNamespace,
+  place: OpenNamespace,
   plans: readonly CheckedUndo[],
   options: { readonly dryRun?: boolean },
   signal: AbortSignal,
 ): Promise<string[]> {
   const writing = plans.filter(({ action }) => action === "restore" || action === "delete");
   const unwritten = new Set(options.dryRun ? [] : writing);
-  const writes = Array.from(unwritten, (undo) => undoWrite(undo, () => unwritten.delete(undo)));
-  if (writes.length > 0) await node.write(namespace, writes, signal);
+  const writes = Array.from(unwritten, (undo) =>
+    undoWrite(place, undo, () => unwritten.delete(undo)),
+  );
+  if (writes.length > 0) await place.node.write(place.namespace, writes, signal);
   return plans.map((undo) => {
     const { key, action, member } = undo;
     const head = { key, action: unwritten.has(undo) ? "changed" : action, member };
@@ -145,12 +149,14 @@ function firstOf<Item>(all: Iterable<Item>, bodyOf: (item: Item) => Uint8Array |
 }
 
 /** A `KeyVersion`, with a JSON value as it was written. */
-function versionText({ author, stamp, body }: PastEntry): string {
+function versionText({ author, stamp, body, lifetimeMs }: PastEntry): string {
+  const expiresAt = lifetimeMs === undefined ? undefined : deadlineAfter(stamp, lifetimeMs);
   const origin = JSON.stringify({
     deleted: body === undefined,
     author: peerIdOf(author),
     stamp: timestampText(stamp),
-    writtenAt: timestampMs(stamp),
+    writtenAt: body === undefined && expiresAt !== undefined ? expiresAt : timestampMs(stamp),
+    expiresAt,
   });
   return body === undefined ? origin : `{${valueProperty(decodeValue(body))},${origin.slice(1)}`;
 }

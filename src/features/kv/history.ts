@@ -7,12 +7,14 @@ import { registerKeyRef, registerType } from "../../crdt/register.ts";
 import { collectedRevision, readHorizon } from "../../state/deletions.ts";
 import { entryBytesUpperBound, mergeClasses } from "../../state/entry.ts";
 import type { Span } from "../../state/history.ts";
-import { type PastEntry, versionOf } from "../../state/history-rows.ts";
+import { isExpiry, type PastEntry, versionOf } from "../../state/history-rows.ts";
 import { timestampAt, timestampMs, timestampText } from "../../state/hybrid-clock.ts";
+import { deadlineAfter, withLifetime } from "../../state/lifetimes.ts";
 import { liveEntriesBetween, type LiveEntry } from "../../state/live-entries.ts";
 import { keyTextOf, prefixEnd, typePrefix } from "../../state/tables.ts";
 import type { DeferredWrite } from "../../state/write.ts";
 import type { OpenNamespace } from "../namespace-resolver.ts";
+import { entryLifetime, type LifetimePlace } from "./put-lifetime.ts";
 
 type Place = Pick<OpenNamespace, "state" | "namespace">;
 
@@ -31,32 +33,47 @@ export type Undo = {
   readonly witness?: PeerId;
 };
 
-function currentOf({ state, namespace }: Place, key: string): PastEntry | undefined {
-  const [live] = state.live(registerKeyRef(namespace, key));
-  return live && versionOf(live);
+/** Returns a version as it was at a time: its expiry, if its lifetime had ended by then. */
+function asOf(version: PastEntry, atMs: number): PastEntry {
+  const { stamp, body, lifetimeMs } = version;
+  if (body === undefined || lifetimeMs === undefined) return version;
+  if (deadlineAfter(stamp, lifetimeMs) > atMs) return version;
+  return { ...version, body: undefined, predecessor: stamp };
+}
+
+/** Yields the live version, after its expiry if that is due but not written yet. */
+function* liveVersions({ state, namespace }: Place, key: string): Generator<PastEntry> {
+  for (const live of state.live(registerKeyRef(namespace, key)).map(versionOf)) {
+    const current = asOf(live, state.nowMs());
+    if (current !== live) yield current;
+    yield live;
+  }
 }
 
 /** The latest first. */
 export function* versionsOf(place: Place, key: string): Generator<PastEntry> {
-  const current = currentOf(place, key);
-  if (current !== undefined) yield current;
-  yield* place.state.history.versionsOf({ namespace: place.namespace, key }, current?.stamp);
+  const live = [...liveVersions(place, key)];
+  yield* live;
+  yield* place.state.history.versionsOf({ namespace: place.namespace, key }, live[0]?.stamp);
 }
 
-const isSame = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =>
-  a === undefined || b === undefined ? a === b : compareBytes(a, b) === 0;
+function isSame(a: PastEntry | undefined, b: PastEntry | undefined): boolean {
+  if (a?.body === undefined || b?.body === undefined) return a?.body === b?.body;
+  return a.lifetimeMs === b.lifetimeMs && compareBytes(a.body, b.body) === 0;
+}
 
 /** Throws `NOT_FOUND` if no version has the timestamp `to`. */
 export function planUndo(place: Place, key: string, { to, since }: Target): Undo {
-  const current = currentOf(place, key);
-  const isWanted = ({ stamp, body }: PastEntry): boolean => {
-    if (to !== undefined) return timestampText(stamp) === to;
+  const [current] = liveVersions(place, key);
+  const isWanted = (each: PastEntry): boolean => {
+    if (to !== undefined) return timestampText(each.stamp) === to && !isExpiry(each);
     // a write that was repeated counts once
-    return since === undefined ? !isSame(body, current?.body) : timestampMs(stamp) < since;
+    return since === undefined ? !isSame(each, current) : timestampMs(each.stamp) < since;
   };
   let version: PastEntry | undefined;
   let next: PastEntry | undefined;
-  for (const each of versionsOf(place, key)) {
+  for (const stored of versionsOf(place, key)) {
+    const each = next && to === undefined ? asOf(stored, since ?? timestampMs(next.stamp)) : stored;
     if (isWanted(each)) {
       version = each;
       break;
@@ -65,7 +82,7 @@ export function planUndo(place: Place, key: string, { to, since }: Target): Undo
     if (next && (to ?? since) === undefined && !follows(place, each, next)) {
       return leftAlone({ key, current }, peerIdOf(next.author));
     }
-    next = each;
+    next = stored;
   }
   if (version === undefined && to !== undefined) {
     throw new CoterieError("NOT_FOUND", `this node has no version ${to} of the key`, {
@@ -73,7 +90,7 @@ export function planUndo(place: Place, key: string, { to, since }: Target): Undo
     });
   }
   const change = version?.body === undefined ? "delete" : "restore";
-  const action = isSame(version?.body, current?.body) ? "none" : change;
+  const action = isSame(version, current) ? "none" : change;
   const plan = { key, action, current, version } as const;
   if (to !== undefined) return plan;
   // a deletion that was collected no longer says when and what it deleted
@@ -119,10 +136,15 @@ export function registersAfter(
   );
 }
 
-/** Writes nothing if the key has changed since the plan. */
-export function undoWrite({ key, current, version }: Undo, onAccepted: () => void): DeferredWrite {
+/** Writes nothing if the key has changed since the plan. A lifetime starts anew. */
+export function undoWrite(
+  place: LifetimePlace,
+  { key, current, version }: Undo,
+  onAccepted: () => void,
+): DeferredWrite {
   const name = { class: mergeClasses.lastWriterWins, type: registerType, key };
-  const entry = { ...name, body: version?.body };
+  const lifetimeMs = entryLifetime(place, version?.body && version.lifetimeMs);
+  const entry = withLifetime({ ...name, body: version?.body }, lifetimeMs);
   const make: DeferredWrite["make"] = ([live]) =>
     (live && versionOf(live).stamp) === current?.stamp ? entry : undefined;
   return { ...name, bytes: entryBytesUpperBound(entry), make, onAccepted };

@@ -96,7 +96,10 @@ function isExportHeader(line: unknown): boolean {
 }
 
 function isEntry(line: unknown): boolean {
-  return isObject(line) && /^key,value(?:Base64)?$/.test(Object.keys(line).toSorted().join());
+  return (
+    isObject(line) &&
+    /^(?:expiresAt,)?key,(?:ttlMs,)?value(?:Base64)?$/.test(Object.keys(line).toSorted().join())
+  );
 }
 
 /** JSON lines remain JSON lines if the first one is bad: the daemon reports it, and writes the others. */

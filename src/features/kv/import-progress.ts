@@ -9,6 +9,7 @@ export const ImportProgress = Type.Object(
     lines: Count,
     written: Count,
     failed: Count,
+    expired: Type.Optional(Type.Integer({ description: "lines skipped since their time is over" })),
     done: Type.Boolean(),
     errors: Type.Array(Type.Object({ line: Count, code: Type.String(), message: Type.String() }), {
       description: "the first errors, with line numbers from 1",
@@ -24,6 +25,7 @@ export class ImportStats {
   #lines = 0;
   #written = 0;
   #failed = 0;
+  #expired = 0;
   #lastError: unknown;
   readonly #errors: ImportProgress["errors"] = [];
 
@@ -33,6 +35,10 @@ export class ImportStats {
 
   addLine(): void {
     this.#lines++;
+  }
+
+  addExpired(): void {
+    this.#expired++;
   }
 
   addWritten(lines: number): void {
@@ -56,6 +62,7 @@ export class ImportStats {
       lines: this.#lines,
       written: this.#written,
       failed: this.#failed,
+      ...(this.#expired > 0 && { expired: this.#expired }),
       done,
       errors: this.#errors.toSorted((a, b) => a.line - b.line),
       ...(stopped && { stopped: stopped.message }),

@@ -10,14 +10,13 @@ import { settledWithin } from "../../core/concurrency.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { type ImportLine, ImportLines } from "../../core/import-lines.ts";
 import { limits } from "../../core/limits.ts";
-import type { Clock } from "../../core/ports.ts";
-import { valueProperty } from "../../core/value.ts";
 import type { Entry } from "../../state/entry.ts";
 import type { State } from "../../state/state.ts";
-import { listRegisters, type RegisterRecord } from "../../crdt/register.ts";
+import { contentProperties, listRegisters, type RegisterRecord } from "../../crdt/register.ts";
 import { ImportBatcher, type ImportedWrite, type WriteEntries } from "./group-writer.ts";
 import { ImportProgress, ImportStats } from "./import-progress.ts";
 import { kvLimits } from "./limits.ts";
+import type { LifetimePlace } from "./put-lifetime.ts";
 import { KvOp, parseImportLine } from "./write-operations.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
 
@@ -55,16 +54,12 @@ export function importExportRoutes(context: ResolverContext) {
       response: { as: "lines", schema: ImportProgress },
       handle: ({ params, query: { atomic = false }, body, signal }) => {
         // a public namespace that takes no writes is reported for each line
-        const { clock } = openNamespace(
-          context,
-          params,
-          params.ns.startsWith("@") ? "write" : "read",
-        );
+        const place = openNamespace(context, params, params.ns.startsWith("@") ? "write" : "read");
         const write: WriteEntries = async (entries, onWritten) => {
           const { namespace, node } = openNamespace(context, params, "write");
           await node.write(namespace, entries, signal, { atomic, onWritten });
         };
-        const chunks = (atomic ? importAtomically : importLines)(body, write, clock);
+        const chunks = (atomic ? importAtomically : importLines)(body, write, place);
         return { kind: "stream", type: ndjson, chunks };
       },
     }),
@@ -87,8 +82,8 @@ async function* exportPages(
 }
 
 /** A line that an import accepts, with its line feed. */
-export function exportLine({ key, value }: Pick<RegisterRecord, "key" | "value">): string {
-  return `{"key":${JSON.stringify(key)},${valueProperty(value)}}\n`;
+export function exportLine(record: Pick<RegisterRecord, "key" | "value" | "expiresAt">): string {
+  return `{"key":${JSON.stringify(record.key)},${contentProperties(record)}}\n`;
 }
 
 /**
@@ -99,30 +94,33 @@ export function exportLine({ key, value }: Pick<RegisterRecord, "key" | "value">
 async function* importLines(
   chunks: AsyncIterable<Uint8Array>,
   write: WriteEntries,
-  clock: Clock,
+  place: LifetimePlace,
 ): AsyncGenerator<string, void> {
+  const { clock } = place;
   const stats = new ImportStats();
   const writer = new ImportBatcher(write, clock, stats);
   const input = new ImportLines(limits.importLineBytesMax, clock);
-  const finished = pipe(input.read(chunks), parseLines(input, stats), writeGroups(writer));
+  const finished = pipe(input.read(chunks), parseLines(input, stats, place), writeGroups(writer));
   while (!(await settledWithin(clock, kvLimits.importProgressMs, finished)))
     yield stats.progressLine(false);
   await finished;
   yield stats.progressLine(true, input.stopped);
 }
 
-function parseLines(input: ImportLines, stats: ImportStats) {
+function parseLines(input: ImportLines, stats: ImportStats, place: LifetimePlace) {
   return async function* (
     source: AsyncIterable<readonly ImportLine[]>,
   ): AsyncGenerator<readonly ImportedWrite[], void> {
-    const parseLine = lineParser();
+    const parseLine = lineParser(place);
     for await (const lines of source) {
       const writes: ImportedWrite[] = [];
       for (const line of lines) {
         stats.addLine();
         try {
           const bytes = line.bytes?.length ?? 0;
-          writes.push({ line: line.number, bytes, entry: parseLine(line) });
+          const entry = parseLine(line);
+          if (entry === undefined) stats.addExpired();
+          else writes.push({ line: line.number, bytes, entry });
           input.markValid();
         } catch (error) {
           stats.addFailed(line.number, error);
@@ -134,14 +132,14 @@ function parseLines(input: ImportLines, stats: ImportStats) {
 }
 
 /** If the first line shows that the file is JSON but not JSON lines, all lines fail with the same error. */
-function lineParser(): (line: ImportLine) => Entry {
+function lineParser(place: LifetimePlace): (line: ImportLine) => Entry | undefined {
   let otherFormat: CoterieError | undefined;
   let isFirst = true;
   return ({ bytes }) => {
     if (isFirst && bytes !== undefined) otherFormat = otherFormatError(bytes);
     isFirst = false;
     if (otherFormat !== undefined) throw otherFormat;
-    if (bytes !== undefined) return parseImportLine(bytes);
+    if (bytes !== undefined) return parseImportLine(bytes, place);
     throw new CoterieError(
       "TOO_LARGE",
       `a line must be at most ${limits.importLineBytesMax} bytes`,
@@ -172,11 +170,12 @@ function writeGroups(writer: ImportBatcher) {
 async function* importAtomically(
   chunks: AsyncIterable<Uint8Array>,
   write: WriteEntries,
-  clock: Clock,
+  place: LifetimePlace,
 ): AsyncGenerator<string, void> {
+  const { clock } = place;
   const stats = new ImportStats();
   const input = new ImportLines(limits.importLineBytesMax, clock);
-  const entries = await pipe(input.read(chunks), parseBatch(stats));
+  const entries = await pipe(input.read(chunks), parseBatch(stats, place));
   if (entries.length > 0 && input.stopped === undefined) {
     try {
       await write(entries);
@@ -189,9 +188,9 @@ async function* importAtomically(
 }
 
 /** Resolves with no entries if a line is invalid. Reads the rest even then, so that the client receives the response. */
-function parseBatch(stats: ImportStats) {
+function parseBatch(stats: ImportStats, place: LifetimePlace) {
   return async (source: AsyncIterable<readonly ImportLine[]>): Promise<readonly Entry[]> => {
-    const parseLine = lineParser();
+    const parseLine = lineParser(place);
     const entries: Entry[] = [];
     let isInvalid = false;
     let last = 0;
@@ -202,7 +201,9 @@ function parseBatch(stats: ImportStats) {
         if (isInvalid) continue;
         try {
           if (entries.length === limits.batchEntriesMax) throw tooManyLines();
-          entries.push(parseLine(line));
+          const entry = parseLine(line);
+          if (entry === undefined) stats.addExpired();
+          else entries.push(entry);
         } catch (error) {
           isInvalid = true;
           stats.addFailed(line.number, error);

@@ -1,5 +1,6 @@
 /** Keys with values: registers and multi-value keys, with import, export, `watch` and `explain` for keys of all types. */
 import type { Feature } from "../feature.ts";
+import { Expiry } from "./expiry.ts";
 import { explainRoutes } from "./explain.ts";
 import { pruneHistories } from "./history-pruner.ts";
 import { historyRoutes } from "./history-routes.ts";
@@ -23,5 +24,17 @@ export function kvRoutes(context: Parameters<Feature["start"]>[0]) {
 
 export const feature: Feature = {
   name: "kv",
-  start: (context) => ({ routes: kvRoutes(context), stop: pruneHistories(context) }),
+  start(context) {
+    const stopPruning = pruneHistories(context);
+    const expiry = new Expiry(context);
+    const expiring = expiry.run();
+    return {
+      routes: kvRoutes(context),
+      async stop() {
+        stopPruning();
+        expiry.stop();
+        await expiring;
+      },
+    };
+  },
 };

@@ -3,6 +3,10 @@ import { type Static, Type } from "typebox";
 import { WrittenValue } from "../../api/schema.ts";
 import type { KeySelection } from "../../crdt/key-events.ts";
 
+export const ExpiresAt = Type.Optional(
+  Type.Integer({ description: "when a value with a lifetime expires, Unix ms" }),
+);
+
 /**
  * Unless `deleted`, a register has `value` or `valueBase64`, a multi-value key has `values`, a record has `fields` by name, and a counter has `value` as
  * text. For a set, `set` and `element` are the parts of `key`. Logs and documents are shown without their content.
@@ -14,6 +18,7 @@ export const keyProperties = {
   deleted: Type.Boolean(),
   value: Type.Optional(Type.Unknown()),
   valueBase64: Type.Optional(Type.String()),
+  expiresAt: ExpiresAt,
   values: Type.Optional(Type.Array(WrittenValue)),
   fields: Type.Optional(Type.Record(Type.String(), WrittenValue)),
   set: Type.Optional(Type.String()),

@@ -1,6 +1,7 @@
 const KiB = 1024;
 
 export const kvLimits = {
+  lifetimeMsMax: 3_650 * 86_400_000,
   copiesMax: 10_000,
   /** A route waits this long for copies by default, so that it answers before a client gives up. */
   copiesMs: 25_000,

@@ -15,13 +15,16 @@ import {
   registerEntry,
   type RegisterRecord,
 } from "../../crdt/register.ts";
+import { withLifetime } from "../../state/lifetimes.ts";
+import { ExpiresAt } from "./key-schema.ts";
+import { entryLifetime, type LifetimePlace, TtlMs } from "./put-lifetime.ts";
 import { KvBatch, parseBatch } from "./write-operations.ts";
 import { copiesWaitMs, writeKeys, WriteQuery, type WriteRequest } from "./write-keys.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
 
 /** Exactly one of `value` and `valueBase64` is present. */
 export const KvItem = Type.Object(
-  { key: Type.String(), ...WrittenValue.properties },
+  { key: Type.String(), ...WrittenValue.properties, expiresAt: ExpiresAt },
   { title: "KvItem" },
 );
 export type KvItem = Static<typeof KvItem>;
@@ -31,9 +34,13 @@ export const KvList = Type.Object(
 );
 export type KvList = Static<typeof KvList>;
 
+const PutQuery = Type.Object(
+  { ...WriteQuery.properties, ttlMs: Type.Optional(TtlMs) },
+  { additionalProperties: false },
+);
 const BatchQuery = Type.Object(
   {
-    ...WriteQuery.properties,
+    ...PutQuery.properties,
     atomic: Type.Optional(
       Type.Boolean({ description: "all in one signed batch, or nothing: up to 128 keys, 1 MiB" }),
     ),
@@ -52,6 +59,9 @@ export function registerRoutes(context: ResolverContext) {
     const isPlainPut = batch === undefined && !request.params.ns.startsWith("@");
     return writeKeys(context, request, opened, entries, { ...batch, isPlainPut });
   };
+  const placeOf = ({ ns }: WriteRequest["params"]): LifetimePlace => {
+    return { clock: context.clock, state: context.state, shownAs: ns };
+  };
   return [
     defineRoute("GET /v1/kv/{ns}/{key}", {
       summary: "Get the value of a key; with Accept: application/octet-stream only its bytes",
@@ -67,14 +77,14 @@ export function registerRoutes(context: ResolverContext) {
     }),
     defineRoute("PUT /v1/kv/{ns}/{key}", {
       summary: "Write a key; the content type tells whether the value is text, JSON or bytes",
-      query: WriteQuery,
+      query: PutQuery,
       waitMs: copiesWaitMs,
       body: { as: "bytes", types: valueContentTypes, bytesMax: limits.valueBytesMax },
       response: { as: "json", schema: WriteResult },
       handle: (request) => {
-        const { params, body } = request;
+        const { params, query, body } = request;
         const entry = registerEntry(keyParam(params), valueFromBody(body.type, body.bytes));
-        return write(request, [entry]);
+        return write(request, [withLifetime(entry, entryLifetime(placeOf(params), query.ttlMs))]);
       },
     }),
     defineRoute("DELETE /v1/kv/{ns}/{key}", {
@@ -105,7 +115,7 @@ export function registerRoutes(context: ResolverContext) {
       body: { as: "json", schema: KvBatch, valueDepth: 3 },
       response: { as: "json", schema: WriteResult },
       handle: (request) => {
-        const entries = parseBatch(request.body.text);
+        const entries = parseBatch(request.body.text, placeOf(request.params), request.query.ttlMs);
         if (entries.length === 0) throw new CoterieError("BAD_REQUEST", "body/ops is empty");
         return write(request, entries, { atomic: request.query.atomic === true });
       },

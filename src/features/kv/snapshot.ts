@@ -3,7 +3,6 @@ import { type Static, Type } from "typebox";
 import { eventPageStream } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
 import { limits } from "../../core/limits.ts";
-import { valueProperty } from "../../core/value.ts";
 import { mergeClasses } from "../../state/entry.ts";
 import { liveKeys } from "../../state/list-keys.ts";
 import type { KeyRef } from "../../state/tables.ts";
@@ -17,7 +16,7 @@ import {
   type WatchContext,
 } from "../../crdt/key-events.ts";
 import { typesOfClass } from "../../crdt/key-types.ts";
-import { listRegisters, registerType } from "../../crdt/register.ts";
+import { contentProperties, listRegisters, registerType } from "../../crdt/register.ts";
 import { cursorText, lastChangePerKey } from "../../crdt/watch.ts";
 import { keyProperties, selectionOf, SelectionQuery } from "./key-schema.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
@@ -89,8 +88,8 @@ async function* readRegisters(
   do {
     const options = { prefix, after, limit: limits.exportPageItems };
     const page = listRegisters(state, space.namespace, options);
-    yield* eventPages(page.items, ({ key, value }) => ({
-      data: `{${keyText({ ...space, key }, `,${valueProperty(value)}`, shownAs)}}`,
+    yield* eventPages(page.items, (record) => ({
+      data: `{${keyText({ ...space, key: record.key }, `,${contentProperties(record)}`, shownAs)}}`,
     }));
     after = page.next;
     await clock.sleep(0, signal);

@@ -179,6 +179,7 @@ async function importLines(
     await out.printLine(
       `${plural(last.written, "key")} written in ${took}, ${importRate(last.lines, startedAt)}`,
     );
+    if (last.expired) out.note(`skipped ${plural(last.expired, "expired key")}`);
     for (const { line, code, message } of last.errors)
       out.note(`line ${line}: ${message} (${code})`);
   }

@@ -14,6 +14,10 @@ import {
 } from "../../core/value.ts";
 import type { Entry } from "../../state/entry.ts";
 import { registerEntry } from "../../crdt/register.ts";
+import { withLifetime } from "../../state/lifetimes.ts";
+import { ExpiresAt } from "./key-schema.ts";
+import { kvLimits } from "./limits.ts";
+import { entryLifetime, type LifetimePlace, TtlMs } from "./put-lifetime.ts";
 
 export const KvOp = Type.Object(
   {
@@ -21,6 +25,8 @@ export const KvOp = Type.Object(
     value: Type.Optional(Type.Unknown()),
     valueBase64: Type.Optional(Type.String()),
     delete: Type.Optional(Type.Literal(true)),
+    ttlMs: Type.Optional(TtlMs),
+    expiresAt: ExpiresAt,
   },
   { title: "KvOp", additionalProperties: false },
 );
@@ -32,31 +38,60 @@ export const KvBatch = Type.Object(
 
 const lineProperties = new Set(["key", "value", "valueBase64"]);
 const batchProperties = new Set([...lineProperties, "delete"]);
+const isLifetime = ({ name }: JsonProperty): boolean => name === "ttlMs" || name === "expiresAt";
 
 /**
  * The write of an import line. Throws `BAD_FORMAT` (not UTF-8, not JSON, or a property is missing, unknown or repeated),
- * `BAD_KEY`, `BAD_VALUE` or `TOO_LARGE`.
+ * `BAD_KEY`, `BAD_VALUE` or `TOO_LARGE`, and as `entryLifetime`. Returns undefined if the value has expired.
  */
-export function parseImportLine(line: Uint8Array): Entry {
+export function parseImportLine(line: Uint8Array, place: LifetimePlace): Entry | undefined {
   const text = decodeUtf8(line);
   parseJson(text);
-  return parseWrite(text, sliceProperties(text), lineProperties);
+  const properties = sliceProperties(text);
+  const entry = parseWrite(text, properties, lineProperties);
+  const ttlMs = parseTtl(text, properties, place);
+  return ttlMs === 0 ? undefined : withLifetime(entry, entryLifetime(place, ttlMs));
 }
 
 /** The writes of a `KvBatch`; `text` is its JSON, already validated against the schema. Throws like `parseImportLine`. */
-export function parseBatch(text: string): Entry[] {
+export function parseBatch(text: string, place: LifetimePlace, defaultTtlMs?: number): Entry[] {
   const ops = sliceProperties(text).find(({ name }) => name === "ops");
   if (ops === undefined) return badFormat('the property "ops" is missing');
-  return sliceElements(text, ops.from).map((element) =>
-    parseWrite(text, sliceProperties(text, element.from), batchProperties),
-  );
+  return sliceElements(text, ops.from).map((element) => {
+    const properties = sliceProperties(text, element.from);
+    const entry = parseWrite(text, properties, batchProperties);
+    const ttlMs = parseTtl(text, properties, place);
+    if (entry.body === undefined)
+      return ttlMs === undefined ? entry : badFormat("a deletion cannot have a lifetime");
+    if (ttlMs === 0) badFormat('"expiresAt" is in the past');
+    return withLifetime(entry, entryLifetime(place, ttlMs ?? defaultTtlMs));
+  });
 }
 
-function parseWrite(
+/** Any earlier `expiresAt` is in seconds, or no time at all. */
+const expiresAtMin = Date.UTC(2000, 0);
+
+/** Returns the time that the value has left, which is 0 if it has expired. */
+function parseTtl(
   text: string,
   properties: readonly JsonProperty[],
-  known: ReadonlySet<string>,
-): Entry {
+  { state }: LifetimePlace,
+): number | undefined {
+  const [given, other] = properties.filter(isLifetime);
+  if (given === undefined) return undefined;
+  if (other !== undefined) badFormat('give either "ttlMs" or "expiresAt"');
+  const ms = Number(text.slice(given.from, given.to));
+  const isRelative = given.name === "ttlMs";
+  if (!Number.isInteger(ms) || ms < (isRelative ? 1 : expiresAtMin)) {
+    const what = isRelative ? "a positive number of" : "a Unix time in";
+    badFormat(`"${given.name}" must be ${what} milliseconds`);
+  }
+  const ttlMs = isRelative ? ms : Math.max(0, ms - state.nowMs());
+  return ttlMs > kvLimits.lifetimeMsMax ? badFormat("a lifetime can be ten years at most") : ttlMs;
+}
+
+function parseWrite(text: string, all: readonly JsonProperty[], known: ReadonlySet<string>): Entry {
+  const properties = all.filter((property) => !isLifetime(property));
   const unknown = properties.find(({ name }) => !known.has(name));
   if (unknown !== undefined) badFormat(`unknown property ${JSON.stringify(unknown.name)}`);
   const key = properties.find(({ name }) => name === "key");

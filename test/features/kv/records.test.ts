@@ -6,6 +6,10 @@ import { exportLine } from "../../../src/features/kv/import.ts";
 import { kvItemText } from "../../../src/features/kv/routes.ts";
 import { parseImportLine } from "../../../src/features/kv/write-operations.ts";
 import type { RegisterRecord } from "../../../src/crdt/register.ts";
+import type { LifetimePlace } from "../../../src/features/kv/put-lifetime.ts";
+
+/** Only a write with a lifetime looks at it. */
+const place = {} as LifetimePlace;
 
 const anyValue: fc.Arbitrary<Value> = fc.record({
   kind: fc.constantFrom("text", "json", "bytes"),
@@ -49,7 +53,7 @@ test("an export line is one line that an import takes back, and exports to the s
       const line = exportLine(record);
       expect(line.indexOf("\n")).toBe(line.length - 1);
       expect(line).not.toContain("\r");
-      const { key, body } = parseImportLine(Buffer.from(line.slice(0, -1)));
+      const { key, body } = parseImportLine(Buffer.from(line.slice(0, -1)), place)!;
       if (body === undefined) throw new Error("a write became a deletion");
       expect(exportLine({ key, value: decodeValue(body) })).toBe(line);
     }),

@@ -5,6 +5,10 @@ import { limits } from "../../../src/core/limits.ts";
 import { decodeValue, type Value } from "../../../src/core/value.ts";
 import { parseBatch, parseImportLine } from "../../../src/features/kv/write-operations.ts";
 import type { Entry } from "../../../src/state/entry.ts";
+import type { LifetimePlace } from "../../../src/features/kv/put-lifetime.ts";
+
+/** Only a write with a lifetime looks at it. */
+const place = {} as LifetimePlace;
 
 /** Undefined for a deletion. */
 function valueIn({ body }: Entry): Value | undefined {
@@ -12,13 +16,13 @@ function valueIn({ body }: Entry): Value | undefined {
 }
 
 function valueOf(line: string): [kind: string | undefined, text: string] {
-  const value = valueIn(parseImportLine(Buffer.from(line)));
+  const value = valueIn(parseImportLine(Buffer.from(line), place)!);
   return [value?.kind, Buffer.from(value?.bytes ?? []).toString()];
 }
 
 function refusal(line: string | Uint8Array): string {
   try {
-    parseImportLine(Buffer.from(line));
+    parseImportLine(Buffer.from(line), place);
   } catch (error) {
     return error instanceof CoterieError ? `${error.code}: ${error.message}` : String(error);
   }
@@ -52,7 +56,7 @@ describe("an import line", () => {
   });
 
   test("takes bytes as base64", () => {
-    const value = valueIn(parseImportLine(Buffer.from('{"key":"k","valueBase64":"AP8="}')));
+    const value = valueIn(parseImportLine(Buffer.from('{"key":"k","valueBase64":"AP8="}'), place)!);
     expect(value).toEqual({ kind: "bytes", bytes: Uint8Array.of(0, 255) });
   });
 
@@ -124,7 +128,7 @@ describe("a batch", () => {
   test("keeps values as they are written and deletes", () => {
     const text =
       '{ "ops" : [ {"key":"a","value": 12345678901234567890 }, {"key":"b","delete":true} ] }';
-    const [first, second] = parseBatch(text);
+    const [first, second] = parseBatch(text, place);
     expect(first?.key).toBe("a");
     expect(Buffer.from(valueIn(first!)?.bytes ?? []).toString()).toBe("12345678901234567890");
     expect(second).toMatchObject({ key: "b", body: undefined });
@@ -133,7 +137,7 @@ describe("a batch", () => {
   test.each(['{"ops":[{"key":"a"}]}', '{"ops":[{"key":"a","value":1,"delete":true}]}'])(
     "refuses %s",
     (text) => {
-      expect(() => parseBatch(text)).toThrow("one of value, valueBase64, delete is needed");
+      expect(() => parseBatch(text, place)).toThrow("one of value, valueBase64, delete is needed");
     },
   );
 });

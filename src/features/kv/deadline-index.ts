@@ -1,0 +1,96 @@
+/**
+ * Lists the keys with a lifetime by their deadlines. It follows the change feed, so it also finds
+ * those that an earlier release, a restore or a repair has stored. A row is only a reminder: the
+ * key may have changed since. Layout: docs/reference/formats/storage.md, "Storage".
+ */
+import { equals } from "uint8arrays/equals";
+import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../../core/codec.ts";
+import { authorBytes } from "../../core/ids.ts";
+import type { Store, StoreWriter } from "../../core/ports.ts";
+import { type Change, changesAfter } from "../../state/change-feed.ts";
+import { decodeEntry } from "../../state/entry.ts";
+import type { RegisterName } from "../../state/history-rows.ts";
+import { deadlineOf } from "../../state/lifetimes.ts";
+import { readStoreId, storeIdBytes } from "../../state/metadata.ts";
+import { metaKey, prefixEnd } from "../../state/tables.ts";
+
+/** This node's values have a queue of their own, so that they never wait behind those of others. */
+export type Queue = "own" | "others";
+export type Reminder = RegisterName & { readonly deadlineMs: number; readonly row: Uint8Array };
+
+const pageChanges = 512;
+/** A start reads at most this many changes again. */
+const unsavedChangesMax = 4_096;
+const cursorKey = metaKey("lifetimes/1/cursor");
+const queuePrefix = (queue: Queue): Uint8Array => metaKey(`lifetimes/1/${queue}/`);
+const nameKey = ({ namespace, key }: RegisterName): Uint8Array =>
+  metaKey(`lifetimes/1/key/${namespace}\0${key}`);
+
+export class DeadlineIndex {
+  readonly #store: Store;
+  readonly #author: Uint8Array;
+  #revision = 0n;
+  #unsavedChanges = 0;
+
+  constructor(store: Store, author: Uint8Array) {
+    this.#store = store;
+    this.#author = author;
+    const cursor = store.get(cursorKey);
+    if (cursor === undefined) return;
+    const reader = new BinaryReader(cursor);
+    if (equals(reader.bytes(storeIdBytes), readStoreId(store))) this.#revision = reader.u64();
+  }
+
+  /** Reads a page of the change feed, and returns true if more may follow. */
+  follow(): boolean {
+    const changes = changesAfter(this.#store, this.#revision, pageChanges);
+    const revision = changes.at(-1)?.revision ?? this.#revision;
+    const expiring = changes.flatMap((change) => {
+      const { keyRef, encoded, stamp } = change;
+      const deadlineMs = deadlineOf(keyRef.namespace, decodeEntry(encoded), stamp);
+      return deadlineMs === undefined ? [] : { change, deadlineMs };
+    });
+    this.#unsavedChanges += changes.length;
+    if (expiring.length > 0 || this.#unsavedChanges > unsavedChangesMax) {
+      this.#store.transaction((tx) => {
+        for (const { change, deadlineMs } of expiring) this.#add(tx, change, deadlineMs);
+        tx.put(cursorKey, new BinaryWriter().bytes(readStoreId(tx)).u64(revision).finish());
+      });
+      this.#unsavedChanges = 0;
+    }
+    this.#revision = revision;
+    return changes.length === pageChanges;
+  }
+
+  /** Yields the earliest first. Read it in one turn of the event loop. */
+  *reminders(queue: Queue, limit: number): Generator<Reminder> {
+    const from = queuePrefix(queue);
+    for (const row of this.#store.range({ from, to: prefixEnd(from), limit })) {
+      const reader = new BinaryReader(row.key.subarray(from.length));
+      const deadlineMs = reader.u48();
+      const [namespace = "", key = ""] = decodeUtf8(reader.bytes(reader.remaining)).split("\0");
+      yield { namespace, key, deadlineMs, row: new Uint8Array(row.key) };
+    }
+  }
+
+  remove(reminders: readonly Reminder[]): void {
+    if (reminders.length === 0) return;
+    this.#store.transaction((tx) => {
+      for (const reminder of reminders) {
+        tx.remove(reminder.row);
+        tx.remove(nameKey(reminder));
+      }
+    });
+  }
+
+  /** Replaces the key's reminder, so that frequent refreshes leave no rows behind. */
+  #add(tx: StoreWriter, { keyRef, writer }: Change, deadlineMs: number): void {
+    const queue = equals(writer.subarray(0, authorBytes), this.#author) ? "own" : "others";
+    const place = new BinaryWriter().bytes(queuePrefix(queue)).u48(deadlineMs).finish();
+    const name = new BinaryWriter().text(`${keyRef.namespace}\0${keyRef.key}`).finish();
+    const previous = tx.get(nameKey(keyRef));
+    if (previous !== undefined) tx.remove(concatBytes(previous, name));
+    tx.put(concatBytes(place, name), Uint8Array.of(1));
+    tx.put(nameKey(keyRef), place);
+  }
+}
