@@ -105,22 +105,27 @@ export async function readFirstFrame<T>(
   }
 }
 
+/** A generator function that is created for each tunnel would get a hidden class of its own. */
+async function* startingWith(
+  first: Uint8Array,
+  chunks: AsyncIterator<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  if (first.length > 0) yield first;
+  for (;;) {
+    const next = await chunks.next();
+    if (next.done) return;
+    yield next.value;
+  }
+}
+
 function channelAfterFrame(
   channel: TunnelChannel,
   first: Uint8Array,
   chunks: AsyncIterator<Uint8Array>,
 ): TunnelChannel {
-  const others = (async function* () {
-    if (first.length > 0) yield first;
-    for (;;) {
-      const next = await chunks.next();
-      if (next.done) return;
-      yield next.value;
-    }
-  })();
   return {
     peer: channel.peer,
-    chunks: others,
+    chunks: startingWith(first, chunks),
     write: (chunk) => channel.write(chunk),
     end: () => channel.end(),
     abort: (reason) => channel.abort(reason),

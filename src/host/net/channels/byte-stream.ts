@@ -61,27 +61,46 @@ export function createBulkChannel(
   accepted?: Promise<unknown>,
 ): BulkChannel {
   const { queue } = bytes;
-  const before = { received: queue.read, sent: bytes.sent };
+  const counters = new ChannelCounters(bytes);
   const begun = accepted?.then(
-    () => void (before.received = queue.read),
+    () => counters.restartReceived(),
     (error: unknown) => queue.fail(toCoterieError(error)),
   );
-  return {
-    ...info,
+  const rest: Omit<BulkChannel, "bytesIn" | "bytesOut" | keyof BulkChannelInfo> = {
     chunks: begun === undefined ? queue : chunksAfter(begun, queue),
-    ...(begun === undefined && { fill: queue.fill.bind(queue) }),
-    get bytesIn() {
-      return queue.received - before.received;
-    },
-    get bytesOut() {
-      return bytes.sent - before.sent;
-    },
     write: (chunk) => bytes.write(chunk),
     // libp2p resets a stream that is half-closed before it has negotiated the protocol
     end: () => (begun === undefined ? bytes.end() : begun.then(() => bytes.end())),
     abort: (reason) => bytes.abort(reason),
     onClose: (handler) => bytes.onClose(handler),
+    ...(begun === undefined && { fill: queue.fill.bind(queue) }),
   };
+  return Object.assign(counters, info, rest);
+}
+
+/** Getters in an object literal would keep each closed channel alive until a full collection. */
+class ChannelCounters {
+  readonly #bytes: ByteStream;
+  readonly #sentBefore: number;
+  #receivedBefore: number;
+
+  constructor(bytes: ByteStream) {
+    this.#bytes = bytes;
+    this.#sentBefore = bytes.sent;
+    this.#receivedBefore = bytes.queue.read;
+  }
+
+  get bytesIn(): number {
+    return this.#bytes.queue.received - this.#receivedBefore;
+  }
+
+  get bytesOut(): number {
+    return this.#bytes.sent - this.#sentBefore;
+  }
+
+  restartReceived(): void {
+    this.#receivedBefore = this.#bytes.queue.read;
+  }
 }
 
 async function* chunksAfter(begun: Promise<void>, queue: ByteQueue): AsyncGenerator<Uint8Array> {

@@ -24,7 +24,7 @@ const waitingBytesMax = 16 * 1024;
 /** Node accepts one connection per turn, so the tunnels of a crowd of clients open in several. */
 const waitingTurnsMax = 8;
 /** The turns of a busy daemon are too long to wait for several. */
-const waitingMsMax = 10;
+const waitingMsMax = 25;
 const joining = new WeakSet<Stream>();
 
 /** Sets whether the frames of a stream may wait. */
