@@ -166,7 +166,7 @@ async function* onLoopback(folder: string): AsyncGenerator<Measurement> {
     ports.push(await forward(pair, { tcp }));
   }
   for (const port of ports) await connectionsPerSecond(port, 2_000); // This warms up the compiler.
-  const counts = await takeTurns(ports, 2 * runs, (port) => connectionsPerSecond(port, 1_000));
+  const counts = await takeTurns(ports, 6 * runs, (port) => connectionsPerSecond(port, 600));
   yield faster(`new connections, to the time of ${release}`, 1.3, "a second", counts);
   const rates = await takeTurns(ports, runs, (port) => megabytesPerSecond(port, megabytes));
   yield faster(`a download on loopback, to the time of ${release}`, 0.9, "MB/s", rates);

@@ -7,7 +7,6 @@ import type { MessageStream, Stream, StreamMuxer } from "@libp2p/interface";
 import type { Uint8ArrayList } from "uint8arraylist";
 import { concatBytes } from "../../../../core/codec.ts";
 import { toCoterieError } from "../../../../core/errors.ts";
-import type { Clock } from "../../../../core/ports.ts";
 
 type Bytes = Uint8Array | Uint8ArrayList;
 type FrameHeader = { readonly flag: number; readonly streamID: number };
@@ -21,10 +20,11 @@ type MuxerInternals = {
 /** SYN and ACK. The name of the stream's protocol follows them. */
 const openingFlags = 0b11;
 const waitingBytesMax = 16 * 1024;
-/** Node accepts one connection per turn, so the tunnels of a crowd of clients open in several. */
-const waitingTurnsMax = 8;
-/** The turns of a busy daemon are too long to wait for several. */
-const waitingMsMax = 25;
+/**
+ * Node accepts one connection per turn, so the tunnels of a crowd of clients open in several. A
+ * longer wait saves more CPU time, but leaves the other end idle.
+ */
+const waitingTurnsMax = 3;
 const joining = new WeakSet<Stream>();
 
 /** Sets whether the frames of a stream may wait. */
@@ -33,21 +33,19 @@ export function setJoining(stream: Stream, isJoining: boolean): void {
   else joining.delete(stream);
 }
 
-export function joinFrames(muxer: StreamMuxer, connection: MessageStream, clock: Clock): void {
+export function joinFrames(muxer: StreamMuxer, connection: MessageStream): void {
   const inside = muxer as unknown as MuxerInternals;
   const send = inside.send.bind(muxer);
   const sendFrame = inside.sendFrame.bind(muxer);
   const waiting: Uint8Array[] = [];
   let waitingBytes = 0;
-  let waitingSinceMs = 0;
   let mayWait = false;
   const flush = (): boolean => {
     waitingBytes = 0;
     return send(concatBytes(...waiting.splice(0)));
   };
   const endTurn = (turn: number, bytesBefore: number): void => {
-    const isDue = turn === waitingTurnsMax || clock.monotonicMs() - waitingSinceMs >= waitingMsMax;
-    if (waitingBytes > bytesBefore && !isDue) {
+    if (waitingBytes > bytesBefore && turn < waitingTurnsMax) {
       setImmediate(endTurn, turn + 1, waitingBytes);
       return;
     }
@@ -65,7 +63,6 @@ export function joinFrames(muxer: StreamMuxer, connection: MessageStream, clock:
     const waits = mayWait && waitingBytes + data.length <= waitingBytesMax;
     if (waiting.length === 0) {
       if (!waits) return send(data);
-      waitingSinceMs = clock.monotonicMs();
       setImmediate(endTurn, 1, 0);
     }
     waiting.push(data.subarray());

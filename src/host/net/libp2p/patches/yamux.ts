@@ -44,7 +44,7 @@ export function patchedYamux(init: YamuxMuxerInit, clock: Clock): () => StreamMu
           throw error;
         }
       };
-      joinFrames(muxer, connection, clock);
+      joinFrames(muxer, connection);
       const inside = muxer as unknown as YamuxMuxerInternals;
       const window = new SendWindow({
         clock,

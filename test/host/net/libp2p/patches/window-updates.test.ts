@@ -136,7 +136,7 @@ test("a tunnel's small frames leave together, and no other frame waits for them"
   const tunnel = await muxer.createStream();
   const other = await muxer.createStream();
   setJoining(tunnel, true);
-  for (let count = 0; count < 5; count++) {
+  for (let count = 0; count < 3; count++) {
     tunnel.send(Uint8Array.of(count));
     await nextTurn();
   }
