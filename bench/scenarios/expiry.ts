@@ -58,7 +58,7 @@ async function* measure(folder: string): AsyncGenerator<Measurement> {
   yield {
     what: "the slowest status meanwhile",
     wanted: 2_000,
-    value: Math.max(...answersMs),
+    value: Math.round(Math.max(...answersMs)),
     unit: "ms",
     details: { answers: answersMs.length, "median ms": rounded(median(answersMs)) },
   };
