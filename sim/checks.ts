@@ -4,7 +4,7 @@ import { toHex } from "../src/core/hex.ts";
 import { expiredDeletions, readHorizon } from "../src/state/deletions.ts";
 import type { State } from "../src/state/state.ts";
 import { endBound, startBound } from "../src/state/tables.ts";
-import { LocalReplica } from "../src/sync/local-replica.ts";
+import { LocalReplica } from "../src/reconciliation/local-replica.ts";
 import { getCounter } from "../src/crdt/counter.ts";
 import { itemsOf, logKeyRef } from "../src/crdt/log.ts";
 import { getRecord } from "../src/crdt/record.ts";

@@ -14,9 +14,9 @@ import {
   type MemberRecord,
 } from "../src/membership/messages.ts";
 import { mergeClasses, type Entry } from "../src/state/entry.ts";
-import { encodeFrame, type Frame } from "../src/sync/frames.ts";
-import { unknownRecency } from "../src/sync/recency.ts";
-import { fingerprintOf } from "../src/sync/negentropy.ts";
+import { encodeFrame, type Frame } from "../src/reconciliation/frames.ts";
+import { unknownRecency } from "../src/reconciliation/recency.ts";
+import { fingerprintOf } from "../src/reconciliation/negentropy.ts";
 import { makeBatch, register, stampOf, testWriter } from "../test/state/fixture.ts";
 import type { AttackKind } from "./plan.ts";
 import type { Prng } from "./prng.ts";

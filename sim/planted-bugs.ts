@@ -94,28 +94,28 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** A node that was away for longer than deletions are kept exchanges entries as if it had been there. */
   "returns-as-before": {
-    file: "src/sync/recency.ts",
+    file: "src/reconciliation/recency.ts",
     from: "if (isBehind) this.#metRecentMs = wallMs;",
     to: "if (isBehind) return false;",
     found: { mode: ["--absence"], seed: 1, seedsMax: 10, violation: divergence },
   },
   /** Such a node takes over the state of the others without saving what they never received. */
   "unsent-lost": {
-    file: "src/sync/recency.ts",
+    file: "src/reconciliation/recency.ts",
     from: "if (stamp <= (theirs.get(bytesKey(writer)) ?? -1n)) obsolete.push(locator);",
     to: "if (theirs.size > 0) obsolete.push(locator);",
     found: { mode: ["--absence"], seed: 5, seedsMax: 40, violation: lostWrite },
   },
   /** It sends its old deletions as they are, and the others do not accept them any more. */
   "old-deletions-sent": {
-    file: "src/sync/recency.ts",
+    file: "src/reconciliation/recency.ts",
     from: "else if (!isOldDeletion) unsent.push(item);",
     to: "else unsent.push(item); if (1 > 0) continue;",
     found: { mode: ["--absence"], seed: 8, seedsMax: 50, violation: divergence },
   },
   /** It writes them again at once and at a new place in the order, over what the others have written since. */
   "old-deletions-at-once": {
-    file: "src/sync/recency.ts",
+    file: "src/reconciliation/recency.ts",
     from: "else if (this.#unsentDeletions.has(bytesKey(item.id))) {",
     to: `else if (stamp > 0n) {
       if (entry.class === mergeClasses.lastWriterWins) entry.epoch = timestampAt(wallMs - 1);`,
@@ -145,14 +145,14 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** A node whose clock is ahead of its neighbours' writes with its own time. */
   "clock-ahead": {
-    file: "src/sync/clock-correction.ts",
+    file: "src/reconciliation/clock-correction.ts",
     from: "this.#deps.clock.wallMs() - this.#aheadMs()",
     to: "this.#deps.clock.wallMs()",
     found: { mode: [], seed: 18, seedsMax: 80, violation: divergence },
   },
   /** The median leaves out the node's own clock, and is the larger one of two. */
   "clock-median": {
-    file: "src/sync/clock-correction.ts",
+    file: "src/reconciliation/clock-correction.ts",
     from: "sorted[Math.floor((sorted.length - 1) / 2)]!",
     to: "offsets.toSorted((a, b) => a - b)[Math.floor(offsets.length / 2)]!",
     found: { mode: [], seed: 72, seedsMax: 200, violation: /takes its clock for wrong/ },
@@ -332,7 +332,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** Reconciliation takes the last range of a message for equal. */
   "range-short": {
-    file: "src/sync/reconcile.ts",
+    file: "src/reconciliation/reconcile.ts",
     from: "for (const range of open) {",
     to: "for (const range of open.slice(0, -1)) {",
     found: { mode: [], seed: 137, seedsMax: 1000, violation: divergence, needs: "keys" },

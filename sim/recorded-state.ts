@@ -10,7 +10,7 @@ import { type LocalBatch, State, type StateDeps } from "../src/state/state.ts";
 import type { WriteBatch } from "../src/state/write.ts";
 import { endBound, type KeyRef, startBound } from "../src/state/tables.ts";
 import { type Move, moved, moveEntry } from "../src/state/unshared-writes.ts";
-import { LocalReplica } from "../src/sync/local-replica.ts";
+import { LocalReplica } from "../src/reconciliation/local-replica.ts";
 
 /** An entry as it was signed. */
 export type Written = {

@@ -7,7 +7,7 @@ import { limits } from "../src/core/limits.ts";
 import { getRegister } from "../src/crdt/register.ts";
 import type { State } from "../src/state/state.ts";
 import { timestampAt } from "../src/state/hybrid-clock.ts";
-import { syncLimits } from "../src/sync/limits.ts";
+import { syncLimits } from "../src/reconciliation/limits.ts";
 import { testWriter } from "../test/state/fixture.ts";
 import { disagreement, outsiders } from "./agreement.ts";
 import { checkListed, decide } from "./decisions.ts";

@@ -1,6 +1,6 @@
 /**
  * A node of the network, on top of the ports in core/ports.ts: the daemon starts it over libp2p and SQLite, the simulator over
- * simulated ones. It joins the replicated state (state/) with the protocols that spread it: gossip/ for new batches, sync/ for
+ * simulated ones. It joins the replicated state (state/) with the protocols that spread it: gossip/ for new batches, reconciliation/ for
  * what gossip missed, membership/ for who is there, and scopes/ for private namespaces.
  *
  * The protocols are state machines that handle one input at a time, so they need no locks.
@@ -46,10 +46,10 @@ import { RecentBatches } from "./state/recent-batches.ts";
 import type { LocalBatch, State } from "./state/state.ts";
 import type { KeyRef } from "./state/tables.ts";
 import { type Write, writeIfAbsent } from "./state/write.ts";
-import { ClockCorrection } from "./sync/clock-correction.ts";
-import { LocalReplica } from "./sync/local-replica.ts";
-import { Recency } from "./sync/recency.ts";
-import { SyncRunner } from "./sync/runner.ts";
+import { ClockCorrection } from "./reconciliation/clock-correction.ts";
+import { LocalReplica } from "./reconciliation/local-replica.ts";
+import { Recency } from "./reconciliation/recency.ts";
+import { SyncRunner } from "./reconciliation/runner.ts";
 import { Roster } from "./trust/roster.ts";
 import type { HistoryLimits } from "./state/history.ts";
 

@@ -2,7 +2,7 @@
  * Rebuilds a damaged store from the rows that can still be read. Only the batches of entries count. All else follows from them
  * and is computed again, as if a peer had sent them.
  *
- * Other members restore the rest: afterwards the node takes itself for one that was away for long (sync/recency.ts), so it
+ * Other members restore the rest: afterwards the node takes itself for one that was away for long (reconciliation/recency.ts), so it
  * fetches what it lacks, and drops what others have deleted.
  */
 import { copyFile, link, readdir, rm } from "node:fs/promises";
@@ -25,7 +25,7 @@ import { BatchRecord } from "../state/batch-log.ts";
 import { LeafSet } from "../state/merkle.ts";
 import { State } from "../state/state.ts";
 import { batchNumberOf, metaKey, tables } from "../state/tables.ts";
-import { saveRecency } from "../sync/recency.ts";
+import { saveRecency } from "../reconciliation/recency.ts";
 
 type StoredNode = Pick<LoadedNode, "paths" | "identity" | "network">;
 

@@ -14,7 +14,7 @@ export type StateDataDeps = {
   readonly clock: Clock;
   readonly state: State;
   readonly store: Pick<Store, "flushed">;
-  /** False while writes may be signed again with other timestamps; see sync/clock-correction.ts. */
+  /** False while writes may be signed again with other timestamps; see reconciliation/clock-correction.ts. */
   readonly isReady: () => boolean;
 };
 

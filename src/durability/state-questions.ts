@@ -9,8 +9,8 @@ import { rangeFingerprint } from "../state/fingerprints.ts";
 import { stateLimits } from "../state/limits.ts";
 import { compareWithLive } from "../state/live-entries.ts";
 import { entryKey, keyRefOf } from "../state/tables.ts";
-import { type Digest, writeDigest } from "../sync/digests.ts";
-import { compareBounds, fingerprintBytes, fingerprintOf } from "../sync/negentropy.ts";
+import { type Digest, writeDigest } from "../reconciliation/digests.ts";
+import { compareBounds, fingerprintBytes, fingerprintOf } from "../reconciliation/negentropy.ts";
 import { durabilityLimits } from "./limits.ts";
 
 export type Range = { readonly shard: string; readonly from: Bound; readonly to: Bound };

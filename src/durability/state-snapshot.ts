@@ -15,7 +15,7 @@ import { itemsWithin } from "../state/range-index.ts";
 import { shardsOf } from "../state/shards.ts";
 import type { State } from "../state/state.ts";
 import { endBound, startBound } from "../state/tables.ts";
-import { sameDigest } from "../sync/digests.ts";
+import { sameDigest } from "../reconciliation/digests.ts";
 import { type Amount, nothing, sumOf } from "./amount.ts";
 import { durabilityLimits } from "./limits.ts";
 import {

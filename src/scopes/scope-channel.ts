@@ -2,7 +2,7 @@ import { CoterieError } from "../core/errors.ts";
 import type { FrameChannel, PeerId } from "../core/ports.ts";
 import { peekBundle } from "../state/bundle.ts";
 import { peerIdOf } from "../core/ids.ts";
-import { bundlesIn } from "../sync/frames.ts";
+import { bundlesIn } from "../reconciliation/frames.ts";
 import type { Greeting } from "./frames.ts";
 
 /** What a stream asks of its scope. */

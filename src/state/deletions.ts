@@ -4,7 +4,7 @@
  * A deletion must live until all nodes have received it: after that, nothing that it deleted can come back. It is collected
  * when it is older than the grace period. All nodes do so at the same times: the *horizon* is the timestamp that was one
  * grace period ago when the last interval began. Deletions before the horizon are removed and not accepted any more, so
- * equal states stay equal. sync/recency.ts takes care of nodes that were away for too long to receive a deletion.
+ * equal states stay equal. reconciliation/recency.ts takes care of nodes that were away for too long to receive a deletion.
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";

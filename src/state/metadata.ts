@@ -29,7 +29,7 @@ export const metaKeys = {
   horizon: metaKey("horizon"),
   /** When the store was migrated from a schema that never collected deletions, see deletion-collector.ts. */
   migrated: metaKey("migrated"),
-  /** When this state was last equal to that of the network, see sync/recency.ts. */
+  /** When this state was last equal to that of the network, see reconciliation/recency.ts. */
   recency: metaKey("recency"),
 } as const;
 

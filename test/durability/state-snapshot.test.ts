@@ -7,7 +7,7 @@ import { StateSnapshot } from "../../src/durability/state-snapshot.ts";
 import { systemClock } from "../../src/host/system.ts";
 import type { MergeClass } from "../../src/state/entry.ts";
 import type { State } from "../../src/state/state.ts";
-import { LocalReplica } from "../../src/sync/local-replica.ts";
+import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 import { openState, register, somePeer, testWriter, wallMs } from "../state/fixture.ts";
 import { memoryStore } from "../support/memory-store.ts";

@@ -1,8 +1,8 @@
 /** A session spoken by hand: frames out, frames in. */
 import type { FrameChannel } from "../../src/core/ports.ts";
-import { decodeFrame, encodeFrame, type Frame } from "../../src/sync/frames.ts";
-import { unknownRecency } from "../../src/sync/recency.ts";
-import { fingerprintOf } from "../../src/sync/negentropy.ts";
+import { decodeFrame, encodeFrame, type Frame } from "../../src/reconciliation/frames.ts";
+import { unknownRecency } from "../../src/reconciliation/recency.ts";
+import { fingerprintOf } from "../../src/reconciliation/negentropy.ts";
 import type { Attacker, Honest } from "./hostile-network.ts";
 import { shardOf } from "../../src/state/shards.ts";
 

@@ -2,7 +2,7 @@
 import { sha256 } from "../../src/core/identity.ts";
 import { encodeBatchAnnouncement } from "../../src/gossip/messages.ts";
 import { splitBatch } from "../../src/state/bundle.ts";
-import { MessageWriter } from "../../src/sync/negentropy.ts";
+import { MessageWriter } from "../../src/reconciliation/negentropy.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 import { register } from "../state/fixture.ts";
 import { batchOf, topic } from "./content-attacks.ts";

@@ -12,7 +12,7 @@ import { verifyBundle } from "../../src/state/bundle.ts";
 import { mergeClasses, type Entry } from "../../src/state/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
-import { LocalReplica } from "../../src/sync/local-replica.ts";
+import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { getRegister, listRegisters } from "../../src/crdt/register.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { seededRandom } from "../support/seeded-random.ts";

@@ -6,7 +6,7 @@ import { forksByMember } from "../../src/state/fork-proof.ts";
 import type { State } from "../../src/state/state.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 import { type Write, writeIfAbsent } from "../../src/state/write.ts";
-import { LocalReplica } from "../../src/sync/local-replica.ts";
+import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { getCounter } from "../../src/crdt/counter.ts";
 import { logKeyRef, LogTail } from "../../src/crdt/log.ts";
 import { getMultiValue } from "../../src/crdt/multi-value.ts";

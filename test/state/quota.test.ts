@@ -7,7 +7,7 @@ import { State } from "../../src/state/state.ts";
 import { statementEntry } from "../../src/state/statements.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 import type { Write } from "../../src/state/write.ts";
-import { LocalReplica } from "../../src/sync/local-replica.ts";
+import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { ranks } from "../../src/trust/statement.ts";
 import { logAppend, logCompact } from "../../src/crdt/log.ts";
 import { memoryStore } from "../support/memory-store.ts";

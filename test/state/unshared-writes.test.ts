@@ -9,7 +9,7 @@ import { shardOf } from "../../src/state/shards.ts";
 import type { State } from "../../src/state/state.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 import type { Write } from "../../src/state/write.ts";
-import { LocalReplica } from "../../src/sync/local-replica.ts";
+import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { counterAdd, counterDelete, getCounter } from "../../src/crdt/counter.ts";
 import { itemsOf, logAppend, logCompact, logDelete, logKeyRef } from "../../src/crdt/log.ts";
 import { getMultiValue, multiValueWrite } from "../../src/crdt/multi-value.ts";

@@ -15,7 +15,7 @@ import {
 } from "../../../src/membership/messages.ts";
 import { probeTargetsOf } from "../../../src/membership/probe.ts";
 import { VersionVector } from "../../../src/state/version-vector.ts";
-import { syncLimits } from "../../../src/sync/limits.ts";
+import { syncLimits } from "../../../src/reconciliation/limits.ts";
 import { Roster } from "../../../src/trust/roster.ts";
 import { Prng } from "../../../sim/prng.ts";
 

@@ -1,11 +1,11 @@
-/** The reconciliation machines (src/sync) over real states, one of each per node, with their streams. */
+/** The reconciliation machines (src/reconciliation) over real states, one of each per node, with their streams. */
 import { limits } from "../../../src/core/limits.ts";
 import type { PeerId } from "../../../src/core/ports.ts";
 import { peekBundle } from "../../../src/state/bundle.ts";
 import type { State } from "../../../src/state/state.ts";
-import type { SyncEffect, SyncInput } from "../../../src/sync/effects.ts";
-import { LocalReplica } from "../../../src/sync/local-replica.ts";
-import { Sync } from "../../../src/sync/sync.ts";
+import type { SyncEffect, SyncInput } from "../../../src/reconciliation/effects.ts";
+import { LocalReplica } from "../../../src/reconciliation/local-replica.ts";
+import { Sync } from "../../../src/reconciliation/sync.ts";
 import { type Costs, prefixedBytes, wire } from "./costs.ts";
 import type { World } from "./world.ts";
 

@@ -27,7 +27,7 @@ import { oldestDeletions } from "../../state/deletions.ts";
 import { namespaceFingerprint, stateHash, type StateHash } from "../../state/fingerprints.ts";
 import { State } from "../../state/state.ts";
 import { rosterNamespace } from "../../state/statements.ts";
-import { saveRecency } from "../../sync/recency.ts";
+import { saveRecency } from "../../reconciliation/recency.ts";
 import { decodeGrant, type Grant, type Issuer, ranks, signGrant } from "../../trust/statement.ts";
 import {
   type BackupContent,

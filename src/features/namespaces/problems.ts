@@ -3,7 +3,7 @@ import { humanBytes, humanDuration } from "../../cli/format.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { Policy } from "../../scopes/policy.ts";
-import { latestWritesMs } from "../../sync/agreement.ts";
+import { latestWritesMs } from "../../reconciliation/agreement.ts";
 import { managersText, memberName, notReady, quotaHint, stranded } from "../namespace-errors.ts";
 import { frozenNames, type ResolverContext } from "../namespace-resolver.ts";
 import { failure, type Problem, warning } from "../problem.ts";

@@ -10,7 +10,7 @@ import { type VerifiedBundle, verifyBundle } from "../../../src/state/bundle.ts"
 import type { MergeClass } from "../../../src/state/entry.ts";
 import type { State } from "../../../src/state/state.ts";
 import { endBound, type KeyRef, startBound } from "../../../src/state/tables.ts";
-import { LocalReplica } from "../../../src/sync/local-replica.ts";
+import { LocalReplica } from "../../../src/reconciliation/local-replica.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 import { type Batch, network, openState, somePeer, testWriter, wallMs } from "../fixture.ts";
 import { batchOf, type Plan, plansOf, someEntry } from "../hostile-entries.ts";

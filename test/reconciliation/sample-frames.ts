@@ -1,6 +1,6 @@
 /** One frame of each kind, as the vectors hold them. */
-import type { Frame } from "../../src/sync/frames.ts";
-import { unknownRecency } from "../../src/sync/recency.ts";
+import type { Frame } from "../../src/reconciliation/frames.ts";
+import { unknownRecency } from "../../src/reconciliation/recency.ts";
 
 function run(length: number, from: number): Uint8Array {
   return Uint8Array.from({ length }, (_, index) => from + index);

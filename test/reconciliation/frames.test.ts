@@ -2,10 +2,15 @@
 import { describe, expect, test as plain } from "vitest";
 import { fromHex, toHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
-import { rootHashOf } from "../../src/sync/digests.ts";
-import { decodeFrame, encodeFrame, type Frame, negentropyBytesMax } from "../../src/sync/frames.ts";
-import { syncLimits } from "../../src/sync/limits.ts";
-import { BundleAssembler, bundlesToFrames } from "../../src/sync/transfer.ts";
+import { rootHashOf } from "../../src/reconciliation/digests.ts";
+import {
+  decodeFrame,
+  encodeFrame,
+  type Frame,
+  negentropyBytesMax,
+} from "../../src/reconciliation/frames.ts";
+import { syncLimits } from "../../src/reconciliation/limits.ts";
+import { BundleAssembler, bundlesToFrames } from "../../src/reconciliation/transfer.ts";
 import { codedError } from "../support/coded-error.ts";
 import { bytes, frames } from "./arbitraries.ts";
 import { fc, test } from "./property.ts";

@@ -9,9 +9,9 @@ import {
   fingerprintOf,
   minimalBound,
   type NegentropyRange,
-} from "../../src/sync/negentropy.ts";
+} from "../../src/reconciliation/negentropy.ts";
 import { startBound } from "../../src/state/tables.ts";
-import { summaryOf } from "../../src/sync/range-reader.ts";
+import { summaryOf } from "../../src/reconciliation/range-reader.ts";
 import { codedError } from "../support/coded-error.ts";
 import { bytes, messageOf, ranges } from "./arbitraries.ts";
 import { fc, test } from "./property.ts";

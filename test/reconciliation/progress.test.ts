@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { PeerId } from "../../src/core/ports.ts";
-import { UnavailableIds } from "../../src/sync/progress.ts";
+import { UnavailableIds } from "../../src/reconciliation/progress.ts";
 
 const peer = "peer" as PeerId;
 const id = Uint8Array.of(1);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { Agreement } from "../../src/sync/agreement.ts";
-import type { SessionReport } from "../../src/sync/effects.ts";
+import { Agreement } from "../../src/reconciliation/agreement.ts";
+import type { SessionReport } from "../../src/reconciliation/effects.ts";
 
 const session: SessionReport = {
   session: 1,

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { readHorizon } from "../../src/state/deletions.ts";
-import { Recency, unknownRecency } from "../../src/sync/recency.ts";
+import { Recency, unknownRecency } from "../../src/reconciliation/recency.ts";
 import { createFeatureContext } from "../support/feature-context.ts";
 
 const gracePeriodMs = 1_000;

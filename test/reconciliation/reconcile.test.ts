@@ -2,7 +2,7 @@
 import { describe, expect, test as plain } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import type { Bound, SyncItem } from "../../src/core/ports.ts";
-import { boundOfTime, compareBounds, decodeMessage } from "../../src/sync/negentropy.ts";
+import { boundOfTime, compareBounds, decodeMessage } from "../../src/reconciliation/negentropy.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 import {
   type Differences,
@@ -12,7 +12,7 @@ import {
   respond,
   type ResponseMessage,
   type ReconcileScope,
-} from "../../src/sync/reconcile.ts";
+} from "../../src/reconciliation/reconcile.ts";
 import { epochMs } from "./memory-network.ts";
 import { fc, test } from "./property.ts";
 import { ReferenceReplica, stampOf } from "./reference-replica.ts";

@@ -2,9 +2,9 @@
 import { describe, expect, test as plain } from "vitest";
 import { errorCodes } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
-import { encodeFrame } from "../../src/sync/frames.ts";
-import { syncLimits } from "../../src/sync/limits.ts";
-import { decodeMessage, MessageWriter } from "../../src/sync/negentropy.ts";
+import { encodeFrame } from "../../src/reconciliation/frames.ts";
+import { syncLimits } from "../../src/reconciliation/limits.ts";
+import { decodeMessage, MessageWriter } from "../../src/reconciliation/negentropy.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 import { frames } from "./arbitraries.ts";
 import { epochMs } from "./memory-network.ts";

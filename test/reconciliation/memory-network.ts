@@ -7,9 +7,9 @@ import { sha256 } from "../../src/core/identity.ts";
 import { peerIdOf } from "../../src/core/ids.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { PeerId, Random } from "../../src/core/ports.ts";
-import type { SyncEffect, SyncInput } from "../../src/sync/effects.ts";
-import { decodeFrame, type Frame } from "../../src/sync/frames.ts";
-import { Sync } from "../../src/sync/sync.ts";
+import type { SyncEffect, SyncInput } from "../../src/reconciliation/effects.ts";
+import { decodeFrame, type Frame } from "../../src/reconciliation/frames.ts";
+import { Sync } from "../../src/reconciliation/sync.ts";
 import { seededRandom } from "../support/seeded-random.ts";
 import { entriesIn, ReferenceReplica, stampOf } from "./reference-replica.ts";
 

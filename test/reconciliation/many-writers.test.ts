@@ -4,12 +4,12 @@ import { limits } from "../../src/core/limits.ts";
 import { getRegister } from "../../src/crdt/register.ts";
 import { moveHorizon } from "../../src/state/deletions.ts";
 import { encodeVersion, versionKey } from "../../src/state/version-vector.ts";
-import type { SyncInput } from "../../src/sync/effects.ts";
-import { decodeFrame, encodeFrame, type Frame } from "../../src/sync/frames.ts";
-import { syncLimits } from "../../src/sync/limits.ts";
-import { LocalReplica } from "../../src/sync/local-replica.ts";
-import { Recency, saveRecency } from "../../src/sync/recency.ts";
-import { Sync } from "../../src/sync/sync.ts";
+import type { SyncInput } from "../../src/reconciliation/effects.ts";
+import { decodeFrame, encodeFrame, type Frame } from "../../src/reconciliation/frames.ts";
+import { syncLimits } from "../../src/reconciliation/limits.ts";
+import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
+import { Recency, saveRecency } from "../../src/reconciliation/recency.ts";
+import { Sync } from "../../src/reconciliation/sync.ts";
 import {
   makeBatch,
   openState,

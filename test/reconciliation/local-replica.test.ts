@@ -9,7 +9,7 @@ import { verifyBundle } from "../../src/state/bundle.ts";
 import { mergeClasses, type Entry } from "../../src/state/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import { descendingTimestamp, endBound, startBound } from "../../src/state/tables.ts";
-import { LocalReplica } from "../../src/sync/local-replica.ts";
+import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { checkTables } from "../state/check-tables.ts";
 import {
   dump,

@@ -1,6 +1,6 @@
 /** The law of the room: whatever the states, the interleaving and the losses, nodes that can talk end up equal. */
 import { describe, expect, test as plain } from "vitest";
-import { syncLimits } from "../../src/sync/limits.ts";
+import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";
 import { fc, test } from "./property.ts";
 import { stampOf } from "./reference-replica.ts";

@@ -2,14 +2,14 @@
 import fc from "fast-check";
 import { compareBytes, encodeUtf8 } from "../../src/core/codec.ts";
 import type { Bound } from "../../src/core/ports.ts";
-import type { Digest } from "../../src/sync/digests.ts";
-import type { Frame } from "../../src/sync/frames.ts";
+import type { Digest } from "../../src/reconciliation/digests.ts";
+import type { Frame } from "../../src/reconciliation/frames.ts";
 import {
   compareBounds,
   MessageWriter,
   type Payload,
   type NegentropyRange,
-} from "../../src/sync/negentropy.ts";
+} from "../../src/reconciliation/negentropy.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 
 export function bytes(length: number): fc.Arbitrary<Uint8Array> {

@@ -1,9 +1,9 @@
 /** What a session between two honest nodes does, and what it costs. */
 import { describe, expect, test } from "vitest";
-import type { Frame } from "../../src/sync/frames.ts";
+import type { Frame } from "../../src/reconciliation/frames.ts";
 import { endBound } from "../../src/state/tables.ts";
-import { sessionBound } from "../../src/sync/hello.ts";
-import { syncLimits } from "../../src/sync/limits.ts";
+import { sessionBound } from "../../src/reconciliation/hello.ts";
+import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";
 import { encodeEntry, stampOf } from "./reference-replica.ts";
 import { digest, others, ScriptedPeer } from "./scripted-peer.ts";

@@ -1,9 +1,9 @@
 /** An attacker can craft entries with colliding fingerprints; hash checks find and repair the difference. */
 import { describe, expect, test } from "vitest";
 import type { Bound } from "../../src/core/ports.ts";
-import { rangeHash } from "../../src/sync/corruption-checker.ts";
+import { rangeHash } from "../../src/reconciliation/corruption-checker.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
-import { syncLimits } from "../../src/sync/limits.ts";
+import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";
 import { stampOf } from "./reference-replica.ts";
 import { digest, others, ScriptedPeer } from "./scripted-peer.ts";

@@ -9,7 +9,7 @@ import {
   readResponse,
   respond,
   type ReconcileScope,
-} from "../../src/sync/reconcile.ts";
+} from "../../src/reconciliation/reconcile.ts";
 import { epochMs } from "./memory-network.ts";
 import { refFingerprint, type RefItem, RefNegentropy } from "./negentropy-reference.ts";
 import { fc, test } from "./property.ts";

@@ -1,7 +1,7 @@
 /** Entries that arrived by reconciliation are announced to the other neighbours: quickly, about once, and without a storm. */
 import { describe, expect, test } from "vitest";
-import { digestsOf, rootHashOf } from "../../src/sync/digests.ts";
-import { boundOfTime } from "../../src/sync/negentropy.ts";
+import { digestsOf, rootHashOf } from "../../src/reconciliation/digests.ts";
+import { boundOfTime } from "../../src/reconciliation/negentropy.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";
 import { encodeBundle, encodeEntry, ReferenceReplica, stampOf } from "./reference-replica.ts";
 import { digest, others, ScriptedPeer } from "./scripted-peer.ts";
