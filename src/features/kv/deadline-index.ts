@@ -4,7 +4,7 @@
  * key may have changed since. Layout: docs/reference/formats/storage.md, "Storage".
  */
 import { equals } from "uint8arrays/equals";
-import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../../core/codec.ts";
+import { BinaryReader, BinaryWriter, compareBytes, concatBytes, decodeUtf8 } from "../../core/codec.ts";
 import { authorBytes } from "../../core/ids.ts";
 import type { Store, StoreWriter } from "../../core/ports.ts";
 import { type Change, changesAfter } from "../../state/change-feed.ts";
@@ -29,6 +29,8 @@ const nameKey = ({ namespace, key }: RegisterName): Uint8Array =>
 export class DeadlineIndex {
   readonly #store: Store;
   readonly #author: Uint8Array;
+  /** No reminder precedes these keys. A read from further back would step over each removed row. */
+  readonly #starts = { own: queuePrefix("own"), others: queuePrefix("others") };
   #revision = 0n;
   #unsavedChanges = 0;
 
@@ -64,23 +66,27 @@ export class DeadlineIndex {
 
   /** Yields the earliest first. Read it in one turn of the event loop. */
   *reminders(queue: Queue, limit: number): Generator<Reminder> {
-    const from = queuePrefix(queue);
-    for (const row of this.#store.range({ from, to: prefixEnd(from), limit })) {
-      const reader = new BinaryReader(row.key.subarray(from.length));
+    const prefix = queuePrefix(queue);
+    const from = this.#starts[queue];
+    for (const row of this.#store.range({ from, to: prefixEnd(prefix), limit })) {
+      const reader = new BinaryReader(row.key.subarray(prefix.length));
       const deadlineMs = reader.u48();
       const [namespace = "", key = ""] = decodeUtf8(reader.bytes(reader.remaining)).split("\0");
       yield { namespace, key, deadlineMs, row: new Uint8Array(row.key) };
     }
   }
 
-  remove(reminders: readonly Reminder[]): void {
-    if (reminders.length === 0) return;
+  /** The reminders must be the first of their queue. */
+  remove(queue: Queue, reminders: readonly Reminder[]): void {
+    const last = reminders.at(-1);
+    if (last === undefined) return;
     this.#store.transaction((tx) => {
       for (const reminder of reminders) {
         tx.remove(reminder.row);
         tx.remove(nameKey(reminder));
       }
     });
+    this.#starts[queue] = last.row;
   }
 
   /** Replaces the key's reminder, so that frequent refreshes leave no rows behind. */
@@ -92,5 +98,6 @@ export class DeadlineIndex {
     if (previous !== undefined) tx.remove(concatBytes(previous, name));
     tx.put(concatBytes(place, name), Uint8Array.of(1));
     tx.put(nameKey(keyRef), place);
+    if (compareBytes(place, this.#starts[queue]) < 0) this.#starts[queue] = place;
   }
 }

@@ -89,7 +89,8 @@ export class Expiry {
       if (first.deadlineMs > nowMs) return first.deadlineMs - nowMs;
       const oldest = this.#overdue(first);
       if (oldest === undefined) {
-        this.#index.remove(this.#page(queue, nowMs, (each) => !this.#overdue(each)));
+        const obsolete = this.#page(queue, nowMs, (each) => !this.#overdue(each));
+        this.#index.remove(queue, obsolete);
       } else {
         if (!this.#time.canJudge(oldest.lifetimeMs)) return checkMs;
         const delayMs = this.#delayMs(oldest, nowMs);
@@ -135,7 +136,7 @@ export class Expiry {
         const writes = some.map(({ deletion }) => deletion);
         await this.#deps.node.write(namespace, writes, this.#stopped.signal);
       }
-      this.#index.remove(page);
+      this.#index.remove(queue, page);
       await this.#breathe();
     }
   }

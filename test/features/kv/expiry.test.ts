@@ -79,6 +79,10 @@ test("a refresh replaces the reminder of its key, also after a restart", async (
   const index = new DeadlineIndex(store, identity.publicKey);
   index.follow();
   expect([...index.reminders("own", 9)]).toMatchObject([{ namespace, key: "k", deadlineMs }]);
+  index.remove("own", [...index.reminders("own", 9)]);
+  await write(withLifetime(plain("sooner"), hourMs));
+  index.follow();
+  expect([...index.reminders("own", 9)]).toMatchObject([{ key: "sooner" }]);
 });
 
 test("an author whose neighbours agree that it is behind adds that to a lifetime", async () => {
