@@ -38,7 +38,7 @@ const slowTests = [
   "test/features/jobs/hostile-jobs.test.ts",
   "test/features/kv/{copies,undo-after-absence}.test.ts",
   "test/features/namespaces/{daemons,history-access,lifecycle,sharded}.test.ts",
-  "test/features/sync/farewell.test.ts",
+  "test/features/losses/farewell.test.ts",
   "test/host/net/slow-link.test.ts",
   "test/recovery-guide.test.ts",
   "test/host/net/neighbours/neighbours.test.ts",

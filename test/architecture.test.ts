@@ -84,7 +84,6 @@ const belowFeatures = [
   "src/client/client.ts",
   "src/migrations/",
   "src/yjs.ts",
-  "src/features/sync/", // verdicts and farewells all word its reports
   ...[
     "content-store",
     "feature",
@@ -97,7 +96,7 @@ const belowFeatures = [
   ...state,
   ...[
     "crdt",
-    "sync",
+    "reconciliation",
     "gossip",
     "membership",
     "scopes",
@@ -111,18 +110,21 @@ const belowFeatures = [
 ];
 /** The features that a feature may import besides. */
 const featureLinks: Readonly<Record<string, readonly string[]>> = {
-  admin: ["folders", "health"],
+  admin: ["folders", "health", "losses"],
+  backup: ["losses", "sync"],
   export: ["backup", "documents", "logs"],
-  folders: ["files", "namespaces"],
-  health: ["folders"],
+  folders: ["files", "losses", "namespaces", "sync"],
+  health: ["folders", "sync"],
   hooks: ["events", "folders", "health"],
   jobs: ["council", "files"],
   kv: ["sync"],
-  namespaces: ["counters", "documents", "export", "kv", "logs", "records", "sets"],
+  losses: ["sync"],
+  members: ["losses"],
+  namespaces: ["counters", "documents", "export", "kv", "logs", "losses", "records", "sets"],
   schedules: ["council"],
   services: ["files"],
   top: ["health"],
-  ui: ["files", "folders", "health", "members", "namespaces", "services"],
+  ui: ["files", "folders", "health", "losses", "members", "namespaces", "services"],
 };
 /** Commands that create a node or start its daemon may also import `src/daemon`. */
 const nodeCommands =
@@ -335,7 +337,7 @@ describe("a fault is found:", () => {
   test.each([
     ["src/core/a.ts", 'import { b } from "../host/b.ts";', "imports src/host/b.ts"],
     ["src/core/a.ts", 'import { readFileSync } from "node:fs";', "imports node:fs"],
-    ["src/state/a.ts", 'import type { B } from "../sync/b.ts";', "imports src/reconciliation/b.ts"],
+    ["src/state/a.ts", 'import type { B } from "../gossip/b.ts";', "imports src/gossip/b.ts"],
     ["src/reconciliation/a.ts", 'import { hash } from "node:crypto";', "imports node:crypto"],
     [
       "src/features/files/a.ts",

@@ -30,8 +30,8 @@ import { startFeatures } from "./start-features.ts";
 import { publishFirstFreeSpace, readFreeSpace } from "../features/files/free-space.ts";
 import { builtInFeatures } from "../features/index.ts";
 import { loadPlugins } from "../features/plugins.ts";
-import type { Loss } from "../features/sync/loss-schema.ts";
-import { lossesAtStop, saveLosses } from "../features/sync/saved-losses.ts";
+import type { Loss } from "../features/losses/loss-schema.ts";
+import { lossesAtStop, saveLosses } from "../features/losses/saved-losses.ts";
 import {
   prepareControlSocket,
   prepareDataDir,

@@ -3,7 +3,7 @@
  * message spreads, as in Plumtree: a node that receives it requests the body from the sender, validates it, and only then
  * relays the IHAVE. So every peer that relays one can be asked for the body, and a body reaches each node about once.
  *
- * What gossip does not deliver, reconciliation (sync/) does.
+ * What gossip does not deliver, reconciliation does.
  */
 import { equals } from "uint8arrays/equals";
 import { badFormat } from "../core/codec.ts";

@@ -8,9 +8,9 @@ import { durabilityLimits } from "../../durability/limits.ts";
 import type { FeatureContext } from "../feature.ts";
 import { replaceProxyVariables } from "../health/proxy-variables.ts";
 import { healthRoutes } from "../health/routes.ts";
-import { Losses } from "../sync/loss-schema.ts";
-import { worstFirst } from "../sync/losses.ts";
-import { leavingLosses } from "../sync/own-losses.ts";
+import { Losses } from "../losses/loss-schema.ts";
+import { worstFirst } from "../losses/losses.ts";
+import { leavingLosses } from "../losses/own-losses.ts";
 import { JoinAnswer, JoinProgress, JoinRequest, type Joins } from "./join-schema.ts";
 import { adminLimits } from "./limits.ts";
 import {

@@ -2,10 +2,10 @@
 import type { DataSet } from "../../durability/data-set.ts";
 import { scopeDataId } from "../../durability/scope-data.ts";
 import type { Policy } from "../../scopes/policy.ts";
-import { holdingsOf, type LossContext, peersText, scopeNamed } from "../sync/holder-losses.ts";
-import { farewellLimits } from "../sync/limits.ts";
-import type { Loss } from "../sync/loss-schema.ts";
-import { lossesOf, lossOf, worstFirst } from "../sync/losses.ts";
+import { holdingsOf, type LossContext, peersText, scopeNamed } from "../losses/holder-losses.ts";
+import { farewellLimits } from "../losses/limits.ts";
+import type { Loss } from "../losses/loss-schema.ts";
+import { lossesOf, lossOf, worstFirst } from "../losses/losses.ts";
 import { dataTitle } from "../sync/text.ts";
 import { copiesView } from "../sync/views.ts";
 

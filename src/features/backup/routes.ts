@@ -1,8 +1,8 @@
 import { pipe } from "it-pipe";
 import { jsonReply } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
-import type { LossContext } from "../sync/holder-losses.ts";
-import { Losses } from "../sync/loss-schema.ts";
+import type { LossContext } from "../losses/holder-losses.ts";
+import { Losses } from "../losses/loss-schema.ts";
 import { encodeBackup } from "./format.ts";
 import { omissionsOf } from "./omissions.ts";
 import { backupRecords, type BackupContext } from "./records.ts";

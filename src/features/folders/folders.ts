@@ -17,7 +17,7 @@ import {
   joinNamespace,
   purgeNamespace,
 } from "../namespaces/manage.ts";
-import type { Loss } from "../sync/loss-schema.ts";
+import type { Loss } from "../losses/loss-schema.ts";
 import {
   checkDirectory,
   hasFiles,

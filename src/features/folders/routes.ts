@@ -4,7 +4,7 @@ import { defineRoute, type Reply } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
-import { withLosses } from "../sync/losses.ts";
+import { withLosses } from "../losses/losses.ts";
 import { compare } from "./compare.ts";
 import { checkPath, conflictsOf, explain } from "./explain.ts";
 import type { Folder } from "./folder.ts";

@@ -17,7 +17,7 @@ import type { Column, Style } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { formatTags, parseTag, type Tags } from "../../core/tags.ts";
 import { statusText } from "../../core/status-text.ts";
-import { revoke, yesHelp } from "../sync/farewell.ts";
+import { revoke, yesHelp } from "../losses/farewell.ts";
 import type { Member, MembersQuery, Peer } from "./routes.ts";
 
 export function idCommand(command: Command): void {

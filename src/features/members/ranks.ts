@@ -23,9 +23,9 @@ import {
   type Statement,
 } from "../../trust/statement.ts";
 import type { FeatureContext } from "../feature.ts";
-import { type AccessChange, accessLosses } from "../sync/access-losses.ts";
-import type { LossContext } from "../sync/holder-losses.ts";
-import { Losses, lossesField } from "../sync/loss-schema.ts";
+import { type AccessChange, accessLosses } from "../losses/access-losses.ts";
+import type { LossContext } from "../losses/holder-losses.ts";
+import { Losses, lossesField } from "../losses/loss-schema.ts";
 import { rootIssuer, RootKeyText } from "./recovery.ts";
 import { parseTags } from "./tags.ts";
 import { quote } from "../../host/platform/shell.ts";

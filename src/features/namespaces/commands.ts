@@ -15,8 +15,8 @@ import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { parseByteSize } from "../../core/units.ts";
 import { scopeLimits } from "../../scopes/limits.ts";
-import { findLosses, revoke, warnOrAsk, yesHelp } from "../sync/farewell.ts";
-import { withLosses } from "../sync/losses.ts";
+import { findLosses, revoke, warnOrAsk, yesHelp } from "../losses/farewell.ts";
+import { withLosses } from "../losses/losses.ts";
 import { drain } from "./drain-command.ts";
 import type { Placement, PolicyChange, PrivateNamespace } from "./schema.ts";
 

@@ -2,8 +2,8 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, plural } from "../../cli/format.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
-import { findLosses, printLosses } from "../sync/farewell.ts";
-import { withLosses } from "../sync/losses.ts";
+import { findLosses, printLosses } from "../losses/farewell.ts";
+import { withLosses } from "../losses/losses.ts";
 
 const pollMs = 250;
 

@@ -3,9 +3,9 @@ import type { DataSet } from "../../durability/data-set.ts";
 import { durabilityLimits } from "../../durability/limits.ts";
 import { scopeDataId } from "../../durability/scope-data.ts";
 import { findBound, findHeld } from "../namespace-resolver.ts";
-import type { LossContext } from "../sync/holder-losses.ts";
-import type { Loss } from "../sync/loss-schema.ts";
-import { reportLosses, writerLosses } from "../sync/own-losses.ts";
+import type { LossContext } from "../losses/holder-losses.ts";
+import type { Loss } from "../losses/loss-schema.ts";
+import { reportLosses, writerLosses } from "../losses/own-losses.ts";
 
 /** What `purgeNamespace` would lose. Without `force` it refuses to lose entries, but knows nothing of a folder's contents. */
 export async function purgeLosses(

@@ -4,9 +4,9 @@ import { defineRoute, type Reply } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import { privateName } from "../namespace-resolver.ts";
-import { accessLosses } from "../sync/access-losses.ts";
-import type { LossContext } from "../sync/holder-losses.ts";
-import { Losses } from "../sync/loss-schema.ts";
+import { accessLosses } from "../losses/access-losses.ts";
+import type { LossContext } from "../losses/holder-losses.ts";
+import { Losses } from "../losses/loss-schema.ts";
 import {
   changePolicy,
   createNamespace,

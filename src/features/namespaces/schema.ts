@@ -1,7 +1,7 @@
 import { type Static, Type } from "typebox";
 import { AccessLevel, Count, PrivateNamespaceSummary } from "../../api/schema.ts";
 import { scopeLimits } from "../../scopes/limits.ts";
-import { lossesField } from "../sync/loss-schema.ts";
+import { lossesField } from "../losses/loss-schema.ts";
 
 const Member = { peerId: Type.String(), name: Type.String() };
 const Names = Type.Array(Type.String(), { description: "names of members" });

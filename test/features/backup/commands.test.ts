@@ -10,7 +10,7 @@ import {
   type BackupRecord,
   encodeBackup,
 } from "../../../src/features/backup/format.ts";
-import { Losses } from "../../../src/features/sync/loss-schema.ts";
+import { Losses } from "../../../src/features/losses/loss-schema.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 import { serveRoutes } from "../../support/api-server.ts";
 import { run, start, temporaryFolder } from "../../support/cli-process.ts";

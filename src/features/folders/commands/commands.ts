@@ -2,7 +2,7 @@ import { Option } from "commander";
 import type { Command } from "../../../cli/command.ts";
 import { collectList, collectOption, parsePastTime } from "../../../cli/options.ts";
 import { conflicts, explain, history, keep, restore } from "./file-commands.ts";
-import { yesHelp } from "../../sync/farewell.ts";
+import { yesHelp } from "../../losses/farewell.ts";
 import { add, confirm, join, leave, setPaused } from "./membership-commands.ts";
 import { ls, status } from "./status-commands.ts";
 

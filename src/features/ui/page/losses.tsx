@@ -1,6 +1,6 @@
 /** Names what an action would take the last copy of. */
 import type { JSX } from "preact";
-import type { Loss, Losses } from "../../sync/loss-schema.ts";
+import type { Loss, Losses } from "../../losses/loss-schema.ts";
 import type { Form } from "./dialogs.tsx";
 
 export type Risk = Pick<Loss, "message">;

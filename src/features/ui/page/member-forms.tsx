@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { plural } from "../../../cli/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
-import { unchecked } from "../../sync/losses.ts";
+import { unchecked } from "../../losses/losses.ts";
 import type { MemberView } from "../messages.ts";
 import { client } from "./client.ts";
 import {

@@ -5,7 +5,7 @@ import type { Policy } from "../../scopes/policy.ts";
 import { holdingLosses, holdingsOf, type LossContext, scopeLosses } from "./holder-losses.ts";
 import type { Loss } from "./loss-schema.ts";
 import { lossesOf, lossOf } from "./losses.ts";
-import { copiesView } from "./views.ts";
+import { copiesView } from "../sync/views.ts";
 
 export function reportLosses(
   context: Pick<LossContext, "node">,

@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { CommandContext } from "../../../src/cli/context.ts";
 import type { Io } from "../../../src/cli/output.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
-import { quickCheck } from "../../../src/features/sync/access-losses.ts";
-import { revoke } from "../../../src/features/sync/farewell.ts";
-import { lossOf } from "../../../src/features/sync/losses.ts";
+import { quickCheck } from "../../../src/features/losses/access-losses.ts";
+import { revoke } from "../../../src/features/losses/farewell.ts";
+import { lossOf } from "../../../src/features/losses/losses.ts";
 import { systemClock } from "../../../src/host/system.ts";
 
 test.each([

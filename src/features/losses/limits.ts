@@ -13,6 +13,3 @@ export const farewellLimits = {
   /** Losses that a stopping daemon saves. */
   savedMax: 1_000,
 } as const;
-
-/** Keys in one question about versions. The longest ones fit into a call. */
-export const versionQuestionsMax = 100;

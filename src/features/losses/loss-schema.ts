@@ -1,5 +1,5 @@
 import { type Static, Type } from "typebox";
-import { Lack } from "./schema.ts";
+import { Lack } from "../sync/schema.ts";
 
 export const Loss = Type.Object(
   {

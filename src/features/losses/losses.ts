@@ -1,8 +1,8 @@
 /** What a farewell would lose, in words. For the daemon, the command line and the page; the results are not escaped. */
 import { isNothing } from "../../durability/amount.ts";
 import type { Loss } from "./loss-schema.ts";
-import type { DataCopies } from "./schema.ts";
-import { dataTitle, lackText, namesText } from "./text.ts";
+import type { DataCopies } from "../sync/schema.ts";
+import { dataTitle, lackText, namesText } from "../sync/text.ts";
 
 export function lossOf(
   { kind, name }: Pick<Loss, "kind" | "name">,

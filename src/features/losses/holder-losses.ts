@@ -7,7 +7,7 @@ import type { DaemonControl, FeatureContext, Holding } from "../feature.ts";
 import { memberName } from "../namespace-errors.ts";
 import type { Loss } from "./loss-schema.ts";
 import { lossOf } from "./losses.ts";
-import { namesText } from "./text.ts";
+import { namesText } from "../sync/text.ts";
 
 export type LossContext = Pick<FeatureContext, "admission" | "clock" | "node" | "state"> & {
   readonly daemon: Pick<DaemonControl, "features">;

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Losses } from "../../../src/features/sync/loss-schema.ts";
+import type { Losses } from "../../../src/features/losses/loss-schema.ts";
 import { dataDirPaths } from "../../../src/host/data-dir/data-dir.ts";
 import { runOnTerminal, runPiped } from "../../support/cli-terminal.ts";
 import { coterieJson } from "../../support/coterie-command.ts";

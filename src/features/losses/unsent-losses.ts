@@ -7,8 +7,8 @@ import { type LossContext, peersText } from "./holder-losses.ts";
 import { farewellLimits } from "./limits.ts";
 import type { Loss } from "./loss-schema.ts";
 import { lossOf, unchecked } from "./losses.ts";
-import { amountText, lackText } from "./text.ts";
-import { lackView } from "./views.ts";
+import { amountText, lackText } from "../sync/text.ts";
+import { lackView } from "../sync/views.ts";
 
 /** Those that lose access, by the id of a state's data set. */
 type Leavers = ReadonlyMap<string, readonly PeerId[]>;
