@@ -2,7 +2,7 @@
  * Makes the files that users install, in `release/` or the folder of `--out`: the npm package, an archive with Node for each
  * platform, Debian packages, and their checksums. The same commit gives the same bytes.
  *
- *     npm run package                    # for linux-x64 and win32-x64
+ *     npm run package                    # for linux-x64, linux-arm64 and win32-x64
  *     npm run package -- linux-x64 linux-arm64 darwin-arm64
  */
 import { execFileSync } from "node:child_process";
@@ -26,7 +26,7 @@ const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"))
 };
 
 function chosenPlatforms(): readonly Platform[] {
-  const names = positionals.length > 0 ? positionals : ["linux-x64", "win32-x64"];
+  const names = positionals.length > 0 ? positionals : ["linux-x64", "linux-arm64", "win32-x64"];
   return names.map((name) => {
     const platform = platforms.find((each) => each.name === name);
     if (platform !== undefined) return platform;
@@ -36,6 +36,7 @@ function chosenPlatforms(): readonly Platform[] {
 }
 
 function packForNpm(): string {
+  console.error("npm: packing");
   const words = ["pack", "--ignore-scripts", "--pack-destination", release];
   execFileSync("npm", words, { cwd: root, stdio: "ignore" });
   return join(release, `coterie-${version}.tgz`);
@@ -45,8 +46,10 @@ function packForNpm(): string {
 function packForPlatform(platform: Platform, temporary: string): string[] {
   const name = `coterie-${version}-${platform.name}`;
   const folder = join(temporary, name);
+  console.error(`${platform.name}: fetching Node`);
   assembleStandalone(root, platform, folder, temporary);
   const archive = join(release, `${name}.${platform.isWindows ? "zip" : "tar.gz"}`);
+  console.error(`${platform.name}: writing ${basename(archive)}`);
   (platform.isWindows ? zipFolder : archiveFolder)(folder, archive);
   const debian = buildDebianPackage({ folder, version, platform, release, temporary });
   return debian === undefined ? [archive] : [archive, debian];

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, sep } from "node:path";
 import { zipSync } from "fflate";
+import { isMacOs } from "../../src/host/platform/os.ts";
 
 /** The time that npm gives to files in its packages, in seconds: 1985-10-26. */
 export const fileTime = 499_162_500;
@@ -14,7 +15,7 @@ export function archiveFolder(folder: string, file: string): void {
   const order = ["--format=ustar", "--sort=name", `--mtime=@${fileTime}`];
   const compression = ["--use-compress-program", "gzip -n"]; // without name and time
   const from = ["-C", dirname(folder), basename(folder)];
-  execFileSync("tar", ["-cf", file, ...owner, ...order, ...compression, ...from]);
+  execFileSync(isMacOs ? "gtar" : "tar", ["-cf", file, ...owner, ...order, ...compression, ...from]);
 }
 
 /** Packs the files of the folder, with its name, into a .zip file. */

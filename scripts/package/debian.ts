@@ -9,7 +9,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { systemdUnit } from "../../src/host/platform/autostart/systemd.ts";
 import { fileTime } from "./archive.ts";
 import type { Platform } from "./platforms.ts";
@@ -80,6 +80,7 @@ export function buildDebianPackage(input: Input): string | undefined {
   writeFileSync(join(tree, "DEBIAN/prerm"), beforeRemoval, { mode: 0o755 });
 
   const file = join(release, `coterie_${version}_${platform.debianName}.deb`);
+  console.error(`${platform.name}: writing ${basename(file)}`);
   execFileSync("chmod", ["-R", "u=rwX,go=rX", tree]);
   execFileSync("dpkg-deb", ["--root-owner-group", "-Zxz", "-z1", "--build", tree, file], {
     env: { ...process.env, SOURCE_DATE_EPOCH: String(fileTime) },

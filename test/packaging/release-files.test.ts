@@ -38,12 +38,20 @@ test("an archive does not depend on the order, times and permissions of its file
   expect(archives[0]).toBe(archives[1]);
 });
 
+test("the container installs the package of this version, for its own architecture", () => {
+  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const containerfile = readFileSync(join(root, "packaging/Containerfile"), "utf8");
+  expect(containerfile).toContain(`coterie_${version}_\${TARGETARCH`);
+});
+
 test("the archive runs on a machine without Node", async (context) => {
   if (`${process.platform}-${process.arch}` !== "linux-x64") context.skip("it is for linux-x64");
   const folder = temporaryFolder();
   const release = join(folder, "release");
   try {
-    await run(process.execPath, ["scripts/package.ts", "--out", release], { cwd: root });
+    const words = ["scripts/package.ts", "--out", release, "linux-x64", "win32-x64"];
+    const { stderr } = await run(process.execPath, words, { cwd: root });
+    expect(stderr).toContain("win32-x64: writing");
   } catch (error) {
     if (!noRegistry.test(String(error))) throw error;
     context.skip("the npm registry cannot be reached");
