@@ -28,7 +28,9 @@ class Coterie < Formula
 
   service do
     run [opt_bin/"coterie", "up"]
-    keep_alive crashed: true
+    # Both mean "restart after a failure": Homebrew uses the first for launchd, the second for systemd.
+    keep_alive successful_exit: false, crashed: true
+    process_type :interactive
   end
 
   test do

@@ -62,6 +62,7 @@ test("launchd's agent has the command and the environment as they are", async (c
     Label: "coterie",
     ProgramArguments: job.command,
     EnvironmentVariables: job.environment,
+    ProcessType: "Interactive",
     MaterializeDatalessFiles: true,
     KeepAlive: { SuccessfulExit: false },
   });

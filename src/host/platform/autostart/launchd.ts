@@ -6,7 +6,10 @@ import { waitUntil } from "../../wait.ts";
 import { localNetworkAdvice } from "../local-network.ts";
 import { installFile, type Job, type JobManager, runTool, succeeds } from "./manager.ts";
 
-/** The text of the agent's property list. `logFile` gets what the daemon logs. */
+/**
+ * The text of the agent's property list. `logFile` gets what the daemon logs. Without a
+ * `ProcessType`, launchd would throttle the daemon's CPU and I/O.
+ */
 export function launchdAgent({ name, command, environment }: Job, logFile: string): string {
   const text = (value: string): string => `<string>${escapeXml(value)}</string>`;
   const variables = Object.entries(environment).map(
@@ -22,6 +25,7 @@ export function launchdAgent({ name, command, environment }: Job, logFile: strin
   <key>EnvironmentVariables</key>
   <dict>${variables.join("")}</dict>
   <key>RunAtLoad</key><true/>
+  <key>ProcessType</key><string>Interactive</string>
   <key>MaterializeDatalessFiles</key><true/>
   <key>KeepAlive</key>
   <dict><key>SuccessfulExit</key><false/></dict>
