@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { nodePackages } from "../../bin/pinned-node.js";
@@ -36,7 +36,7 @@ function pin(folder: string): void {
 
 function launch(folder: string, flags: readonly string[], words: readonly string[] = []) {
   return spawn(process.execPath, [...flags, join(folder, "bin/coterie.js"), ...words], {
-    env: { PATH: `${folder}${delimiter}${process.env["PATH"]}` },
+    env: { HOME: folder, PATH: `${folder}${delimiter}${process.env["PATH"]}` },
   });
 }
 
@@ -51,6 +51,14 @@ test("the launcher passes words, commands and the exit code", async () => {
   const { code, out } = await outcomeOf(launch(folder.path, [], ["kv", "get", "a b"]));
   expect(code).toBe(5);
   expect(JSON.parse(out).slice(1)).toEqual(["commands", "kv", "get", "a b"]);
+});
+
+test("code is cached in the user's home if the installation is not writable", async () => {
+  using folder = temporaryFolder();
+  checkout(folder.path, echo);
+  writeFileSync(join(folder.path, "dist/compiled"), ""); // A file stops root too.
+  await outcomeOf(launch(folder.path, []));
+  expect(globSync(".cache/coterie/*/*", { cwd: folder.path })).not.toEqual([]);
 });
 
 test("an unbuilt checkout says how to build it", async () => {
