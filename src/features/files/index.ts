@@ -21,7 +21,7 @@ import { filesRoutes } from "./routes.ts";
 import { ShareCatalog } from "./share-catalog.ts";
 import { ShareData, unavailableData } from "./share-data.ts";
 import { ShareProtection } from "./share-protection.ts";
-import { createShareState } from "./shares.ts";
+import { createShareState, sharedAt } from "./shares.ts";
 import { createRateLimiters, type RateLimiters, startTransfers } from "./transfer/transfer.ts";
 import { HashThread } from "./transfer/verify.ts";
 
@@ -50,7 +50,7 @@ export const feature: Feature<FilesApi> = {
       };
       const content = unavailableContent(reason);
       return {
-        api: { ...content, ...tools, sites: shareSites(unavailable), listShares: unavailable },
+        api: { ...content, ...tools, sites: shareSites(unavailable, unavailable), listShares: unavailable },
         dataSets: () => [unavailableData(reason)],
         content,
         routes: filesRoutes(unavailable),
@@ -157,8 +157,9 @@ async function startFiles(
     ...copyProblems(replicator.shortShares),
     ...fetchProblems(replicator.failedFetches),
   ];
+  const sites = shareSites(() => files, sharedAt.bind(undefined, context));
   return {
-    api: { ...content, ...tools, sites: shareSites(() => files), listShares: () => files.list() },
+    api: { ...content, ...tools, sites, listShares: () => files.list() },
     holdings: () => catalog.all().map(({ name, holders }) => ({ kind: "share", name, holders })),
     dataSets: () => data.dataSets(),
     answerers: () => [data.answerer],

@@ -11,6 +11,7 @@ import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { normalizeName } from "../../core/names.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { timestampMs } from "../../state/hybrid-clock.ts";
 import type { State } from "../../state/state.ts";
 import {
   getMultiValue,
@@ -91,6 +92,12 @@ export function createShareState({
     onChange: (handler) =>
       node.onChange((keys) => handler(keys.map(({ key }) => nameOrRoot(key))), namespace),
   };
+}
+
+/** Returns when a share was last added or replaced, in Unix ms, but never a future time. */
+export function sharedAt({ state, clock }: FeatureContext, name: string): number {
+  const values = getMultiValue(state, namespace, nameKey(name))?.values ?? [];
+  return Math.min(clock.wallMs(), Math.max(0, ...values.map(({ stamp }) => timestampMs(stamp))));
 }
 
 function* sharePages(state: State): Generator<readonly Share[]> {

@@ -20,6 +20,7 @@ test("a served folder has paths, listings, validators and ranges, and follows up
   const { cache, holder, serve } = await holderAndCache();
   const odd = `<img src=x> "é" 100% #?.txt`;
   const folder = folderWith({ "docs/index.html": "<p>hi", [odd]: "0123456789", empty: "" });
+  writeFileSync(join(folder, "old.html"), "<meta charset=latin1>é", "latin1");
   symlinkSync("docs", join(folder, "latest"));
   const url = await serve("My Site", folder);
   const file = url + encodeURIComponent(odd);
@@ -32,9 +33,14 @@ test("a served folder has paths, listings, validators and ranges, and follows up
     body: "<p>hi",
     headers: { "content-type": "text/html; charset=utf-8" },
   });
+  expect((await get(`${url}old.html`)).headers["content-type"]).toBe("text/html");
+  const byPath = `${url}share/site?x=1`;
+  expect((await get(byPath, { host: "localhost:1" })).headers["location"]).toBe("site/?x=1");
+  expect((await get(byPath, { host: "localhost.example:1" })).status).toBe(400);
   const head = await get(file, {}, "HEAD");
   expect(head.headers).toMatchObject({
     "content-length": "10",
+    "last-modified": expect.stringMatching(/GMT$/),
     etag: expect.stringMatching(/^"bafk/),
   });
   const etag = String(head.headers["etag"]);
@@ -42,6 +48,10 @@ test("a served folder has paths, listings, validators and ranges, and follows up
     [{ "if-none-match": `"x", W/${etag}` }, 304, ""],
     [{ range: "bytes=2-4", "if-range": etag }, 206, "234"],
     [{ range: "bytes=2-4", "if-range": '"old"' }, 200, "0123456789"],
+    [{ range: "bytes=2-4", "if-match": `"old", ${etag}` }, 206, "234"],
+    [{ range: "bytes=2-4", "if-match": `"old", W/${etag}` }, 412, ""],
+    [{ "if-unmodified-since": "Wed, 01 Jan 2020 00:00:00 GMT" }, 412, ""],
+    [{ "if-unmodified-since": String(head.headers["last-modified"]) }, 200, "0123456789"],
     [{ range: "bytes=-2" }, 206, "89"],
     [{ range: "bytes=-99" }, 206, "0123456789"],
     [{ range: "bytes=0-0,5-5" }, 200, "0123456789"],

@@ -1,5 +1,6 @@
 /** Answers GET and HEAD requests for the paths of a share (RFC 9110). */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { text } from "node:stream/consumers";
 import mime from "mime";
 import parseRange from "range-parser";
 import { raceSignal } from "../../../core/concurrency.ts";
@@ -10,7 +11,7 @@ import type { PartialDag } from "../partial-dag.ts";
 import { type FileNode, readNode } from "../unixfs.ts";
 import { entriesOf, type Found, lookUp, type Tree } from "./lookup.ts";
 
-type Site = Tree & { readonly dag: PartialDag };
+type Site = Tree & { readonly dag: PartialDag; readonly sharedAt: number };
 
 export type Exchange = {
   readonly request: IncomingMessage;
@@ -30,7 +31,7 @@ export async function serveShare(site: Site, share: string, exchange: Exchange):
   if (found === undefined || found.node.kind === "symlink") return false;
   if (found.node.kind === "file") {
     if (target.endsWith("/") && !isWhole) return false;
-    if (!answerIfUnchanged(found, exchange))
+    if (!answerPreconditions(site, found, exchange))
       await sendFile(site.dag, found.node, path.at(-1) ?? share, exchange);
   } else if (target.endsWith("/")) await sendDirectory(site, found, [share, ...path], exchange);
   else response.writeHead(302, { location: `./${target.split("/").at(-1)}/${query}` }).end();
@@ -45,13 +46,22 @@ function namesIn(target: string): string[] {
   }
 }
 
-/** A name can get other content at any time, so caches always revalidate. */
-function answerIfUnchanged({ cid }: Found, { request, response }: Exchange): boolean {
+/**
+ * Answers with 412 or 304 if a precondition says so. A name can get other content at any time, even
+ * twice in a second, so caches always revalidate, and only an ETag proves that nothing has changed.
+ */
+function answerPreconditions(site: Site, { cid }: Found, { request, response }: Exchange): boolean {
   const etag = `"${cid.toString()}"`;
-  response.setHeader("etag", etag).setHeader("cache-control", "no-cache");
-  const known = request.headers["if-none-match"];
-  if (known !== "*" && !known?.includes(etag)) return false;
-  response.writeHead(304).end();
+  const modified = new Date(site.sharedAt).toUTCString();
+  response.setHeader("etag", etag).setHeader("last-modified", modified);
+  response.setHeader("cache-control", "no-cache");
+  const { "if-match": wanted, "if-none-match": known } = request.headers;
+  const isStale =
+    wanted === undefined
+      ? Date.parse(modified) > Date.parse(request.headers["if-unmodified-since"] ?? "")
+      : !wanted.split(",").some((tag) => ["*", etag].includes(tag.trim()));
+  if (!isStale && known !== "*" && !known?.includes(etag)) return false;
+  response.writeHead(isStale ? 412 : 304).end();
   return true;
 }
 
@@ -68,11 +78,13 @@ async function sendFile(
     return void response.writeHead(416, { "content-range": `bytes */${size}` }).end();
   const { start, end } = range ?? { start: 0, end: size - 1 };
   const length = end + 1 - start;
+  const type = mime.getType(`/${name}`) ?? "application/octet-stream";
+  const isDeclared = /^text\/(html|css)$/.test(type) && (await declaresEncoding(dag, file, signal));
   const begin = (): void => {
     if (response.headersSent) return;
     response.writeHead(range === undefined ? 200 : 206, {
       "accept-ranges": "bytes",
-      "content-type": contentType(name),
+      "content-type": type.startsWith("text/") && !isDeclared ? `${type}; charset=utf-8` : type,
       "content-length": length,
       ...(range && { "content-range": `bytes ${start}-${end}/${size}` }),
     });
@@ -106,9 +118,10 @@ function rangeOf(
   return ranges === -2 || ranges.length > 1 ? undefined : ranges[0];
 }
 
-function contentType(name: string): string {
-  const type = mime.getType(`/${name}`) ?? "application/octet-stream";
-  return type.startsWith("text/") ? `${type}; charset=utf-8` : type;
+/** Reports whether a page or style sheet names its encoding, which our header would override. */
+async function declaresEncoding(dag: PartialDag, file: FileNode, signal: AbortSignal) {
+  const head = await text(dag.readFile(file, signal, { length: Math.min(file.size, 1_024) }));
+  return /<meta[^>]+charset\s*=|^@charset "/i.test(head);
 }
 
 /** `names` begin with that of the share. */
@@ -122,11 +135,11 @@ async function sendDirectory(
   const { response, signal } = exchange;
   const index = await lookUp(site, [...names.slice(1), "index.html"], signal);
   if (index?.node.kind === "file") {
-    if (!answerIfUnchanged(index, exchange))
+    if (!answerPreconditions(site, index, exchange))
       await sendFile(dag, index.node, "index.html", exchange);
     return;
   }
-  if (answerIfUnchanged(directory, exchange)) return;
+  if (answerPreconditions(site, directory, exchange)) return;
   const entries = await entriesOf(dag, directory.cid, signal);
   await dag.fetch(
     entries.map(({ cid }) => cid).filter((cid) => !isLeaf(cid)),
@@ -146,7 +159,7 @@ async function sendDirectory(
   const page = `${lines.join("\n")}\n</ul>\n`;
   response
     .writeHead(200, {
-      "content-type": contentType("index.html"),
+      "content-type": "text/html; charset=utf-8",
       "content-length": Buffer.byteLength(page),
     })
     .end(page);

@@ -14,7 +14,7 @@ export type ShareSites = {
 };
 
 /** `files` throws if the block store could not be opened. */
-export function shareSites(files: () => Files): ShareSites {
+export function shareSites(files: () => Files, sharedAt: (name: string) => number): ShareSites {
   const directories: DirectoryCache = new SizedCache(fileLimits.directoryCacheBytesMax);
   return {
     find: (name) => {
@@ -23,7 +23,8 @@ export function shareSites(files: () => Files): ShareSites {
     },
     serve: async (name, exchange) => {
       const { serveShare } = await import("./site.ts"); // its table of content types is large
-      return serveShare({ dag: await files().openPartly(name), directories }, name, exchange);
+      const site = { sharedAt: sharedAt(name), dag: await files().openPartly(name), directories };
+      return serveShare(site, name, exchange);
     },
   };
 }

@@ -81,11 +81,13 @@ export class ServedShares {
    */
   serveByPath(exchange: Exchange, { host, port }: TcpEndpoint): Promise<void> | undefined {
     const { request, response } = exchange;
-    const [, label, rest] = /^\/share\/([a-z0-9-]+)(\/.*)?$/s.exec(request.url ?? "") ?? [];
-    const hosts = [endpointText({ host, port }), `localhost:${port}`];
-    if (label === undefined || !hosts.includes(request.headers.host ?? "")) return undefined;
-    if (rest === undefined)
-      return Promise.resolve(void response.writeHead(302, { location: `${label}/` }).end());
+    const [, label, rest = ""] = /^\/share\/([a-z0-9-]+)([/?].*)?$/s.exec(request.url ?? "") ?? [];
+    // A tunnel such as `ssh -L` changes the port. Only the name matters against DNS rebinding.
+    const given = request.headers.host?.toLowerCase().replace(/(:\d+)?$/, `:${port}`);
+    const isGiven = (name: string): boolean => endpointText({ host: name, port }) === given;
+    if (!label || ![host, "localhost", "127.0.0.1", "::1"].some(isGiven)) return undefined;
+    if (!rest.startsWith("/"))
+      return Promise.resolve(void response.writeHead(302, { location: `${label}/${rest}` }).end());
     request.url = rest;
     response.setHeader(policyHeader, "sandbox allow-same-origin allow-downloads");
     return this.serve(label, exchange);
