@@ -162,8 +162,10 @@ export class Command extends Commander {
 
   /** Every error of the parser comes through here, as `error: MESSAGE` with a suggestion on a second line. */
   override error(message: string): never {
-    const [, text = message, meant] =
+    const [, full = message, meant] =
       /^error: (.*?)\.?(?:\n\(Did you mean (.*)\?\))?$/s.exec(message) ?? [];
+    // The value of a mistyped option may be a secret, such as a ticket or a proxy's password.
+    const text = full.replace(/^(unknown option '[^=:]+[=:]).+/s, "$1…'");
     if (meant !== undefined) return this.#refuse(text, `did you mean "${meant}"?`);
     const [, word, choices] = invalidChoice.exec(text) ?? [];
     if (word !== undefined) return this.#refuseCommand(word, choices?.split(", "));
