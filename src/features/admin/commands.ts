@@ -125,7 +125,7 @@ async function printChecks(call: CommandContext, { checks }: Doctor): Promise<vo
       ],
       checks,
     );
-    return;
+    return out.note(summaryOf(checks)); // Scripts expect only rows on stdout.
   }
   const width = Math.max(0, ...checks.map((check) => escapeText(check.name).length));
   const indent = " ".repeat(width + 8);
@@ -136,6 +136,18 @@ async function printChecks(call: CommandContext, { checks }: Doctor): Promise<vo
     if (remedy !== null)
       await out.printWrapped(`${indent}${out.paint("bold", escapeText(remedy))}`);
   }
+  return out.printWrapped(`\n${escapeText(summaryOf(checks))}`);
+}
+
+/** Counts the checks by verdict, and names those that need attention. */
+function summaryOf(checks: readonly DoctorCheck[]): string {
+  const outcomes = { fail: "failed", warn: "with a warning", ok: "passed", skip: "skipped" };
+  const parts = Object.entries(outcomes).flatMap(([verdict, outcome]) => {
+    const names = checks.filter((check) => check.verdict === verdict).map(({ name }) => name);
+    const which = ["fail", "warn"].includes(verdict) ? ` (${[...new Set(names)].join(", ")})` : "";
+    return names.length === 0 ? [] : `${names.length} ${outcome}${which}`;
+  });
+  return `${plural(checks.length, "check")}: ${parts.join(", ")}.`;
 }
 
 const verdictStyles: Readonly<Record<DoctorCheck["verdict"], Style>> = {

@@ -3,7 +3,7 @@
  * daemon that does not answer included: Docker reserves the other codes.
  */
 import type { CommandContext } from "../../cli/context.ts";
-import { escapeText } from "../../cli/format.ts";
+import { escapeText, sentence } from "../../cli/format.ts";
 import { exitCodes, toCoterieError } from "../../core/errors.ts";
 import { copyLines } from "./copies-text.ts";
 import type { Health } from "./schema.ts";
@@ -15,7 +15,8 @@ export async function checkHealth(call: CommandContext): Promise<number> {
   else {
     await out.printWrapped(escapeText(health.summary));
     for (const { message, hint } of health.problems) {
-      await out.printWrapped(`- ${escapeText(`${message}; ${call.runnable(hint)}`)}`);
+      const lead = sentence(message) === health.summary ? "" : `${message}; `;
+      await out.printWrapped(`- ${escapeText(lead + call.runnable(hint))}`);
     }
     for (const line of copyLines(health.copies)) await out.printWrapped(escapeText(line));
   }

@@ -9,7 +9,7 @@
  */
 import { problemView } from "./status-problems.ts";
 import { clockProblem } from "./clock-problem.ts";
-import { humanDuration, plural, shortPeerId } from "../../cli/format.ts";
+import { humanDuration, plural, sentence, shortPeerId } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { MemberStatus } from "../../membership/effects.ts";
@@ -320,8 +320,4 @@ function isOutOfSync({ status, outOfSyncForMs = 0 }: OtherMember): boolean {
 
 function longestDelay(members: readonly OtherMember[]): string {
   return humanDuration(Math.max(...members.map(({ outOfSyncForMs = 0 }) => outOfSyncForMs)));
-}
-
-function sentence(text: string): string {
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}${/[.?]$/.test(text) ? "" : "."}`;
 }

@@ -95,10 +95,10 @@ describe("status --check", () => {
     const text = "7 of 8 members agree; lena has failed.\n- lena has failed; start it again\n";
     const healthy = await runPiped(["status", "--check"], folder.path);
     expect(healthy).toMatchObject({ code: 0, out: text, err: "" });
-    fake.state.health = { ...fake.state.health, healthy: false };
+    fake.state.health = { ...fake.state.health, healthy: false, summary: "Lena has failed." };
     expect(await runPiped(["status", "--check"], folder.path)).toMatchObject({
       code: 1,
-      out: text,
+      out: "Lena has failed.\n- start it again\n",
     });
   });
 
@@ -125,7 +125,8 @@ describe("doctor", () => {
       code: 1,
       out: "warn\tclock\t3 s off\tset the clock\nfail\tdisk\tfull\tfree some space\n",
     });
-    expect((await terminal("doctor")).out).toContain("free some space");
+    const summary = /free some space.*2 checks: 1 failed \(disk\), 1 with a warning \(clock\)/s;
+    expect((await terminal("doctor")).out).toMatch(summary);
   });
 
   slowTest("examines the data directory when no daemon runs", async () => {

@@ -25,7 +25,7 @@ test(
     await net.take({ kind: "block", pair });
     await expectWorking(net);
 
-    const out = expect.stringContaining("node-3 is alive, but cannot be reached");
+    const out = expect.stringMatching(/node-3 is alive, but cannot be reached/i);
     await expect.poll(() => run("status", "--check"), patiently).toMatchObject({ code: 1, out });
     await expect.poll(() => run("doctor"), patiently).toMatchObject({ code: 1, out });
     const ping = await run("ping", "node-3", "-c1");
