@@ -15,7 +15,14 @@ export function archiveFolder(folder: string, file: string): void {
   const order = ["--format=ustar", "--sort=name", `--mtime=@${fileTime}`];
   const compression = ["--use-compress-program", "gzip -n"]; // without name and time
   const from = ["-C", dirname(folder), basename(folder)];
-  execFileSync(isMacOs ? "gtar" : "tar", ["-cf", file, ...owner, ...order, ...compression, ...from]);
+  execFileSync(isMacOs ? "gtar" : "tar", [
+    "-cf",
+    file,
+    ...owner,
+    ...order,
+    ...compression,
+    ...from,
+  ]);
 }
 
 /** Packs the files of the folder, with its name, into a .zip file. */

@@ -1,7 +1,8 @@
 import { escapeText, shortPeerId } from "./format.ts";
 import { displayWidth, truncate } from "./table.ts";
 
-export type NameOf = (peerId: string) => string;
+/** `knownAs` is the name of a peer that is no longer listed, or whose id an older daemon omits. */
+export type NameOf = (peerId: string | undefined, knownAs?: string) => string;
 
 /**
  * Names members in at most `columns`, escaped. Those whose names look alike also get the end of their peer id, which commands accept
@@ -11,15 +12,31 @@ export function memberNames(
   members: readonly { readonly peerId: string; readonly name: string }[],
   columns = 24,
 ): NameOf {
-  const names = new Map(
-    members.map(({ peerId, name }) => [peerId, truncate(escapeText(name), columns)]),
-  );
+  const fit = (name: string): string => truncate(escapeText(name), columns);
+  const names = new Map(members.map(({ peerId, name }) => [peerId, fit(name)]));
   const keyOf = (name: string): string => name.normalize("NFKC").trim().toLowerCase();
-  const alike = Map.groupBy(names.values(), keyOf);
-  return (peerId) => {
-    const [name = "", id] = [names.get(peerId), shortPeerId(peerId)];
+  const alike = Map.groupBy(names, ([, name]) => keyOf(name));
+  return (peerId, knownAs = "") => {
+    if (peerId === undefined) return fit(knownAs);
+    const name = names.get(peerId) || fit(knownAs);
+    const id = shortPeerId(peerId);
     if (name === "") return id;
-    if (alike.get(keyOf(name))?.length === 1) return name;
-    return `${truncate(name, columns - displayWidth(id) - 1)} ${id}`;
+    if (!alike.get(keyOf(name))?.some(([other]) => other !== peerId)) return name;
+    const room = columns - displayWidth(id) - 1;
+    return room < 2 ? id : `${truncate(name, room)} ${id}`;
   };
+}
+
+/** Lists peers by name. `names` are the daemon's, and are used unless one needs an id. */
+export function listNames(nameOf: NameOf, names: readonly string[], ids: readonly string[] = []) {
+  const distinct = ids.map((peerId) => nameOf(peerId));
+  return (distinct.some((name) => name.includes(" …")) ? distinct.toSorted() : names).join(", ");
+}
+
+/** Copies a report about members, with the names to print. */
+export function withNames<
+  Report extends { readonly members: readonly { peerId: string; name: string }[] },
+>(report: Report, nameOf: NameOf): Report {
+  const members = report.members.map((each) => ({ ...each, name: nameOf(each.peerId, each.name) }));
+  return { ...report, members };
 }

@@ -1,4 +1,5 @@
 /** Errors and hints about private namespaces. They name the members who can help. */
+import { memberNames } from "../cli/member-names.ts";
 import { CoterieError, type ErrorCode } from "../core/errors.ts";
 import type { PrivateName } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
@@ -24,6 +25,13 @@ export function noSuchCopy(name: string): CoterieError {
 
 export const memberName = ({ node }: NodeContext, peer: PeerId): string =>
   node.members.name(peer) ?? peer;
+
+/** Names a member in a sentence, with the end of its peer id if another has had that name. */
+export function distinctName(context: NodeContext, peer: PeerId): string {
+  const peers = context.node.members.all();
+  const members = peers.map((peerId) => ({ peerId, name: memberName(context, peerId) }));
+  return memberNames(members, Infinity)(peer, peer);
+}
 
 const managersNamedMax = 3;
 

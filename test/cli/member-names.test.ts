@@ -1,7 +1,8 @@
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
-import { jsonReply } from "../../src/api/reply.ts";
+import { eventStream, jsonReply } from "../../src/api/reply.ts";
 import { startFixture } from "../support/api-server.ts";
 import { runOnTerminal } from "../support/cli-terminal.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
@@ -22,6 +23,20 @@ test("commands tell members with equal names apart", async () => {
   fixture.handlers.set("GET /v1/members", () => jsonReply({ members }));
   const versions = [{ stamp: "1", writtenAt: 0, author: self, value: "v" }];
   fixture.handlers.set("GET /v1/history/{ns}/{key}", () => jsonReply({ versions }));
-  expect.soft(await run("kv", "history", "k")).toContain(`laptop …${self.slice(-8)}`);
-  expect.soft(await run("share", "status", "notes")).toContain(`laptop …${self.slice(-8)}`);
+  const member = { ...members[0], reason: "busy", isDone: true, lacks: { items: 0, bytes: 0 } };
+  fixture.handlers.set("GET /v1/jobs/{id}/why", () => jsonReply({ members: [member] }));
+  const data = [{ kind: "state", name: "state", phase: "done", copies: 1, members: [member] }];
+  const synced = { data: JSON.stringify({ outcome: "synced", data }) };
+  fixture.handlers.set("POST /v1/sync", () => eventStream(Readable.from([0]), () => synced));
+  for (const words of [
+    ["kv", "history", "k"],
+    ["share", "status", "notes"],
+    ["jobs", "why", "3f2a"],
+    ["sync"],
+    ["folder", "add", dirname(file)],
+    ["folder", "history", file],
+    ["folder", "explain", file],
+  ])
+    expect.soft(await run(...words), words.join(" ")).toContain(`laptop …${self.slice(-8)}`);
+  expect(await run("sync", "--json")).not.toContain("…");
 });

@@ -50,7 +50,12 @@ export const feature: Feature<FilesApi> = {
       };
       const content = unavailableContent(reason);
       return {
-        api: { ...content, ...tools, sites: shareSites(unavailable, unavailable), listShares: unavailable },
+        api: {
+          ...content,
+          ...tools,
+          sites: shareSites(unavailable, unavailable),
+          listShares: unavailable,
+        },
         dataSets: () => [unavailableData(reason)],
         content,
         routes: filesRoutes(unavailable),

@@ -31,6 +31,7 @@ export function versionView(context: FeatureContext, { content, author, atMs }: 
     size,
     id: shortId(content),
     author: memberName(context, author),
+    authorId: author,
     at: atMs,
   };
 }
@@ -123,8 +124,9 @@ export function conflictsOf(context: FeatureContext, folder: Folder): Conflicts 
     const versions = contendersOf(liveVersions(state, path));
     const at = versions[0]?.atMs ?? 0;
     const isOld = kind === "merge" && context.clock.wallMs() - at > folderLimits.historyMs;
-    const authors = [...new Set(versions.map(({ author }) => memberName(context, author)))];
-    return isOld || versions.length === 0 ? [] : [{ path, kind, authors, at }];
+    const authorIds = [...new Set(versions.map(({ author }) => author))];
+    const authors = [...new Set(authorIds.map((author) => memberName(context, author)))];
+    return isOld || versions.length === 0 ? [] : [{ path, kind, authors, authorIds, at }];
   });
   return { conflicts: [...all.take(folderLimits.listedMax)] };
 }

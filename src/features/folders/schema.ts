@@ -76,6 +76,9 @@ export type ConfirmQuery = Static<typeof ConfirmQuery>;
 
 export const Left = Type.Object({ ...Ok.properties, ...lossesField }, { title: "FolderLeft" });
 
+const PeerId = Type.Optional(Type.String({ description: "peer id" }));
+const PeerIds = Type.Optional(Type.Array(Type.String(), { description: "peer ids" }));
+
 export const FolderList = Type.Object(
   {
     folders: Type.Array(JoinedFolder, { description: "folders that this node has joined" }),
@@ -83,6 +86,7 @@ export const FolderList = Type.Object(
       Type.Object({
         name: Type.String(),
         creator: Type.String(),
+        creatorId: PeerId,
         access: Type.String(),
         isOpen: FolderSummary.properties.isOpen,
       }),
@@ -104,6 +108,9 @@ export const FolderDetails = Type.Object(
     creator: Type.String(),
     writers: Type.Array(Type.String()),
     readers: Type.Array(Type.String()),
+    creatorId: PeerId,
+    writerIds: PeerIds,
+    readerIds: PeerIds,
     problemList: Type.Array(
       Type.Object({ path: Type.String(), kind: Type.String(), reason: Type.String() }),
       { description: "the first 1,000" },
@@ -118,6 +125,7 @@ const version = {
   size: Type.Union([Count, Type.Null()]),
   id: Type.Union([Type.String(), Type.Null()], { description: "of a file's or link's content" }),
   author: Type.String(),
+  authorId: PeerId,
   at: Time,
 };
 
@@ -160,6 +168,7 @@ export const Conflicts = Type.Object(
           Type.String({ description: "for a conflict copy: the original path" }),
         ),
         authors: Type.Array(Type.String()),
+        authorIds: PeerIds,
         at: Time,
       }),
       { description: "the first 1,000" },

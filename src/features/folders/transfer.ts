@@ -8,7 +8,7 @@ import { blockCodecs, cidFromKey, discardingBlocks } from "../files/blocks/cid.t
 import { Fetcher, FetchError, problemOf } from "../files/transfer/fetcher.ts";
 import { BlockServer } from "../files/transfer/server.ts";
 import type { RateLimiters } from "../files/transfer/transfer.ts";
-import { memberName } from "../namespace-errors.ts";
+import { distinctName } from "../namespace-errors.ts";
 import { readLocalBlocks } from "./engine/local-blocks.ts";
 import type { BlockSource, EngineDeps, FetchedBlock } from "./engine/parts.ts";
 import { SourceSearch } from "./source-search.ts";
@@ -100,7 +100,10 @@ function fetcherOf(
 function withSourceName(context: TransferContext, error: unknown): unknown {
   const source = error instanceof FetchError && error.sources.find(({ failure }) => failure);
   if (!source) return error;
-  return new CoterieError(error.code, `${memberName(context, source.peer)}: ${problemOf(source)}`);
+  return new CoterieError(
+    error.code,
+    `${distinctName(context, source.peer)}: ${problemOf(source)}`,
+  );
 }
 
 /** Returns a function that stops it. */

@@ -69,15 +69,18 @@ export async function detailsOf(context: FeatureContext, folder: Folder): Promis
     percent: completionOf(joined, member),
   }));
   const { policy, engine } = folder;
-  const {
-    creator = "",
-    writers = [],
-    readers = [],
-  } = policy ? namespaceDetails(context, policy) : {};
+  const access = policy ? accessView(context, policy) : { creator: "", writers: [], readers: [] };
   const problems = engine?.problems().take(folderLimits.listedMax) ?? [];
   const problemList = Array.from(problems, ([path, { kind, reason }]) => ({ path, kind, reason }));
   problemList.sort((a, b) => (a.path < b.path ? -1 : 1));
-  return { ...joined, members, creator, writers, readers, problemList };
+  return { ...joined, members, ...access, problemList };
+}
+
+function accessView(context: FeatureContext, policy: Policy) {
+  const { creator, writers, readers } = namespaceDetails(context, policy);
+  const writerIds = policy.members().filter((peer) => policy.accessOf(peer) === "write");
+  const readerIds = policy.members().filter((peer) => policy.accessOf(peer) === "read");
+  return { creator, writers, readers, creatorId: policy.genesis.creator, writerIds, readerIds };
 }
 
 export async function listOf(context: FeatureContext, folders: Folders): Promise<FolderList> {
@@ -92,6 +95,7 @@ export async function listOf(context: FeatureContext, folders: Folders): Promise
       return {
         name,
         creator: memberName(context, creator),
+        creatorId: creator,
         access: policy.accessOf(self),
         isOpen: isOpen(policy),
       };

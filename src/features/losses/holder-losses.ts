@@ -4,7 +4,7 @@ import { createYielder } from "../../core/concurrency.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { Access, Policy } from "../../scopes/policy.ts";
 import type { DaemonControl, FeatureContext, Holding } from "../feature.ts";
-import { memberName } from "../namespace-errors.ts";
+import { distinctName } from "../namespace-errors.ts";
 import type { Loss } from "./loss-schema.ts";
 import { lossOf } from "./losses.ts";
 import { namesText } from "../sync/text.ts";
@@ -16,7 +16,7 @@ export type LossContext = Pick<FeatureContext, "admission" | "clock" | "node" | 
 type Named = Pick<Loss, "kind" | "name">;
 
 export const peersText = (context: LossContext, peers: readonly PeerId[]): string =>
-  namesText(peers.map((peer) => memberName(context, peer)));
+  namesText(peers.map((peer) => distinctName(context, peer)));
 
 export function scopeNamed({ genesis: { name }, inForce }: Policy): Named {
   return inForce.has("folder") ? { kind: "folder", name } : { kind: "namespace", name: `@${name}` };

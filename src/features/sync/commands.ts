@@ -1,6 +1,8 @@
 import type { Command } from "../../cli/command.ts";
 import { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
+import { withNames } from "../../cli/member-names.ts";
+import { requestNames } from "../../cli/request-names.ts";
 import { collectOption, countTo } from "../../cli/options.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { CoterieError } from "../../core/errors.ts";
@@ -66,11 +68,14 @@ async function follow(
   const { timeout: timeoutMs } = options;
   const extended =
     timeoutMs === undefined ? {} : { timeout: Math.min(timerMsMax, timeoutMs + graceMs) };
-  const { client } = new CommandContext(io, { ...options, ...extended });
+  const call = new CommandContext(io, { ...options, ...extended });
+  const nameOf = await requestNames(call);
   const json = { ...request, ...(timeoutMs !== undefined && { timeoutMs }) };
   const line = new ProgressLine(io.stderr);
   try {
-    for await (const progress of client.stream("POST /v1/sync", { json })) {
+    for await (const event of call.client.stream("POST /v1/sync", { json })) {
+      const data = call.out.json ? event.data : event.data.map((each) => withNames(each, nameOf));
+      const progress = { ...event, data };
       if (progress.outcome !== "waiting") return progress;
       const done = progress.data.filter(({ phase }) => phase === "done").length;
       const text = `[${done}/${progress.data.length}] ${waitingLines(progress)[0] ?? ""}`;

@@ -4,7 +4,7 @@ import type { DataReport } from "../../durability/auditor.ts";
 import type { DataProgress } from "../../durability/data-sync.ts";
 import type { SyncProgress } from "../../durability/sync-run.ts";
 import type { FeatureContext } from "../feature.ts";
-import { memberName } from "../namespace-errors.ts";
+import { distinctName, memberName } from "../namespace-errors.ts";
 import { fixesOf } from "./fixes.ts";
 import type * as schema from "./schema.ts";
 
@@ -37,7 +37,7 @@ export function progressView(context: ViewContext, progress: SyncProgress): sche
 
 function dataView(context: ViewContext, data: DataProgress): schema.SyncProgress["data"][number] {
   const { id: _id, withheld, uncovered, members, ...rest } = data;
-  const fixes = fixesOf(data, (peer) => memberName(context, peer));
+  const fixes = fixesOf(data, (peer) => distinctName(context, peer));
   return {
     ...rest,
     withheld: lackView(withheld),

@@ -1,5 +1,6 @@
 /** One frame of `coterie top`: the verdict, the node's own figures, and its members. */
 import { escapeText, humanBytes, humanDuration } from "../../cli/format.ts";
+import { memberNames } from "../../cli/member-names.ts";
 import { type Column, type Paint, type Style, tableLines, truncate } from "../../cli/table.ts";
 import type { Member, Peer, Status } from "../../client/client.ts";
 import { ownCopyLines, standingText } from "../health/copies-text.ts";
@@ -28,6 +29,7 @@ const styles = { failed: "red", suspect: "yellow", alive: "green", offline: "dim
 /** Verdict, figures (two lines), heading, and the last line. */
 const otherRows = 5;
 const nameWidthMin = 8;
+const nameWithIdWidthMin = 16;
 const statusWidths = { min: "suspect".length, max: "lacks 10 files (40.0 MiB)".length };
 const numberWidth = "1023.9 KiB/s".length;
 
@@ -80,7 +82,8 @@ function figures({ health, status }: Sample, rate: Rate): string[] {
 }
 
 /** As many columns as fit; the name gets what is left. Widths are fixed, so that nothing moves when numbers change. */
-function memberColumns({ health, peers }: Sample, rate: Rate, columns: number): Column<Member>[] {
+function memberColumns(sample: Sample, rate: Rate, columns: number): Column<Member>[] {
+  const { health, members, peers } = sample;
   const latency = ({ self, rttMs }: Member): string =>
     self ? "this node" : rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`;
   const traffic = (way: "bytesIn" | "bytesOut") => (member: Member) => {
@@ -102,9 +105,12 @@ function memberColumns({ health, peers }: Sample, rate: Rate, columns: number): 
     status === "alive" && standings.get(peerId)?.state === "behind" ? "yellow" : styles[status];
   const room = columns - nameWidthMin - statusWidth - 2;
   const shown = Object.entries(numbers).slice(0, Math.max(0, Math.floor(room / (numberWidth + 2))));
-  const widthMax = room + nameWidthMin - shown.length * (numberWidth + 2);
+  const nameWidth = (): number => room + nameWidthMin - shown.length * (numberWidth + 2);
+  const names = new Set(members.map(({ name }) => truncate(name.toLowerCase(), nameWidth())));
+  if (names.size < members.length && nameWidth() < nameWithIdWidthMin) shown.pop();
+  const nameOf = memberNames(members, nameWidth());
   return [
-    { title: "MEMBER", plain: ({ name, peerId }) => name || peerId, widthMax },
+    { title: "MEMBER", plain: ({ peerId }) => nameOf(peerId), widthMax: nameWidth() },
     { title: "STATUS", plain: state, style, widthMax: statusWidth },
     ...shown.map(([title, text]): Column<Member> => {
       return { title, plain: (member) => text(member).padStart(numberWidth), right: true };

@@ -1,5 +1,6 @@
 /** A trace for people: a sentence, and a table with a bar for each member from the arrival until the write was applied. */
-import { humanDuration, plural, shortPeerId } from "../../cli/format.ts";
+import { humanDuration, plural } from "../../cli/format.ts";
+import { memberNames, type NameOf } from "../../cli/member-names.ts";
 import type { Column } from "../../cli/table.ts";
 import type { Trace, TracedMember } from "./schema.ts";
 
@@ -12,8 +13,9 @@ export function summaryOf({ key, others, reached, startedAt, withinMs, members }
   const sinceWrite =
     startedAt === null ? `, the last one ${span} after the first` : ` within ${span}`;
   const time = withinMs === null ? "" : sinceWrite;
+  const nameOf = memberNames(members, Infinity);
   const of = (outcome: TracedMember["outcome"], words: string): string => {
-    const names = members.filter((member) => member.outcome === outcome).map(nameOf);
+    const names = members.flatMap((each) => (each.outcome === outcome ? nameOf(each.peerId) : []));
     if (names.length === 0) return "";
     const more = names.length > namesMax ? ` and ${names.length - namesMax} more` : "";
     return `; ${words} ${names.slice(0, namesMax).join(", ")}${more}`;
@@ -33,7 +35,7 @@ export function precisionOf({ members }: Trace): string {
 export function columnsFor({ startedAt, members }: Trace, tty: boolean): Column<TracedMember>[] {
   const beganAt = startedAt ?? members[0]?.receivedAt ?? 0;
   const endAt = Math.max(...members.map(({ appliedAt }) => appliedAt ?? beganAt));
-  const names = new Map(members.map((member) => [member.peerId, nameOf(member)]));
+  const nameOf = memberNames(members, tty ? 16 : Infinity);
   const time = (
     title: string,
     read: (member: TracedMember) => number | null,
@@ -50,28 +52,21 @@ export function columnsFor({ startedAt, members }: Trace, tty: boolean): Column<
     },
   });
   return [
-    { title: "MEMBER", plain: nameOf, widthMax: 16 },
+    { title: "MEMBER", plain: ({ peerId }) => nameOf(peerId) },
     time("ARRIVED", ({ receivedAt }) => receivedAt),
     time("APPLIED", ({ appliedAt }) => appliedAt),
     time("ON DISK", ({ durableAt }) => durableAt),
     ...(tty ? [{ title: "", plain: barWithin(beganAt, endAt) }] : []),
-    { title: "HOW", plain: (member) => howItArrived(member, names) },
+    { title: "HOW", plain: (member) => howItArrived(member, nameOf) },
   ];
 }
 
-function nameOf({ name, peerId }: TracedMember): string {
-  return name || shortPeerId(peerId);
-}
-
-function howItArrived(
-  { outcome, reason, via, from }: TracedMember,
-  names: ReadonlyMap<string, string>,
-): string {
+function howItArrived({ outcome, reason, via, from }: TracedMember, nameOf: NameOf): string {
   if (outcome === "unknown") return reason ?? "";
   if (outcome === "missing") return "does not have it";
   if (outcome === "stored") return "has it, but no record of its arrival";
   if (from === null) return "wrote it";
-  return `${via} from ${names.get(from) ?? shortPeerId(from)}`;
+  return `${via} from ${nameOf(from)}`;
 }
 
 function barWithin(beganAt: number, endAt: number): (member: TracedMember) => string {

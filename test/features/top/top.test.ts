@@ -4,14 +4,14 @@ import { expect, onTestFinished, test } from "vitest";
 import { displayWidth, noPaint } from "../../../src/cli/table.ts";
 import { frame, type Sample } from "../../../src/features/top/frame.ts";
 import type { Member, Peer } from "../../../src/features/members/routes.ts";
-import { fakeHealth, fakeStatus, peerA, peerB } from "../../support/canned-answers.ts";
+import { fakeHealth, fakeStatus, peerB } from "../../support/canned-answers.ts";
 import { program } from "../../support/daemon-process.ts";
 import { environment, startFake, temporaryFolder } from "../../support/cli-process.ts";
 import { until } from "../../support/daemon-process.ts";
 import { needsLinux, needsProgram } from "../../support/skipping.ts";
 
 const member = (name: string, given: Partial<Member> = {}): Member => ({
-  peerId: peerA,
+  peerId: `id of ${name}`,
   name,
   version: "0.1.0",
   protocol: "1.0.0",
@@ -65,6 +65,11 @@ test("a frame begins with the verdict, and shows rates per second", () => {
   expect(figures).toMatch(/^CPU 1\.5 % .* 12 writes\/s$/);
   expect(members[1]).toMatch(/^lena +alive +1\.3 ms +2\.0 KiB\/s +0 B\/s$/);
   expect(members[2]).toMatch(/^tom .* - +-$/);
+});
+
+test("members with equal names show the end of their ids", () => {
+  const lines = frame({ ...now, members: [...now.members, member("lena")] }, before, layout);
+  expect(lines.join("\n")).toContain(`lena …${peerB.slice(-8)}`);
 });
 
 test("a frame fits every terminal, whatever members are named", () => {

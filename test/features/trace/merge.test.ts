@@ -83,7 +83,10 @@ test("without a record of the write, times count from the first arrival", () => 
 });
 
 test("a person sees who got the write when, from whom, and who did not", () => {
-  const trace = traceOf([...replies, reply({ ...far, name: "late" }, {}, undefined, false)]);
+  const trace = traceOf([
+    ...replies,
+    reply({ ...far, peer: "late", name: "late" }, {}, undefined, false),
+  ]);
   expect(summaryOf(trace)).toBe(
     "k reached 3 of 5 other members within 41 ms; missing on late; no answer from cut",
   );
@@ -97,6 +100,11 @@ restarted        -        -        -                    has it, but no record of
 late             -        -        -                    does not have it
 cut              -        -        -                    did not answer in time
 `);
+});
+
+test("members with equal names show their ids", () => {
+  const trace = traceOf([...replies, reply({ ...far, peer: "twin" }, {}, undefined, false)]);
+  expect(summaryOf(trace)).toContain("missing on far twin;");
 });
 
 test("a trace is valid OTLP/JSON, with a span for each arrival under that of its sender", () => {

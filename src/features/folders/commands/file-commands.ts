@@ -1,6 +1,8 @@
 /** The commands about versions of files. */
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanAgo, humanBytes, isoTime, plural } from "../../../cli/format.ts";
+import { listNames, type NameOf } from "../../../cli/member-names.ts";
+import { requestNames } from "../../../cli/request-names.ts";
 import { ProgressLine } from "../../../cli/output.ts";
 import type { Column } from "../../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../../core/errors.ts";
@@ -22,11 +24,11 @@ function timeColumn<Row>(
 type ConflictRow = Conflicts["conflicts"][number] & { readonly folder: string };
 
 const conflictTexts = { copy: "conflict copy", loser: "unresolved", merge: "merged" } as const;
-const conflictColumns: readonly Column<ConflictRow>[] = [
+const conflictColumns = (nameOf: NameOf): Column<ConflictRow>[] => [
   { title: "FOLDER", plain: ({ folder }) => folder },
   { title: "PATH", plain: ({ path }) => path },
   { title: "KIND", plain: ({ kind }) => kind, human: ({ kind }) => conflictTexts[kind] },
-  { title: "BY", plain: ({ authors }) => authors.join(", ") },
+  { title: "BY", plain: ({ authors, authorIds }) => listNames(nameOf, authors, authorIds) },
   timeColumn("WHEN", ({ at }) => at),
 ];
 
@@ -39,7 +41,7 @@ export async function conflicts(call: CommandContext, given: string | undefined)
   }
   if (out.json) return out.printJson({ conflicts: rows });
   if (rows.length === 0) return out.noteOnTerminal("no conflicts");
-  await out.printTable(conflictColumns, rows);
+  await out.printTable(conflictColumns(await requestNames(call)), rows);
   if (!rows.some(({ kind }) => kind === "copy")) return undefined;
   return out.noteOnTerminal("Take what you need from a conflict copy, and then delete it.");
 }
@@ -49,16 +51,17 @@ export async function explain(call: CommandContext, given: string): Promise<void
   const found = await client.request("GET /v1/folders/{name}/explain", await findPath(call, given));
   if (out.json) return out.printJson(found);
   await out.printWrapped(escapeText(`${found.path || given}: ${found.here}`));
-  for (const { kind, size, id, author, at, wins, why } of found.versions) {
+  const nameOf = await requestNames(call);
+  for (const { kind, size, id, author, authorId, at, wins, why } of found.versions) {
     const what = [kind, id, size === null ? null : humanBytes(size)].filter(Boolean).join(", ");
-    const line = `${wins ? "wins " : "loses"}  ${what}, by ${author} at ${isoTime(at)}`;
+    const line = `${wins ? "wins " : "loses"}  ${what}, by ${nameOf(authorId, author)} at ${isoTime(at)}`;
     await out.printWrapped(`  ${escapeText(line)}\n         ${escapeText(why)}`);
   }
 }
 
-const historyColumns: readonly Column<FileHistory["versions"][number]>[] = [
+const historyColumns = (nameOf: NameOf): Column<FileHistory["versions"][number]>[] => [
   { title: "ID", plain: ({ id }) => id ?? "-" },
-  { title: "BY", plain: ({ author }) => author },
+  { title: "BY", plain: ({ author, authorId }) => nameOf(authorId, author) },
   timeColumn("WRITTEN", ({ at }) => at),
   timeColumn("REPLACED", ({ until }) => until, "current"),
   {
@@ -76,7 +79,7 @@ export async function history(call: CommandContext, given: string): Promise<void
   const found = await client.request("GET /v1/folders/{name}/history", await findPath(call, given));
   if (out.json) return out.printJson(found);
   if (found.versions.length === 0) return out.noteOnTerminal("no earlier versions");
-  return out.printTable(historyColumns, found.versions);
+  return out.printTable(historyColumns(await requestNames(call)), found.versions);
 }
 
 export async function restore(

@@ -1,6 +1,7 @@
 /** Adding, joining, pausing and leaving folders. */
 import { basename, resolve } from "node:path";
 import type { CommandContext } from "../../../cli/context.ts";
+import { requestNames } from "../../../cli/request-names.ts";
 import { confirm as askToConfirm } from "../../../cli/input.ts";
 import { quote } from "../../../cli/next-steps.ts";
 import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
@@ -92,7 +93,8 @@ export async function join(
     await askToConfirm(io, "Continue?");
     return request(true);
   });
-  out.noteUnlessJson(`Joined ${folder.name}, created by ${folder.creator}.`);
+  const creator = (await requestNames(call))(folder.creatorId, folder.creator);
+  out.noteUnlessJson(`Joined ${folder.name}, created by ${creator}.`);
   await follow(call, folder);
 }
 

@@ -1,5 +1,7 @@
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanBytes, humanCount } from "../../../cli/format.ts";
+import { listNames, withNames } from "../../../cli/member-names.ts";
+import { requestNames } from "../../../cli/request-names.ts";
 import { ProgressLine } from "../../../cli/output.ts";
 import { type Column, truncate } from "../../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../../core/errors.ts";
@@ -21,7 +23,8 @@ const columns: readonly Column<Row>[] = [
   { title: "DIRECTORY", plain: ({ path }) => path },
 ];
 
-export async function ls({ client, out }: CommandContext): Promise<void> {
+export async function ls(call: CommandContext): Promise<void> {
+  const { client, out } = call;
   const list = await client.request("GET /v1/folders");
   if (out.json) return out.printJson(list);
   const joined = list.folders.map((folder) => {
@@ -29,8 +32,10 @@ export async function ls({ client, out }: CommandContext): Promise<void> {
     const size = out.tty ? humanBytes(bytes) : String(bytes);
     return { name, state: activityText(folder), files: String(files), size, path };
   });
-  const others = list.others.map(({ name, creator, access }) => {
-    const state = `${access === "none" ? "no access" : "not joined"}; created by ${creator}`;
+  const nameOf = await requestNames(call);
+  const others = list.others.map(({ name, creator, creatorId, access }) => {
+    const by = nameOf(creatorId, creator);
+    const state = `${access === "none" ? "no access" : "not joined"}; created by ${by}`;
     return { name, state, files: "-", size: "-", path: "-" };
   });
   return out.printTable(columns, [...joined, ...others]);
@@ -104,14 +109,16 @@ function* copiesRows(folder: FolderDetails, membersMax: number): Generator<[stri
 export async function printFolder(call: CommandContext, folder: FolderDetails): Promise<void> {
   const { out } = call;
   if (out.json) return out.printJson(folder);
+  const nameOf = await requestNames(call);
+  const named = folder.copies ? { ...folder, copies: withNames(folder.copies, nameOf) } : folder;
   const { name, path, writers, readers, warnings, problems, problemList } = folder;
   const row = (title: string, text: string): Promise<void> =>
     out.printWrapped(`  ${title.padEnd(11)}${escapeText(text)}`);
-  await out.printWrapped(escapeText(`${name}: ${summaryText(folder)}`));
+  await out.printWrapped(escapeText(`${name}: ${summaryText(named)}`));
   await row("directory", path);
-  await row("writers", writers.join(", ") || "nobody");
-  if (readers.length > 0) await row("readers", readers.join(", "));
-  for (const [title, text] of copiesRows(folder, out.tty ? membersShownMax : Infinity))
+  await row("writers", listNames(nameOf, writers, folder.writerIds) || "nobody");
+  if (readers.length > 0) await row("readers", listNames(nameOf, readers, folder.readerIds));
+  for (const [title, text] of copiesRows(named, out.tty ? membersShownMax : Infinity))
     await row(title, text);
   for (const { message, hint } of warnings) {
     await row("warning", message);

@@ -2,6 +2,8 @@
 import type { Command } from "../../../cli/command.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanAgo, humanBytes, humanDuration, isoTime } from "../../../cli/format.ts";
+import type { NameOf } from "../../../cli/member-names.ts";
+import { requestNames } from "../../../cli/request-names.ts";
 import { limitOption } from "../../../cli/options.ts";
 import type { Column } from "../../../cli/table.ts";
 import { printStreams } from "./print-job.ts";
@@ -45,7 +47,7 @@ export function jobsCommands(jobs: Command): void {
     .run(why);
 }
 
-function columns(now: number): readonly Column<JobView>[] {
+function columns(now: number, nameOf: NameOf): readonly Column<JobView>[] {
   return [
     { title: "JOB", plain: ({ id }) => id, human: ({ id }) => id.slice(0, idShown) },
     {
@@ -53,7 +55,7 @@ function columns(now: number): readonly Column<JobView>[] {
       plain: ({ state }) => state,
       style: ({ state }) => (state === "failed" ? "red" : "green"),
     },
-    { title: "ON", plain: whereText, widthMax: 24 },
+    { title: "ON", plain: (job) => whereText(job, nameOf) },
     {
       title: "SUBMITTED",
       plain: ({ submittedAt }) => isoTime(submittedAt),
@@ -69,24 +71,25 @@ function columns(now: number): readonly Column<JobView>[] {
   ];
 }
 
-function whereText({ attempts }: JobView): string {
+function whereText({ attempts }: JobView, nameOf: NameOf): string {
   const last = attempts.at(-1);
-  return last === undefined ? "-" : (last.name ?? last.peerId);
+  return last === undefined ? "-" : nameOf(last.peerId, last.name ?? last.peerId);
 }
 
-async function ls(
-  { client, out }: CommandContext,
-  { limit }: { readonly limit?: number },
-): Promise<void> {
+async function ls(call: CommandContext, { limit }: { readonly limit?: number }): Promise<void> {
+  const { client, out } = call;
   const query = limit === undefined ? {} : { limit };
   const list = await client.request("GET /v1/jobs", { query });
-  await (out.json ? out.printJson(list) : out.printTable(columns(Date.now()), list.jobs));
+  if (out.json) await out.printJson(list);
+  else await out.printTable(columns(Date.now(), await requestNames(call, 24)), list.jobs);
   if (list.jobs.length === 0) out.noteOnTerminal("this node has submitted no jobs");
 }
 
-async function show({ client, out }: CommandContext, id: string): Promise<void> {
+async function show(call: CommandContext, id: string): Promise<void> {
+  const { client, out } = call;
   const job = await client.request("GET /v1/jobs/{id}", { id });
   if (out.json) return out.printJson(job);
+  const nameOf = await requestNames(call);
   const { cpus, command, inputs, memoryBytes, timeoutMs } = job.spec;
   const { files, stderr, stdout } = job.outcome ?? {};
   const content = (found: typeof files | typeof stdout): string => {
@@ -105,7 +108,7 @@ async function show({ client, out }: CommandContext, id: string): Promise<void> 
     ["stdout", content(stdout)],
     ["stderr", content(stderr)],
     ...job.attempts.map(({ name, peerId, problem, startedAt, state }) => {
-      const text = `${isoTime(startedAt)}  ${name ?? peerId}  ${state}`;
+      const text = `${isoTime(startedAt)}  ${nameOf(peerId, name ?? peerId)}  ${state}`;
       return ["attempt", problem === null ? text : `${text}: ${problem}`];
     }),
   ];
@@ -131,13 +134,15 @@ async function cancel({ client, out }: CommandContext, id: string): Promise<void
     );
 }
 
-async function why({ client, out }: CommandContext, id: string): Promise<void> {
+async function why(call: CommandContext, id: string): Promise<void> {
+  const { client, out } = call;
   const found = await client.request("GET /v1/jobs/{id}/why", { id });
   if (out.json) return out.printJson(found);
+  const nameOf = await requestNames(call, 24);
   out.noteOnTerminal(`the job is ${found.state}`);
   await out.printTable(
     [
-      { title: "MEMBER", plain: ({ name, peerId }) => name ?? peerId, widthMax: 24 },
+      { title: "MEMBER", plain: ({ name, peerId }) => nameOf(peerId, name ?? peerId) },
       { title: "REASON", plain: ({ reason }) => reason },
     ],
     found.members,

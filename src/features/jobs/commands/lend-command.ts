@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import type { Command } from "../../../cli/command.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanBytes, plural } from "../../../cli/format.ts";
+import { memberNames, type NameOf } from "../../../cli/member-names.ts";
 import { choiceOption, collectOption, countTo, parseBytesOption } from "../../../cli/options.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { LendingSettings } from "../worker/lending.ts";
@@ -87,8 +88,7 @@ async function lend(call: CommandContext, options: LendOptions): Promise<void> {
   }
   if (out.json) return out.printJson(view);
   const { members } = await client.request("GET /v1/members");
-  const names = new Map(members.map(({ name, peerId }) => [peerId, name || peerId]));
-  for (const [label = "", text = ""] of linesOf(view, (peer) => names.get(peer) ?? peer)) {
+  for (const [label = "", text = ""] of linesOf(view, memberNames(members, Infinity))) {
     await out.printWrapped(`${label.padEnd(11)}${escapeText(text)}`);
   }
 }
@@ -103,14 +103,13 @@ function defaults(): LendingSettings {
   };
 }
 
-/** `nameOf` also gets rules that are no peer ids, and returns them as they are. */
 function linesOf(
   { cpus, jobs, limits, memoryBytes, pause, problem, settings }: LendingView,
-  nameOf: (peer: string) => string,
+  nameOf: NameOf,
 ): string[][] {
   const offered =
     settings === null ? "nothing" : `${plural(cpus, "CPU")} and ${humanBytes(memoryBytes)}`;
-  const whom = settings?.to.map(nameOf).join(", ") || "this node only";
+  const whom = settings?.to.map((rule) => nameOf(rule, rule)).join(", ") || "this node only";
   return [
     ["offers", offered],
     ...(settings === null
@@ -127,7 +126,7 @@ function linesOf(
     }),
     ...jobs.map(({ command, name, submitter }) => [
       "job",
-      `${name || submitter}: ${command.join(" ")}`,
+      `${nameOf(submitter, name || submitter)}: ${command.join(" ")}`,
     ]),
   ];
 }

@@ -1,5 +1,6 @@
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText } from "../../../cli/format.ts";
+import { memberNames } from "../../../cli/member-names.ts";
 import type { JobView } from "../submitter/routes.ts";
 import { acceptsNoJobs } from "../submitter/why.ts";
 
@@ -46,15 +47,16 @@ export async function waitingText(call: CommandContext, { id, on }: JobView): Pr
   const { members, state } = await call.client.request("GET /v1/jobs/{id}/why", { id });
   const delaying = members.filter(({ isDelaying }) => isDelaying);
   if (state === "running" && delaying.length === 0) return "";
+  const nameOf = memberNames(members.map(({ peerId, name }) => ({ peerId, name: name ?? "" })));
   const reasons = delaying
     .filter(({ reason }) => reason !== acceptsNoJobs)
-    .map(({ name, peerId, reason }) => `${escapeText(name ?? peerId)} (${escapeText(reason)})`);
+    .map(({ peerId, reason }) => `${nameOf(peerId)} (${escapeText(reason)})`);
   if (reasons.length === 0) {
     const [one] = delaying;
     const problem =
       one === undefined
         ? `no ${on === "any" ? "" : "such "}member accepts jobs`
-        : `${escapeText(one.name ?? one.peerId)} ${acceptsNoJobs}`;
+        : `${nameOf(one.peerId)} ${acceptsNoJobs}`;
     return `waiting: ${problem}; on the machine that should run it: coterie lend --to MEMBER`;
   }
   const more =

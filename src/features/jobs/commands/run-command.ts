@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import type { Command } from "../../../cli/command.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, plural } from "../../../cli/format.ts";
+import { requestNames } from "../../../cli/request-names.ts";
 import {
   collectOption,
   countTo,
@@ -156,7 +157,7 @@ class Waiter {
     try {
       const changes = client.stream("GET /v1/job-groups/{group}", { group, signal: stopped });
       for await (const job of changes) {
-        this.#sayWhereAgain(job);
+        await this.#sayWhereAgain(job);
         this.#jobs.set(job.id, job);
         if (job.endedAt !== null) await this.#ended(job);
         else this.#showProgress();
@@ -210,7 +211,7 @@ class Waiter {
     const accepted = job.attempts.findLast(({ state }) => state === "accepted");
     // the program's own last words are above
     const problem = accepted?.problem?.replace(/^(exit code \d+): .*/s, "$1") ?? job.state;
-    const where = accepted === undefined ? "" : ` on ${accepted.name ?? accepted.peerId}`;
+    const where = accepted === undefined ? "" : ` on ${await this.#workerOf(accepted)}`;
     out.note(`error: ${what}${escapeText(problem + where)}`);
   }
 
@@ -224,11 +225,14 @@ class Waiter {
   }
 
   /** The output of a program that runs again begins again. */
-  #sayWhereAgain({ attempts, id }: JobView): void {
+  async #sayWhereAgain({ attempts, id }: JobView): Promise<void> {
     const [before, now] = [this.#jobs.get(id)?.attempts.length ?? 0, attempts.length];
     if (this.#live === undefined || before === 0 || now <= before) return;
-    const { name, peerId } = attempts.at(-1)!;
-    this.#call.out.note(`the job is being retried on ${escapeText(name ?? peerId)}`);
+    this.#call.out.note(`the job is being retried on ${await this.#workerOf(attempts.at(-1)!)}`);
+  }
+
+  async #workerOf({ peerId, name }: JobView["attempts"][number]): Promise<string> {
+    return (await requestNames(this.#call))(peerId, name ?? peerId);
   }
 
   async #sayWhyWaiting(): Promise<void> {
