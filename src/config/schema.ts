@@ -385,7 +385,16 @@ export function parseValue({ schema }: ConfigKey, text: string): unknown {
   if (schema.type === "boolean") return /^(?:true|false)$/.test(text) ? text === "true" : text;
   if (schema.type === "integer") return /^-?\d{1,15}$/.test(text) ? Number(text) : text;
   if (schema.type === "object") return parseTable(text);
-  return schema.type === "array" ? parseList(text) : text;
+  return schema.type === "array" ? (parseJsonList(text) ?? parseList(text)) : text;
+}
+
+/** Parses a list as `config get` prints it. */
+function parseJsonList(text: string): unknown {
+  try {
+    return text.trimStart().startsWith("[") ? JSON.parse(text) : undefined;
+  } catch {
+    return undefined; // An IPv6 address, such as [::]:4001, also begins with a bracket.
+  }
 }
 
 function parseList(text: string): string[] {

@@ -26,6 +26,13 @@ const refusal = async (run: () => unknown): Promise<string> =>
   (await codedError(run, "BAD_CONFIG")).message;
 
 describe("a setting", () => {
+  test.each([[[]], [["a,b.js", "C:\\c.js"]]])(
+    "takes the list %j as config get prints it",
+    (list) => {
+      expect(load(set("", "plugins", JSON.stringify(list))).config.plugins).toEqual(list);
+    },
+  );
+
   test("is the flag's, else the variable's, else the file's, else the default", () => {
     const key = "network.connectionsMax";
     const flags = { [key]: "5", "network.connectionsWanted": 1 };
