@@ -1,10 +1,11 @@
 /**
- * What `coterie doctor` examines while no daemon answers. Each part of a start is checked for itself and by the code that `up`
- * runs, so that the report names everything that would prevent a start.
+ * What `up --check` examines, and `doctor` while no daemon answers. Each part of a start is checked
+ * by the code that `up` runs, and for itself, so that `doctor` names all that prevents a start.
  */
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
+import { type ConfigFlags, loadConfig } from "../config/config.ts";
 import { parseIpEndpoint } from "../config/ip-endpoint.ts";
 import { CoterieError } from "../core/errors.ts";
 import { runCheck, runDoctor } from "../features/health/doctor.ts";
@@ -12,6 +13,7 @@ import type { DoctorCheckResult } from "../features/feature.ts";
 import { loadPlugins } from "../features/plugins.ts";
 import { dataDirPaths, prepareControlSocket } from "../host/data-dir/data-dir.ts";
 import { acquireLock, lockHolder } from "../host/data-dir/lock.ts";
+import { errnoOf } from "../host/files.ts";
 import { addressAt } from "../host/net/addresses.ts";
 import { listenError } from "../host/net/network.ts";
 import { lmdbDataFile } from "../host/store/lmdb-file.ts";
@@ -40,6 +42,31 @@ export async function offlineDoctor(dataDir: string): Promise<{ checks: DoctorCh
   return { checks };
 }
 
+/**
+ * Throws what a start would throw, without opening the store, and returns what it has checked.
+ * While a daemon runs, ports can only be checked if it has named those that it will release.
+ */
+export async function checkStart(
+  dataDir: string,
+  flags: ConfigFlags,
+  released: readonly number[] | undefined,
+): Promise<string[]> {
+  const checked = ["settings", "plugins"];
+  if (otherSchemaOf(dataDirPaths(dataDir)) === undefined) {
+    await loadNode(dataDir);
+    checked.push("keys");
+  }
+  await checkConfig(dataDir, flags);
+  if (released === undefined && lockHolder(dataDir) !== undefined) return checked;
+  await checkPorts(dataDir, flags, released);
+  return [...checked, "ports"];
+}
+
+/** Loads the modules that a value of the setting `plugins` names. Throws `BAD_CONFIG`. */
+export async function checkPlugins(dataDir: string, plugins: string): Promise<void> {
+  await loadPlugins(loadConfig({ env: {}, flags: { plugins } }).config.plugins, dataDir);
+}
+
 /** The check resolves with what it found, and throws what a start would throw. */
 function startCheck(name: string, check: () => Promise<string>): Promise<DoctorCheckResult> {
   return runCheck(name, async () => ({ verdict: "ok", detail: await check(), remedy: null }));
@@ -53,8 +80,8 @@ function checkLock(dataDir: string): string {
   });
 }
 
-async function checkConfig(dataDir: string): Promise<string> {
-  const { config, warnings } = await readConfig(dataDir);
+async function checkConfig(dataDir: string, flags?: ConfigFlags): Promise<string> {
+  const { config, warnings } = await readConfig(dataDir, flags);
   await loadPlugins(config.plugins, dataDir);
   return ["valid", ...warnings].join("; ");
 }
@@ -78,17 +105,26 @@ async function checkStore(dataDir: string): Promise<string> {
   }
 }
 
-async function checkPorts(dataDir: string): Promise<string> {
-  const { network } = (await readConfig(dataDir)).config;
+async function checkPorts(
+  dataDir: string,
+  flags?: ConfigFlags,
+  released?: readonly number[],
+): Promise<string> {
+  const { network } = (await readConfig(dataDir, flags)).config;
   const web = parseIpEndpoint(network.websocket);
   const listen = [...network.listen, ...(web ? [`${addressAt(web.host, web.port)}/ws`] : [])];
+  const hasIpv4 = network.listen.some((address) => address.startsWith("/ip4/"));
   for (const address of listen) {
-    const [, , host, , port] = address.split("/");
+    const [, family, host, , port, ws] = address.split("/");
     const server = createServer().listen({ host, port: Number(port), ipv6Only: true });
     try {
       await once(server, "listening");
     } catch (error) {
-      throw listenError([address], error);
+      // A start succeeds on a machine without IPv6 if it also listens on IPv4.
+      const isOptional = family === "ip6" && hasIpv4 && ws === undefined;
+      const isMissing = ["EAFNOSUPPORT", "EADDRNOTAVAIL"].includes(errnoOf(error) ?? "");
+      const isHarmless = isMissing ? isOptional : released?.includes(Number(port));
+      if (!isHarmless) throw listenError([address], error);
     } finally {
       server.close();
     }

@@ -22,7 +22,8 @@ export function loadPlugins(paths: readonly string[], dataDir: string): Promise<
         throw new CoterieError("BAD_CONFIG", "it exports no feature");
       } catch (error) {
         const message = `cannot load the plugin ${path}: ${toCoterieError(error).message}`;
-        const hint = "correct its path, or remove it from the setting plugins";
+        const hint =
+          "correct its path (relative to the data directory) or its code, or remove it from the setting plugins";
         throw new CoterieError("BAD_CONFIG", message, { hint, cause: error });
       }
     }),

@@ -9,6 +9,9 @@ import { configSet, initNode, loadNode } from "../../src/daemon/setup.ts";
 import { offlineDoctor } from "../../src/daemon/start-checks.ts";
 import { metaKeys } from "../../src/state/metadata.ts";
 import { startChild } from "../support/child-process.ts";
+import { coterie } from "../support/coterie-command.ts";
+import { daemonOfTest } from "../support/daemon-of-test.ts";
+import { slowTest } from "../support/suite.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { setMode } from "../support/file-mode.ts";
 import { howToEnd } from "../../src/host/platform/shell.ts";
@@ -97,4 +100,24 @@ test("doctor in a folder that does not exist says that the first start creates i
   const dataDir = join(temporaryFolder(), "none");
   rmSync(dataDir, { force: true });
   expect((await failures(dataDir))["data-dir"]).toContain("coterie up");
+});
+
+slowTest("restart leaves the daemon running until it could start again", async () => {
+  const dataDir = await stoppedNode();
+  const run = (...words: string[]) => coterie(words, { dataDir, endsWithinMs: 90_000 });
+  const plugin = join(dataDir, "own.mjs");
+  expect(await run("config", "set", "plugins", plugin)).toMatchObject({ code: 2 });
+  writeFileSync(plugin, 'export const feature = { name: "own", start: () => ({}) };');
+  await run("config", "set", "plugins", plugin);
+  const { info } = await daemonOfTest({ dataDir });
+
+  writeFileSync(plugin, "export const feature = {");
+  expect((await run("restart")).err).toContain("keeps running: cannot load the plugin");
+  await configSet(dataDir, "plugins", "");
+  await configSet(dataDir, "network.websocket", String(await usedPort()));
+  expect((await run("restart")).err).toContain("keeps running: cannot listen");
+
+  // The daemon's own port is no obstacle.
+  await configSet(dataDir, "network.websocket", info.addresses[0]?.split("/")[4] ?? "");
+  expect((await run("restart")).err).not.toContain("keeps running");
 });

@@ -40,7 +40,7 @@ export function configCommands(config: Command): void {
       "KEY=VALUE is the same as KEY VALUE. Labels are settings too: members can find a node with `labels.os=linux` by `coterie members --label os=linux`. A running daemon reads the file again on `coterie config reload`.",
     )
     .argument("<key>", "a key listed by coterie config show")
-    .argument("[value]", "the new value")
+    .argument("[value]", "the new value; a list is separated by commas, or a JSON array")
     .examples("coterie config set node.name falcon", "coterie config set labels.os=linux")
     .run(set);
   config
@@ -122,6 +122,10 @@ async function get(call: CommandContext, key: string): Promise<void> {
 
 async function set(call: CommandContext, given: string, text?: string): Promise<void> {
   const [key, value] = typeof text === "string" ? [given, text] : parseAssignment(given);
+  if (key === "plugins") {
+    const { checkPlugins } = await import("../../daemon/start-checks.ts");
+    await checkPlugins(call.dataDir, value);
+  }
   const { configSet } = await import("../../daemon/setup.ts");
   await reportWritten(call, key, await configSet(call.dataDir, key, value));
 }

@@ -1,6 +1,6 @@
 /** The process of `coterie up`: a node with what belongs to a process, namely signals, exception handlers, V8's flags and stderr. */
 import { flushCompileCache } from "node:module";
-import { exitCodes, toCoterieError } from "../../core/errors.ts";
+import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import { alignedDelayMs } from "../../core/ticks.ts";
 import type { NodeOptions, OpenNode, ReadyInfo } from "../../daemon/node-options.ts";
 import { limitLogFile } from "../../host/log-file.ts";
@@ -68,7 +68,9 @@ export async function runUntilStopped(
       signals.requestStop(isRestart ? "coterie restart" : "coterie down");
     };
     const onRestart = async (withinMs: number): Promise<void> => {
-      await checkRestart();
+      // A stop that is requested during the checks must not turn into a restart.
+      const stop = !restarts && (await Promise.race([checkRestart(), signals.stopRequested]));
+      if (stop && !restarts) throw new CoterieError("SHUTTING_DOWN", "the daemon is stopping");
       onShutdown(withinMs, true);
     };
     const { ticket, ...others } = options;

@@ -23,7 +23,7 @@ import { dataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
 import { waitForExit } from "../../host/process/process-tree.ts";
 import { leftText } from "./node-text.ts";
 import { askPassphrase, unlockNode } from "./passphrase.ts";
-import { checkRestart, startAgain } from "./start-again.ts";
+import { checkRestart, releasedPorts, startAgain, watchServers } from "./start-again.ts";
 import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
 import { firstTicket, laterTicket } from "./unattended.ts";
 import { clockProblem } from "../health/clock-problem.ts";
@@ -47,6 +47,7 @@ export function upCommand(command: Command): void {
     .addOption(
       choiceOption("--log-level <level>", "log level", ["error", "warn", "info", "debug", "trace"]),
     )
+    .option("--check", "only check the settings, plugins, keys and ports; start nothing")
     .option("--lifeline", "exit when stdin ends before the line `release` (for programs)")
     .option("--enable-faults", "let the control API cut connections (for tests)")
     .examples(
@@ -54,12 +55,14 @@ export function upCommand(command: Command): void {
       "coterie up --detach --listen /ip4/0.0.0.0/tcp/4001",
       "coterie up --join",
     )
-    .run(async (call, options: UpOptions) =>
-      options.detach ? startDetached(call, options) : runInForeground(call, options),
-    );
+    .run(async (call, options: UpOptions) => {
+      if (options.check) return check(call, options);
+      return options.detach ? startDetached(call, options) : runInForeground(call, options);
+    });
 }
 
 type UpOptions = {
+  readonly check?: boolean;
   readonly detach?: boolean;
   /** True without a ticket on the command line. */
   readonly join?: string | true;
@@ -72,6 +75,14 @@ type UpOptions = {
   readonly enableFaults?: boolean;
 };
 
+async function check(call: CommandContext, options: UpOptions): Promise<void> {
+  const { dataDir, out } = call;
+  await unlockNode(call);
+  const { checkStart } = await import("../../daemon/start-checks.ts");
+  const checked = await checkStart(dataDir, settingsOf(options), releasedPorts());
+  await (out.json ? out.printJson({ checked }) : out.printLine(`ok: ${checked.join(", ")}`));
+}
+
 async function runInForeground(call: CommandContext, options: UpOptions): Promise<number> {
   const { enableFaults = false, lifeline = false } = options;
   void import("../../daemon/daemon.ts"); // most of a start is loading, and the ticket may still be on its way
@@ -82,6 +93,7 @@ async function runInForeground(call: CommandContext, options: UpOptions): Promis
   const { runUntilStopped } = await import("./foreground.ts");
   const settings = settingsOf(options);
   const { dataDir, io } = call;
+  watchServers();
   let nextOptions = options;
   const node = {
     dataDir,
@@ -89,7 +101,7 @@ async function runInForeground(call: CommandContext, options: UpOptions): Promis
     settings,
     enableFaults,
     lifeline,
-    checkRestart: () => checkRestart(dataDir, io.script),
+    checkRestart: () => checkRestart(dataDir, io.script, upArguments(call, nextOptions)),
     onJoined: (name: string) => {
       if (options.name !== undefined) nextOptions = { ...options, name };
     },

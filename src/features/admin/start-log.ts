@@ -2,7 +2,8 @@
 import { existsSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { CoterieError, type ErrorBody, isErrorCode } from "../../core/errors.ts";
+import { parseErrorBody } from "../../api/client/request.ts";
+import type { CoterieError } from "../../core/errors.ts";
 
 /** What a daemon writes while it starts: everything after `from` bytes. */
 export type StartLog = { readonly file: string; readonly from: number };
@@ -18,12 +19,13 @@ export function startLogOf(dataDir: string): StartLog {
 /** The error with which the daemon gave up, as if this process had met it; undefined if there is none. */
 export async function readStartError(log: StartLog): Promise<CoterieError | undefined> {
   if (!existsSync(log.file)) return undefined;
-  const lines = (await readStartLog(log)).trimEnd().split("\n");
-  const last = lines.findLast((line) => line.startsWith('{"error":'));
-  if (last === undefined) return undefined;
-  const { code, message, hint } = (JSON.parse(last) as { error: ErrorBody }).error;
-  const known = isErrorCode(code) ? code : "INTERNAL";
-  return new CoterieError(known, message, hint === undefined ? {} : { hint });
+  return lastErrorIn(await readStartLog(log));
+}
+
+/** Parses the error that a command with `--json` wrote to stderr. */
+export function lastErrorIn(text: string): CoterieError | undefined {
+  const last = text.split("\n").findLast((line) => line.startsWith('{"error":'));
+  return last === undefined ? undefined : parseErrorBody(JSON.parse(last));
 }
 
 /** The last lines, and when the file was written last. Undefined if there is none. */

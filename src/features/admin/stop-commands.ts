@@ -26,7 +26,7 @@ export function downCommand(command: Command): void {
 export function restartCommand(command: Command): void {
   command
     .description(
-      "Stops the daemon as coterie down does, which may take half of --timeout, and starts it again with the same options, wherever it runs: in a terminal, in the background, under systemd or launchd, or in a container. Then it runs the installed version. If this shell sets a proxy, as with HTTPS_PROXY, its proxy variables replace the daemon's. The exit code is 4 if it is not ready, or not healthy, by --timeout (60 s).",
+      "First runs coterie up --check, and leaves the daemon running if that fails. Otherwise it stops the daemon as coterie down does, which may take half of --timeout, and starts it again with the same options, wherever it runs: in a terminal, in the background, under systemd or launchd, or in a container. Then it runs the installed version. If this shell sets a proxy, as with HTTPS_PROXY, its proxy variables replace the daemon's. The exit code is 4 if it is not ready, or not healthy, within --timeout (60 s) after the check.",
     )
     .option("--wait-healthy", "return when the node is healthy, as by coterie status --check")
     .option("--now", "do not drain connections and requests")
@@ -72,7 +72,9 @@ async function requestStop(
     const status = await client.request("GET /v1/status", { timeoutMs });
     const isOld = stopsOnlyAtOnce(status);
     if (isOld && query.restart) throw cannotRestartError();
-    await client.request("POST /v1/shutdown", { timeoutMs, query: isOld ? {} : query });
+    const checkMs = query.restart ? adminLimits.restartCheckMs : 0;
+    const input = { timeoutMs: timeoutMs + checkMs, query: isOld ? {} : query };
+    await client.request("POST /v1/shutdown", input);
     return status;
   } catch (error) {
     throw unresponsiveError(call, toCoterieError(error));
@@ -146,7 +148,7 @@ async function restart(
   const startedMs = performance.now();
   const drainMs = drainMsOf(options, timeoutMs / 2 + exitMs);
   const before = await requestStop(call, { drainMs, restart: true });
-  const state = { before, log, startedMs, untilMs: startedMs + timeoutMs };
+  const state = { before, log, startedMs, untilMs: performance.now() + timeoutMs };
   const after = await untilStarted(call, state);
   await passProxyVariables(call);
   const { summary } = waitHealthy ? await untilHealthy(call, after, state) : { summary: null };
