@@ -131,6 +131,11 @@ export function isErrorCode(code: unknown): code is ErrorCode {
 /** Returns the error itself if it has a code; wraps others as `INTERNAL` with the original as `cause`. */
 export function toCoterieError(error: unknown): CoterieError {
   if (error instanceof CoterieError) return error;
+  // A plugin may have its own copy of this class.
+  if (error instanceof Error && error.name === "CoterieError") {
+    const { code, message, hint } = error as CoterieError;
+    if (isErrorCode(code)) return new CoterieError(code, message, hint ? { hint } : {});
+  }
   const message = error instanceof Error ? error.message : String(error);
   return new CoterieError("INTERNAL", message === "" ? "unknown error" : message, { cause: error });
 }
