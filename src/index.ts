@@ -1,3 +1,4 @@
+/// <reference types="node" preserve="true" />
 /** The library: use a running node, or run one in this process. */
 import { CoterieError } from "./core/errors.ts";
 import { requireRecentNode } from "./host/platform/runtime.ts";

@@ -1,3 +1,4 @@
+/// <reference types="node" preserve="true" />
 /**
  * The library `coterie/testnet`: a testnet for tests in TypeScript and JavaScript. Its methods are the commands of
  * `coterie testnet`, with the same words and options.
@@ -57,7 +58,7 @@ export class Testnet {
   readonly #clients = new Map<number, NodeClient>();
   readonly #stopped = new AbortController();
 
-  /** Use `testnet()`. */
+  /** @internal Use `testnet()`. */
   constructor(driver: DriverClient, dir: string, options: TestnetOptions) {
     const { allowCrashes = false, allowInconclusive = false } = options;
     this.#driver = driver;

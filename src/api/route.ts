@@ -92,7 +92,7 @@ export type Route<
   readonly response: Response;
   /** Also served while the daemon finishes its work before it stops, as reads are. */
   readonly whileDraining?: true;
-  /** Returns how long a query asks the handler to wait, which extends the deadline. */
+  /** @internal Returns how long a query asks the handler to wait, which extends the deadline. */
   waitMs?(query: object): number;
   readonly handle: (request: ApiRequest<string, unknown, unknown>) => Reply | Promise<Reply>;
 };
@@ -111,6 +111,7 @@ export function defineRoute<
     body?: Body;
     response: Response;
     whileDraining?: true;
+    /** @internal */
     waitMs?(query: object): number;
     handle: (
       request: ApiRequest<

@@ -27,9 +27,12 @@ export type Item = {
   readonly expiresAt?: number;
 };
 
+/** Any object except a collection. An `interface` matches an index signature only if that has `any`. */
+type Shape = Readonly<Record<string, any>> & { readonly [Symbol.iterator]?: never };
+
 export type Writes = {
   /** Values by their keys. */
-  readonly put?: Readonly<Record<string, unknown>>;
+  readonly put?: Shape;
   readonly delete?: readonly string[];
 };
 
@@ -106,17 +109,16 @@ export class NodeClient {
     });
   }
 
-  /** The fields of a record by their names; undefined if there is none. */
-  async getRecord(
+  /** The fields of a record by their names; undefined if there is none. `T` is not validated. */
+  async getRecord<T extends Shape = Fields>(
     namespace: string,
     key: string,
     options: CallOptions = {},
-  ): Promise<Fields | undefined> {
+  ): Promise<T | undefined> {
     const input = { ...options, ns: namespace, key };
     try {
-      return readPlainFields(
-        (await this.client.request("GET /v1/record/{ns}/{key}", input)).fields,
-      );
+      const { fields } = await this.client.request("GET /v1/record/{ns}/{key}", input);
+      return readPlainFields(fields) as T;
     } catch (error) {
       if (toCoterieError(error).code === "NOT_FOUND") return undefined;
       throw error;
@@ -124,24 +126,24 @@ export class NodeClient {
   }
 
   /** All records whose keys begin with `prefix`, in order. */
-  async *listRecords(
+  async *listRecords<T extends Shape = Fields>(
     namespace: string,
     options: ListOptions = {},
-  ): AsyncGenerator<{ readonly key: string; readonly value: Fields }, void> {
+  ): AsyncGenerator<{ readonly key: string; readonly value: T }, void> {
     const items = allItems(options, (input): Promise<RecordList> =>
       this.client.request("GET /v1/record/{ns}", { ...input, ns: namespace }),
     );
-    for await (const { key, fields } of items) yield { key, value: readPlainFields(fields) };
+    for await (const { key, fields } of items) yield { key, value: readPlainFields(fields) as T };
   }
 
   /**
    * Sets fields of a record, and removes those whose value is undefined. The others stay as they are, so members can change different
    * fields at the same time.
    */
-  async updateRecord(
+  async updateRecord<T extends Shape = Fields>(
     namespace: string,
     key: string,
-    fields: Fields,
+    fields: { readonly [Name in keyof T]?: T[Name] | undefined },
     options: CallOptions = {},
   ): Promise<void> {
     const input = { ...options, ns: namespace, key, json: plainFieldChanges(fields) };

@@ -17,7 +17,10 @@ export type TomlValue =
   | readonly string[]
   | Readonly<Record<string, string>>;
 
-/** Throws `BAD_CONFIG` with path and line. Tables have no prototype, so `__proto__` is a key like any other. */
+/**
+ * Throws `BAD_CONFIG` with path and line. Tables have no prototype, so `__proto__` is a key like any other.
+ * @internal
+ */
 export function parseToml({ path, text }: TomlFile): TomlTable {
   if (text.startsWith("\ufeff"))
     throw badConfig(`${path}:1`, "begins with a byte order mark; save it as UTF-8 without one");

@@ -16,11 +16,11 @@ export type Lack = Amount & {
   readonly declined?: number | undefined;
   /** Why waiting may not help, such as `the folder is paused`. */
   readonly reason?: string | undefined;
-  /** The code of `reason`. */
+  /** @internal The code of `reason`. */
   readonly code?: ReasonCode | undefined;
-  /** In what a member offers: true if `reason` is about this node. */
+  /** @internal In what a member offers: true if `reason` is about this node. */
   readonly isLocal?: boolean | undefined;
-  /** The amounts by reason, if there are several. A sum has none. */
+  /** @internal The amounts by reason, if there are several. A sum has none. */
   readonly parts?: readonly Lack[] | undefined;
   /** A few of the paths. */
   readonly examples?: readonly string[] | undefined;

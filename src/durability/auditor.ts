@@ -26,15 +26,16 @@ export type DurabilityHost = {
   readonly questions: MemberCalls;
   /** For asking a member to audit this node. These wait for questions, so they must not share a queue with them. */
   readonly reverseAudits: MemberCalls;
-  /** For the questions of writes that wait for copies. By default they use `questions`. */
+  /** @internal For the questions of writes that wait for copies. By default they use `questions`. */
   readonly confirmations?: MemberCalls;
+  /** @internal */
   roundTripMs?(peer: PeerId): number;
   dataSets(): readonly DataSet[];
-  /** Those that are not data sets, and so are never reported. */
+  /** @internal Those that are not data sets, and so are never reported. */
   answerers?(): readonly Answerer[];
   /** By the version that the member has announced. */
   isTooOld?(peer: PeerId): boolean;
-  /** True if the network has no other member, not even one that this node has yet to meet. */
+  /** @internal True if the network has no other member, not even one that this node has yet to meet. */
   isAlone?(): boolean;
   /** Those of an earlier run. */
   readonly receipts?: readonly Receipt[];
@@ -49,7 +50,7 @@ export type HolderReport = Standing & {
   readonly contact: Contact;
   /** True if it is reached through others. It then gets changes without confirming them. */
   readonly isIndirect: boolean;
-  /** True if `lacks` is only unconfirmed: no recent audit has found a gap. */
+  /** @internal True if `lacks` is only unconfirmed: no recent audit has found a gap. */
   readonly isPresumed?: boolean;
 };
 
@@ -57,7 +58,7 @@ export type DataReport = Pick<DataSet, "id" | "kind" | "name"> & {
   /** What no other member is known to have. */
   readonly onlyHere: Lack;
   readonly incoming: Amount;
-  /** See `DataSet.uncovered`. */
+  /** @internal See `DataSet.uncovered`. */
   readonly uncovered?: string | undefined;
   readonly holders: readonly HolderReport[];
 };

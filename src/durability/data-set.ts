@@ -36,7 +36,7 @@ export interface ReportedData {
   readonly includes?: string;
   /** True if no member can have more of it than this node, so that `sync` has nothing to wait for in return. */
   readonly isImmutable?: boolean;
-  /** True if a member becomes a holder only by a person's command, and never by placement. */
+  /** @internal True if a member becomes a holder only by a person's command, and never by placement. */
   readonly hasFixedHolders?: boolean;
 
   /** The other members that should keep it, each with a name for its copy. A receipt is void once that name changes. */
@@ -48,9 +48,9 @@ export interface ReportedData {
   changesSince(version: string | undefined, isRough?: boolean): ReadonlyMap<PeerId, Amount>;
   /** What exists here and is not on offer, such as edits in a paused folder. */
   withheld?(): Lack;
-  /** What the last scan found beside the data that is never replicated, in a few words. */
+  /** @internal What the last scan found beside the data that is never replicated, in a few words. */
   uncovered?(): string | undefined;
-  /** Why this node does not take what an audit found it to lack. Members with access see it. */
+  /** @internal Why this node does not take what an audit found it to lack. Members with access see it. */
   whyStalled?(lack: Lack): Reason | undefined;
   /** What this node knows of and has yet to fetch. */
   incoming?(): Amount;

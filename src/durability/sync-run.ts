@@ -19,7 +19,7 @@ export type SyncRequest = SyncGoal & {
 
 export type SyncProgress = {
   readonly outcome: "waiting" | "synced" | "timeout";
-  /** With `timeout`: true if it ended early, since no wait can cure what remains. */
+  /** @internal With `timeout`: true if it ended early, since no wait can cure what remains. */
   readonly isBlocked?: boolean;
   readonly dataSets: readonly DataProgress[];
 };

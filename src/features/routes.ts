@@ -28,8 +28,7 @@ import type { traceRoutes } from "./trace/routes.ts";
 import type { uiRoutes } from "./ui/routes.ts";
 import type { tokenRoutes } from "./web-apps/routes.ts";
 
-/** All routes of the built-in features, for the typed client. */
-export type Routes = ReturnType<
+declare const route: ReturnType<
   | typeof adminRoutes
   | typeof backupRoutes
   | typeof councilRoutes
@@ -60,3 +59,9 @@ export type Routes = ReturnType<
   | typeof tokenRoutes
   | typeof uiRoutes
 >[number];
+
+/** An inferred type is published in full, so its declaration imports none of the features' classes. */
+const anyRoute = () => route;
+
+/** All routes of the built-in features, for the typed client. */
+export type Routes = ReturnType<typeof anyRoute>;

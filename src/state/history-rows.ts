@@ -20,7 +20,7 @@ export type PastEntry = {
   readonly lifetimeMs?: number | undefined;
 };
 
-/** An expiry has the timestamp and the lifetime of the value that it ends. */
+/** @internal An expiry has the timestamp and the lifetime of the value that it ends. */
 export function isExpiry({ body, lifetimeMs }: PastEntry): boolean {
   return body === undefined && lifetimeMs !== undefined;
 }

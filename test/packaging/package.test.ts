@@ -1,6 +1,14 @@
 /** The package as a user gets it: packed, installed into an empty folder without what only developers need, and run. */
 import { execFile } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
@@ -44,10 +52,11 @@ async function install(tarball: string, folder: string): Promise<boolean> {
   }
 }
 
-/** Compiles a program that uses the package, with one mistake that its types must find. */
+/** Compiles the guide's plugin, and a program with mistakes that the package's types must find. */
 async function checkTypes(home: string): Promise<void> {
   const program = `import { connect, createClient, openNode } from "coterie";
-    import { defineRoute, type Plugin } from "coterie/plugin";
+    import "coterie/browser";
+    import "coterie/yjs";
     import { testnet } from "coterie/testnet";
     await using net = await testnet({ nodes: 3 });
     await net.link(0, [1, 2], { latency: "50ms" });
@@ -60,14 +69,21 @@ async function checkTypes(home: string): Promise<void> {
     for await (const event of (await connect()).follow("a")) {
       if (event.kind === "put") await node.put("b", event.key, event.value);
     }
-    await node.stop();
-    export type { Plugin };
-    export { defineRoute };`;
+    interface Task { title: string; done: boolean }
+    const task: Task = { title: "Buy paint", done: false };
+    await node.updateRecord("a", "b", task);
+    await node.write("a", { put: task });
+    (await node.getRecord<Task>("a", "b"))?.done satisfies boolean | undefined;
+    // @ts-expect-error -- the field has another type
+    await node.updateRecord<Task>("a", "b", { done: 1 });
+    await node.stop();`;
   writeFileSync(join(home, "program.mts"), program);
-  const options = ["--strict", "--noEmit", "--skipLibCheck", "--module", "nodenext"];
-  const types = ["--types", "node", "--typeRoots", join(root, "node_modules/@types")];
-  const tsc = join(root, "node_modules/.bin/tsc");
-  await run(tsc, [...options, ...types, "--ignoreConfig", "program.mts"], { cwd: home, env });
+  const guide = readFileSync(join(root, "docs/guides/plugins.md"), "utf8");
+  writeFileSync(join(home, "away.mts"), /^```ts\n(.*?)^```/ms.exec(guide)?.[1] ?? "");
+  for (const name of ["@types", "yjs"])
+    symlinkSync(join(root, "node_modules", name), join(home, "node_modules", name));
+  const words = "--strict --noEmit --module nodenext --ignoreConfig program.mts away.mts";
+  await run(join(root, "node_modules/.bin/tsc"), words.split(" "), { cwd: home, env });
 }
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
@@ -91,7 +107,8 @@ test("the tarball holds the program, its texts and licences, and nothing of this
     "CHANGELOG.md",
   ];
   expect(paths).toEqual(expect.arrayContaining([...needed, ...texts]));
-  const ours = /^(?:src|test|scripts|node_modules(?!\/typebox\/))\/|\.map$|\.test\.|\bfixture\b/;
+  const ours =
+    /^(?:src|test|scripts|node_modules(?!\/(?:commander|typebox)\/))\/|\.map$|\.test\.|\bfixture\b/;
   expect(paths.filter((path) => ours.test(path))).toEqual([]);
 
   await run("tar", ["-xzf", packed.filename], { cwd: folder, timeout: commandMs });

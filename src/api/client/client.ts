@@ -96,6 +96,14 @@ export interface Client<Routes extends Route> {
   ): AsyncIterable<Uint8Array>;
 }
 
+/** Returns the same client, typed with a plugin's routes. A function that makes them is not called. */
+export function clientFor<Own extends Route>(
+  client: Record<keyof UntypedClient, unknown>,
+  _routes: readonly Own[] | ((...given: never) => readonly Own[]),
+): Client<Own> {
+  return client as Client<Own>;
+}
+
 export type ClientOptions = {
   /**
    * Returns stored JSON values as `StoredJson`, which has their text. Otherwise they are parsed, so that large integers lose

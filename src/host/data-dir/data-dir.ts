@@ -76,7 +76,7 @@ export type DataDirPaths = {
   /** Port and sessions of the page in the browser. */
   readonly page: string;
   readonly addresses: string;
-  /** The addresses that other members advertise. */
+  /** @internal The addresses that other members advertise. */
   readonly advertised: string;
   /** What other members have confirmed of this node's data. */
   readonly receipts: string;

@@ -91,9 +91,9 @@ export type ConnectedPeer = {
   readonly path: "direct" | "punched" | "relayed";
   /** The member that relays the connection. */
   readonly relay: PeerId | null;
-  /** Present for a WebSocket, whose `path` is `direct`. */
+  /** @internal Present for a WebSocket, whose `path` is `direct`. */
   readonly transport?: "websocket";
-  /** The proxy through which this node opened the WebSocket, without its password. */
+  /** @internal The proxy through which this node opened the WebSocket, without its password. */
   readonly proxy?: string;
   readonly connectedMs: number;
   readonly rttMs: number | null;
