@@ -1,4 +1,4 @@
-/** Nothing that a release offered to programs is gone. */
+/** Nothing that a release offered to programs is gone, and no type is published by accident. */
 import { spawnSync } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 import { currentWords } from "../../src/compat/words.ts";
 import { root } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
+import { addedTypes } from "./added-types.ts";
 import { recordedReleases } from "./build.ts";
 import { surfaceOf, unpack } from "./fixture.ts";
 import { readSurface } from "./surface.ts";
@@ -66,3 +67,14 @@ slowTest.each(recordedReleases())(
   },
   120_000,
 );
+
+slowTest("each addition to the public types is accepted on purpose", async () => {
+  failsUnderWine("runs a checkout with Linux's tsc");
+  // The surface only grows, so the latest release has the largest.
+  const bySize = recordedReleases().toSorted((a, b) => surfaceOf(a).length - surfaceOf(b).length);
+  const types = unpack(bySize.at(-1) ?? "", "types");
+  symlinkSync(join(root, "node_modules"), join(types, "node_modules"));
+  const advice = "mark it @internal, or accept it: npm run test:slow -- releases/surface --update";
+  const added = addedTypes(types, root).map((path) => `${path}\n`);
+  await expect(added.join(""), advice).toMatchFileSnapshot("accepted-types.txt");
+});
