@@ -7,7 +7,7 @@ import { call } from "./compare/http.ts";
 import { putTo } from "./compare/writes.ts";
 import { requireThat } from "./measurement.ts";
 import { hasOwnLoopback } from "./own-loopback.ts";
-import { usageOf } from "./speed/group.ts";
+import { usedCpuSeconds } from "./process-usage.ts";
 import { timed } from "./speed/runs.ts";
 
 type Group = readonly DaemonProcess[];
@@ -57,7 +57,7 @@ export async function formGroup(
 }
 
 export const cpuSecondsOf = (group: Group): number =>
-  group.reduce((sum, { pid }) => sum + usageOf(pid).cpuSeconds, 0);
+  group.reduce((sum, { pid }) => sum + usedCpuSeconds(pid), 0);
 
 export const connectionsOf = (group: Group): Promise<number[]> =>
   Promise.all(

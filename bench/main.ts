@@ -3,9 +3,9 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 
 const measurements: Readonly<Record<string, string>> = {
-  all: "every command of the performance page, one after another",
+  all: "every benchmark below, one after another",
   compare: "Coterie beside etcd, Syncthing, Serf, gossipsub and its last release",
-  speed: "latency, throughput and memory; --only NAME selects a part",
+  speed: "reconciliation, large inputs and transports; --only NAME selects a part",
   network: "start, latency, partition and restart of ten nodes",
   "large-group": "120 daemons join with one ticket, are split, and lose their founder",
   healing: "false failures, gossip and time while a simulated split heals",
@@ -15,7 +15,6 @@ const measurements: Readonly<Record<string, string>> = {
   "slow-link": "transfers, writes and failure detection at 256 kbit/s and 1 Mbit/s",
   "slow-disk": "reads and pings during writes, with every flush delayed by 10 ms",
   private: "a private namespace beside a public one, and the cost of 50 idle ones",
-  "other-writes": "lone, concurrent and batched writes, beside the last release",
   history: "what the history of keys costs puts, beside daemons without one",
   sharded: "48 namespaces on twelve daemons, forwarded gets, and a thirteenth member",
   verdicts: "status, sync and idle CPU with 100,000 keys and 20,000 files",

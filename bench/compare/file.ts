@@ -4,8 +4,7 @@ import { join } from "node:path";
 import { waitUntil } from "../../src/host/wait.ts";
 import { launchPair } from "../../test/support/daemon-pair.ts";
 import { requireThat } from "../measurement.ts";
-import { writeRandomFile } from "../speed/files.ts";
-import { coterie, timed } from "../speed/runs.ts";
+import { coterie, timed, writeRandomFile } from "../speed/runs.ts";
 import type { Comparison } from "./comparison.ts";
 import { startSyncthings } from "./syncthing.ts";
 

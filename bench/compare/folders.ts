@@ -9,9 +9,8 @@ import { ifPresent } from "../../src/host/files.ts";
 import { waitUntil } from "../../src/host/wait.ts";
 import { launchPair } from "../../test/support/daemon-pair.ts";
 import { requireThat } from "../measurement.ts";
-import { writeRandomFile } from "../speed/files.ts";
-import { memoryMiB } from "../speed/group.ts";
-import { timed } from "../speed/runs.ts";
+import { rssMiBOf } from "../process-usage.ts";
+import { timed, writeRandomFile } from "../speed/runs.ts";
 import {
   besideRelease,
   type Comparison,
@@ -161,16 +160,6 @@ const smallFiles = comparison(
   },
 );
 
-const firstSync = besideRelease(
-  "first-sync",
-  [{ what: "First sync of 10,000 files of 2 KiB", unit: "s", required: 1.15 }],
-  (build) =>
-    measure(
-      async (pair, from, to) => [await firstSyncSeconds(pair, from, to, plant(from, 10_000))],
-      (folder, stack) => coteriePair(folder, stack, build),
-    ),
-);
-
 function byteAt(path: string, replacement?: number): number {
   const file = fs.openSync(path, replacement === undefined ? "r" : "r+");
   const byte = Uint8Array.of(replacement ?? 0);
@@ -213,7 +202,7 @@ const manyFiles = comparison(
     await rest(pair);
     await sleep(60_000);
     const cpu = await idleCpuSeconds(pair.pids);
-    return [first, ...cpu, Math.max(...pair.pids.map((pid) => memoryMiB(pid).rss))];
+    return [first, ...cpu, Math.max(...pair.pids.map((pid) => rssMiBOf(pid)))];
   },
 );
 
@@ -274,7 +263,6 @@ const idleFloor: Comparison = {
 
 export const folders: readonly Comparison[] = [
   smallFiles,
-  firstSync,
   folderCosts,
   largeFile,
   manyFiles,

@@ -9,7 +9,8 @@ import { controlSocketPath } from "../../src/host/data-dir/data-dir.ts";
 import { root } from "../../test/support/daemon-process.ts";
 import { untilListed } from "../daemon-group.ts";
 import { requireThat } from "../measurement.ts";
-import { mean, usageOf } from "../speed/group.ts";
+import { usedCpuSeconds } from "../process-usage.ts";
+import { mean } from "../scale/model/statistics.ts";
 import { timed } from "../speed/runs.ts";
 import {
   besideRelease,
@@ -70,7 +71,7 @@ export const spread: Comparison = {
 
 /** Per minute, over 30 seconds after a pause. */
 export async function idleCpuSeconds(pids: readonly number[], pauseMs = 10_000): Promise<number[]> {
-  const used = (): number => mean(pids.map((pid) => usageOf(pid).cpuSeconds));
+  const used = (): number => mean(pids.map((pid) => usedCpuSeconds(pid)));
   await sleep(pauseMs);
   const before = used();
   await sleep(30_000);

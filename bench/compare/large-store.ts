@@ -7,7 +7,7 @@ import { buildRelease } from "../../test/releases/build.ts";
 import { joining } from "../../test/support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, root } from "../../test/support/daemon-process.ts";
 import { requireThat } from "../measurement.ts";
-import { memoryMiB } from "../speed/group.ts";
+import { rssMiBOf } from "../process-usage.ts";
 import { coterieOf, timed, times } from "../speed/runs.ts";
 import type { Comparison } from "./comparison.ts";
 import { call } from "./http.ts";
@@ -48,7 +48,7 @@ async function measure(
       ),
     ),
     await seconds(() => run("one", "kv", "export")),
-    memoryMiB(pid).rss,
+    rssMiBOf(pid),
   ];
   await run("one", "down");
   const again = await launch("one");

@@ -1,6 +1,6 @@
 /** Measures how much memory a daemon returns after heavy writes, and what returning it costs. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { memoryMiB, usageOf } from "../speed/group.ts";
+import { rssMiBOf, usedCpuSeconds } from "../process-usage.ts";
 import { timed, times } from "../speed/runs.ts";
 import { besideRelease, type Comparison } from "./comparison.ts";
 import { type Cluster, randomKey, threeDaemons } from "./writes.ts";
@@ -24,11 +24,11 @@ async function measure({ pid, put, putAll, seen }: Cluster): Promise<number[]> {
     return ((written - before) * 1_000) / ms;
   };
   const rate = await load();
-  const loadedMiB = memoryMiB(pid).rss;
-  const { cpuSeconds } = usageOf(pid);
+  const loadedMiB = rssMiBOf(pid);
+  const cpuSeconds = usedCpuSeconds(pid);
   await sleep(restMs);
-  const restCpuMs = (usageOf(pid).cpuSeconds - cpuSeconds) * 1_000;
-  return [rate, loadedMiB, memoryMiB(pid).rss, restCpuMs, await load()];
+  const restCpuMs = (usedCpuSeconds(pid) - cpuSeconds) * 1_000;
+  return [rate, loadedMiB, rssMiBOf(pid), restCpuMs, await load()];
 }
 
 export const memory: Comparison = besideRelease(

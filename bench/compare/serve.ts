@@ -8,7 +8,7 @@ import { median } from "../../src/core/percentile.ts";
 import { joining } from "../../test/support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../../test/support/daemon-process.ts";
 import { requireThat } from "../measurement.ts";
-import { memoryMiB } from "../speed/group.ts";
+import { rssMiBOf } from "../process-usage.ts";
 import { coterie, times } from "../speed/runs.ts";
 import { type Comparison, startProgram } from "./comparison.ts";
 
@@ -33,9 +33,9 @@ const curl = (...words: string[]): Promise<unknown> =>
 
 async function measure(url: string, pid: number): Promise<number[]> {
   await curl(url, "--retry", "5", "--retry-connrefused");
-  const before = memoryMiB(pid).rss;
+  const before = rssMiBOf(pid);
   const ms = median(await times(5, () => curl(url)));
-  return [(1_024 * MiB) / 1_000 / ms, before, memoryMiB(pid).rss];
+  return [(1_024 * MiB) / 1_000 / ms, before, rssMiBOf(pid)];
 }
 
 export const serve: Comparison = {

@@ -9,7 +9,7 @@ import {
   root,
   until,
 } from "../../test/support/daemon-process.ts";
-import { memoryMiB } from "../speed/group.ts";
+import { rssMiBOf } from "../process-usage.ts";
 import { timed, times } from "../speed/runs.ts";
 import { type Comparison, startProgram } from "./comparison.ts";
 import { base64, etcdAt, etcdLeader, etcdMembers, etcdWords } from "./etcd.ts";
@@ -61,7 +61,7 @@ async function measure({ pid, seen, put, putAll, get }: Cluster): Promise<number
     Promise.all(Array.from({ length: 64 }, () => putInTurn(200))),
   );
   const bulk = await rateOf(() => times(300, () => putAll(Array.from({ length: 100 }, nextKey))));
-  return [median(putsMs), meanMs, seenMs, readMs, concurrent, bulk, memoryMiB(pid).rss];
+  return [median(putsMs), meanMs, seenMs, readMs, concurrent, bulk, rssMiBOf(pid)];
 }
 
 export async function threeDaemons(

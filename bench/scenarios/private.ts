@@ -8,7 +8,7 @@ import { type DaemonProcess, launchDaemon, until } from "../../test/support/daem
 import { countKeys, open } from "../compare/http.ts";
 import { putTo, randomKey } from "../compare/writes.ts";
 import { type Measurement, report, rounded, withTemporaryFolder } from "../measurement.ts";
-import { memoryMiB } from "../speed/group.ts";
+import { rssMiBOf } from "../process-usage.ts";
 import { times } from "../speed/runs.ts";
 
 const rounds = 5;
@@ -105,7 +105,7 @@ async function* measureIdle(folder: string): AsyncGenerator<Measurement> {
   const before = means(cpuMsOf);
   await sleep(idleMs);
   const [plainMs = 0, withMs = 0] = means(cpuMsOf).map((ms, index) => ms - before[index]!);
-  const [plainMb = 0, withMb = 0] = means((pid) => memoryMiB(pid).rss * 1.048_576);
+  const [plainMb = 0, withMb = 0] = means((pid) => rssMiBOf(pid) * 1.048_576);
   const what = `${idleNamespaces} idle ones`;
   yield {
     what: `${what}, RSS`,

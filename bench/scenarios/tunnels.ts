@@ -23,7 +23,7 @@ import {
   withTemporaryFolder,
 } from "../measurement.ts";
 import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
-import { memoryMiB } from "../speed/group.ts";
+import { rssMiBOf } from "../process-usage.ts";
 import { takeTurns } from "../taking-turns.ts";
 import { farIp, forwardBySsh, nearIp, startDistantHost } from "./tunnels/distant-host.ts";
 import {
@@ -130,7 +130,7 @@ async function stalled(port: number, { one, other }: Pair): Promise<Measurement>
     const { exposed } = await one.client.request("GET /v1/services/{name}", { name });
     return exposed?.bytesOut ?? 0;
   };
-  const before = { bytes: await sentBytes(), rss: memoryMiB(other.pid).rss };
+  const before = { bytes: await sentBytes(), rss: rssMiBOf(other.pid) };
   const sockets = Array.from({ length: stalledCount }, () => ask(port, 1e9));
   const isStill = async (): Promise<boolean> =>
     (await sentBytes()) === (await sleep(1_000).then(sentBytes));
@@ -138,7 +138,7 @@ async function stalled(port: number, { one, other }: Pair): Promise<Measurement>
   const taken = sockets.reduce((sum, { bytesRead }) => sum + bytesRead, queuedBytes(port));
   const value = Math.round(((await sentBytes()) - before.bytes - taken) / 2 ** 20);
   const details = {
-    "MiB more RSS": Math.round(memoryMiB(other.pid).rss - before.rss),
+    "MiB more RSS": Math.round(rssMiBOf(other.pid) - before.rss),
     "MB/s of another": rounded(await megabytesPerSecond(port, 8)),
   };
   for (const socket of sockets) socket.destroy();

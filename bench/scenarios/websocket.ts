@@ -27,7 +27,7 @@ import {
   rounded,
   withTemporaryFolder,
 } from "../measurement.ts";
-import { memoryMiB } from "../speed/group.ts";
+import { rssMiBOf } from "../process-usage.ts";
 import { timed } from "../speed/runs.ts";
 import { takeTurns } from "../taking-turns.ts";
 
@@ -139,7 +139,7 @@ async function slowReader(link: Link): Promise<Measurement> {
   const get = await share(link);
   const shape = { peerId: one.info.peerId, bitsPerSecond: slowMebibytesPerSecond * 2 ** 23 };
   await other.client.request("PUT /v1/faults", { json: { blockedPeers: [], links: [shape] } });
-  const sample = () => ({ sender: memoryMiB(one.pid).rss, reader: memoryMiB(other.pid).rss });
+  const sample = () => ({ sender: rssMiBOf(one.pid), reader: rssMiBOf(other.pid) });
   const before = sample();
   const samples = [before];
   const sampling = setInterval(() => samples.push(sample()), 100);
@@ -189,7 +189,7 @@ async function fillCodeCache(build: string, folder: string): Promise<void> {
 
 async function idleRss({ pid }: DaemonProcess): Promise<number> {
   await sleep(idleMs);
-  return memoryMiB(pid).rss;
+  return rssMiBOf(pid);
 }
 
 async function* measure(folder: string): AsyncGenerator<Measurement> {

@@ -119,23 +119,6 @@ class Peer {
     return this.#net!.connected().length;
   }
 
-  topicPeers(): number {
-    const topics = this.#net!.pubsub.topics();
-    return Math.min(...topics.map(({ meshPeers }) => meshPeers));
-  }
-
-  /** Writes through the driver, `batch` entries a request; resolves with the beginning and the end of it. */
-  async write(prefix: string, count: number, batch: number): Promise<[number, number]> {
-    const entries = entriesOf(prefix, 0, count);
-    const startedAt = now();
-    const waiting: Promise<unknown>[] = [];
-    for (let at = 0; at < count; at += batch) {
-      waiting.push(this.#node!.write(namespace, entries.slice(at, at + batch)));
-    }
-    await Promise.all(waiting);
-    return [startedAt, now()];
-  }
-
   /** Puts entries into the state directly, before there is a network to tell. */
   async fill(prefix: string, count: number, batch: number): Promise<number> {
     const startedAt = now();
@@ -179,28 +162,6 @@ class Peer {
     });
   }
 
-  /** Resolves once a key is here. */
-  hasKey(key: string): Promise<number> {
-    return new Promise((resolve) => {
-      let stop = (): void => undefined;
-      const check = (): void => {
-        const subject = { namespace, class: 1, type: "register", key } as const;
-        if ([...this.#state.live(subject)].length === 0) return;
-        stop();
-        resolve(now());
-      };
-      stop = this.#node!.onChange(check);
-      check();
-    });
-  }
-
-  async put(key: string): Promise<number> {
-    const startedAt = now();
-    const entry = registerEntry(key, { kind: "bytes", bytes: new Uint8Array(64) });
-    await this.#node!.write(namespace, [entry]);
-    return startedAt;
-  }
-
   #fingerprint(): Accumulator {
     return rangeFingerprint(this.#store, shardOf(namespace), startBound, endBound);
   }
@@ -210,13 +171,12 @@ class Peer {
     return { count: summary.count, sum: toHex(summary.bytes()) };
   }
 
-  usage(): { cpuMs: number; rssBytes: number; storeBytes: number; syncBytes: number } {
+  usage(): { cpuMs: number; rssBytes: number; syncBytes: number } {
     const { user, system } = process.cpuUsage();
     const sync = this.#node?.syncStatus();
     return {
       cpuMs: (user + system) / 1000,
       rssBytes: process.memoryUsage.rss(),
-      storeBytes: this.#store.sizeBytes(),
       syncBytes: sync === undefined ? 0 : sync.bytesIn + sync.bytesOut,
     };
   }
@@ -237,13 +197,9 @@ const commands: PeerCommands = {
   connect: (address) => peer.connect(address),
   cut: (addresses) => peer.cut(addresses),
   connections: async () => peer.connections(),
-  topicPeers: async () => peer.topicPeers(),
-  write: (...given) => peer.write(...given),
   fill: (...given) => peer.fill(...given),
   overwrite: (...given) => peer.overwrite(...given),
   reached: (...given) => peer.reached(...given),
-  hasKey: (key) => peer.hasKey(key),
-  put: (key) => peer.put(key),
   digest: async () => peer.digest(),
   collectGarbage: async () => globalThis.gc?.(),
   usage: async () => peer.usage(),

@@ -19,17 +19,13 @@ export type PeerCommands = {
   connect(address: string): Promise<number>;
   cut(addresses: readonly string[]): Promise<void>;
   connections(): Promise<number>;
-  topicPeers(): Promise<number>;
-  write(prefix: string, count: number, batch: number): Promise<[number, number]>;
   fill(prefix: string, count: number, batch: number): Promise<number>;
   overwrite(prefix: string, from: number, count: number, step: number): Promise<void>;
   reached(count: number, sum: string): Promise<number>;
-  hasKey(key: string): Promise<number>;
-  put(key: string): Promise<number>;
   digest(): Promise<{ count: number; sum: string }>;
   /** Run before a measurement, so that no collection of earlier garbage falls into it. */
   collectGarbage(): Promise<void>;
-  usage(): Promise<{ cpuMs: number; rssBytes: number; storeBytes: number; syncBytes: number }>;
+  usage(): Promise<{ cpuMs: number; rssBytes: number; syncBytes: number }>;
   stop(): Promise<void>;
 };
 
@@ -39,13 +35,9 @@ const commandNames: readonly (keyof PeerCommands)[] = [
   "connect",
   "cut",
   "connections",
-  "topicPeers",
-  "write",
   "fill",
   "overwrite",
   "reached",
-  "hasKey",
-  "put",
   "digest",
   "collectGarbage",
   "usage",

@@ -1,25 +1,16 @@
 /**
- * Benchmarks: `npm run bench [-- --only NAME] [-- --runs N] [-- --history FILE] [-- --json]`. Each figure is the median of its runs, beside a
+ * Benchmarks: `npm run bench [-- --only NAME] [-- --runs N] [-- --json]`. Each figure is the median of its runs, beside a
  * plain program that does the same work in the same run. Where the system lets us, all of it happens in a network
  * namespace of its own, so that bytes on the loopback interface are ours alone.
  */
 import { availableParallelism, loadavg } from "node:os";
 import { parseArgs } from "node:util";
 import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
-import { daemons } from "./daemons.ts";
 import { differences } from "./differences.ts";
-import { files } from "./files.ts";
-import { group } from "./group.ts";
-import { history } from "./history.ts";
-import { keys } from "./keys.ts";
 import { largeInputs } from "./large-inputs.ts";
-import { mesh } from "./mesh.ts";
 import { million } from "./million.ts";
-import { put } from "./put.ts";
-import { cold, live } from "./replication.ts";
 import { type Benchmark, type Figure, lineOf, verdict } from "./report.ts";
 import { median } from "../../src/core/percentile.ts";
-import { merges, writes } from "./state.ts";
 import { transferMany } from "./transfer-many.ts";
 import { transfer } from "./transfer.ts";
 
@@ -28,27 +19,9 @@ const { values } = parseArgs({
     json: { type: "boolean", default: false },
     only: { type: "string", multiple: true, default: [] },
     runs: { type: "string", default: "5" },
-    history: { type: "string" },
   },
 });
-const all: readonly Benchmark[] = [
-  writes,
-  merges,
-  put,
-  daemons,
-  files,
-  group,
-  live,
-  cold,
-  differences,
-  mesh,
-  million,
-  keys,
-  largeInputs,
-  transfer,
-  transferMany,
-  history(values.history),
-];
+const all: readonly Benchmark[] = [differences, million, largeInputs, transfer, transferMany];
 
 async function runAll(): Promise<void> {
   const unknown = values.only.filter((name) => !all.some((one) => one.name === name));

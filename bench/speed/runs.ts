@@ -1,30 +1,9 @@
 /** What benchmarks of real daemons share. */
 import { spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import type { Client } from "../../src/client/client.ts";
+import { closeSync, openSync, writeSync } from "node:fs";
 import { type DaemonProcess, programIn, root } from "../../test/support/daemon-process.ts";
-
-/** Runs `work` so many times, each in a temporary folder of its own. */
-export async function runEach<Result>(
-  runs: number,
-  say: (what: string) => void,
-  work: (folder: string) => Promise<Result>,
-): Promise<Result[]> {
-  const results: Result[] = [];
-  for (let run = 0; run < runs; run++) {
-    say(`run ${run + 1} of ${runs}`);
-    const folder = mkdtempSync(join(tmpdir(), "coterie-bench-"));
-    try {
-      results.push(await work(folder));
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
-    }
-  }
-  return results;
-}
 
 export async function timed(work: () => Promise<unknown>): Promise<number> {
   const beganMs = performance.now();
@@ -60,9 +39,8 @@ export async function cpuMs(daemons: readonly DaemonProcess[]): Promise<number> 
   return all.reduce((sum, { process }) => sum + process.cpuMs, 0);
 }
 
-/** Writes 64 bytes. */
-export function put(client: Client, key: string): Promise<unknown> {
-  const body = new Uint8Array(64);
-  const type = "application/octet-stream";
-  return client.request("PUT /v1/kv/{ns}/{key}", { ns: "default", key, body, type });
+export function writeRandomFile(path: string, mebibytes = 256): void {
+  const file = openSync(path, "w");
+  for (let left = mebibytes; left > 0; left--) writeSync(file, randomBytes(2 ** 20));
+  closeSync(file);
 }

@@ -1,0 +1,16 @@
+/** What a process uses, from Linux's `/proc`. */
+import { readFileSync } from "node:fs";
+
+/** The unit of `utime` and `stime`. */
+const ticksPerSecond = 100;
+
+/** Returns the CPU time of all threads since the process started. */
+export function usedCpuSeconds(pid: number): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ");
+  return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
+}
+
+export function rssMiBOf(pid: number): number {
+  const text = readFileSync(`/proc/${pid}/smaps_rollup`, "utf8");
+  return Number(/^Rss:\s*(\d+)/m.exec(text)?.[1]) / 1_024;
+}
