@@ -7,6 +7,7 @@ import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { build, type BuildOptions, type Plugin } from "rolldown";
 import { daemonScript } from "./daemon-script.ts";
+import { leanCommander, leanDht } from "./library-rewrites.ts";
 import { licencesOf } from "./licences.ts";
 import { componentOf, sbomFile, sbomOf } from "./sbom.ts";
 
@@ -86,33 +87,12 @@ const asciiOnly: Plugin = {
     ),
 };
 
-/** Commander loads `child_process` for subcommands in other programs, which Coterie does not have. */
-const leanCommander: Plugin = {
-  name: "lean-commander",
-  transform: {
-    filter: { id: /commander[\\/]lib[\\/]command\.js$/ },
-    handler: (code) =>
-      code
-        .replace("const childProcess = require('node:child_process');", "")
-        .replaceAll("childProcess.", "require('node:child_process')."),
-  },
-};
-
-/** Half a megabyte of numbers that only kad-dht's table refresh reads, which `skipTableRefresh` turns off. */
-const leanDht: Plugin = {
-  name: "lean-dht",
-  load: {
-    filter: { id: /kad-dht[\\/].*generated-prefix-list\.js$/ },
-    handler: () => "export default [];",
-  },
-};
-
 const forNode = {
   cwd: root,
   platform: "node",
   transform: { target: "node22" }, // has no `using`
   optimization: { inlineConst: false }, // tests of upgrades change versions in the bundle
-  plugins: [licences, leanBuiltins, leanCommander, leanDht, asciiOnly],
+  plugins: [licences, leanBuiltins, asciiOnly],
   logLevel: "warn",
 } satisfies BuildOptions;
 
@@ -125,7 +105,12 @@ const commandLine = /src[\\/]cli[\\/]main\.ts$/;
 
 await build({
   ...forNode,
-  plugins: [...forNode.plugins, daemonScript(/src[\\/]daemon[\\/]daemon\.ts$/, commandLine)],
+  plugins: [
+    ...forNode.plugins,
+    leanCommander,
+    leanDht,
+    daemonScript(/src[\\/]daemon[\\/]daemon\.ts$/, commandLine),
+  ],
   input: {
     cli: "src/cli/main.ts",
     "code-cache": "src/host/process/code-cache.ts",
