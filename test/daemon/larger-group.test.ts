@@ -126,14 +126,16 @@ describe("between members that were not neighbours", () => {
     expect(await run(bob, "kv get greeting")).toMatch("hello");
   });
 
-  test("the DHT finds the provider of a share", async () => {
+  test("the DHT finds the provider of a file by its id alone", async () => {
     const [ann, bob] = await strangers(all.toReversed());
     const content = writeRandom(join(folder, "photo"));
-    await run(ann, "share add --copies 1..1", join(folder, "photo"));
-    // the DHT also names members that have held a surplus copy for a moment
-    await untilPrints(bob, "share diag photo", /ok +providers +\d+ members? found in the DHT/);
-    expect((await run(bob, "share cat photo")) === content).toBe(true);
+    const added = await run(ann, "share add --json --copies 1..1", join(folder, "photo"));
+    // Without the share, no record names ann as a holder.
+    await run(ann, "share pin photo");
     await run(ann, "share rm photo");
+    await run(ann, `sync -n default --with ${bob.name} --timeout 3m`);
+    const { root: id } = JSON.parse(added);
+    expect((await eventually(() => run(bob, `share cat ${id}`))) === content).toBe(true);
   });
 
   test("a council decides and grants leases, and lacks no majority before it is asked", async () => {

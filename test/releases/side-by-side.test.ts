@@ -20,6 +20,19 @@ const run = promisify(execFile);
 
 const compatibleReleases = ["94175fe", "4a53f3e", "6784030"];
 
+/** Once a share is removed, no record names a holder, so only the DHT leads to its pinned copy. */
+async function expectFetchById(owner: DaemonProcess, reader: DaemonProcess): Promise<void> {
+  for (const name of ["shared", "removed"]) {
+    const add = ["share", "add", "-", "--name", name, "--copies", "1..1"];
+    const share = await coterieJson<{ root: string }>(add, { ...owner.info, input: name });
+    if (name === "removed") {
+      for (const verb of ["pin", "rm"]) await coterieJson(["share", verb, name], owner.info);
+      await untilEqual([owner, reader]);
+    }
+    await expect.poll(() => text(reader.client.fileBytes(share.root))).toBe(name);
+  }
+}
+
 test.each(compatibleReleases)("nodes of %s and this build are one network", async (release) => {
   const [folder, old] = [temporaryFolder(), buildRelease(release)];
   const daemons: DaemonProcess[] = [];
@@ -49,6 +62,7 @@ test.each(compatibleReleases)("nodes of %s and this build are one network", asyn
     expect(await coterieJson(["cas", "get", "leader"], info)).toMatchObject({ value: "ben" });
     expect((await client.status()).counters).not.toHaveProperty(["peers.penalized"]);
   }
+  await expectFetchById(daemons[1]!, daemons[0]!);
   const canConfirm = surfaceOf(release).includes("command sync");
   const sync = ["sync", "-n", "default", "--timeout", canConfirm ? "30s" : "5s"];
   expect(await coterie(sync, daemons[1]!.info)).toMatchObject(
