@@ -71,7 +71,8 @@ export class PairProbes {
 
   async share({ from, to }: Direction, deadline: AbortSignal): Promise<number> {
     const name = freshToken();
-    await addShare(from, name, deadline);
+    const share = { query: { name, copiesMin: 1 }, ...uploadOf(name), signal: deadline };
+    await Array.fromAsync(from.client.stream("PUT /v1/shares", share));
     await retry("the share cannot be fetched", deadline, async (signal) => {
       const chunks = to.client.streamBytes("GET /v1/files/{what}", { what: name, signal });
       requireContent(await text(chunks), name);
@@ -114,19 +115,6 @@ export class PairProbes {
     this.#setUps.set(key, result);
     return result;
   }
-}
-
-/** Hangs up once the share exists. The rest of the request announces it in the DHT, which costs more than all other probes together. */
-async function addShare({ client }: LiveNode, name: string, deadline: AbortSignal): Promise<void> {
-  const added = new AbortController();
-  const share = { query: { name, copiesMin: 1 }, ...uploadOf(name), signal: added.signal };
-  await Promise.race([
-    Array.fromAsync(client.stream("PUT /v1/shares", share)),
-    retry("the share was not added", AbortSignal.any([deadline, added.signal]), async (signal) => {
-      const { shares } = await client.request("GET /v1/shares/{name}", { name, signal });
-      if (!shares.some(({ holders }) => holders.length > 0)) throw new Error("it has no holder");
-    }),
-  ]).finally(() => added.abort());
 }
 
 function inOrder({ from, to }: Direction): { first: LiveNode; second: LiveNode } {
