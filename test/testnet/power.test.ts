@@ -70,7 +70,7 @@ test(
   },
 );
 
-test("an open file that was once truncated loses its data too", despiteWriteback, async () => {
+slowTest("an open file that was truncated loses its data too", despiteWriteback, async () => {
   const testnet = new Testnet(ownDir());
   const server = 'cd "$COTERIE_FOLDER"; echo old >log; exec >log; echo written; exec sleep 999';
   await testnet.json("up", ...programOnly, server);
@@ -81,7 +81,7 @@ test("an open file that was once truncated loses its data too", despiteWriteback
   expect(fs.statSync(log).size).toBe(0);
 });
 
-test("on tmpfs it is refused, and nothing is killed", patient, async () => {
+slowTest("on tmpfs it is refused, and nothing is killed", patient, async () => {
   const testnet = new Testnet(ownDir(fs.mkdtempSync("/dev/shm/coterie-")));
   await testnet.json("up", ...programOnly, "exec sleep 999");
   const { code, err } = await testnet.run("kill", "0-1", "--power");

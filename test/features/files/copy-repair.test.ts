@@ -5,15 +5,17 @@ import { CoterieError } from "../../../src/core/errors.ts";
 import { damageProblems, fetchProblems } from "../../../src/features/files/copy-problems.ts";
 import { CopyRepair } from "../../../src/features/files/copy-repair.ts";
 import { ShareCatalog } from "../../../src/features/files/share-catalog.ts";
-import { done, member, options, plant, signal } from "./member-of-test.ts";
+import { done, member, options, plant, quickClock, signal } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
 
 const soon = { timeout: 50_000 };
+/** Backoffs run on the monotonic clock, which `quickClock` leaves at its real speed. */
+const clock = { ...quickClock, monotonicMs: () => 100 * quickClock.monotonicMs() };
 
 async function pair() {
   const network = new Network();
   const a = await member(network, "a", { isReplicating: false });
-  const b = await member(network, "b", { isReplicating: false });
+  const b = await member(network, "b", { isReplicating: false, clock });
   const { root } = await done(a.files.add(plant(a.folder, 1), options, signal));
   return { a, b, root };
 }

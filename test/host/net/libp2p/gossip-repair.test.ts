@@ -13,7 +13,7 @@ import { type GossipRouter, gossipsubProtocol } from "../../../../src/host/net/l
 import { startNet } from "../../../../src/host/net/network.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { buildRelease } from "../../../releases/build.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite, slowTest } from "../../../support/suite.ts";
 import { insideOf, node, testNetwork, type TestNode, until } from "../fixture.ts";
 
 const topic = "coterie/test";
@@ -192,7 +192,7 @@ test("a server relays to more members than its mesh holds, if they have no other
   await expectDelivery(leaves[0]!, leaves.slice(1));
 });
 
-test("two halves whose meshes filled up during a partition relay to each other afterwards", async () => {
+slowTest("two halves whose meshes filled up during a partition relay to each other", async () => {
   const network = testNetwork("halves");
   const all = await Promise.all(
     Array.from({ length: 10 }, () => node(network, { clock: tickClock() })),

@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 import { directAddress, isWeb, relayedAddress } from "../../../../src/host/net/addresses.ts";
 import type { NetDeps } from "../../../../src/host/net/types.ts";
 import { freePort } from "../../../support/free-port.ts";
+import { slowTest } from "../../../support/suite.ts";
 import { proxyAddress } from "../../../support/tcp-proxy.ts";
 import {
   connectedAll,
@@ -36,7 +37,7 @@ function untilPath(from: TestNode, to: TestNode, kind: string): Promise<number> 
   );
 }
 
-test("a node falls back to a WebSocket when TCP falls silent, and then returns to TCP", async () => {
+slowTest("a node falls back to a WebSocket when TCP falls silent, and returns to TCP", async () => {
   const { websocket, announce } = await webSettings();
   const identity = testIdentity();
   const listen = [`/ip4/127.0.0.1/tcp/${await freePort()}`];
