@@ -19,8 +19,6 @@ import {
 import { contendersOf } from "../../../src/features/folders/model/planner.ts";
 import { toPrune } from "../../../src/features/folders/model/retention.ts";
 
-const seeded = { seed: 38, numRuns: 300 };
-
 describe("merging", () => {
   test.each([
     ["1\n2\n3\n", "0\n1\n2\n3\n", "1\n2\n3\n4\n", "0\n1\n2\n3\n4\n"],
@@ -65,7 +63,7 @@ describe("merging", () => {
         expect(merged).toBe(text(newTop, newEnd));
       },
     );
-    await fc.assert(property, seeded);
+    await fc.assert(property, { numRuns: 300 });
   });
 
   test("merges 100 rewritten paragraphs, though the budget does not reach to their words", async () => {
@@ -135,7 +133,7 @@ describe("paths", () => {
       expect(Buffer.byteLength(copy)).toBeLessThanOrEqual(2 + 255);
       expect(copy.endsWith(extension)).toBe(true);
     });
-    fc.assert(property, seeded);
+    fc.assert(property, { numRuns: 300, examples: [["\u2028", ".md"]] });
   });
 });
 

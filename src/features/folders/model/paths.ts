@@ -52,7 +52,7 @@ export function linkProblem(path: string, target: string, onWindows: boolean): s
 
 /** The name with a tag before its extension, shortened to `bytesMax`. */
 export function taggedName(name: string, tag: string, bytesMax = 255): string {
-  const [extension = ""] = /(?<=.)\.[^.]{1,16}$/.exec(name) ?? [];
+  const [extension = ""] = /(?<=.)\.[^.]{1,16}$/s.exec(name) ?? [];
   const stem = Array.from(name.slice(0, name.length - extension.length));
   const tagged = (): string => stem.join("") + tag + extension;
   while (stem.length > 0 && Buffer.byteLength(tagged()) > bytesMax) stem.pop();
