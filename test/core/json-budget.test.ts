@@ -20,7 +20,7 @@ test("JSON passes at exactly its budget, whatever its strings and spacing", () =
     expect(() => checkJsonBudget(text, { depthMax: depthMax - 1, itemsMax })).toThrow("nesting");
     expect(() => checkJsonBudget(text, { depthMax, itemsMax: itemsMax - 1 })).toThrow("elements");
   });
-  fc.assert(property, { seed: 1 });
+  fc.assert(property);
 });
 
 test.each(["[", '{"a":', "[],", "{},", "0,"])("unfinished JSON of %s is refused", (unit) => {

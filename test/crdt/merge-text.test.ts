@@ -119,7 +119,7 @@ test("tokens are aligned as by the package that earlier releases merge with", ()
     });
     expect([...align(before, after, { steps: Infinity })!]).toEqual(expected);
   });
-  fc.assert(property, { seed: 1, numRuns: 1_000 });
+  fc.assert(property, { numRuns: 1_000 });
 });
 
 test("all paragraphs share one budget, and the hunks are right wherever it ends", () => {

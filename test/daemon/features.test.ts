@@ -115,15 +115,20 @@ const uses: Record<string, () => Promise<void>> = {
   },
   async sync() {
     await one("kv put synced yes");
-    await one("sync");
+    write(at("scans"), { "page.png": "a page" });
+    await one("share add --copies 2", at("scans"));
+    expect(await one("sync")).toContain("Synced.");
+    // Gossip alone would deliver the key by now, but not the share.
+    expect(await other("share diag scans")).toContain("this node has a complete copy");
     expect(await other("kv get synced")).toBe("yes\n");
+    await expect(one("sync --copies 2 --timeout 200ms")).rejects.toThrow("expected 4");
   },
   async council() {
     await createCouncil(pair.one);
     await one("cas put deployed v1");
     await expectOnOther("cas get deployed", "v1");
     await other("cas swap deployed v1 v2");
-    await expect(one("cas swap deployed v1 v3")).rejects.toThrow();
+    await expect(one("cas swap deployed v1 v3")).rejects.toThrow("coterie: deployed ");
     expect(await one("cas get deployed")).toBe("v2\n");
   },
   async services() {

@@ -94,7 +94,7 @@ test("a damaged question gets an answer or BAD_FORMAT", async () => {
       expect(["answer", "BAD_FORMAT"]).toContain(outcome);
     },
   );
-  await fc.assert(damage, { seed: 1, numRuns: scaled(300) });
+  await fc.assert(damage, { numRuns: scaled(300) });
 });
 
 test("a lack survives the wire, with long texts cut", () => {

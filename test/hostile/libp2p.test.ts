@@ -51,7 +51,9 @@ test("a peer that sends garbage is disconnected and kept out, and batches go on 
   await until("it is cut off", () => !first.connected().includes(hostile.self));
   expect(first.metrics.read()).toMatchObject({ "peers.penalized": 1, "peers.banned": 1 });
   await until("it has noticed", () => !hostile.connected().includes(first.self));
-  await expect(hostile.dial(first.addresses(), AbortSignal.timeout(5_000))).rejects.toThrow();
+  await expect(hostile.dial(first.addresses(), AbortSignal.timeout(25_000))).rejects.toMatchObject({
+    code: "UNREACHABLE",
+  });
   expect(first.connected()).toEqual([second.self]);
   expect(second.connected()).toContain(hostile.self);
 

@@ -41,17 +41,19 @@ describe("a clock that was wrong and was then corrected", () => {
   });
 
   test("leaves nothing that overwrites later writes", async () => {
-    // a neighbour's clock is known only to within half a round trip
-    const errorMs = 500;
+    const gapMs = 500;
     const a = startNode("a", { wrongByMs: 100_000 });
-    const b = startNode("b", { wrongByMs: -errorMs });
+    const b = startNode("b", { wrongByMs: -gapMs });
     await put(a, "apart", "old");
-    for (const { clock } of [a, b]) clock.wrongByMs += errorMs;
+    for (const { clock } of [a, b]) clock.wrongByMs += gapMs;
     await put(b, "apart", "new");
+    const connectedMs = performance.now();
     a.net.connect(b.net);
     await untilAgreed(a, b);
     expect([valueAt(a, "apart"), valueAt(b, "apart")]).toEqual(["new", "new"]);
     const oldMs = await put(a, "together", "old");
+    // A neighbour's clock is known to within half a round trip, and both readings are rounded.
+    const errorMs = (performance.now() - connectedMs) / 2 + 2;
     expect(oldMs).toBeLessThanOrEqual(b.clock.wallMs() + errorMs);
     a.clock.wrongByMs = 0;
     await untilLater(b, oldMs);

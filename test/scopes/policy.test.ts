@@ -126,7 +126,6 @@ test("the order in which registers arrive does not matter", () => {
   const accessOf = (some: Rule[]) => peers.map((peer) => policyOf(some).accessOf(peer!));
   fc.assert(
     fc.property(rules, (some) => accessOf(some.toReversed()).join() === accessOf(some).join()),
-    { seed: 37 },
   );
 });
 
@@ -173,10 +172,9 @@ test("frames round-trip, and any other bytes are a frame or BAD_FORMAT", () => {
   const anyFrame = fc.tuple(fc.nat(6), fc.uint8Array({ maxLength: 80, size: "max" }));
   fc.assert(
     fc.property(anyFrame, ([kind, rest]) =>
-      /^(?:greeting|push|denial|handover|receipt|historyRequest|BAD_FORMAT)$/.test(
+      /^(?:greeting|push|denial|handover|receipt|historyRequest|history|BAD_FORMAT)$/.test(
         codeOf(Uint8Array.of(kind, ...rest)),
       ),
     ),
-    { seed: 37 },
   );
 });

@@ -53,7 +53,7 @@ test("an undo gives the value that a key had at the time, or says that it cannot
         else expect(text).toBe(had);
       }
     }),
-    { seed: 39, numRuns: 60 },
+    { numRuns: 60 },
   );
 });
 

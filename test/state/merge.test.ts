@@ -204,6 +204,7 @@ test.each([
   "a thousand drawn pairs of class %s meet each of its edges",
   (_name, entryClass, wanted) => {
     const one = standing(entryClass);
+    // The seed is fixed, since a sample may miss a rare edge by chance.
     const pairs = fc.sample(fc.tuple(one, one), { numRuns: 1_000, seed: 1 });
     const met = new Set(pairs.flatMap(([x, y]) => edgesOf(x, y)));
     expect([...met].toSorted()).toEqual([...wanted].toSorted());

@@ -85,9 +85,9 @@ test("a seal that the disk refuses loses nothing", () => {
   const { state, put } = watched(store);
   put("a");
   store.failAfter(0);
-  expect(() => put("refused")).toThrow(/./);
-  expect(() => state.seal()).toThrow(/./);
-  expect(() => read(state, "a")).toThrow(/./);
+  expect(() => put("refused")).toThrow("no space left");
+  expect(() => state.seal()).toThrow("no space left");
+  expect(() => read(state, "a")).toThrow("no space left");
   store.failAfter(Infinity);
   expect([read(state, "a")?.text, read(state, "refused")]).toEqual(["v", undefined]);
   checkTables(store, [toHex(state.writer)]);
@@ -111,7 +111,7 @@ describe("while the disk refuses a seal", () => {
     ["a read of entries", (state) => state.live(registerKeyRef("default", "a"))],
   ])("%s fails rather than miss an acknowledged put", (_what, list) => {
     const { store, state } = refusing();
-    expect(() => [...list(state)]).toThrow(/./);
+    expect(() => [...list(state)]).toThrow("no space left");
     store.failAfter(Infinity);
     expect([...list(state)]).toHaveLength(1);
   });

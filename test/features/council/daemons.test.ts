@@ -181,7 +181,9 @@ test("a member that is no admin cannot install voters, and is banned for malform
     return "closed";
   };
   expect(await ask(JSON.stringify(line))).toContain("only admins and owners");
-  await expect(ask(JSON.stringify({ ...line, question: { voters: [] } }))).rejects.toThrow();
+  await expect(ask(JSON.stringify({ ...line, question: { voters: [] } }))).rejects.toMatchObject({
+    code: "UNREACHABLE",
+  });
   await until("it is banned", () => a!.log().some(({ message }) => message === "banned a peer"));
 });
 

@@ -135,7 +135,7 @@ describe("a share", () => {
     const adding = done(files.add(path, options, given.signal));
     await vi.waitFor(() => expect(files.usage().diskBytes).toBeGreaterThan(MiB), patience);
     given.abort();
-    await expect(adding).rejects.toThrow();
+    await expect(adding).rejects.toThrow("aborted");
     await blocks.flush(); // the last group may still be on its way
     await done(files.collect(signal));
     expect(files.usage().liveBytes).toBe(0);

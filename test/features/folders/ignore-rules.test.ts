@@ -31,7 +31,7 @@ test("patterns match as in the package that earlier releases use", () => {
       asked.map((path) => [theirs.ignores(path), theirs.ignores(`${path}/`)]),
     );
   });
-  fc.assert(property, { seed: 1, numRuns: scaled(3_000) });
+  fc.assert(property, { numRuns: scaled(3_000) });
 });
 
 test.each([

@@ -44,11 +44,16 @@ test("fails for data that no other member keeps, until one does", async () => {
     code: 0,
     out: "public state: on other\nSynced.\n",
   });
-  const briefly = () => sync("-n", "@pay", "--timeout", "200ms");
-  await expect.poll(briefly, { timeout: 25_000 }).toMatchObject({
-    code: 4,
-    out: "@pay: no other member keeps it\nto fix this on another member, run: coterie namespace join @pay\n",
-  });
+  // A busy daemon may time out before it knows the reason, but no attempt may succeed.
+  const codes = new Set<number | null>();
+  const briefly = async (): Promise<string> => {
+    const { code, out } = await sync("-n", "@pay", "--timeout", "200ms");
+    codes.add(code);
+    return out;
+  };
+  const fix = "to fix this on another member, run: coterie namespace join @pay";
+  await expect.poll(briefly).toBe(`@pay: no other member keeps it\n${fix}\n`);
+  expect([...codes]).toEqual([4]);
   await coterieJson(["namespace", "join", "@pay"], other.info);
   await coterieJson(["folder", "join", "notes", at("copy")], other.info);
   expect(await sync("--with", "other")).toMatchObject({ code: 0 });

@@ -50,7 +50,9 @@ test("a member that sends something else is penalized, and one that asks too oft
   const penalize = vi.spyOn(context.node, "penalize");
   const responder = new TraceResponder(context);
   for (const bytes of [1, headerBytesMax + 1]) {
-    await expect(ask(responder, new Uint8Array(bytes))).rejects.toThrow();
+    await expect(ask(responder, new Uint8Array(bytes))).rejects.toMatchObject({
+      code: "BAD_FORMAT",
+    });
     expect(penalize).toHaveBeenLastCalledWith(
       somePeer,
       expect.objectContaining({ code: "BAD_FORMAT" }),

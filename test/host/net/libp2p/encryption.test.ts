@@ -214,6 +214,8 @@ test("the key exchange agrees with the library's, and refuses invalid keys", () 
   expect(crypto.generateX25519SharedKey(ours.privateKey, theirs.publicKey)).toEqual(shared);
   expect(crypto.generateX25519SharedKey(theirs.privateKey, ours.publicKey)).toEqual(shared);
   for (const invalid of [new Uint8Array(32), theirs.publicKey.subarray(1)]) {
-    expect(() => crypto.generateX25519SharedKey(ours.privateKey, invalid)).toThrow(Error);
+    expect(() => crypto.generateX25519SharedKey(ours.privateKey, invalid)).toThrow(
+      /derivation|Invalid JWK/,
+    );
   }
 });

@@ -132,7 +132,7 @@ test("a member cannot make another dial this machine, or a name", async () => {
   for (const address of ["/ip4/127.0.0.1/tcp/22", "/ip6/::1/tcp/22", "/dns4/localhost/tcp/22"]) {
     const frames = framesOf(await relayed!.newStream([punchProtocol], { signal }));
     await frames.write(encodeUtf8(address), { signal });
-    await expect(frames.read({ signal }), address).rejects.toThrow();
+    await expect(frames.read({ signal }), address).rejects.toThrow(/reset|EOF/);
   }
 });
 
@@ -173,7 +173,7 @@ test("nonsense sent to a relay ends only its stream", async () => {
     const stream = await connection!.newStream([relayProtocol], { signal });
     const frames = framesOf(stream);
     await frames.write(frame, { signal });
-    await expect(frames.read({ signal })).rejects.toThrow();
+    await expect(frames.read({ signal })).rejects.toThrow(/reset|EOF/);
   }
   expect(connection!.status).toBe("open");
 });

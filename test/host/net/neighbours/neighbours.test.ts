@@ -92,7 +92,7 @@ test("a node agrees to close only a link that it can spare", async () => {
   hub.keepConnected([kept.self], "voters");
   hub.bulk.on("test", { handle: () => undefined });
   await busy.bulk.open(hub.self, "test", signal());
-  await expect(ask(idle, hub, 2)).rejects.toThrow();
+  await expect(ask(idle, hub, 2)).rejects.toThrow(/reset|EOF/);
   expect(await ask(hub, idle, 1), "its only link").toBe(0);
   await expect.poll(() => ask(idle, hub, 0), { timeout: 20_000 }).toBe(1);
   expect([await ask(kept, hub, 1), await ask(busy, hub, 1)]).toEqual([0, 0]);
