@@ -4,6 +4,7 @@
  * sends nothing.
  */
 import QuickLRU from "quick-lru";
+import { Alarm } from "../core/alarm.ts";
 import { settledWithin, withDeadline } from "../core/concurrency.ts";
 import { toCoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
@@ -30,14 +31,15 @@ export class Refresher {
     maxSize: durabilityLimits.rememberedMax,
   });
   readonly #rounds = new IntervalTokenBucket(roundsBurst, roundIntervalMs);
-  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
+  readonly #alarm: Alarm;
   readonly #running = new Map<PeerId, number>();
 
   constructor(deps: DurabilityDeps, auditor: Auditor, signal: AbortSignal) {
     this.#deps = deps;
     this.#auditor = auditor;
     this.#signal = signal;
-    signal.addEventListener("abort", () => this.#timer?.cancel());
+    this.#alarm = new Alarm(deps.clock, () => this.#runRound());
+    signal.addEventListener("abort", () => this.#alarm.stop());
   }
 
   onChange(): void {
@@ -73,19 +75,13 @@ export class Refresher {
   }
 
   #schedule(wantedMs: number): void {
-    const { clock } = this.#deps;
-    if (wantedMs >= (this.#timer?.atMs ?? Infinity) || this.#signal.aborted) return;
-    const nowMs = clock.monotonicMs();
-    const atMs = this.#rounds.has(nowMs) ? wantedMs : Math.max(wantedMs, this.#rounds.nextMs);
-    if (atMs >= (this.#timer?.atMs ?? Infinity)) return;
-    this.#timer?.cancel();
-    this.#timer = { atMs, cancel: clock.after(atMs - nowMs, () => this.#runRound()) };
+    const hasRound = this.#rounds.has(this.#deps.clock.monotonicMs());
+    this.#alarm.at(hasRound ? wantedMs : Math.max(wantedMs, this.#rounds.nextMs));
   }
 
   #runRound(): void {
     const { clock, log } = this.#deps;
     const nowMs = clock.monotonicMs();
-    this.#timer = undefined;
     if (this.#rounds.has(nowMs)) this.#rounds.take(nowMs);
     try {
       const dataSets = this.#auditor.dataSets();

@@ -2,6 +2,7 @@
  * Brings this node's copies of sharded scopes in line with the placement. Nodes can disagree on who is down, so no decision here is
  * trusted with data: a copy goes only with receipts, see `HeldScope.handOff`.
  */
+import { Alarm } from "../core/alarm.ts";
 import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId, ScopeStores } from "../core/ports.ts";
 import type { MemberList } from "../membership/members.ts";
@@ -34,11 +35,12 @@ export class Placer implements PlacementFacts {
   readonly #deps: PlacerDeps;
   readonly #downSinceMs = new Map<PeerId, number>();
   readonly #leaving = new Set<ScopeId>();
-  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
+  readonly #alarm: Alarm;
   #isStopped = false;
 
   constructor(deps: PlacerDeps) {
     this.#deps = deps;
+    this.#alarm = new Alarm(deps.clock, () => this.#update());
   }
 
   readonly offerOf = (peer: PeerId): Offer | undefined => {
@@ -79,21 +81,16 @@ export class Placer implements PlacementFacts {
   }
 
   updateSoon(delayMs = settleMs): void {
-    const { clock } = this.#deps;
-    const atMs = clock.monotonicMs() + delayMs;
-    if (this.#isStopped || atMs >= (this.#timer?.atMs ?? Infinity)) return;
-    this.#timer?.cancel();
-    this.#timer = { atMs, cancel: clock.after(delayMs, () => this.#update()) };
+    this.#alarm.after(delayMs);
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#alarm.stop();
   }
 
   #update(): void {
     const { policies, self } = this.#deps;
-    this.#timer = undefined;
     const sharded = policies.all().filter((policy) => policy.rankedWriters.includes(self));
     if (sharded.length === 0) return;
     this.#attempt(this.#offer());

@@ -1,3 +1,4 @@
+import { backoffDelayMs } from "../../core/backoff.ts";
 import { type CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { Clock } from "../../core/ports.ts";
@@ -105,7 +106,7 @@ export class ImportBatcher {
   /** Retries while the daemon is `OVERLOADED`, for as long as a request may take. Removes what is written from `left`. */
   async #writeUnlessOverloaded(left: Set<Entry>): Promise<void> {
     const untilMs = this.#clock.monotonicMs() + limits.requestMsMax;
-    for (let delayMs = 10; ; delayMs = Math.min(delayMs * 2, 500)) {
+    for (let retry = 0; ; retry++) {
       try {
         await this.#write([...left], (entry) => left.delete(entry));
         return;
@@ -113,7 +114,7 @@ export class ImportBatcher {
         const canRetry = toCoterieError(error).code === "OVERLOADED";
         if (!canRetry || this.#clock.monotonicMs() >= untilMs) throw error;
       }
-      await this.#clock.sleep(delayMs);
+      await this.#clock.sleep(backoffDelayMs(retry, 10, 500));
     }
   }
 }

@@ -1,3 +1,4 @@
+import { Alarm } from "../../../core/alarm.ts";
 import type { Clock } from "../../../core/ports.ts";
 
 /** With many items, those that are due within this time share a wake-up, since each one reads them all. */
@@ -8,12 +9,12 @@ export class Timetable<Item> {
   readonly #clock: Clock;
   readonly #onDue: (item: Item) => void;
   readonly #dueMs = new Map<Item, number>();
-  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
-  #isStopped = false;
+  readonly #alarm: Alarm;
 
   constructor(clock: Clock, onDue: (item: Item) => void) {
     this.#clock = clock;
     this.#onDue = onDue;
+    this.#alarm = new Alarm(clock, (atMs) => this.#fire(atMs));
   }
 
   get size(): number {
@@ -25,7 +26,7 @@ export class Timetable<Item> {
     const dueMs = this.#clock.monotonicMs() + delayMs;
     if (dueMs >= (this.#dueMs.get(item) ?? Infinity)) return;
     this.#dueMs.set(item, dueMs);
-    this.#arm(dueMs);
+    this.#alarm.at(dueMs);
   }
 
   delete(item: Item): void {
@@ -33,25 +34,16 @@ export class Timetable<Item> {
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-  }
-
-  #arm(atMs: number): void {
-    if (this.#isStopped || atMs >= (this.#timer?.atMs ?? Infinity)) return;
-    this.#timer?.cancel();
-    const cancel = this.#clock.after(atMs - this.#clock.monotonicMs(), () => this.#fire(atMs));
-    this.#timer = { atMs, cancel };
+    this.#alarm.stop();
   }
 
   #fire(atMs: number): void {
-    this.#timer = undefined;
     const nowMs = Math.max(atMs, this.#clock.monotonicMs());
     let nextMs = Infinity;
     for (const [item, dueMs] of this.#dueMs) {
       if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs);
       else if (this.#dueMs.delete(item)) this.#onDue(item);
     }
-    this.#arm(Math.max(nextMs, nowMs + slackMs));
+    this.#alarm.at(Math.max(nextMs, nowMs + slackMs));
   }
 }

@@ -5,6 +5,7 @@
  * not answer at its known addresses, the rendezvous port of its IPs is tried, once per IP. All dials share a rate limit, so
  * that a thousand dead peers cost little.
  */
+import { backoffDelayMs } from "../../../core/backoff.ts";
 import { setBounded } from "../../../core/bounded-map.ts";
 import type { Clock, PeerId, Random } from "../../../core/ports.ts";
 import { TokenBucket } from "../../../core/token-bucket.ts";
@@ -325,8 +326,8 @@ type BackOffInput = {
 
 /** The pause before the next attempt. Its maximum is low soon after the loss and higher later. */
 export function backOffMs(input: BackOffInput, random: Random): number {
-  const grown = netLimits.reconnectBackoffFirstMs * 2 ** Math.min(input.failures, 20);
-  return Math.min(backOffMsMax(input), grown) * (0.5 + random.float() / 2);
+  const firstMs = netLimits.reconnectBackoffFirstMs;
+  return backoffDelayMs(input.failures, firstMs, backOffMsMax(input)) * (0.5 + random.float() / 2);
 }
 
 function backOffMsMax(input: BackOffInput): number {

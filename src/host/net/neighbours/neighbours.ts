@@ -1,5 +1,7 @@
 /** Carries out what `selection.ts` chooses, and dials other members on demand. */
 import type { Stream } from "@libp2p/interface";
+import { Alarm } from "../../../core/alarm.ts";
+import { backoffDelayMs } from "../../../core/backoff.ts";
 import { raceSignal, settledWithin } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { PeerId, Random } from "../../../core/ports.ts";
@@ -63,14 +65,15 @@ export class Neighbours {
   #dialAtMs = 0;
   #dialFailures = 0;
   #exploreAtMs = 0;
-  #wakeup: { readonly atMs: number; cancel(): void } | undefined;
+  readonly #evaluation: Alarm;
 
   constructor(deps: NeighboursDeps) {
     this.#deps = deps;
     this.#parting = new Parting(deps);
+    this.#evaluation = new Alarm(deps.clock, () => this.#evaluate());
     deps.members.set(deps.self, "live");
     deps.peers.onChange((peer, up, isAgreed) => this.#onPeer(peer, up, isAgreed));
-    deps.stopping.addEventListener("abort", () => this.#wakeup?.cancel());
+    deps.stopping.addEventListener("abort", () => this.#evaluation.stop());
   }
 
   register(): Promise<void> {
@@ -87,13 +90,13 @@ export class Neighbours {
     if (presence === "live" && wasReplaced && this.#links.size > 0) redial.forget(peer);
     if (presence === "live") redial.hurry(peer, this.#dialDelayMs(peer));
     failures.forget(peer);
-    this.#evaluateIn(changeMs);
+    this.#evaluation.after(changeMs);
   }
 
   /** As in `Net`. Both ends want the links of the unnamed list. */
   keepConnected(peers: readonly PeerId[], list?: string): void {
     this.#deps.redial.setWanted(peers, list, (peer) => (list ? 0 : this.#dialDelayMs(peer)));
-    this.#evaluateIn(changeMs);
+    this.#evaluation.after(changeMs);
   }
 
   /** Spares the link for a while. */
@@ -161,29 +164,20 @@ export class Neighbours {
       if (isAgreed) metrics.count("net.parted");
       if (!isAgreed || redial.isKept(peer)) redial.peerLost(peer);
     }
-    this.#evaluateIn(changeMs);
+    this.#evaluation.after(changeMs);
   }
 
   #agrees({ peer, isReferral }: PartRequest): boolean {
     const link = this.#links.get(peer);
     if (link === undefined) return false;
     link.isReferred ||= isReferral;
-    this.#evaluateIn(changeMs);
+    this.#evaluation.after(changeMs);
     if (this.#deps.isJoining() || (!isReferral && link.usedUntilMs > this.#nowMs)) return false;
     return agreesToPart(this.#deps, this.#describeLinks(), peer);
   }
 
-  #evaluateIn(delayMs: number): void {
-    const { clock, stopping } = this.#deps;
-    const atMs = this.#nowMs + delayMs;
-    if (stopping.aborted || atMs >= (this.#wakeup?.atMs ?? Infinity)) return;
-    this.#wakeup?.cancel();
-    this.#wakeup = { atMs, cancel: clock.after(delayMs, () => this.#evaluate()) };
-  }
-
   #evaluate(): void {
     const { members, redial } = this.#deps;
-    this.#wakeup = undefined;
     redial.setWanted(keptMembers(this.#deps), "neighbours", (peer) => this.#dialDelayMs(peer));
     this.#explore();
     if (this.#links.size === 0) return;
@@ -221,7 +215,7 @@ export class Neighbours {
     if (chosen.length === 0) return;
     // at first, discovery is dialling
     const waitMs = Math.max(this.#dialAtMs, this.#metAtMs + headStartMs) - this.#nowMs;
-    if (waitMs > 0) this.#evaluateIn(waitMs);
+    if (waitMs > 0) this.#evaluation.after(waitMs);
     else void this.#dialAll(chosen);
   }
 
@@ -233,24 +227,24 @@ export class Neighbours {
     const results = await Promise.allSettled(dials);
     const hasFailed = results.every(({ status }) => status === "rejected");
     this.#dialFailures = hasFailed ? this.#dialFailures + 1 : 0;
-    const pauseMs = netLimits.reconnectBackoffFirstMs * 2 ** this.#dialFailures;
-    this.#dialAtMs = this.#nowMs + Math.min(pauseMs, netLimits.exploreMs);
-    this.#evaluateIn(changeMs);
+    const { reconnectBackoffFirstMs: firstMs, exploreMs } = netLimits;
+    this.#dialAtMs = this.#nowMs + backoffDelayMs(this.#dialFailures, firstMs, exploreMs);
+    this.#evaluation.after(changeMs);
   }
 
   #closeSurplus(links: readonly Link[]): void {
     for (const request of partRequests(this.#deps, links)) {
       const link = this.#links.get(request.peer)!;
-      const pauseMs = netLimits.linkSettleMs * 2 ** link.requests++;
-      link.askAtMs = this.#nowMs + Math.min(pauseMs, netLimits.partRetryMsMax);
-      void this.#parting.ask(request).then(() => this.#evaluateIn(changeMs));
+      const { linkSettleMs, partRetryMsMax } = netLimits;
+      link.askAtMs = this.#nowMs + backoffDelayMs(link.requests++, linkSettleMs, partRetryMsMax);
+      void this.#parting.ask(request).then(() => this.#evaluation.after(changeMs));
     }
     const atRest = links.map((link) => ({ ...link, isBusy: false, isRecent: false, mayAsk: true }));
     if (partRequests(this.#deps, atRest).length === 0) return;
     for (const { peer, isKept } of links) {
       if (isKept || !this.#parting.isSupportedBy(peer)) continue;
       const pauseMs = this.#links.get(peer)!.askAtMs - this.#nowMs;
-      this.#evaluateIn(Math.max(pauseMs, netLimits.linkSettleMs));
+      this.#evaluation.after(Math.max(pauseMs, netLimits.linkSettleMs));
     }
   }
 
@@ -264,6 +258,6 @@ export class Neighbours {
         finder.dialPeer(peer, { attempt: 0, wasUp: false }).catch(() => undefined);
       }
     }
-    this.#evaluateIn(this.#exploreAtMs - this.#nowMs);
+    this.#evaluation.after(this.#exploreAtMs - this.#nowMs);
   }
 }
