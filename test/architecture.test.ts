@@ -85,8 +85,10 @@ const belowFeatures = [
   "src/migrations/",
   "src/yjs.ts",
   ...[
+    "command-file",
     "content-store",
     "feature",
+    "json-file",
     "member-calls",
     "problem",
     "namespace-errors",

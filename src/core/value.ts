@@ -55,6 +55,17 @@ export function parseJson(text: string, budget: JsonBudget = limits.jsonBudget):
   }
 }
 
+/** Parses a record that any member may have written. Returns undefined unless it has fields. */
+export function parseJsonFields(bytes: Uint8Array): Record<string, unknown> | undefined {
+  try {
+    const parsed: unknown = JSON.parse(decodeUtf8(bytes));
+    if (typeof parsed !== "object" || parsed === null) return undefined;
+    return parsed as Record<string, unknown>;
+  } catch {
+    return undefined;
+  }
+}
+
 /**
  * As `parseJson`, for JSON that carries many values within `valueDepth` brackets. Each value has a budget of its own, and may be
  * an empty array in the result, so that they are never all in memory. The caller slices them from the text.

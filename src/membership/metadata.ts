@@ -3,10 +3,11 @@
  * `members/<peer id>`. Anyone can write such an entry, so every field is checked and bounded when it is read. Layout:
  * docs/reference/formats/state.md, "Values".
  */
-import { decodeUtf8, encodeUtf8 } from "../core/codec.ts";
+import { encodeUtf8 } from "../core/codec.ts";
 import { toCoterieError } from "../core/errors.ts";
 import { type Tags, validTags } from "../core/tags.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
+import { parseJsonFields } from "../core/value.ts";
 import { membershipLimits } from "./limits.ts";
 
 export type MemberMetadata = {
@@ -142,7 +143,7 @@ export function encodeMetadata(metadata: MemberMetadata, previous?: Uint8Array):
 }
 
 function unknownFields(metadata: Uint8Array | undefined): JsonFields {
-  const fields = metadata === undefined ? {} : (parseFields(metadata) ?? {});
+  const fields = metadata === undefined ? {} : (parseJsonFields(metadata) ?? {});
   const unknown = Object.fromEntries(
     Object.entries(fields).filter(([name]) => !knownFields.has(name)),
   );
@@ -152,17 +153,8 @@ function unknownFields(metadata: Uint8Array | undefined): JsonFields {
 
 /** Returns undefined if name or version is missing. Drops invalid optional fields and truncates long texts. */
 export function decodeMetadata(bytes: Uint8Array): MemberMetadata | undefined {
-  const { name, version, left, labels } = parseFields(bytes) ?? {};
+  const { name, version, left, labels } = parseJsonFields(bytes) ?? {};
   if (typeof name !== "string" || typeof version !== "string") return undefined;
   const texts = { name: name.slice(0, textCharsMax), version: version.slice(0, textCharsMax) };
   return createMetadata({ ...texts, offline: left === true }, labels);
-}
-
-function parseFields(bytes: Uint8Array): JsonFields | undefined {
-  try {
-    const parsed: unknown = JSON.parse(decodeUtf8(bytes));
-    return typeof parsed === "object" && parsed !== null ? (parsed as JsonFields) : undefined;
-  } catch {
-    return undefined; // neither JSON nor UTF-8
-  }
 }

@@ -1,9 +1,10 @@
 /** The policies of all scopes, read from and written to `sys`, which nodes of every version replicate. */
-import { decodeUtf8, encodeUtf8 } from "../core/codec.ts";
+import { encodeUtf8 } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
 import { peerIdOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
+import { parseJsonFields } from "../core/value.ts";
 import { listRegisters, registerEntry, type RegisterRecord } from "../crdt/register.ts";
 import { memberKey } from "../membership/metadata.ts";
 import { timestampText } from "../state/hybrid-clock.ts";
@@ -196,11 +197,6 @@ export function parseFields(
   bytes: Uint8Array,
   bytesMax: number = scopeLimits.registerBytesMax,
 ): PolicyRegister["fields"] | undefined {
-  if (bytes.length > bytesMax) return undefined;
-  try {
-    const parsed: unknown = JSON.parse(decodeUtf8(bytes));
-    return typeof parsed === "object" && parsed !== null ? { ...parsed } : undefined;
-  } catch {
-    return undefined;
-  }
+  const fields = bytes.length > bytesMax ? undefined : parseJsonFields(bytes);
+  return fields && { ...fields };
 }

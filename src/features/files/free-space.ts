@@ -3,10 +3,11 @@
  * which no other member can change.
  */
 import { existsSync } from "node:fs";
-import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
+import { encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { alignedDelayMs } from "../../core/ticks.ts";
+import { parseJsonFields } from "../../core/value.ts";
 import { memberKey } from "../../membership/metadata.ts";
 import type { State } from "../../state/state.ts";
 import { getRegister, registerEntry } from "../../crdt/register.ts";
@@ -82,14 +83,9 @@ async function writeFreeSpace(
 /** Undefined if the member has published none, or nothing valid. */
 export function readFreeSpace(state: State, peer: PeerId): FreeSpace | undefined {
   const record = getRegister(state, namespace, freeSpaceKey(peer));
-  try {
-    const found: unknown = record && JSON.parse(decodeUtf8(record.value.bytes));
-    if (typeof found !== "object" || found === null) return undefined;
-    const { quota, free } = found as Record<string, unknown>;
-    return isByteCount(quota) && isByteCount(free) && free <= quota ? { quota, free } : undefined;
-  } catch {
-    return undefined; // another member wrote it
-  }
+  if (record === undefined) return undefined;
+  const { quota, free } = parseJsonFields(record.value.bytes) ?? {};
+  return isByteCount(quota) && isByteCount(free) && free <= quota ? { quota, free } : undefined;
 }
 
 /** The free space of each member, which is read once and after it changed. */

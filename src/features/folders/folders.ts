@@ -1,13 +1,12 @@
 /** The folders of this node, which `folders.json` stores: adding, joining and leaving them. */
 import { posix } from "node:path";
 import { type Static, Type } from "typebox";
-import { validate } from "../../api/validate.ts";
 import { CoterieError, quotePath, toCoterieError } from "../../core/errors.ts";
 import { parsePrivateName, type PrivateName } from "../../core/ids.ts";
-import { CommandFile } from "../../host/data-dir/command-file.ts";
 import { portableLinkTarget } from "../../host/platform/file-names.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { Policy } from "../../scopes/policy.ts";
+import { CommandFile } from "../command-file.ts";
 import { refusal } from "../namespace-errors.ts";
 import { hasName } from "../namespace-resolver.ts";
 import {
@@ -63,7 +62,7 @@ export class Folders {
     this.#file = new CommandFile({
       path: context.paths.folders,
       list: "folders",
-      validate: (content, name) => validate(FoldersFile, content, name),
+      schema: FoldersFile,
       log: context.log,
     });
   }

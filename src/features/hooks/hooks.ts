@@ -1,11 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Static, Type } from "typebox";
 import { CommandName } from "../../api/command-settings.ts";
-import { validate } from "../../api/validate.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
-import { CommandFile } from "../../host/data-dir/command-file.ts";
 import { checkProgram } from "../../host/process/run-command.ts";
+import { CommandFile } from "../command-file.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
 import { feature as folders } from "../folders/index.ts";
 import { type Problem, warning } from "../problem.ts";
@@ -37,7 +36,7 @@ export class Hooks {
     this.#file = new CommandFile({
       path: context.paths.hooks,
       list: "hooks",
-      validate: (content, name) => validate(HooksFile, content, name),
+      schema: HooksFile,
       log: context.log,
     });
   }

@@ -1,12 +1,12 @@
 /** What only this node had when its daemon stopped, for `leave` and `join`. The next start deletes it, so there is none after a crash. */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type Static, Type } from "typebox";
-import { validate } from "../../api/validate.ts";
+import { Type } from "typebox";
 import { humanCount } from "../../cli/format.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
-import { readTextFile, writeFileAtomic } from "../../host/files.ts";
+import { writeFileAtomic } from "../../host/files.ts";
+import { readJsonFile } from "../json-file.ts";
 import { quickCheck } from "./access-losses.ts";
 import type { LossContext } from "./holder-losses.ts";
 import { farewellLimits } from "./limits.ts";
@@ -42,12 +42,10 @@ export function saveLosses(paths: DataDirPaths, all: readonly Loss[]): Promise<v
 export async function readSavedLosses(paths: DataDirPaths): Promise<Loss[]> {
   if (!existsSync(paths.network) || !existsSync(paths.store)) return [];
   try {
-    const text = await readTextFile(paths.losses, { code: "BAD_DATA_DIR" });
-    if (text === undefined)
+    const file = await readJsonFile(paths.losses, Content, { secret: false, name: paths.losses });
+    if (file === undefined)
       return [unchecked("the daemon left no record, as after a crash, a restore or an upgrade")];
-    const content: unknown = JSON.parse(text);
-    validate(Content, content, paths.losses);
-    const { losses } = content as Static<typeof Content>;
+    const { losses } = file;
     return isOutdated(paths)
       ? [unchecked("the store was opened after the last check"), ...losses]
       : losses;

@@ -4,8 +4,9 @@
  */
 import { Check } from "typebox/schema";
 import { type Static, type TSchema, Type } from "typebox";
-import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
+import { encodeUtf8 } from "../../core/codec.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { parseJsonFields } from "../../core/value.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import type { DeferredWrite } from "../../state/write.ts";
 import { type FieldsRecord, listRecords, recordChange, recordDelete } from "../../crdt/record.ts";
@@ -106,17 +107,9 @@ export function ownFields<Shape extends TSchema>(
   shape: Shape,
 ): { readonly peerId: PeerId; readonly value: Static<Shape> }[] {
   return fields.flatMap(({ name, author, value: { bytes } }) => {
-    const value = name === author ? parseJson(bytes) : undefined;
+    const value = name === author ? parseJsonFields(bytes) : undefined;
     return Check(shape, value) ? [{ peerId: author, value }] : [];
   });
-}
-
-function parseJson(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(decodeUtf8(bytes));
-  } catch {
-    return undefined; // not from this program
-  }
 }
 
 /** `2026-12-17T03:00Z`; with seconds for runs that a user has started. */

@@ -4,8 +4,8 @@ import { CommandName } from "../../api/command-settings.ts";
 import { validate } from "../../api/validate.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
-import { CommandFile } from "../../host/data-dir/command-file.ts";
 import { checkProgram } from "../../host/process/run-command.ts";
+import { CommandFile } from "../command-file.ts";
 import type { FeatureContext } from "../feature.ts";
 import { underWay } from "../reporting.ts";
 import { type Problem, warning } from "../problem.ts";
@@ -38,7 +38,7 @@ export class Schedules {
     this.#file = new CommandFile({
       path: context.paths.schedules,
       list: "schedules",
-      validate: (content, name) => validate(SchedulesFile, content, name),
+      schema: SchedulesFile,
       log: context.log,
     });
   }

@@ -3,10 +3,9 @@
  * are stored only there and never shared with other members.
  */
 import { type Static, Type } from "typebox";
-import { validate } from "../../api/validate.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { readTextFile, writeFileAtomic } from "../../host/files.ts";
 import { type AllowRule, allowRuleText, parseAllowRule } from "../../membership/access.ts";
+import { readJsonFile, writeJsonFile } from "../json-file.ts";
 import { balancerPolicies, type BalancerPolicy } from "./balancer.ts";
 import { endpointText } from "../../api/local-port.ts";
 import {
@@ -64,11 +63,8 @@ const ServicesFile = Type.Object({
 
 /** Rejects with a coded error when any part of the file is invalid, because a part could expose more than intended. */
 export async function readLocalServices(path: string): Promise<LocalServices> {
-  const text = await readTextFile(path, { code: "BAD_DATA_DIR", secret: true });
-  if (text === undefined) return { exposed: [], forwards: [], shares: [] };
-  const file: unknown = JSON.parse(text);
-  validate(ServicesFile, file, "services.json");
-  const { exposures, forwards, shares = [] } = file as Static<typeof ServicesFile>;
+  const file = await readJsonFile(path, ServicesFile);
+  const { exposures = [], forwards = [], shares = [] } = file ?? {};
   return {
     exposed: exposures.map(({ name, ...terms }) => parseExposedService(name, terms, storedRule)),
     forwards: forwards.map(({ name, peer, ...forward }) => parseForward({ name, peer }, forward)),
@@ -103,7 +99,7 @@ export async function writeLocalServices(
     forwards.some(({ peer }) => peer)
   )
     file.version = 2;
-  await writeFileAtomic(path, `${JSON.stringify(file, undefined, 2)}\n`);
+  await writeJsonFile(path, file);
 }
 
 /** Throws `BAD_REQUEST`, `REFUSED` for a target on another machine, and what `parseRule` throws. */

@@ -2,10 +2,11 @@
  * The services of the network. Each member publishes a record for every service it provides in the shared state: namespace
  * `sys`, key `members/<peer id>/services/<name>`, which only that member can write.
  */
-import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
+import { encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { parseJsonFields } from "../../core/value.ts";
 import { memberKey } from "../../membership/metadata.ts";
 import type { MemberStatus } from "../../membership/effects.ts";
 import { getRegister, registerEntry, registerKeys } from "../../crdt/register.ts";
@@ -231,14 +232,10 @@ function formatServiceRecord({ http, weight, up }: ServiceRecord): string {
 /** Undefined for anything that is not a JSON object. Invalid fields get their defaults, and unknown ones are ignored. */
 export function parseServiceRecord(bytes: Uint8Array): ServiceRecord | undefined {
   if (bytes.length > limits.valueBytesMax) return undefined;
-  try {
-    const record: unknown = JSON.parse(decodeUtf8(bytes));
-    if (typeof record !== "object" || record === null) return undefined;
-    const { http, weight, up } = record as Record<string, unknown>;
-    return { http: http === true, weight: isWeight(weight) ? weight : 1, up: up !== false };
-  } catch {
-    return undefined;
-  }
+  const record = parseJsonFields(bytes);
+  if (record === undefined) return undefined;
+  const { http, weight, up } = record;
+  return { http: http === true, weight: isWeight(weight) ? weight : 1, up: up !== false };
 }
 
 function isWeight(value: unknown): value is number {

@@ -1,10 +1,10 @@
 /** Keeps receipts across restarts. Without the file, data only counts as unconfirmed until the next audit. */
-import { type Static, Type } from "typebox";
-import { validate } from "../../api/validate.ts";
+import { Type } from "typebox";
 import { toCoterieError } from "../../core/errors.ts";
 import type { Receipt } from "../../durability/receipts.ts";
-import { readTextFile, writeFileAtomic } from "../../host/files.ts";
+import { writeFileAtomic } from "../../host/files.ts";
 import type { FeatureContext } from "../feature.ts";
+import { readJsonFile } from "../json-file.ts";
 import { Lack } from "./schema.ts";
 import { lackView } from "./views.ts";
 
@@ -43,11 +43,8 @@ export class ReceiptsFile {
   async read(): Promise<Receipt[]> {
     const { log, paths } = this.#context;
     try {
-      const text = await readTextFile(paths.receipts, { code: "BAD_DATA_DIR" });
-      if (text === undefined) return [];
-      const content: unknown = JSON.parse(text);
-      validate(Content, content, paths.receipts);
-      return (content as Static<typeof Content>).receipts;
+      const options = { secret: false, name: paths.receipts };
+      return (await readJsonFile(paths.receipts, Content, options))?.receipts ?? [];
     } catch (error) {
       log.warn("ignoring the saved receipts", { reason: toCoterieError(error).message });
       return [];

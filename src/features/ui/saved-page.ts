@@ -1,11 +1,11 @@
 /**
  * Keeps the address of the page and the hashes of its sessions in a file, so that bookmarks and open pages outlast the daemon.
  */
-import { type Static, Type } from "typebox";
-import { validate } from "../../api/validate.ts";
+import { Type } from "typebox";
 import type { Clock } from "../../core/ports.ts";
-import { readTextFile, writeFileAtomic } from "../../host/files.ts";
+import { writeFileAtomic } from "../../host/files.ts";
 import type { SavedPage } from "../../pages/page-server.ts";
+import { readJsonFile } from "../json-file.ts";
 
 const PageFile = Type.Object({
   version: Type.Union([Type.Literal(1), Type.Literal(2)]),
@@ -26,11 +26,9 @@ export function savePage(
 
 /** Undefined if there is none. Throws `BAD_DATA_DIR` or `BAD_REQUEST` for a damaged file. */
 export async function readSavedPage(path: string): Promise<SavedPage | undefined> {
-  const text = await readTextFile(path, { code: "BAD_DATA_DIR", secret: true });
-  if (text === undefined) return undefined;
-  const file: unknown = JSON.parse(text);
-  validate(PageFile, file, "page.json");
-  const { version, port, root, sessions } = file as Static<typeof PageFile>;
+  const file = await readJsonFile(path, PageFile);
+  if (file === undefined) return undefined;
+  const { version, port, root, sessions } = file;
   // version 1 has the values of cookies, which the page no longer sends
   return { port, root, sessions: version === 1 ? [] : sessions };
 }

@@ -1,9 +1,9 @@
 /** Tokens of web applications, in `tokens.json`. Only their hashes are stored. */
 import { timingSafeEqual } from "node:crypto";
 import { type Static, Type } from "typebox";
-import { validate } from "../../api/validate.ts";
 import { encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { Semaphore } from "../../core/semaphore.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { fromHex, toHex } from "../../core/hex.ts";
 import { sha256 } from "../../core/identity.ts";
@@ -11,7 +11,7 @@ import { isNamespace, parsePrivateName, systemNamespaces } from "../../core/ids.
 import { limits } from "../../core/limits.ts";
 import { nameProblem } from "../../core/names.ts";
 import type { Clock, Random } from "../../core/ports.ts";
-import { readTextFile, writeFileAtomic } from "../../host/files.ts";
+import { readJsonFile, writeJsonFile } from "../json-file.ts";
 
 export const tokensMax = 64;
 const originsMax = 16;
@@ -71,8 +71,8 @@ type TokensDeps = {
 export class Tokens {
   readonly #deps: TokensDeps;
   #tokens: readonly StoredToken[] = [];
-  /** Settles after the last change, so that none is lost to another. */
-  #last: Promise<unknown> = Promise.resolve();
+  /** Changes are made one at a time, so that none is lost to another. */
+  readonly #changes = new Semaphore(1);
 
   constructor(deps: TokensDeps) {
     this.#deps = deps;
@@ -80,11 +80,8 @@ export class Tokens {
 
   /** Throws if the file cannot be read or is invalid; then there are no tokens. */
   async load(): Promise<void> {
-    const text = await readTextFile(this.#deps.path, { code: "BAD_DATA_DIR", secret: true });
-    if (text === undefined) return;
-    const file: unknown = JSON.parse(text);
-    validate(TokensFile, file, "tokens.json");
-    this.#tokens = (file as Static<typeof TokensFile>).tokens;
+    const file = await readJsonFile(this.#deps.path, TokensFile);
+    this.#tokens = file?.tokens ?? [];
   }
 
   list(): TokenInfo[] {
@@ -106,7 +103,7 @@ export class Tokens {
       expiresAt: expiresMs === undefined ? null : createdAt + expiresMs,
     };
     const secret = `coterie_${toHex(random.bytes(32))}`;
-    return this.#change(async () => {
+    return this.#changes.run(async () => {
       if (this.#tokens.some((token) => token.name === name)) {
         const hint = `choose another name, or remove it with: coterie token rm ${quote(name)}`;
         throw new CoterieError("CONFLICT", `there is already a token named ${name}`, { hint });
@@ -121,7 +118,7 @@ export class Tokens {
 
   /** Throws `NOT_FOUND`. */
   remove(name: string): Promise<void> {
-    return this.#change(async () => {
+    return this.#changes.run(async () => {
       const others = this.#tokens.filter((token) => token.name !== name);
       if (others.length === this.#tokens.length) {
         const hint = "coterie token ls lists them";
@@ -143,15 +140,8 @@ export class Tokens {
     return this.#tokens.some(({ origins }) => origins.includes(origin));
   }
 
-  #change<T>(work: () => Promise<T>): Promise<T> {
-    const done = this.#last.then(work);
-    this.#last = done.catch(() => undefined); // told to the caller
-    return done;
-  }
-
   async #save(tokens: readonly StoredToken[]): Promise<void> {
-    const text = JSON.stringify({ version: 1, tokens }, undefined, 2);
-    await writeFileAtomic(this.#deps.path, `${text}\n`);
+    await writeJsonFile(this.#deps.path, { version: 1, tokens });
     this.#tokens = tokens;
   }
 }

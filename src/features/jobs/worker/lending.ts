@@ -2,17 +2,10 @@
 import { access, constants, mkdir, rm } from "node:fs/promises";
 import { basename, join, sep } from "node:path";
 import { type Static, Type } from "typebox";
-import { validate } from "../../../api/validate.ts";
 import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { findDataDir, refuseDataDir } from "../../../host/data-dir/guard.ts";
-import {
-  errnoOf,
-  pathError,
-  readTextFile,
-  resolveLinks,
-  writeFileAtomic,
-} from "../../../host/files.ts";
+import { errnoOf, pathError, resolveLinks } from "../../../host/files.ts";
 import { lendingRefusal } from "../../../host/platform/refusals.ts";
 import {
   isAllowed,
@@ -21,6 +14,7 @@ import {
   resolveAllowRule,
 } from "../../../membership/access.ts";
 import type { FeatureContext } from "../../feature.ts";
+import { readJsonFile, writeJsonFile } from "../../json-file.ts";
 import { Limits } from "../protocol.ts";
 
 const AbsolutePath = Type.String({ pattern: "^/[^\\0]*$", maxLength: 4_096 });
@@ -91,12 +85,10 @@ export class Lending {
   async load(): Promise<void> {
     const { log, paths } = this.#context;
     try {
-      const text = await readTextFile(paths.lending, { code: "BAD_DATA_DIR", secret: true });
-      if (text === undefined) return;
+      const content = await readJsonFile(paths.lending, LendingFile);
+      if (content === undefined) return;
       checkCanLend(); // the file may come from another machine's backup
-      const content: unknown = JSON.parse(text);
-      validate(LendingFile, content, basename(paths.lending));
-      const { version: _version, ...settings } = content as Static<typeof LendingFile>;
+      const { version: _version, ...settings } = content;
       await this.#checkPrograms(settings);
       await this.#makeFolder(settings);
       this.#settings = settings;
@@ -125,8 +117,7 @@ export class Lending {
     if (![paths.jobs, this.#settings?.folder].includes(folder)) refuseDataDir("use", folder);
     await this.#checkPrograms(saved);
     await this.#makeFolder(saved);
-    const text = JSON.stringify({ version: 1, ...saved }, undefined, 2);
-    await writeFileAtomic(paths.lending, `${text}\n`);
+    await writeJsonFile(paths.lending, { version: 1, ...saved });
     this.#settings = saved;
     this.#problem = undefined;
     return saved;

@@ -1,15 +1,15 @@
 import { basename } from "node:path";
-import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import type { Log } from "../../core/ports.ts";
-import { Semaphore } from "../../core/semaphore.ts";
-import { readTextFile, writeFileAtomic } from "../files.ts";
+import type { TSchema } from "typebox";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
+import type { Log } from "../core/ports.ts";
+import { Semaphore } from "../core/semaphore.ts";
+import { readJsonFile, writeJsonFile } from "./json-file.ts";
 
 type CommandFileOptions = {
   readonly path: string;
   /** The property with the commands. */
   readonly list: string;
-  /** Throws if the content is invalid. */
-  readonly validate: (content: unknown, name: string) => void;
+  readonly schema: TSchema;
   readonly log: Log;
 };
 
@@ -41,9 +41,10 @@ export class CommandFile<Entry extends { readonly name: string }> {
 
   /** Starts the commands. Never rejects. */
   async load(start: (entry: Entry) => unknown): Promise<void> {
-    const { log, path } = this.#options;
+    const { list, log, path, schema } = this.#options;
     try {
-      for (const entry of await this.#read()) await start(entry);
+      const content = (await readJsonFile(path, schema)) as Record<string, Entry[]> | undefined;
+      for (const entry of content?.[list] ?? []) await start(entry);
     } catch (error) {
       this.#problem = `${basename(path)} is invalid: ${toCoterieError(error).message}`;
       log.error("commands do not run", { reason: this.#problem });
@@ -67,18 +68,8 @@ export class CommandFile<Entry extends { readonly name: string }> {
   async write(commands: Iterable<NamedSettings<Entry>>): Promise<void> {
     const { list, path } = this.#options;
     const entries = Array.from(commands, ({ name, settings }) => ({ name, ...settings }));
-    const text = JSON.stringify({ version: 1, [list]: entries }, undefined, 2);
     this.#isSaved = false;
-    await writeFileAtomic(path, `${text}\n`);
+    await writeJsonFile(path, { version: 1, [list]: entries });
     this.#isSaved = true;
-  }
-
-  async #read(): Promise<readonly Entry[]> {
-    const { list, path, validate } = this.#options;
-    const text = await readTextFile(path, { code: "BAD_DATA_DIR", secret: true });
-    if (text === undefined) return [];
-    const content = JSON.parse(text) as Record<string, readonly Entry[]>;
-    validate(content, basename(path));
-    return content[list]!;
   }
 }
