@@ -1,7 +1,7 @@
 /** Requests to other members. Each has a channel of its own, on which either side sends its message and ends. */
-import { badFormat, BinaryReader, BinaryWriter, concatBytes } from "../core/codec.ts";
 import { raceSignal, withDeadline } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
+import { encodeFrame, type Framing, readFrames } from "../core/framing.ts";
 import type { BulkChannel, MemberCalls, PeerId } from "../core/ports.ts";
 import { Semaphore } from "../core/semaphore.ts";
 import { TokenBuckets } from "../core/token-bucket.ts";
@@ -21,6 +21,12 @@ export const callLimits = {
   /** Of the calls by one member; further ones are delayed. */
   rate: { burst: 500, perSecond: 200 },
 } as const;
+
+export const callFraming: Framing = {
+  length: "u32",
+  bytesMax: callLimits.messageBytesMax,
+  tooLarge: "the message is too large",
+};
 
 export function memberCalls(context: CallContext, protocol: CallProtocol): MemberCalls {
   const { clock, net } = context;
@@ -107,32 +113,30 @@ async function respond(
 }
 
 /** Ends a call that could not be answered, and penalizes the caller if it was malformed. */
-export function abortCall({ node }: CallContext, channel: BulkChannel, thrown: unknown): void {
+export function abortCall(
+  { node }: Pick<CallContext, "node">,
+  channel: BulkChannel,
+  thrown: unknown,
+): void {
   const error = toCoterieError(thrown);
   if (error.code === "BAD_FORMAT")
     node.penalize(channel.peer, { code: error.code, reason: error.message });
   channel.abort(error);
 }
 
-export function frameMessage(message: Uint8Array): Uint8Array {
-  return new BinaryWriter().u32(message.length).bytes(message).finish();
-}
-
 async function sendMessage(channel: BulkChannel, message: Uint8Array): Promise<void> {
-  await channel.write(frameMessage(message));
+  await channel.write(encodeFrame(message, callFraming));
   await channel.end();
 }
 
 /** It does not wait for the end of the channel, which a caller sends a round trip later. */
-export async function readMessage({ chunks }: Pick<BulkChannel, "chunks">): Promise<Uint8Array> {
-  let bytes: Uint8Array = new Uint8Array(0);
-  for await (const chunk of chunks) {
-    bytes = concatBytes(bytes, chunk);
-    if (bytes.length < 4) continue;
-    const reader = new BinaryReader(bytes);
-    const length = reader.u32();
-    if (length > callLimits.messageBytesMax) badFormat("the message is too large");
-    if (reader.remaining >= length) return reader.bytes(length);
-  }
+function readMessage(channel: BulkChannel): Promise<Uint8Array> {
+  const messages = readFrames(channel, callFraming);
+  return nextMessage(messages).finally(() => messages.return());
+}
+
+export async function nextMessage(messages: AsyncIterator<Uint8Array>): Promise<Uint8Array> {
+  const next = await messages.next();
+  if (next.done !== true) return next.value;
   throw new CoterieError("UNREACHABLE", "the channel ended before its message");
 }

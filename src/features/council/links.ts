@@ -8,6 +8,7 @@ import type { BulkChannel, BulkHandler, PeerId } from "../../core/ports.ts";
 import { TokenBuckets } from "../../core/token-bucket.ts";
 import { dialTimeMs, needsDial } from "../../membership/dial-time.ts";
 import type { FeatureContext } from "../feature.ts";
+import { abortCall } from "../member-calls.ts";
 import { councilLimits } from "./limits.ts";
 import { type LocalVoters, OtherVotersError } from "./local-voters.ts";
 import {
@@ -96,15 +97,7 @@ export class Links implements BulkHandler {
 
   /** Answers the questions of another member. */
   handle(channel: BulkChannel): void {
-    const { node } = this.#deps;
-    const { peer } = channel;
-    this.#serve(channel).catch((thrown: unknown) => {
-      const error = toCoterieError(thrown);
-      if (error.code === "BAD_FORMAT") {
-        node.penalize(peer, { code: error.code, reason: error.message });
-      }
-      channel.abort(error);
-    });
+    this.#serve(channel).catch((thrown: unknown) => abortCall(this.#deps, channel, thrown));
   }
 
   async #serve(channel: BulkChannel): Promise<void> {

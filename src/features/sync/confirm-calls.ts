@@ -4,13 +4,14 @@
  */
 import { raceSignal, withDeadline } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { encodeFrame, readFrames } from "../../core/framing.ts";
 import type { BulkChannel, MemberCalls, PeerId } from "../../core/ports.ts";
 import {
   abortCall,
   type CallContext,
+  callFraming,
   callLimits,
-  frameMessage,
-  readMessage,
+  nextMessage,
   runsVersionBefore,
 } from "../member-calls.ts";
 
@@ -63,7 +64,7 @@ export class ConfirmCalls implements MemberCalls {
     const open = this.#takeIdle(peer) ?? (await this.#open(peer, signal));
     try {
       // A failed write also fails the read, which has the member's reason.
-      open.channel.write(frameMessage(request)).catch(() => undefined);
+      open.channel.write(encodeFrame(request, callFraming)).catch(() => undefined);
       const response = await raceSignal(open.read(), signal);
       this.#closeIdle(peer);
       const cancelClose = this.#context.clock.after(idleMs, () => this.#closeIdle(peer));
@@ -107,7 +108,9 @@ export class ConfirmCalls implements MemberCalls {
         const request = await read();
         await clock.sleep(0); // Gossip that came with the question is applied first.
         stopped.throwIfAborted();
-        await channel.write(frameMessage(await handler(channel.peer, request, stopped)));
+        await channel.write(
+          encodeFrame(await handler(channel.peer, request, stopped), callFraming),
+        );
       } catch (error) {
         return abortCall(this.#context, channel, error);
       } finally {
@@ -117,9 +120,7 @@ export class ConfirmCalls implements MemberCalls {
   }
 }
 
-/** The reader's iterator has no `return`, so that the end of a message does not end the chunks. */
 function withReader(channel: BulkChannel): OpenChannel {
-  const iterator = channel.chunks[Symbol.asyncIterator]();
-  const chunks = { [Symbol.asyncIterator]: () => ({ next: () => iterator.next() }) };
-  return { channel, read: () => readMessage({ chunks }) };
+  const messages = readFrames(channel, callFraming);
+  return { channel, read: () => nextMessage(messages) };
 }

@@ -1,18 +1,14 @@
 /** Asks the other members about a batch, and compares their clocks with this node's in the same exchange, as NTP does. */
 import { withDeadline } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { encodeFrame, readFrames } from "../../core/framing.ts";
 import type { BulkChannel, PeerId } from "../../core/ports.ts";
+import { Semaphore } from "../../core/semaphore.ts";
 import { dialTimeMs } from "../../membership/dial-time.ts";
 import type { FeatureContext } from "../feature.ts";
 import { traceLimits } from "./limits.ts";
 import type { Exchange, Reply } from "./merge.ts";
-import {
-  answerBytesMax,
-  decodeTraceAnswer,
-  encodeFrame,
-  readFrames,
-  tracePurpose,
-} from "./protocol.ts";
+import { answerFraming, decodeTraceAnswer, questionFraming, tracePurpose } from "./protocol.ts";
 
 type AskContext = Pick<FeatureContext, "clock" | "members" | "net">;
 
@@ -28,22 +24,19 @@ export async function askMembers(
     .present()
     .filter((peer) => peer !== net.self)
     .toSorted((a, b) => Number(connected.has(b)) - Number(connected.has(a)));
-  const replies: Reply[] = [];
-  const unasked = peers.entries();
-  const askOneByOne = async (inTime: AbortSignal): Promise<void> => {
-    for (const [index, peer] of unasked) {
-      const isGone = members.status(peer) === "failed" && !connected.has(peer);
-      let result: Exchange | string;
-      if (index >= traceLimits.membersMax) result = "was not asked: there are too many members";
-      else if (isGone) result = "has failed, so it was not asked";
-      else result = await ask(context, peer, question, inTime);
-      replies.push({ peer, name: members.name(peer) ?? "", result });
-    }
+  const turns = new Semaphore(traceLimits.membersAtOnce);
+  const replyOf = async (peer: PeerId, index: number, inTime: AbortSignal): Promise<Reply> => {
+    const isGone = members.status(peer) === "failed" && !connected.has(peer);
+    let result: Exchange | string;
+    if (index >= traceLimits.membersMax) result = "was not asked: there are too many members";
+    else if (isGone) result = "has failed, so it was not asked";
+    else result = await turns.run(() => ask(context, peer, question, inTime));
+    return { peer, name: members.name(peer) ?? "", result };
   };
   const askAll = (inTime: AbortSignal) =>
-    Promise.all(Array.from({ length: traceLimits.membersAtOnce }, () => askOneByOne(inTime)));
+    Promise.all(peers.map((peer, index) => replyOf(peer, index, inTime)));
   const withinMs = traceLimits.answersMs + dialTimeMs(members, peers);
-  await withDeadline(clock, withinMs, signal, askAll, "did not answer in time");
+  const replies = await withDeadline(clock, withinMs, signal, askAll, "did not answer in time");
   signal.throwIfAborted();
   return replies;
 }
@@ -62,12 +55,12 @@ async function ask(
   try {
     channel = await net.bulk.open(peer, tracePurpose, signal, "libp2p");
     signal.throwIfAborted();
-    const answers = readFrames(channel, answerBytesMax);
+    const answers = readFrames(channel, answerFraming);
     const untilMs = clock.monotonicMs() + traceLimits.questionsMs;
     for (let count = 0; count < traceLimits.questionsPerMember; count++) {
       if (best !== undefined && clock.monotonicMs() > untilMs) break;
       const [sentMs, beganMs] = [clock.wallMs(), clock.monotonicMs()];
-      await channel.write(encodeFrame(question));
+      await channel.write(encodeFrame(question, questionFraming));
       const next = await answers.next();
       const tookMs = clock.monotonicMs() - beganMs;
       if (next.done === true) throw new CoterieError("UNREACHABLE", "the peer did not answer");
@@ -78,8 +71,7 @@ async function ask(
   } catch (thrown) {
     const error = toCoterieError(thrown);
     channel?.abort(error);
-    const isOlder = error.code === "REFUSED";
-    return best ?? (isOlder ? "runs a version that cannot be traced" : error.message);
+    return best ?? error.message;
   } finally {
     signal.removeEventListener("abort", abort);
   }

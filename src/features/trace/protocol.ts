@@ -2,15 +2,10 @@
  * The question that members ask each other about a batch, and its answer. The question is the header of the batch, so a member
  * learns only about batches that it has itself. Layout: docs/reference/formats/wire.md, "Trace".
  */
-import {
-  badFormat,
-  BinaryReader,
-  BinaryWriter,
-  concatBytes,
-  decodeUtf8,
-} from "../../core/codec.ts";
+import { badFormat, BinaryReader, BinaryWriter, decodeUtf8 } from "../../core/codec.ts";
+import type { Framing } from "../../core/framing.ts";
 import { isPeerId } from "../../core/ids.ts";
-import type { BulkChannel } from "../../core/ports.ts";
+import { headerBytesMax } from "../../state/header.ts";
 import type { BatchArrival } from "../../state/recent-batches.ts";
 
 /** Names the protocol among the bulk channels. */
@@ -29,6 +24,8 @@ export type TraceAnswer = {
 const vias = ["local", "gossip", "reconciliation"] as const;
 const peerIdBytesMax = 64;
 export const answerBytesMax = 6 + 1 + 1 + (1 + peerIdBytesMax) + 3 * 6;
+export const questionFraming: Framing = { length: "u16", bytesMax: headerBytesMax };
+export const answerFraming: Framing = { length: "u16", bytesMax: answerBytesMax };
 
 export function encodeTraceAnswer({ clockMs, isStored, arrival }: TraceAnswer): Uint8Array {
   const out = new BinaryWriter().u48(Math.floor(clockMs)).u8(isStored ? 1 : 0);
@@ -52,27 +49,4 @@ export function decodeTraceAnswer(bytes: Uint8Array): TraceAnswer {
   reader.end();
   const times = { receivedMs, appliedMs, durableMs: durableMs === 0 ? undefined : durableMs };
   return { clockMs, isStored, arrival: { via, ...(from === "" ? {} : { from }), ...times } };
-}
-
-/** A frame is its length (u16) and its body. */
-export function encodeFrame(body: Uint8Array): Uint8Array {
-  return new BinaryWriter().u16(body.length).bytes(body).finish();
-}
-
-/** Yields the bodies of the frames that the peer sends. Throws `BAD_FORMAT` for one with more than `bytesMax`. */
-export async function* readFrames(
-  { chunks }: Pick<BulkChannel, "chunks">,
-  bytesMax: number,
-): AsyncGenerator<Uint8Array> {
-  let bytes: Uint8Array = new Uint8Array(0);
-  for await (const chunk of chunks) {
-    bytes = concatBytes(bytes, chunk);
-    while (bytes.length >= 2) {
-      const end = 2 + new BinaryReader(bytes).u16();
-      if (end > 2 + bytesMax) badFormat(`a frame of more than ${bytesMax} bytes`);
-      if (bytes.length < end) break;
-      yield bytes.subarray(2, end);
-      bytes = bytes.subarray(end);
-    }
-  }
 }

@@ -1,12 +1,13 @@
 /** Answers other members what this node knows about a batch. */
-import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { CoterieError } from "../../core/errors.ts";
+import { encodeFrame, readFrames } from "../../core/framing.ts";
 import type { BulkChannel, BulkHandler } from "../../core/ports.ts";
 import { TokenBuckets } from "../../core/token-bucket.ts";
 import { hasLiveEntries } from "../../state/header-index.ts";
-import { headerBytesMax } from "../../state/header.ts";
 import type { FeatureContext } from "../feature.ts";
+import { abortCall } from "../member-calls.ts";
 import { traceLimits } from "./limits.ts";
-import { encodeFrame, encodeTraceAnswer, readFrames, type TraceAnswer } from "./protocol.ts";
+import { answerFraming, encodeTraceAnswer, questionFraming, type TraceAnswer } from "./protocol.ts";
 
 /** Throws `BAD_FORMAT` if these bytes are not a header. */
 export function answerFor(
@@ -34,28 +35,24 @@ export class TraceResponder implements BulkHandler {
   }
 
   handle(channel: BulkChannel): void {
-    const { clock, metrics, node } = this.#context;
-    const { peer } = channel;
+    const { clock, metrics } = this.#context;
     const late = new CoterieError("TIMEOUT", "the peer did not end the channel in time");
     const cancel = clock.after(traceLimits.channelMs, () => channel.abort(late));
     this.#answerAll(channel)
       .catch((thrown: unknown) => {
-        const error = toCoterieError(thrown);
         metrics.count("trace.questions_refused");
-        if (error.code === "BAD_FORMAT") {
-          node.penalize(peer, { code: error.code, reason: error.message });
-        }
-        channel.abort(error);
+        abortCall(this.#context, channel, thrown);
       })
       .finally(cancel);
   }
 
   async #answerAll(channel: BulkChannel): Promise<void> {
-    for await (const question of readFrames(channel, headerBytesMax)) {
+    for await (const question of readFrames(channel, questionFraming)) {
       if (!this.#questions.take(channel.peer, this.#context.clock.monotonicMs())) {
         throw new CoterieError("OVERLOADED", "the peer asks too often");
       }
-      await channel.write(encodeFrame(encodeTraceAnswer(answerFor(this.#context, question))));
+      const answer = encodeTraceAnswer(answerFor(this.#context, question));
+      await channel.write(encodeFrame(answer, answerFraming));
     }
     await channel.end();
   }

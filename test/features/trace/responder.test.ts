@@ -1,12 +1,14 @@
 import { beforeAll, expect, test, vi } from "vitest";
+import { CoterieError } from "../../../src/core/errors.ts";
+import { encodeFrame, readFrames } from "../../../src/core/framing.ts";
 import type { BulkChannel } from "../../../src/core/ports.ts";
 import { channelPair } from "../../../src/features/services/tunnel.ts";
+import { askMembers } from "../../../src/features/trace/ask-members.ts";
 import { traceLimits } from "../../../src/features/trace/limits.ts";
 import {
-  answerBytesMax,
+  answerFraming,
   decodeTraceAnswer,
-  encodeFrame,
-  readFrames,
+  questionFraming,
   type TraceAnswer,
 } from "../../../src/features/trace/protocol.ts";
 import { TraceResponder } from "../../../src/features/trace/responder.ts";
@@ -26,8 +28,8 @@ beforeAll(async () => {
 async function ask(responder: TraceResponder, question: Uint8Array): Promise<TraceAnswer> {
   const [near, far] = channelPair(somePeer);
   responder.handle(far as BulkChannel);
-  await near.write(encodeFrame(question));
-  const { value } = await readFrames(near, answerBytesMax).next();
+  await near.write(encodeFrame(question, questionFraming));
+  const { value } = await readFrames(near, answerFraming).next();
   await near.end();
   return decodeTraceAnswer(value as Uint8Array);
 }
@@ -68,4 +70,11 @@ test("a member that sends something else is penalized, and one that asks too oft
   expect(answered).toBeGreaterThan(traceLimits.questionsBurst / 2);
   expect(answered).toBeLessThan(1.5 * traceLimits.questionsBurst);
   expect(penalize).not.toHaveBeenCalled();
+});
+
+test("a member that refuses while it starts is not reported as an old version", async () => {
+  vi.spyOn(context.members, "present").mockReturnValueOnce([somePeer]);
+  vi.spyOn(context.net.bulk, "open").mockRejectedValueOnce(new CoterieError("REFUSED", "refused"));
+  const replies = await askMembers(context, new Uint8Array(1), new AbortController().signal);
+  expect(replies).toMatchObject([{ peer: somePeer, result: "refused" }]);
 });

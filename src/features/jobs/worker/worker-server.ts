@@ -1,8 +1,9 @@
 /** Serves the submitters of jobs over the network: their jobs, and what running ones have written so far. */
 import { encodeJsonLine, readJsonLines } from "../../../api/json-lines.ts";
-import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { CoterieError } from "../../../core/errors.ts";
 import type { BulkChannel, BulkHandler } from "../../../core/ports.ts";
 import type { FeatureContext } from "../../feature.ts";
+import { abortCall } from "../../member-calls.ts";
 import { jobLimits } from "../limits.ts";
 import type { LocalWorker } from "./local-worker.ts";
 import { jobLogsPurpose, jobsPurpose, LogRequest, SubmitterLine } from "../protocol.ts";
@@ -11,15 +12,10 @@ type ServerContext = Pick<FeatureContext, "net" | "node">;
 
 /** Returns a function that ends it. */
 export function serveSubmitters(context: ServerContext, worker: LocalWorker): () => void {
-  const { net, node } = context;
+  const { net } = context;
   const handler = (serve: (channel: BulkChannel) => Promise<void>): BulkHandler["handle"] => {
     return (channel) => {
-      serve(channel).catch((thrown: unknown) => {
-        const error = toCoterieError(thrown);
-        const { code, message: reason } = error;
-        if (code === "BAD_FORMAT") node.penalize(channel.peer, { code, reason });
-        channel.abort(error);
-      });
+      serve(channel).catch((thrown: unknown) => abortCall(context, channel, thrown));
     };
   };
   const endings = [
