@@ -1,8 +1,10 @@
+import { table } from "../../scripts/reference/markdown.ts";
+
 export type Cell = string | number | null;
 
 export function markdownTable(head: readonly string[], rows: readonly (readonly Cell[])[]): string {
-  const line = (cells: readonly Cell[]): string => `| ${cells.map(cellText).join(" | ")} |`;
-  return [line(head), line(head.map(() => "---")), ...rows.map(line)].join("\n");
+  const texts = rows.map((row) => row.map(cellText));
+  return table(head, texts);
 }
 
 /** Numbers below 100 get one decimal. */

@@ -2,7 +2,7 @@
  * Lists: aligned columns with a heading on a terminal; elsewhere one row per line, fields separated by tabs, no
  * heading, unrounded. Every field is escaped here, so that no row can pass for two.
  */
-import { escapeText } from "./format.ts";
+import { escapeText, humanAgo, isoTime } from "./format.ts";
 
 /** Columns that text takes on a terminal: two for wide characters (UAX 11) and emoji, none for combining marks. */
 const wideCharacters =
@@ -51,6 +51,19 @@ export type Column<Row> = {
   readonly right?: true;
   readonly widthMax?: number;
 };
+
+/** A column of Unix milliseconds: how long ago on a terminal, ISO 8601 elsewhere. */
+export function timeColumn<Row>(
+  title: string,
+  of: (row: Row) => number | null,
+  otherwise = "-",
+): Column<Row> {
+  const shown = (format: (at: number) => string) => (row: Row) => {
+    const at = of(row);
+    return at === null ? otherwise : format(at);
+  };
+  return { title, plain: shown(isoTime), human: shown((at) => humanAgo(at, Date.now())) };
+}
 
 export type TableStyle = { readonly tty: boolean; readonly paint: Paint };
 

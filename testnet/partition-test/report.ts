@@ -1,4 +1,5 @@
 /** What the partition test prints: one line for each round, and a table of all kinds at the end. */
+import { type Column, fitColumns, noPaint, tableLines } from "../../src/cli/table.ts";
 import { percentile } from "../../src/core/percentile.ts";
 import { type Finding, findingText } from "../model/check-history.ts";
 import { countsText } from "../model/load.ts";
@@ -45,36 +46,27 @@ export function summarize(rounds: readonly Round[]): SummaryRow[] {
   });
 }
 
-const titles = [
-  "kind",
-  "rounds",
-  "median ms",
-  "worst ms",
-  "writes",
-  "lost",
-  "resurrected",
-  "wrong",
-] as const;
+const summaryColumns: readonly Column<SummaryRow>[] = [
+  { title: "kind", plain: ({ kind }) => kind.padEnd(10) },
+  { title: "rounds", plain: ({ rounds }) => String(rounds), right: true },
+  { title: "median ms", plain: ({ medianMs }) => String(medianMs ?? "never"), right: true },
+  { title: "worst ms", plain: ({ worstMs }) => String(worstMs ?? "never"), right: true },
+  { title: "writes", plain: ({ acknowledged }) => String(acknowledged), right: true },
+  { title: "lost", plain: ({ lost }) => String(lost), right: true },
+  { title: "resurrected", plain: ({ resurrected }) => String(resurrected), right: true },
+  { title: "wrong", plain: ({ wrong }) => String(wrong), right: true },
+  { title: "faults inside", plain: outagesText },
+];
+
+function outagesText({ outages }: SummaryRow): string {
+  const inside = Object.entries(outages).filter(([name]) => name !== "none");
+  return inside.map(([name, times]) => `${name} ${times}`).join(", ") || "-";
+}
 
 /** Omits the last column if it does not fit; the line of each round names its fault too. */
 export function tableText(rows: readonly SummaryRow[], columns: number): string {
-  const lines = rows.map((row) => {
-    const { kind, rounds, medianMs, worstMs, acknowledged, lost, resurrected, wrong } = row;
-    const took = [medianMs ?? "never", worstMs ?? "never"];
-    const cells = [kind, rounds, ...took, acknowledged, lost, resurrected, wrong].map((cell, at) =>
-      at === 0 ? String(cell).padEnd(10) : String(cell).padStart(titles[at]!.length),
-    );
-    const inside = Object.entries(row.outages).filter(([name]) => name !== "none");
-    const faults = inside.map(([name, times]) => `${name} ${times}`).join(", ");
-    return [...cells, faults === "" ? "-" : faults];
-  });
-  const head = [
-    ...titles.map((title, at) => (at === 0 ? title.padEnd(10) : title)),
-    "faults inside",
-  ];
-  const table = [head, ...lines];
-  const fits = table.every((cells) => cells.join("  ").length <= columns);
-  return table.map((cells) => (fits ? cells : cells.slice(0, -1)).join("  ")).join("\n");
+  const shown = fitColumns(summaryColumns, rows, ["faults inside"], columns);
+  return tableLines(shown, rows, { tty: true, paint: noPaint }).join("\n");
 }
 
 export function roundText(at: number, round: Round): string {

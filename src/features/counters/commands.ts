@@ -1,6 +1,6 @@
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { escapeText, humanAgo, isoTime, shortPeerId } from "../../cli/format.ts";
+import { escapeText, shortPeerId } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
 import {
   limitOption,
@@ -9,7 +9,7 @@ import {
   type NamespaceOptions,
   prefixOption,
 } from "../../cli/options.ts";
-import type { Column } from "../../cli/table.ts";
+import { type Column, timeColumn } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { CounterItem } from "./routes.ts";
 
@@ -104,18 +104,12 @@ async function del(
   else out.noteOnTerminal(`deleted ${escapeText(key)}`);
 }
 
-function counterColumns(now: number): readonly Column<CounterItem>[] {
-  return [
-    { title: "KEY", plain: (item) => item.key, widthMax: 48 },
-    { title: "VALUE", plain: (item) => item.value, right: true },
-    {
-      title: "COUNTED",
-      plain: (item) => isoTime(item.writtenAt),
-      human: (item) => humanAgo(item.writtenAt, now),
-    },
-    { title: "BY", plain: (item) => item.author, human: (item) => shortPeerId(item.author) },
-  ];
-}
+const counterColumns: readonly Column<CounterItem>[] = [
+  { title: "KEY", plain: (item) => item.key, widthMax: 48 },
+  { title: "VALUE", plain: (item) => item.value, right: true },
+  timeColumn("COUNTED", (item) => item.writtenAt),
+  { title: "BY", plain: (item) => item.author, human: (item) => shortPeerId(item.author) },
+];
 
 async function ls(call: CommandContext, options: ListingOptions): Promise<void> {
   const { client } = call;
@@ -123,6 +117,6 @@ async function ls(call: CommandContext, options: ListingOptions): Promise<void> 
   const listing = listPages(options, (query) =>
     client.request("GET /v1/counter/{ns}", { ns, query }),
   );
-  const columns = options.long ? counterColumns(Date.now()) : undefined;
+  const columns = options.long ? counterColumns : undefined;
   await printListing(call, listing, ({ key }) => key, columns);
 }

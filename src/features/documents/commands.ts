@@ -1,13 +1,6 @@
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import {
-  escapeBlock,
-  escapeText,
-  humanAgo,
-  humanBytes,
-  isoTime,
-  shortPeerId,
-} from "../../cli/format.ts";
+import { escapeBlock, escapeText, humanBytes, isoTime, shortPeerId } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
 import {
   limitOption,
@@ -19,7 +12,7 @@ import {
 } from "../../cli/options.ts";
 import { openOutputFile } from "../../cli/output-file.ts";
 import type { Output } from "../../cli/output.ts";
-import type { Column } from "../../cli/table.ts";
+import { type Column, timeColumn } from "../../cli/table.ts";
 import { editCommand } from "./edit-command.ts";
 import type { DocList } from "./routes.ts";
 
@@ -156,28 +149,22 @@ async function ls(call: CommandContext, options: ListingOptions): Promise<void> 
   const documents = listPages(options, (query) =>
     client.request("GET /v1/doc/{ns}", { ns, query }),
   );
-  const columns = options.long ? docColumns(Date.now()) : undefined;
+  const columns = options.long ? docColumns : undefined;
   await printListing(call, documents, ({ key }) => key, columns);
 }
 
-function docColumns(now: number): readonly Column<DocList["items"][number]>[] {
-  return [
-    { title: "KEY", plain: ({ key }) => key, widthMax: 48 },
-    {
-      title: "WRITTEN",
-      plain: ({ writtenAt }) => isoTime(writtenAt),
-      human: ({ writtenAt }) => humanAgo(writtenAt, now),
-    },
-    { title: "WRITERS", plain: ({ writers }) => String(writers), right: true },
-    { title: "ENTRIES", plain: ({ entries }) => String(entries), right: true },
-    {
-      title: "SIZE",
-      plain: ({ bytes }) => String(bytes),
-      human: ({ bytes }) => humanBytes(bytes),
-      right: true,
-    },
-  ];
-}
+const docColumns: readonly Column<DocList["items"][number]>[] = [
+  { title: "KEY", plain: ({ key }) => key, widthMax: 48 },
+  timeColumn("WRITTEN", ({ writtenAt }) => writtenAt),
+  { title: "WRITERS", plain: ({ writers }) => String(writers), right: true },
+  { title: "ENTRIES", plain: ({ entries }) => String(entries), right: true },
+  {
+    title: "SIZE",
+    plain: ({ bytes }) => String(bytes),
+    human: ({ bytes }) => humanBytes(bytes),
+    right: true,
+  },
+];
 
 async function del(
   { client, out }: CommandContext,

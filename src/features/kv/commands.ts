@@ -7,8 +7,6 @@ import {
   bytesAsText,
   escapeBlock,
   escapeText,
-  humanAgo,
-  isoTime,
   plural,
   shortPeerId,
   valueText,
@@ -22,7 +20,7 @@ import {
   type NamespaceOptions,
   prefixOption,
 } from "../../cli/options.ts";
-import type { Column } from "../../cli/table.ts";
+import { type Column, timeColumn } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { followLinks } from "../../cli/output-file.ts";
 import { refuseNodeFile } from "../../host/data-dir/guard.ts";
@@ -189,15 +187,10 @@ async function getConcurrentValues(
 ): Promise<void> {
   const item = await client.request("GET /v1/multi/{ns}/{key}", { ns, key });
   if (out.json) return out.printJson(item);
-  const now = Date.now();
   return out.printTable<(typeof item.values)[number]>(
     [
       { title: "VALUE", plain: valueText },
-      {
-        title: "WRITTEN",
-        plain: (value) => isoTime(value.writtenAt),
-        human: (value) => humanAgo(value.writtenAt, now),
-      },
+      timeColumn("WRITTEN", (value) => value.writtenAt),
       {
         title: "AUTHOR",
         plain: (value) => value.author,
@@ -266,11 +259,7 @@ const valueColumns = 60;
 function kvColumns(now: number): readonly Column<KvItem>[] {
   return [
     { title: "KEY", plain: (item) => item.key, widthMax: keyColumns },
-    {
-      title: "WRITTEN",
-      plain: (item) => isoTime(item.writtenAt),
-      human: (item) => humanAgo(item.writtenAt, now),
-    },
+    timeColumn("WRITTEN", (item) => item.writtenAt),
     { title: "AUTHOR", plain: (item) => item.author, human: (item) => shortPeerId(item.author) },
     {
       title: "VALUE",

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from "commander";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { escapeText, humanAgo, humanCount, isoTime, plural, valueText } from "../../cli/format.ts";
+import { escapeText, humanCount, plural, valueText } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
 import { memberNames } from "../../cli/member-names.ts";
 import {
@@ -12,7 +12,7 @@ import {
   prefixOption,
 } from "../../cli/options.ts";
 import { ProgressLine } from "../../cli/output.ts";
-import { type Column, truncate } from "../../cli/table.ts";
+import { type Column, timeColumn, truncate } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import type { KeyUndo, KeyVersion } from "./history-routes.ts";
 import { expiryPrefix } from "./expiry-text.ts";
@@ -65,11 +65,7 @@ async function history(call: CommandContext, key: string, options: NamespaceOpti
   const nameOf = memberNames(out.tty ? (await client.request("GET /v1/members")).members : []);
   const columns: Column<KeyVersion>[] = [
     { title: "STAMP", plain: ({ stamp }) => stamp },
-    {
-      title: "WRITTEN",
-      plain: ({ writtenAt }) => isoTime(writtenAt),
-      human: ({ writtenAt }) => humanAgo(writtenAt, Date.now()),
-    },
+    timeColumn("WRITTEN", ({ writtenAt }) => writtenAt),
     { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => nameOf(author) },
     {
       title: "VALUE",

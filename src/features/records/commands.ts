@@ -4,8 +4,6 @@ import {
   escapeBlock,
   escapeText,
   fieldsText,
-  humanAgo,
-  isoTime,
   plural,
   shortPeerId,
   valueText,
@@ -18,7 +16,7 @@ import {
   type NamespaceOptions,
   prefixOption,
 } from "../../cli/options.ts";
-import type { Column } from "../../cli/table.ts";
+import { type Column, timeColumn } from "../../cli/table.ts";
 import { StoredJson } from "../../api/stored-json.ts";
 import type { WrittenValue } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
@@ -130,24 +128,16 @@ async function unset(
 
 type NamedValue = WrittenValue & { readonly name: string };
 
-function fieldColumns(now: number): readonly Column<NamedValue>[] {
-  return [
-    { title: "FIELD", plain: ({ name }) => name, widthMax: 48 },
-    { title: "VALUE", plain: valueText },
-    ...writtenColumns(now),
-  ];
-}
+const writtenColumns: readonly Column<Pick<NamedValue, "author" | "writtenAt">>[] = [
+  timeColumn("WRITTEN", ({ writtenAt }) => writtenAt),
+  { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => shortPeerId(author) },
+];
 
-function writtenColumns(now: number): readonly Column<Pick<NamedValue, "author" | "writtenAt">>[] {
-  return [
-    {
-      title: "WRITTEN",
-      plain: ({ writtenAt }) => isoTime(writtenAt),
-      human: ({ writtenAt }) => humanAgo(writtenAt, now),
-    },
-    { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => shortPeerId(author) },
-  ];
-}
+const fieldColumns: readonly Column<NamedValue>[] = [
+  { title: "FIELD", plain: ({ name }) => name, widthMax: 48 },
+  { title: "VALUE", plain: valueText },
+  ...writtenColumns,
+];
 
 async function get(
   call: CommandContext,
@@ -160,7 +150,7 @@ async function get(
   if (field !== undefined) return printField(call, record, field);
   if (out.json) return out.printJson(record);
   const fields = Object.entries(record.fields).map(([name, value]) => ({ ...value, name }));
-  return out.printTable(fieldColumns(Date.now()), fields);
+  return out.printTable(fieldColumns, fields);
 }
 
 /** Prints the value as `coterie kv get` does. */
@@ -196,7 +186,7 @@ async function ls(call: CommandContext, options: ListingOptions): Promise<void> 
   );
   const columns: readonly Column<RecordItem>[] = [
     { title: "KEY", plain: (item) => item.key, widthMax: 48 },
-    ...writtenColumns(Date.now()),
+    ...writtenColumns,
     { title: "FIELDS", plain: (item) => fieldsText(item.fields), widthMax: 60 },
   ];
   return printListing(call, records, ({ key }) => key, options.long ? columns : undefined);

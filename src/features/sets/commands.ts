@@ -1,6 +1,6 @@
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { escapeText, humanAgo, isoTime, plural, shortPeerId } from "../../cli/format.ts";
+import { escapeText, plural, shortPeerId } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
 import {
   limitOption,
@@ -9,7 +9,7 @@ import {
   type NamespaceOptions,
   prefixOption,
 } from "../../cli/options.ts";
-import type { Column } from "../../cli/table.ts";
+import { type Column, timeColumn } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { setLimits } from "./limits.ts";
 import type { SetElementView } from "./routes.ts";
@@ -98,17 +98,11 @@ async function has(
   }
 }
 
-function elementColumns(now: number): readonly Column<SetElementView>[] {
-  return [
-    { title: "ELEMENT", plain: (item) => item.element, widthMax: 60 },
-    {
-      title: "ADDED",
-      plain: (item) => isoTime(item.writtenAt),
-      human: (item) => humanAgo(item.writtenAt, now),
-    },
-    { title: "BY", plain: (item) => item.author, human: (item) => shortPeerId(item.author) },
-  ];
-}
+const elementColumns: readonly Column<SetElementView>[] = [
+  { title: "ELEMENT", plain: (item) => item.element, widthMax: 60 },
+  timeColumn("ADDED", (item) => item.writtenAt),
+  { title: "BY", plain: (item) => item.author, human: (item) => shortPeerId(item.author) },
+];
 
 async function ls(
   call: CommandContext,
@@ -124,6 +118,6 @@ async function ls(
   const elements = listPages(options, (query) =>
     client.request("GET /v1/set/{ns}/{key}", { ns, key, query }),
   );
-  const columns = options.long ? elementColumns(Date.now()) : undefined;
+  const columns = options.long ? elementColumns : undefined;
   return printListing(call, elements, ({ element }) => element, columns);
 }

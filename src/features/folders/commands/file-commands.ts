@@ -1,25 +1,13 @@
 /** The commands about versions of files. */
 import type { CommandContext } from "../../../cli/context.ts";
-import { escapeText, humanAgo, humanBytes, isoTime, plural } from "../../../cli/format.ts";
+import { escapeText, humanBytes, isoTime, plural } from "../../../cli/format.ts";
 import { listNames, type NameOf } from "../../../cli/member-names.ts";
 import { requestNames } from "../../../cli/request-names.ts";
 import { ProgressLine } from "../../../cli/output.ts";
-import type { Column } from "../../../cli/table.ts";
+import { type Column, timeColumn } from "../../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../../core/errors.ts";
 import type { Conflicts, FileHistory } from "../schema.ts";
 import { findFolders, findPath } from "./find-folder.ts";
-
-function timeColumn<Row>(
-  title: string,
-  of: (row: Row) => number | null,
-  otherwise = "-",
-): Column<Row> {
-  const shown = (format: (at: number) => string) => (row: Row) => {
-    const at = of(row);
-    return at === null ? otherwise : format(at);
-  };
-  return { title, plain: shown(isoTime), human: shown((at) => humanAgo(at, Date.now())) };
-}
 
 type ConflictRow = Conflicts["conflicts"][number] & { readonly folder: string };
 

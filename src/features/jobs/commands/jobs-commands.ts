@@ -1,11 +1,11 @@
 /** `coterie jobs`: the jobs that this node submitted. */
 import type { Command } from "../../../cli/command.ts";
 import type { CommandContext } from "../../../cli/context.ts";
-import { escapeText, humanAgo, humanBytes, humanDuration, isoTime } from "../../../cli/format.ts";
+import { escapeText, humanBytes, humanDuration, isoTime } from "../../../cli/format.ts";
 import type { NameOf } from "../../../cli/member-names.ts";
 import { requestNames } from "../../../cli/request-names.ts";
 import { limitOption } from "../../../cli/options.ts";
-import type { Column } from "../../../cli/table.ts";
+import { type Column, timeColumn } from "../../../cli/table.ts";
 import { printStreams } from "./print-job.ts";
 import type { JobView } from "../submitter/routes.ts";
 
@@ -56,11 +56,7 @@ function columns(now: number, nameOf: NameOf): readonly Column<JobView>[] {
       style: ({ state }) => (state === "failed" ? "red" : "green"),
     },
     { title: "ON", plain: (job) => whereText(job, nameOf) },
-    {
-      title: "SUBMITTED",
-      plain: ({ submittedAt }) => isoTime(submittedAt),
-      human: ({ submittedAt }) => humanAgo(submittedAt, now),
-    },
+    timeColumn("SUBMITTED", ({ submittedAt }) => submittedAt),
     {
       title: "TOOK",
       plain: ({ endedAt, submittedAt }) => String((endedAt ?? now) - submittedAt),
