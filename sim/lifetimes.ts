@@ -15,15 +15,11 @@ import type { LiveEntry } from "../src/state/live-entries.ts";
 import { predecessorOf } from "../src/state/predecessors.ts";
 import { silentLog } from "../test/support/silent-log.ts";
 import { cutLinks } from "./link-faults.ts";
-import { Model } from "./model.ts";
-import { Prng } from "./prng.ts";
 import { createNodes } from "./scopes/nodes.ts";
 import { pairsAround } from "./scopes/plan.ts";
 import type { Process, SimNode } from "./sim-node.ts";
 import type { Outcome, SimulationOptions } from "./simulation.ts";
-import { Trace } from "./trace.ts";
-import { VirtualTime } from "./virtual-clock.ts";
-import { Wires } from "./wires.ts";
+import { World } from "./world.ts";
 
 const namespace = "default";
 const busyKeys = ["a", "b", "c"];
@@ -48,27 +44,19 @@ function liveOn({ process }: SimNode, key: string): LiveEntry | undefined {
   return live;
 }
 
-class LifetimeSimulation {
-  readonly #prng: Prng;
-  readonly #time: VirtualTime;
-  readonly #trace: Trace;
-  readonly #wires: Wires;
-  readonly #model: Model;
+class LifetimeSimulation extends World<Outcome> {
   readonly #nodes: SimNode[];
   #acknowledged = 0;
 
   constructor(seed: number, { print, flushesEarly = false }: SimulationOptions) {
-    const prng = (this.#prng = new Prng(seed));
-    this.#trace = new Trace(print);
-    this.#time = new VirtualTime(prng.fork("ties"));
-    this.#wires = new Wires(this.#time, prng.fork("wires"), this.#trace, 5);
-    this.#model = new Model(() => this.#time.nowMs);
+    super(seed, print);
+    const { prng } = this;
     const options = { nodes: prng.pick([2, 3, 3, 4]), connectionsWanted: 3, flushesEarly };
-    this.#nodes = createNodes(this.#wires, this.#model, prng, options);
+    this.#nodes = createNodes(this.wires, this.model, prng, options);
     for (const machine of this.#nodes) {
       machine.skewMs = prng.below(skewMsMax);
       machine.onStart = (process) => {
-        const warn = (message: string): void => this.#model.violation(message);
+        const warn = (message: string): void => this.model.violation(message);
         const log = { ...silentLog, warn };
         void new Expiry({ ...process, identity: machine.identity, log }).run();
         this.#checkDeletions(machine, process);
@@ -76,34 +64,18 @@ class LifetimeSimulation {
     }
   }
 
-  async run(): Promise<Outcome> {
-    const time = this.#time;
-    const threw = (error: unknown): void =>
-      this.#model.violation(`thrown: ${(error as Error).stack}`);
-    time.onThrow = threw;
-    process.on("unhandledRejection", threw);
-    try {
-      for (const node of this.#nodes) node.start();
-      await time.runUntil(2_000);
-      await this.#writeUnderFaults();
-      const agreedMs = await this.#settle(this.#nodes, busyKeys);
-      await this.#loseAuthor();
-      return {
-        events: time.events,
-        acknowledged: this.#acknowledged,
-        virtualMs: time.nowMs,
-        agreedMs,
-        violations: this.#model.violations,
-        hash: this.#trace.finish(),
-      };
-    } finally {
-      process.off("unhandledRejection", threw);
-    }
+  protected async play(): Promise<Outcome> {
+    const time = this.time;
+    for (const node of this.#nodes) node.start();
+    await time.runUntil(2_000);
+    await this.#writeUnderFaults();
+    const agreedMs = await this.#settle(this.#nodes, busyKeys);
+    await this.#loseAuthor();
+    return { ...this.finish(), agreedMs, acknowledged: this.#acknowledged };
   }
 
   async #writeUnderFaults(): Promise<void> {
-    const prng = this.#prng;
-    const time = this.#time;
+    const { prng, time } = this;
     const endMs = time.nowMs + activeMs;
     const sometime = (count: number, act: (node: SimNode) => void): void => {
       for (let left = count; left > 0; left--)
@@ -123,23 +95,23 @@ class LifetimeSimulation {
 
   /** Returns what ends the fault. */
   #injure(node: SimNode): () => void {
-    const kind = this.#prng.pick(["cut", "cut", "cut", "kill", "power cut"] as const);
+    const kind = this.prng.pick(["cut", "cut", "cut", "kill", "power cut"] as const);
     node.note(`fault: ${kind}`);
     if (kind !== "cut") {
       node.crash(kind);
       return () => node.start();
     }
-    const side = this.#nodes.filter((other) => other === node || this.#prng.chance(0.2));
+    const side = this.#nodes.filter((other) => other === node || this.prng.chance(0.2));
     const indexes = side.map(({ index }) => index);
     const pairs = pairsAround(indexes, this.#nodes.length);
-    return cutLinks(this.#wires, this.#nodes, { kind, atMs: 0, forMs: 0, pairs, shape: "" });
+    return cutLinks(this.wires, this.#nodes, { kind, atMs: 0, forMs: 0, pairs, shape: "" });
   }
 
   /** An author whose clock is behind can promise no more than that clock tells. */
   async #put(machine: SimNode, key: string, ttlMs: number | undefined): Promise<void> {
     const { process, skewMs } = machine;
     if (process === undefined) return;
-    const untilMs = Math.floor(this.#time.nowMs) + Math.min(0, skewMs) + (ttlMs ?? Infinity);
+    const untilMs = Math.floor(this.time.nowMs) + Math.min(0, skewMs) + (ttlMs ?? Infinity);
     machine.note(`puts ${key} until ${untilMs}`);
     const entry = registerEntry(key, { kind: "text", bytes: encodeUtf8(`${untilMs}`) });
     const lifetimeMs = entryLifetime({ ...process, shownAs: namespace }, ttlMs);
@@ -157,17 +129,17 @@ class LifetimeSimulation {
       for (const { key, stamp, untilMs } of replaced.splice(0)) {
         const live = liveOn(machine, key);
         if (!live?.isDeletion) continue;
-        const earlyMs = untilMs - this.#time.nowMs;
+        const earlyMs = untilMs - this.time.nowMs;
         if ((predecessorOf(decodeEntry(live.encoded)) ?? 0n) < stamp)
-          this.#model.violation(`an expiry beat a refresh of ${key} on ${machine.name}`);
+          this.model.violation(`an expiry beat a refresh of ${key} on ${machine.name}`);
         else if (equals(live.writer, state.writer) && earlyMs > skewMsMax)
-          this.#model.violation(`early: ${machine.name} deleted ${key} ${earlyMs} ms too soon`);
+          this.model.violation(`early: ${machine.name} deleted ${key} ${earlyMs} ms too soon`);
       }
     }, namespace);
   }
 
   async #loseAuthor(): Promise<void> {
-    const author = this.#prng.pick(this.#nodes);
+    const author = this.prng.pick(this.#nodes);
     const others = this.#nodes.filter((node) => node !== author);
     void this.#put(author, "orphan", 2_000);
     await this.#until("the last put arrives", () => others.some((node) => liveOn(node, "orphan")));
@@ -188,9 +160,9 @@ class LifetimeSimulation {
   async #until(what: string, holds: () => boolean): Promise<number | undefined> {
     for (let waitedMs = 0; waitedMs < settleMsMax; waitedMs += 250) {
       if (holds()) return waitedMs;
-      await this.#time.runUntil(this.#time.nowMs + 250);
+      await this.time.runUntil(this.time.nowMs + 250);
     }
-    this.#model.violation(`not in time: ${what}`);
+    this.model.violation(`not in time: ${what}`);
     return undefined;
   }
 }

@@ -15,25 +15,17 @@ import { checkAll, type Checked } from "./checks.ts";
 import { ClockChecks } from "./clock-checks.ts";
 import { Hostile } from "./hostile.ts";
 import { cutLinks, shapeLinks } from "./link-faults.ts";
-import { Model, type Told } from "./model.ts";
+import type { Told } from "./model.ts";
 import type { Fault, Operation, Plan } from "./plan.ts";
-import { Prng } from "./prng.ts";
 import { injectedReadError, injectedWriteError } from "./sim-disk.ts";
 import type { Internet } from "./sim-net.ts";
 import { type Process, SimNode } from "./sim-node.ts";
-import { Trace } from "./trace.ts";
 import { owners } from "./trust.ts";
-import { VirtualTime } from "./virtual-clock.ts";
 import { Watcher } from "./watcher.ts";
-import { Wires } from "./wires.ts";
 import { namespaceOf, refusals, requestsOf } from "./workload.ts";
+import { type RunFacts, World } from "./world.ts";
 
-export type Outcome = {
-  readonly violations: readonly string[];
-  /** SHA-256 of the event trace. */
-  readonly hash: string;
-  readonly events: number;
-  readonly virtualMs: number;
+export type Outcome = RunFacts & {
   /** From the heal until all agreed; undefined when they never did. */
   readonly agreedMs: number | undefined;
   readonly acknowledged: number;
@@ -67,12 +59,9 @@ export async function simulate(plan: Plan, options: SimulationOptions = {}): Pro
   return new Simulation(plan, options).run();
 }
 
-class Simulation {
+class Simulation extends World<Outcome> {
   readonly #plan: Plan;
-  readonly #time: VirtualTime;
-  readonly #trace: Trace;
   readonly #internet: Internet;
-  readonly #model: Model;
   readonly #nodes: SimNode[];
   readonly #watchers: Watcher[];
   readonly #hostile: Hostile | undefined;
@@ -87,12 +76,9 @@ class Simulation {
   readonly #ends = new Set<() => void>();
 
   constructor(plan: Plan, { print, flushesEarly = false }: SimulationOptions) {
+    super(plan.seed, print, plan.delayMs);
     this.#plan = plan;
-    const prng = new Prng(plan.seed);
-    this.#time = new VirtualTime(prng.fork("ties"));
-    this.#model = new Model(() => this.#time.nowMs);
-    this.#trace = new Trace(print);
-    const wires = new Wires(this.#time, prng.fork("wires"), this.#trace, plan.delayMs);
+    const { prng, wires } = this;
     this.#internet = { wires, listening: new Map() };
     this.#nodes = Array.from({ length: plan.nodes }, (_, index) => {
       return new SimNode({
@@ -102,7 +88,7 @@ class Simulation {
         prng: prng.fork(`node ${index}`),
         connectionsWanted: plan.connectionsWanted,
         disk: { flushesEarly },
-        recorder: this.#model,
+        recorder: this.model,
         version: plan.newer.includes(index) ? "9.0.0" : "0.1.0",
         banned: (peer) => this.#banned(index, peer),
         gracePeriodMs: () => this.#gracePeriodMs,
@@ -114,63 +100,48 @@ class Simulation {
     );
     const peers = this.#nodes.map(({ peer }) => peer);
     for (const node of this.#nodes) node.peers = peers.filter((peer) => peer !== node.peer);
-    this.#clocks = new ClockChecks(plan, this.#nodes, this.#model);
+    this.#clocks = new ClockChecks(plan, this.#nodes, this.model);
     const isAttacked = plan.faults.some(({ kind }) => kind === "attack");
     this.#hostile = isAttacked
       ? new Hostile(this.#internet, prng.fork("hostile"), peers)
       : undefined;
   }
 
-  async run(): Promise<Outcome> {
+  protected async play(): Promise<Outcome> {
     const { absence } = this.#plan;
-    const rejected = (reason: unknown): void => this.#threw(reason, "an unhandled rejection");
-    this.#time.onThrow = (error) => this.#threw(error, "an uncaught exception");
-    process.on("unhandledRejection", rejected);
-    try {
-      for (const node of this.#nodes) this.#time.at(node.index * 20, () => this.#start(node));
-      this.#watchLimits();
-      let agreedMs = await this.#suffer(this.#plan);
-      if (agreedMs !== undefined && this.#plan.decisions !== undefined) {
-        agreedMs = await this.#readmitAll();
-      }
-      if (absence !== undefined && agreedMs !== undefined) {
-        await this.#time.runUntil(this.#time.nowMs + comparedMs);
-        this.#model.beginAbsence(absence.away, timestampAt(this.#nodes[0]!.wallMs()));
-        this.#gracePeriodMs = absence.gracePeriodMs;
-        agreedMs = await this.#suffer(absence);
-      }
-      if (agreedMs !== undefined) this.#check();
-      await this.#stop();
-      const { violations, acknowledged } = this.#model;
-      return {
-        violations,
-        hash: this.#trace.finish(),
-        events: this.#time.events,
-        virtualMs: this.#time.nowMs,
-        agreedMs,
-        acknowledged: acknowledged.size,
-      };
-    } finally {
-      process.off("unhandledRejection", rejected);
+    for (const node of this.#nodes) this.time.at(node.index * 20, () => this.#start(node));
+    this.#watchLimits();
+    let agreedMs = await this.#suffer(this.#plan);
+    if (agreedMs !== undefined && this.#plan.decisions !== undefined) {
+      agreedMs = await this.#readmitAll();
     }
+    if (absence !== undefined && agreedMs !== undefined) {
+      await this.time.runUntil(this.time.nowMs + comparedMs);
+      this.model.beginAbsence(absence.away, timestampAt(this.#nodes[0]!.wallMs()));
+      this.#gracePeriodMs = absence.gracePeriodMs;
+      agreedMs = await this.#suffer(absence);
+    }
+    if (agreedMs !== undefined) this.#check();
+    await this.#stop();
+    return { ...this.finish(), agreedMs, acknowledged: this.model.acknowledged.size };
   }
 
   /** Operations and faults until the heal; then how long it took until all agreed. */
   async #suffer({ healMs, operations, faults }: Pick<Plan, "healMs" | "operations" | "faults">) {
-    const fromMs = this.#time.nowMs;
-    for (const one of operations) this.#time.at(fromMs + one.atMs, () => this.#tell(one));
+    const fromMs = this.time.nowMs;
+    for (const one of operations) this.time.at(fromMs + one.atMs, () => this.#tell(one));
     for (const fault of faults) {
       if (fault.atMs === 0) this.#begin(fault); // before a node starts
-      else this.#time.at(fromMs + fault.atMs, () => this.#begin(fault));
+      else this.time.at(fromMs + fault.atMs, () => this.#begin(fault));
     }
     if (operations === this.#plan.operations) {
       for (const one of this.#plan.decisions ?? []) {
-        this.#time.at(fromMs + one.atMs, () => void decide(this.#nodes, one, this.#model));
+        this.time.at(fromMs + one.atMs, () => void decide(this.#nodes, one, this.model));
       }
     }
-    await this.#time.runUntil(fromMs + healMs);
+    await this.time.runUntil(fromMs + healMs);
     if (this.#plan.absence?.operations === operations) {
-      this.#model.endAbsence(timestampAt(this.#nodes[0]!.wallMs() + restartMs / 3));
+      this.model.endAbsence(timestampAt(this.#nodes[0]!.wallMs() + restartMs / 3));
     }
     this.#heal();
     return (await this.#agreeWithoutHeld()) ? this.#agree() : undefined;
@@ -178,17 +149,17 @@ class Simulation {
 
   /** Those who are outside come back with everything that they wrote. */
   async #readmitAll(): Promise<number | undefined> {
-    checkListed(this.#nodes, this.#model);
+    checkListed(this.#nodes, this.model);
     // a removed admin brings its own removals back, so that takes some rounds
     for (let round = 0; round < readmitRounds && outsiders(this.#nodes).size > 0; round++) {
       for (const { index: subject } of outsiders(this.#nodes)) {
         const decision = { atMs: 0, node: round % owners, kind: "readmit", subject } as const;
-        void decide(this.#nodes, decision, this.#model);
+        void decide(this.#nodes, decision, this.model);
       }
-      await this.#time.runUntil(this.#time.nowMs + exchangeMs);
+      await this.time.runUntil(this.time.nowMs + exchangeMs);
     }
     const left = [...outsiders(this.#nodes)].map(({ name }) => name);
-    if (left.length > 0) this.#model.violation(`the owners could not readmit ${left.join(" ")}`);
+    if (left.length > 0) this.model.violation(`the owners could not readmit ${left.join(" ")}`);
     return this.#agree();
   }
 
@@ -196,30 +167,30 @@ class Simulation {
   #start(node: SimNode): void {
     if (this.#held.has(node)) return;
     if (node.isStopping) {
-      this.#time.after(restartMs, () => this.#start(node));
+      this.time.after(restartMs, () => this.#start(node));
       return;
     }
     try {
       node.start();
     } catch (error) {
       const isWriteError = toCoterieError(error).message === injectedWriteError;
-      if (!isWriteError) this.#threw(error, "starting failed");
-      this.#time.after(restartMs, () => this.#start(node));
+      if (!isWriteError) this.threw(error, "starting failed");
+      this.time.after(restartMs, () => this.#start(node));
     }
   }
 
   /** A disk that cannot be read ends the daemon; nothing else may. */
-  #threw(error: unknown, what: string): void {
+  protected override threw(error: unknown, what: string): void {
     const { message, stack } = error instanceof Error ? error : new Error(String(error));
     if (!message.startsWith(injectedReadError)) {
-      this.#model.violation(`${what}: ${stack ?? message}`);
+      this.model.violation(`${what}: ${stack ?? message}`);
     }
   }
 
   #killAtReadErrors(node: SimNode): void {
     node.disk.onReadError = () => {
-      this.#time.after(0, () => node.crash("kill"));
-      this.#time.after(restartMs, () => this.#start(node));
+      this.time.after(0, () => node.crash("kill"));
+      this.time.after(restartMs, () => this.#start(node));
     };
   }
 
@@ -228,7 +199,7 @@ class Simulation {
     const { process } = node ?? {};
     if (node === undefined || process === undefined || process.clock.isPaused) return;
     const told: Told = { operation, outcome: "unknown" };
-    this.#model.told.push(told);
+    this.model.told.push(told);
     node.note(`is told: ${operation.kind} ${operation.key} ${operation.value}`);
     if (operation.kind !== "edit") void this.#perform(node, process, told);
     else {
@@ -254,7 +225,7 @@ class Simulation {
         const { namespace = namespaceOf(operation), writes, options } = request;
         const stamp = await driver.write(namespace, writes, undefined, options);
         const key = options?.isPlainPut ? writes[0]!.key : undefined;
-        this.#model.acknowledge(node.index, namespace, stamp, key);
+        this.model.acknowledge(node.index, namespace, stamp, key);
         if (key?.endsWith("-19")) this.#checkRead(node, state, namespace, key);
       }
       if (!isStale) told.outcome = "acknowledged";
@@ -262,25 +233,25 @@ class Simulation {
     } catch (error) {
       const { code, message } = toCoterieError(error);
       node.note(`refused ${operation.value}: ${code}`);
-      if (!refusals.has(code)) this.#model.violation(`${operation.kind} failed: ${message}`);
+      if (!refusals.has(code)) this.model.violation(`${operation.kind} failed: ${message}`);
     }
   }
 
   /** A put is readable once it is acknowledged. */
   #checkRead({ name }: SimNode, state: State, namespace: string, key: string): void {
     if (getRegister(state, namespace, key) === undefined)
-      this.#model.violation(`${name} cannot read its put of ${key}`);
+      this.model.violation(`${name} cannot read its put of ${key}`);
   }
 
   #begin(fault: Fault): void {
     const end = this.#inject(fault);
     if (end === undefined) return;
-    this.#trace.note(this.#time.nowMs, `fault ${fault.kind}`);
+    this.trace.note(this.time.nowMs, `fault ${fault.kind}`);
     const once = (): void => {
       if (this.#ends.delete(once)) end();
     };
     this.#ends.add(once);
-    this.#time.after(fault.forMs, once);
+    this.time.after(fault.forMs, once);
   }
 
   /** What ends it; undefined when it cannot be. */
@@ -335,9 +306,9 @@ class Simulation {
 
   /** The farewell may have been cut short by what came after it. */
   #checkTimers(node: SimNode, { clock }: Process): void {
-    this.#time.after(10_000, () => {
+    this.time.after(10_000, () => {
       if (clock.pending === 0) return;
-      this.#model.violation(`${node.name} left ${clock.pending} timers behind`);
+      this.model.violation(`${node.name} left ${clock.pending} timers behind`);
     });
   }
 
@@ -345,17 +316,17 @@ class Simulation {
   #banned(by: number, peer: string): void {
     const node = this.#nodes.find((other) => other.peer === peer);
     if (node === undefined) return;
-    this.#model.violation(`n${by} banned ${node.name}, which keeps the rules`);
+    this.model.violation(`n${by} banned ${node.name}, which keeps the rules`);
   }
 
   #watchLimits(): void {
-    this.#time.after(1_000, () => {
+    this.time.after(1_000, () => {
       for (const node of this.#nodes) {
         const { name, process } = node;
         if (process === undefined) continue;
         const { active } = process.node.syncStatus();
         if (active > syncLimits.syncSessionsMax)
-          this.#model.violation(`${name}: ${active} sessions`);
+          this.model.violation(`${name}: ${active} sessions`);
         this.#clocks.checkOffset(node);
       }
       if (!this.#isHealed) this.#watchLimits();
@@ -365,7 +336,7 @@ class Simulation {
   /** All faults end; all wall clocks are right. */
   #heal(): void {
     this.#isHealed = true;
-    this.#trace.note(this.#time.nowMs, "heal");
+    this.trace.note(this.time.nowMs, "heal");
     const down = this.#nodes.filter(({ process, isStopping }) => isStopping || !process);
     if (this.#plan.returnsLate === true && down.length < this.#nodes.length) {
       for (const node of down) this.#held.add(node);
@@ -387,15 +358,15 @@ class Simulation {
 
   /** How long it took; undefined, and a violation, if it did not come about. */
   async #agree(): Promise<number | undefined> {
-    const fromMs = this.#time.nowMs;
+    const fromMs = this.time.nowMs;
     let why = "";
-    while (this.#time.nowMs - fromMs < agreeMsMax) {
-      if (this.#time.nowMs - fromMs === exchangeMs) this.#clocks.passTime();
-      await this.#time.runUntil(this.#time.nowMs + lookEveryMs);
+    while (this.time.nowMs - fromMs < agreeMsMax) {
+      if (this.time.nowMs - fromMs === exchangeMs) this.#clocks.passTime();
+      await this.time.runUntil(this.time.nowMs + lookEveryMs);
       why = disagreement(this.#nodes, this.#held);
-      if (why === "") return this.#time.nowMs - fromMs;
+      if (why === "") return this.time.nowMs - fromMs;
     }
-    this.#model.violation(`no agreement ${agreeMsMax} ms after the heal: ${why}`);
+    this.model.violation(`no agreement ${agreeMsMax} ms after the heal: ${why}`);
     return undefined;
   }
 
@@ -407,17 +378,17 @@ class Simulation {
     const trusted = !this.#plan.faults.some(
       (fault) => fault.kind === "attack" && fault.attack === "contexts",
     );
-    checkAll(checked, this.#model, trusted);
+    checkAll(checked, this.model, trusted);
     this.#clocks.checkLaterWins(checked[0]!.process.state);
     for (const { node } of checked) {
       for (const [key, value] of node.disk.rows()) {
-        this.#trace.note(0, `${node.name} ${key.length} ${value.length}`);
+        this.trace.note(0, `${node.name} ${key.length} ${value.length}`);
       }
     }
   }
 
   async #stop(): Promise<void> {
-    for (const node of this.#nodes) this.#time.after(0, () => void this.#leave(node));
-    await this.#time.runUntil(this.#time.nowMs + 15_000);
+    for (const node of this.#nodes) this.time.after(0, () => void this.#leave(node));
+    await this.time.runUntil(this.time.nowMs + 15_000);
   }
 }

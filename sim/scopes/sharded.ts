@@ -12,15 +12,12 @@ import { rulePrefix } from "../../src/scopes/policy.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import { entryKeyPrefix } from "../../src/state/tables.ts";
 import { cutLinks, shapeLinks } from "../link-faults.ts";
-import { Model } from "../model.ts";
-import { Prng } from "../prng.ts";
+import type { Prng } from "../prng.ts";
 import type { SimDisk } from "../sim-disk.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
-import { Trace } from "../trace.ts";
-import { VirtualTime } from "../virtual-clock.ts";
-import { Wires } from "../wires.ts";
 import { refusals } from "../workload.ts";
+import { World } from "../world.ts";
 import { lifeEvents } from "./life-events.ts";
 import { createNodes } from "./nodes.ts";
 import { pairsAround } from "./plan.ts";
@@ -52,12 +49,8 @@ export function simulateSharded(
   return new ShardedSimulation(seed, options).run();
 }
 
-class ShardedSimulation {
+class ShardedSimulation extends World<ShardedOutcome> {
   readonly #prng: Prng;
-  readonly #time: VirtualTime;
-  readonly #trace: Trace;
-  readonly #wires: Wires;
-  readonly #model: Model;
   readonly #nodes: SimNode[];
   readonly #ends = new Set<() => void>();
   /** Acknowledged keys, until the last disk with them is lost. */
@@ -71,54 +64,32 @@ class ShardedSimulation {
   #isHealed = false;
 
   constructor(seed: number, { print, flushesEarly = false }: SimulationOptions) {
-    const prng = new Prng(seed);
+    super(seed, print);
+    const { prng } = this;
     this.#prng = prng.fork("sharded");
-    this.#time = new VirtualTime(prng.fork("ties"));
-    this.#model = new Model(() => this.#time.nowMs);
-    this.#trace = new Trace(print);
-    this.#wires = new Wires(this.#time, prng.fork("wires"), this.#trace, 5);
     const options = { nodes: 4 + this.#prng.below(2), connectionsWanted: 3, flushesEarly };
-    this.#nodes = createNodes(this.#wires, this.#model, prng, options);
+    this.#nodes = createNodes(this.wires, this.model, prng, options);
     for (const node of this.#nodes) {
       node.scopeStores.onRemove = (disks) => this.#onDeletion(node, disks);
     }
   }
 
-  async run(): Promise<ShardedOutcome> {
-    const [prng, time, nodes] = [this.#prng, this.#time, this.#nodes];
-    const threw = (error: unknown): void =>
-      this.#model.violation(`thrown: ${(error as Error).stack}`);
-    time.onThrow = threw;
-    process.on("unhandledRejection", threw);
-    try {
-      const sometime = (count: number, act: () => void): void => {
-        for (let left = count; left > 0; left--) time.after(prng.between(0, activeMs), act);
-      };
-      for (const node of nodes.slice(0, 3)) node.start();
-      await this.#pass(2_000);
-      await this.#create();
-      for (const node of nodes.slice(3)) sometime(1, () => node.start());
-      sometime(40, () => this.#writeSomewhere());
-      sometime(2 + prng.below(8), () => this.#injure(prng.pick(nodes), prng.pick(faults)));
-      this.#aimAtHandoffs();
-      await this.#pass(activeMs);
-      const agreedMs = await this.#heal();
-      if (agreedMs !== undefined) await this.#liveOn();
-      const facts = {
-        events: time.events,
-        virtualMs: time.nowMs,
-        agreedMs,
-        handoffs: this.#handoffs,
-      };
-      const { violations } = this.#model;
-      return { ...facts, violations, hash: this.#trace.finish(), acknowledged: this.#keys.size };
-    } finally {
-      process.off("unhandledRejection", threw);
-    }
-  }
-
-  #pass(forMs: number): Promise<void> {
-    return this.#time.runUntil(this.#time.nowMs + forMs);
+  protected async play(): Promise<ShardedOutcome> {
+    const [prng, time, nodes] = [this.#prng, this.time, this.#nodes];
+    const sometime = (count: number, act: () => void): void => {
+      for (let left = count; left > 0; left--) time.after(prng.between(0, activeMs), act);
+    };
+    for (const node of nodes.slice(0, 3)) node.start();
+    await this.pass(2_000);
+    await this.#create();
+    for (const node of nodes.slice(3)) sometime(1, () => node.start());
+    sometime(40, () => this.#writeSomewhere());
+    sometime(2 + prng.below(8), () => this.#injure(prng.pick(nodes), prng.pick(faults)));
+    this.#aimAtHandoffs();
+    await this.pass(activeMs);
+    const agreedMs = await this.#heal();
+    if (agreedMs !== undefined) await this.#liveOn();
+    return { ...this.finish(), agreedMs, acknowledged: this.#keys.size, handoffs: this.#handoffs };
   }
 
   #held(node: SimNode): HeldScope | undefined {
@@ -142,7 +113,7 @@ class ShardedSimulation {
       this.#id = id;
       return this.#write(this.#nodes[0]!, "first");
     });
-    await this.#pass(500);
+    await this.pass(500);
   }
 
   /** As a forwarded request does. */
@@ -154,7 +125,7 @@ class ShardedSimulation {
   async #write(node: SimNode, key: string): Promise<void> {
     const disk = node.scopeStores.disks[0]!.disk;
     if (key !== "first" && !this.#hasLostDisk && !has(disk, "first")) {
-      this.#model.violation(`7: ${node.name} is ready without the first entry`);
+      this.model.violation(`7: ${node.name} is ready without the first entry`);
     }
     const bytes = encodeUtf8("value".repeat(this.#prng.chance(0.03) ? 12_000 : 1));
     const { write } = this.#held(node)!.serve().node;
@@ -169,7 +140,7 @@ class ShardedSimulation {
       await work();
     } catch (error) {
       const { code, message } = toCoterieError(error);
-      if (!expectedErrors.has(code)) this.#model.violation(`a request failed: ${message}`);
+      if (!expectedErrors.has(code)) this.model.violation(`a request failed: ${message}`);
     }
   }
 
@@ -185,7 +156,7 @@ class ShardedSimulation {
       );
     }
     if (leaving !== undefined && prng.chance(0.3)) this.#writeSomewhere();
-    this.#time.after(prng.between(1, 40), () => this.#aimAtHandoffs());
+    this.time.after(prng.between(1, 40), () => this.#aimAtHandoffs());
   }
 
   #injure(node: SimNode, kind: (typeof faults)[number]): void {
@@ -194,7 +165,7 @@ class ShardedSimulation {
     const end = this.#inject(node, kind);
     const once = (): void => (this.#ends.delete(once) ? end() : undefined);
     this.#ends.add(once);
-    this.#time.after(this.#prng.between(200, 25_000), once);
+    this.time.after(this.#prng.between(200, 25_000), once);
   }
 
   #inject(node: SimNode, kind: (typeof faults)[number]): () => void {
@@ -217,9 +188,9 @@ class ShardedSimulation {
         return () => undefined;
       }
       case "cut":
-        return cutLinks(this.#wires, nodes, { ...link, kind, shape: "" });
+        return cutLinks(this.wires, nodes, { ...link, kind, shape: "" });
       case "resets":
-        return shapeLinks(this.#wires, nodes, {
+        return shapeLinks(this.wires, nodes, {
           ...link,
           kind: "link",
           delayMs: 50,
@@ -262,7 +233,7 @@ class ShardedSimulation {
       gone.some((disk) => has(disk, key)) && !left.some((disk) => has(disk, key, "flushed"));
     for (const key of this.#keys.values().filter(isOnlyHere)) {
       if (this.#hasStaleReceipt.has(node)) this.#keys.delete(key);
-      else this.#model.violation(`5: ${node.name} deleted the last copy of ${key}`);
+      else this.model.violation(`5: ${node.name} deleted the last copy of ${key}`);
     }
     this.#hasStaleReceipt.delete(node);
   }
@@ -270,7 +241,7 @@ class ShardedSimulation {
   async #heal(): Promise<number | undefined> {
     this.#isHealed = true;
     for (const end of this.#ends) end();
-    this.#wires.heal();
+    this.wires.heal();
     for (const node of this.#nodes) {
       node.start();
       void this.#tolerating(() => node.process!.node.scopes.placer.setDraining(false));
@@ -287,24 +258,24 @@ class ShardedSimulation {
       id: this.#id,
       nodes: this.#nodes,
       prng: this.#prng,
-      pass: (forMs) => this.#pass(forMs),
+      pass: (forMs) => this.pass(forMs),
       settle: () => this.#settle(),
-      violation: (text) => this.#model.violation(text),
+      violation: (text) => this.model.violation(text),
     });
     if ((await this.#settle()) !== undefined) this.#checkCopies();
   }
 
   async #settle(): Promise<number | undefined> {
-    const fromMs = this.#time.nowMs;
+    const fromMs = this.time.nowMs;
     let why = "";
-    while (this.#time.nowMs - fromMs < settleMsMax) {
-      await this.#pass(lookEveryMs);
+    while (this.time.nowMs - fromMs < settleMsMax) {
+      await this.pass(lookEveryMs);
       why = this.#unsettled();
-      if (why === "") return this.#time.nowMs - fromMs;
+      if (why === "") return this.time.nowMs - fromMs;
       if (why === "no ready copy" && this.#hasLostDisk && !(await this.#recover()))
         return undefined;
     }
-    this.#model.violation(`2: the copies are not in place: ${why}`);
+    this.model.violation(`2: the copies are not in place: ${why}`);
     return undefined;
   }
 
@@ -345,14 +316,14 @@ class ShardedSimulation {
     void this.#nodes[0]!.process!.node.scopes.policies.write([
       { scope: this.#id, name: "recovery", fields },
     ]);
-    await this.#pass(4 * lookEveryMs);
+    await this.pass(4 * lookEveryMs);
     return true;
   }
 
   #checkCopies(): void {
     for (const disk of this.#disksBesides([])) {
       const key = this.#keys.values().find((each) => !has(disk, each));
-      if (key !== undefined) this.#model.violation(`3: lost ${key}`);
+      if (key !== undefined) this.model.violation(`3: lost ${key}`);
     }
   }
 }

@@ -13,14 +13,10 @@ import { type Access, type Policy, rulePrefix } from "../../src/scopes/policy.ts
 import { stateHash } from "../../src/state/fingerprints.ts";
 import type { State } from "../../src/state/state.ts";
 import { cutLinks, shapeLinks } from "../link-faults.ts";
-import { Model } from "../model.ts";
-import { Prng } from "../prng.ts";
 import type { Process, SimNode } from "../sim-node.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
-import { Trace } from "../trace.ts";
-import { VirtualTime } from "../virtual-clock.ts";
-import { Wires } from "../wires.ts";
 import { refusals } from "../workload.ts";
+import { World } from "../world.ts";
 import { makeCareless } from "./careless.ts";
 import { createNodes } from "./nodes.ts";
 import { creator, type ScopePlan, type Step } from "./plan.ts";
@@ -55,12 +51,8 @@ export function simulateScope(
   return new ScopeSimulation(plan, options).run();
 }
 
-class ScopeSimulation {
+class ScopeSimulation extends World<ScopeOutcome> {
   readonly #plan: ScopePlan;
-  readonly #time: VirtualTime;
-  readonly #trace: Trace;
-  readonly #wires: Wires;
-  readonly #model: Model;
   readonly #nodes: SimNode[];
   readonly #careless = new Set<SimNode>();
   readonly #ends = new Set<() => void>();
@@ -73,57 +65,39 @@ class ScopeSimulation {
   #isRecovered = false;
 
   constructor(plan: ScopePlan, { print, flushesEarly = false }: SimulationOptions) {
+    super(plan.seed, print);
     this.#plan = plan;
-    const prng = new Prng(plan.seed);
-    this.#time = new VirtualTime(prng.fork("ties"));
-    this.#model = new Model(() => this.#time.nowMs);
-    this.#trace = new Trace(print);
-    this.#wires = new Wires(this.#time, prng.fork("wires"), this.#trace, 5);
-    this.#nodes = createNodes(this.#wires, this.#model, prng, { ...plan, flushesEarly });
+    const { prng } = this;
+    this.#nodes = createNodes(this.wires, this.model, prng, { ...plan, flushesEarly });
     for (const node of this.#nodes) {
       node.onStart = (process) => this.#watchStreams(node, process);
     }
   }
 
-  async run(): Promise<ScopeOutcome> {
-    const threw = (error: unknown): void =>
-      this.#model.violation(`thrown: ${(error as Error).stack}`);
-    this.#time.onThrow = threw;
-    process.on("unhandledRejection", threw);
-    try {
-      await this.#create();
-      const fromMs = this.#time.nowMs;
-      for (const step of this.#plan.steps) {
-        if (step.atMs < this.#plan.healMs)
-          this.#time.at(fromMs + step.atMs, () => this.#take(step));
-      }
-      await this.#time.runUntil(fromMs + this.#plan.healMs);
-      for (const end of this.#ends) end();
-      this.#wires.heal();
-      const agreedMs = await this.#agree();
-      const copies = this.#nodes.map((node) => factsOf(this.#held(node)));
-      if (agreedMs !== undefined) await this.#check();
-      const { violations } = this.#model;
-      const facts = {
-        events: this.#time.events,
-        virtualMs: this.#time.nowMs,
-        agreedMs,
-        copies,
-        wasRecovered: this.#isRecovered,
-      };
-      return { ...facts, violations, hash: this.#trace.finish(), acknowledged: this.#puts.length };
-    } finally {
-      process.off("unhandledRejection", threw);
+  protected async play(): Promise<ScopeOutcome> {
+    await this.#create();
+    const fromMs = this.time.nowMs;
+    for (const step of this.#plan.steps) {
+      if (step.atMs < this.#plan.healMs) this.time.at(fromMs + step.atMs, () => this.#take(step));
     }
-  }
-
-  #pass(forMs: number): Promise<void> {
-    return this.#time.runUntil(this.#time.nowMs + forMs);
+    await this.time.runUntil(fromMs + this.#plan.healMs);
+    for (const end of this.#ends) end();
+    this.wires.heal();
+    const agreedMs = await this.#agree();
+    const copies = this.#nodes.map((node) => factsOf(this.#held(node)));
+    if (agreedMs !== undefined) await this.#check();
+    return {
+      ...this.finish(),
+      agreedMs,
+      acknowledged: this.#puts.length,
+      copies,
+      wasRecovered: this.#isRecovered,
+    };
   }
 
   async #create(): Promise<void> {
     for (const node of this.#nodes) node.start();
-    await this.#pass(3_000);
+    await this.pass(3_000);
     const { scopes } = this.#nodes[creator]!.process!.node;
     const rules = this.#plan.access.flatMap((access, index) =>
       access === "none" ? [] : { name: rulePrefix + this.#nodes[index]!.peer, fields: { access } },
@@ -132,7 +106,7 @@ class ScopeSimulation {
       this.#id = id;
       await this.#write(this.#nodes[creator]!, "first", "value");
     });
-    await this.#pass(3_000);
+    await this.pass(3_000);
     await this.#turnCareless(this.#nodes.at(-1)!);
   }
 
@@ -142,10 +116,10 @@ class ScopeSimulation {
     makeCareless(scopes);
     void scopes.join(scopes.policies.get(this.#id)!);
     void this.#held(node)!.update();
-    await this.#pass(500);
+    await this.pass(500);
     const forge = (): void => {
       void this.#write(node, `forged ${node.name}`, "value");
-      this.#time.after(10_000, forge);
+      this.time.after(10_000, forge);
     };
     forge();
   }
@@ -165,7 +139,7 @@ class ScopeSimulation {
       stream.send = (frame) => {
         const isAllowed = this.#policy(node)?.accessOf(stream.peer) !== "none";
         if (!isAllowed && frame.length > denialBytes) {
-          this.#model.violation(`1: ${node.name} sent ${frame.length} bytes without access`);
+          this.model.violation(`1: ${node.name} sent ${frame.length} bytes without access`);
         }
         return send(frame);
       };
@@ -179,7 +153,7 @@ class ScopeSimulation {
     if (node.process === undefined) return undefined;
     return void this.#act(node, node.process, step).catch((error: unknown) => {
       const { code, message } = toCoterieError(error);
-      if (!expectedErrors.has(code)) this.#model.violation(`${step.kind} failed: ${message}`);
+      if (!expectedErrors.has(code)) this.model.violation(`${step.kind} failed: ${message}`);
     });
   }
 
@@ -206,7 +180,7 @@ class ScopeSimulation {
     const { current } = this.#held(node) ?? {};
     if (current?.isReady !== true) return undefined;
     if (!this.#isRecovered && !has(current.state, "first")) {
-      this.#model.violation(`7: ${node.name} is ready without the first entry`);
+      this.model.violation(`7: ${node.name} is ready without the first entry`);
     }
     if (step.kind === "overwrite")
       return this.#write(node, `shared ${step.atMs % 2}`, `${step.atMs}`);
@@ -240,11 +214,11 @@ class ScopeSimulation {
     const end = this.#inject(node, fault);
     const once = (): void => (this.#ends.delete(once) ? end() : undefined);
     this.#ends.add(once);
-    this.#time.after(fault.forMs, once);
+    this.time.after(fault.forMs, once);
   }
 
   #inject(node: SimNode, fault: Extract<Step, { forMs: number }>): () => void {
-    const [wires, nodes] = [this.#wires, this.#nodes];
+    const [wires, nodes] = [this.wires, this.#nodes];
     if (fault.kind === "cut") return cutLinks(wires, nodes, { ...fault, kind: "cut", shape: "" });
     if (fault.kind === "resets") {
       const shape = { delayMs: 50, jitterMs: 50, resets: 0.02, drops: 0, duplicates: 0 };
@@ -278,16 +252,16 @@ class ScopeSimulation {
 
   /** Invariants 2 and 6. Where no ready writer is left, a manager does what the error message says. */
   async #agree(): Promise<number | undefined> {
-    const fromMs = this.#time.nowMs;
+    const fromMs = this.time.nowMs;
     let why = "";
-    while (this.#time.nowMs - fromMs < agreeMsMax) {
-      await this.#pass(lookEveryMs);
-      if (this.#time.nowMs - fromMs === 20_000) this.#passTime();
+    while (this.time.nowMs - fromMs < agreeMsMax) {
+      await this.pass(lookEveryMs);
+      if (this.time.nowMs - fromMs === 20_000) this.#passTime();
       why = this.#disagreement();
-      if (why === "") return this.#time.nowMs - fromMs;
+      if (why === "") return this.time.nowMs - fromMs;
       if (why === "no ready writer") await this.#recover();
     }
-    this.#model.violation(`2: no agreement: ${why}`);
+    this.model.violation(`2: no agreement: ${why}`);
     return undefined;
   }
 
@@ -326,7 +300,7 @@ class ScopeSimulation {
     void manager.process!.node.scopes.policies.write([
       { scope: this.#id, name: "recovery", fields: { peer, store } },
     ]);
-    await this.#pass(4 * lookEveryMs);
+    await this.pass(4 * lookEveryMs);
   }
 
   async #check(): Promise<void> {
@@ -338,15 +312,15 @@ class ScopeSimulation {
     const state = holders[0] && this.#held(holders[0])!.current.state;
     for (const put of this.#puts.filter(({ key }) => !this.#doomed.has(key))) {
       const own = this.#held(put.node)!.serve(put.generation).state;
-      if (!has(own, put.key)) this.#model.violation(`5: ${put.node.name} has lost ${put.key}`);
-      if (isWriter(put) && !has(state!, put.key)) this.#model.violation(`3: lost ${put.key}`);
+      if (!has(own, put.key)) this.model.violation(`5: ${put.node.name} has lost ${put.key}`);
+      if (isWriter(put) && !has(state!, put.key)) this.model.violation(`3: lost ${put.key}`);
     }
     for (const { key } of this.#deletions.filter(isWriter)) {
-      if (has(state!, key)) this.#model.violation(`3: ${key} is back`);
+      if (has(state!, key)) this.model.violation(`3: ${key} is back`);
     }
     const outsider = this.#held(this.#nodes.at(-1)!)!.sync.copy.state;
     if (has(outsider, "first") && this.#plan.access.at(-1) === "none") {
-      this.#model.violation("1: a node without access has an entry");
+      this.model.violation("1: a node without access has an entry");
     }
     await this.#revokeWriter();
     this.#checkCareless();
@@ -360,9 +334,9 @@ class ScopeSimulation {
     if (writer === undefined) return;
     void this.#setRule(this.#nodes[0]!, writer.peer, this.#plan.seed % 2 === 0 ? "none" : "read");
     const knows = (node: SimNode): boolean => this.#policy(node)!.accessOf(writer.peer) !== "write";
-    await this.#time.runUntil(this.#time.nowMs + agreeMsMax, () => this.#members().every(knows));
+    await this.time.runUntil(this.time.nowMs + agreeMsMax, () => this.#members().every(knows));
     await this.#turnCareless(writer);
-    await this.#pass(3_000);
+    await this.pass(3_000);
   }
 
   #checkCareless(): void {
@@ -371,7 +345,7 @@ class ScopeSimulation {
       const isRemoved = !this.#members().includes(node); // it hears of no revocation
       for (const { name } of state === undefined || isRemoved ? [] : this.#careless) {
         if (has(state!, `forged ${name}`))
-          this.#model.violation(`4: ${node.name} took an entry of ${name}`);
+          this.model.violation(`4: ${node.name} took an entry of ${name}`);
       }
     }
   }

@@ -12,18 +12,14 @@ import type { SyncProgress } from "../../src/durability/sync-run.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import { rulePrefix } from "../../src/scopes/policy.ts";
 import { cutLinks, shapeLinks } from "../link-faults.ts";
-import { Model } from "../model.ts";
 import type { OperationKind } from "../plan.ts";
-import { Prng } from "../prng.ts";
 import { createNodes } from "../scopes/nodes.ts";
 import { pairsAround } from "../scopes/plan.ts";
 import { SimCalls } from "../sim-calls.ts";
 import type { SimNode } from "../sim-node.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
-import { Trace } from "../trace.ts";
-import { VirtualTime } from "../virtual-clock.ts";
-import { Wires } from "../wires.ts";
 import { refusals, requestsOf } from "../workload.ts";
+import { World } from "../world.ts";
 import { keyWrites, writeWithCopies } from "./copies.ts";
 import { firstMissing, type Holdings, holdingsOf, publicState } from "./holdings.ts";
 
@@ -46,26 +42,18 @@ export function simulateSync(seed: number, options: SimulationOptions = {}): Pro
   return new SyncSimulation(seed, options).run();
 }
 
-class SyncSimulation {
-  readonly #prng: Prng;
-  readonly #time: VirtualTime;
-  readonly #trace: Trace;
-  readonly #wires: Wires;
-  readonly #model: Model;
+class SyncSimulation extends World<Outcome> {
   readonly #nodes: SimNode[];
   readonly #command: "sync" | "put --copies";
   #acknowledged = 0;
   #syncs = 0;
 
   constructor(seed: number, { print, flushesEarly = false, copies }: SimulationOptions) {
+    super(seed, print);
     this.#command = copies ? "put --copies" : "sync";
-    const prng = (this.#prng = new Prng(seed));
-    this.#trace = new Trace(print);
-    this.#time = new VirtualTime(prng.fork("ties"));
-    const wires = (this.#wires = new Wires(this.#time, prng.fork("wires"), this.#trace, 5));
-    this.#model = new Model(() => this.#time.nowMs);
+    const { prng, wires } = this;
     const options = { nodes: prng.pick([2, 3, 3, 4]), connectionsWanted: 3, flushesEarly };
-    this.#nodes = createNodes(wires, this.#model, prng, options);
+    this.#nodes = createNodes(wires, this.model, prng, options);
     const calls = new SimCalls((from, to) => {
       const way = wires.direction(from, to);
       return way.blocks > 0 || prng.chance(way.resets) ? undefined : wires.latency(way);
@@ -79,56 +67,41 @@ class SyncSimulation {
     }
   }
 
-  async run(): Promise<Outcome> {
-    const [prng, time] = [this.#prng, this.#time];
-    const threw = (error: unknown): void =>
-      this.#model.violation(`thrown: ${(error as Error).stack}`);
-    time.onThrow = threw;
-    process.on("unhandledRejection", threw);
-    try {
-      await this.#form();
-      const endMs = time.nowMs + activeMs;
-      const sometime = (count: number, act: (node: SimNode) => void): void => {
-        for (let left = count; left > 0; left--)
-          time.after(prng.between(0, activeMs), () => act(prng.pick(this.#nodes)));
-      };
-      sometime(1 + prng.below(4), (node) =>
-        time.at(prng.between(time.nowMs, endMs), this.#injure(node)),
-      );
-      sometime(6, (node) => void this.#runCommand(node, this.#drawGoal(node), 4_000));
-      await time.runUntil(endMs + 1);
-      const agreedMs = await this.#destroyOne();
-      const counts = { events: time.events, acknowledged: this.#acknowledged, syncs: this.#syncs };
-      return {
-        ...counts,
-        virtualMs: time.nowMs,
-        agreedMs,
-        violations: this.#model.violations,
-        hash: this.#trace.finish(),
-      };
-    } finally {
-      process.off("unhandledRejection", threw);
-    }
+  protected async play(): Promise<Outcome> {
+    const { prng, time } = this;
+    await this.#form();
+    const endMs = time.nowMs + activeMs;
+    const sometime = (count: number, act: (node: SimNode) => void): void => {
+      for (let left = count; left > 0; left--)
+        time.after(prng.between(0, activeMs), () => act(prng.pick(this.#nodes)));
+    };
+    sometime(1 + prng.below(4), (node) =>
+      time.at(prng.between(time.nowMs, endMs), this.#injure(node)),
+    );
+    sometime(6, (node) => void this.#runCommand(node, this.#drawGoal(node), 4_000));
+    await time.runUntil(endMs + 1);
+    const agreedMs = await this.#destroyOne();
+    return { ...this.finish(), agreedMs, acknowledged: this.#acknowledged, syncs: this.#syncs };
   }
 
   /** The last node only reads the private namespace. */
   async #form(): Promise<void> {
     for (const node of this.#nodes) node.start();
-    await this.#time.runUntil(500);
+    await this.time.runUntil(500);
     const [first, ...others] = this.#nodes.map(({ process }) => process!.node.scopes);
     const rule = (who: string, access: string) => ({ name: rulePrefix + who, fields: { access } });
     void first!
       .create("private", [rule("all", "write"), rule(others.at(-1)!.self, "read")])
       .then((policy) => Promise.all(others.map((scopes) => scopes.join(policy))));
     void first!.create("sharded", [rule("all", "write"), { name: "copies", fields: { count: 2 } }]);
-    await this.#time.runUntil(this.#prng.between(1_000, 4_000));
+    await this.time.runUntil(this.prng.between(1_000, 4_000));
   }
 
   #drawGoal(node: SimNode): SyncGoal {
-    const other = this.#prng.pick(this.#othersThan(node)).peer;
+    const other = this.prng.pick(this.#othersThan(node)).peer;
     return {
-      copies: this.#prng.chance(0.15) ? 2 : 1,
-      members: this.#prng.pick([[], [], [other], "all"]),
+      copies: this.prng.chance(0.15) ? 2 : 1,
+      members: this.prng.pick([[], [], [other], "all"]),
     };
   }
 
@@ -138,15 +111,15 @@ class SyncSimulation {
 
   /** Returns what ends the fault. */
   #injure(node: SimNode): () => void {
-    const [kind, nodes] = [this.#prng.pick(faults), this.#nodes];
+    const [kind, nodes] = [this.prng.pick(faults), this.#nodes];
     node.note(`fault: ${kind}`);
     const link = { atMs: 0, forMs: 0, pairs: pairsAround([node.index], nodes.length) };
     const disks = [node.disk, ...node.scopeStores.disks.map(({ disk }) => disk)];
     const setFull = (full: boolean): void => disks.forEach((disk) => (disk.faults.full = full));
-    if (kind === "cut") return cutLinks(this.#wires, nodes, { ...link, kind, shape: "" });
+    if (kind === "cut") return cutLinks(this.wires, nodes, { ...link, kind, shape: "" });
     if (kind === "slow link") {
       const shape = { delayMs: 100, jitterMs: 200, resets: 0.005, drops: 0.7, duplicates: 0 };
-      return shapeLinks(this.#wires, nodes, { ...link, kind: "link", ...shape });
+      return shapeLinks(this.wires, nodes, { ...link, kind: "link", ...shape });
     }
     if (kind === "full disk") setFull(true);
     else if (kind === "drain") void this.#setDraining(node, true);
@@ -170,7 +143,7 @@ class SyncSimulation {
 
   /** Returns a function that writes one key, again and again. */
   #drawWriter(machine: SimNode): () => Promise<void> {
-    const [kind, key, place] = [this.#prng.pick(writes), this.#prng.below(2), this.#prng.below(3)];
+    const [kind, key, place] = [this.prng.pick(writes), this.prng.below(2), this.prng.below(3)];
     return () =>
       this.#unlessRefused(async () => {
         const { process, index } = machine;
@@ -195,7 +168,7 @@ class SyncSimulation {
     copies: number,
     timeoutMs: number,
   ): Promise<Holdings | undefined> {
-    const prng = this.#prng;
+    const prng = this.prng;
     const scopes = node.process?.node.scopes.held().map(({ id }) => id) ?? [];
     const target = {
       scope: prng.pick([publicState, ...scopes]),
@@ -213,7 +186,7 @@ class SyncSimulation {
     };
     for (const withinMs of [0, 10, 300]) {
       const rival = prng.pick([node, ...this.#nodes]);
-      this.#time.after(prng.between(0, withinMs), () => void this.#unlessRefused(() => put(rival)));
+      this.time.after(prng.between(0, withinMs), () => void this.#unlessRefused(() => put(rival)));
     }
     // A copy that is filling or leaving refuses the write, as a full disk does.
     return put(node).catch((error: unknown) => {
@@ -230,12 +203,12 @@ class SyncSimulation {
     timeoutMs: number,
   ): Promise<Holdings | undefined> {
     const write = this.#drawWriter(node);
-    void this.#drawWriter(this.#prng.pick(this.#nodes))();
+    void this.#drawWriter(this.prng.pick(this.#nodes))();
     await write();
     if (node.process === undefined) return undefined;
     for (const withinMs of [10, 300])
-      if (this.#prng.chance(0.5))
-        this.#time.after(this.#prng.between(0, withinMs), () => void write());
+      if (this.prng.chance(0.5))
+        this.time.after(this.prng.between(0, withinMs), () => void write());
     const had = holdingsOf(node, "all");
     const theirs = new Map(
       this.#othersThan(node).map((other) => [other.peer, holdingsOf(other, "flushed")]),
@@ -270,7 +243,7 @@ class SyncSimulation {
         scope === publicState && (members === "all" || members.includes(other.peer));
       if (others.length - lacking.length >= copies && !lacking.some(isNamed)) continue;
       const names = lacking.map(({ other }) => other.name).join();
-      this.#model.violation(
+      this.model.violation(
         `${this.#command} of ${node.name} succeeded, but ${names} could lose entries of ${scope}`,
       );
     }
@@ -288,16 +261,16 @@ class SyncSimulation {
       for (const { peer } of data?.members.filter(({ isDone }) => isDone) ?? []) {
         const missing = firstMissing(theirs.get(peer)!.get(scope) ?? [], entries);
         if (missing !== undefined)
-          this.#model.violation(`sync of ${node.name} succeeded without their ${missing}`);
+          this.model.violation(`sync of ${node.name} succeeded without their ${missing}`);
       }
     }
   }
 
   /** Resolves with how long the others took to have all of it again. */
   async #destroyOne(): Promise<number | undefined> {
-    const [time, node] = [this.#time, this.#prng.pick(this.#nodes)];
+    const [time, node] = [this.time, this.prng.pick(this.#nodes)];
     const others = this.#othersThan(node);
-    this.#wires.heal();
+    this.wires.heal();
     for (const each of this.#nodes)
       if (each.process!.node.scopes.placer.isDraining(each.peer))
         void this.#setDraining(each, false);
@@ -307,7 +280,7 @@ class SyncSimulation {
     );
     await time.runUntil(time.nowMs + settleMsMax + 1_000, () => had !== undefined);
     if (had === undefined) {
-      this.#model.violation(`${this.#command} of ${node.name} failed without any fault`);
+      this.model.violation(`${this.#command} of ${node.name} failed without any fault`);
       return undefined;
     }
     for (const each of this.#nodes) each.crash("power cut");
@@ -321,7 +294,7 @@ class SyncSimulation {
       );
       if (missing === undefined) return time.nowMs - fromMs;
     }
-    this.#model.violation(`lost with ${node.name}: ${missing}`);
+    this.model.violation(`lost with ${node.name}: ${missing}`);
     return undefined;
   }
 }

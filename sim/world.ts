@@ -1,0 +1,57 @@
+import { Model } from "./model.ts";
+import { Prng } from "./prng.ts";
+import { Trace } from "./trace.ts";
+import { VirtualTime } from "./virtual-clock.ts";
+import { Wires } from "./wires.ts";
+
+export type RunFacts = {
+  readonly violations: readonly string[];
+  /** SHA-256 of the event trace. */
+  readonly hash: string;
+  readonly events: number;
+  readonly virtualMs: number;
+};
+
+/** What every simulation of whole nodes has: virtual time, wires, a trace and a model. */
+export abstract class World<Result extends RunFacts> {
+  protected readonly prng: Prng;
+  protected readonly time: VirtualTime;
+  protected readonly trace: Trace;
+  protected readonly wires: Wires;
+  protected readonly model: Model;
+
+  constructor(seed: number, print: ((line: string) => void) | undefined, delayMs = 5) {
+    this.prng = new Prng(seed);
+    this.time = new VirtualTime(this.prng.fork("ties"));
+    this.trace = new Trace(print);
+    this.wires = new Wires(this.time, this.prng.fork("wires"), this.trace, delayMs);
+    this.model = new Model(() => this.time.nowMs);
+  }
+
+  async run(): Promise<Result> {
+    const rejected = (reason: unknown): void => this.threw(reason, "an unhandled rejection");
+    this.time.onThrow = (error) => this.threw(error, "an uncaught exception");
+    process.on("unhandledRejection", rejected);
+    try {
+      return await this.play();
+    } finally {
+      process.off("unhandledRejection", rejected);
+    }
+  }
+
+  protected abstract play(): Promise<Result>;
+
+  protected threw(error: unknown, _what: string): void {
+    this.model.violation(`thrown: ${(error as Error).stack}`);
+  }
+
+  protected pass(forMs: number): Promise<void> {
+    return this.time.runUntil(this.time.nowMs + forMs);
+  }
+
+  /** Ends the trace. */
+  protected finish(): RunFacts {
+    const { events, nowMs: virtualMs } = this.time;
+    return { violations: this.model.violations, hash: this.trace.finish(), events, virtualMs };
+  }
+}
