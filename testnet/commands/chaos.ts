@@ -4,6 +4,7 @@ import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
 import { withOldChaosFields } from "../../src/compat/output.ts";
+import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
 import {
   disagreementsText,
@@ -11,7 +12,7 @@ import {
   waitForMemberStatus,
 } from "../checkers/convergence.ts";
 import { waitUntil } from "../../src/host/wait.ts";
-import { raceSignal, runInterruptibly } from "../processes/interruptible.ts";
+import { runInterruptibly } from "../processes/interruptible.ts";
 import { type Finding, findingText } from "../model/check-history.ts";
 import { countByType } from "../model/key-load.ts";
 import { countByKind, countsText, type DataKind, tally } from "../model/load.ts";

@@ -29,16 +29,3 @@ export async function runInterruptibly(
     for (const off of listeners) off();
   }
 }
-
-/** Rejects with the signal's reason when it comes first. The work itself goes on, and ends with the testnet. */
-export async function raceSignal<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  const { promise: never, reject } = Promise.withResolvers<never>();
-  const abort = (): void => reject(signal.reason);
-  signal.addEventListener("abort", abort);
-  try {
-    signal.throwIfAborted();
-    return await Promise.race([work, never]);
-  } finally {
-    signal.removeEventListener("abort", abort);
-  }
-}

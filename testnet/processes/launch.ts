@@ -12,6 +12,7 @@ import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../src/client/client.ts";
+import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError, type ErrorBody } from "../../src/core/errors.ts";
 import { detachChild, firstLine } from "./background-process.ts";
 import { anyAddress, enterNamespaceWords } from "../netns/namespaces.ts";
@@ -146,7 +147,7 @@ export function launch(node: NodeRecord, options: LaunchOptions): LaunchedDaemon
 /** What this start writes into the log: everything after `from` bytes. */
 type StartLog = { readonly name: string; readonly file: string; readonly from: number };
 
-async function withTimeout<T>(
+function withTimeout<T>(
   work: Promise<T>,
   timeoutMs: number,
   signal: AbortSignal,
@@ -156,14 +157,7 @@ async function withTimeout<T>(
   const timer = setTimeout(() => {
     reject(new CoterieError("TIMEOUT", `waited ${timeoutMs / 1_000} s for ${what}`));
   }, timeoutMs);
-  const abort = (): void => reject(signal.reason);
-  signal.addEventListener("abort", abort);
-  try {
-    return await Promise.race([work, never]);
-  } finally {
-    clearTimeout(timer);
-    signal.removeEventListener("abort", abort);
-  }
+  return raceSignal(Promise.race([work, never]), signal).finally(() => clearTimeout(timer));
 }
 
 async function readReadyLine(child: ChildProcess, log: StartLog): Promise<ReadyDaemon> {

@@ -4,6 +4,7 @@ import { eventStream, jsonReply } from "../../src/api/reply.ts";
 import { defineRoute } from "../../src/api/route.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError } from "../../src/core/errors.ts";
+import { Semaphore } from "../../src/core/semaphore.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { nodesMax } from "../processes/launch.ts";
 import { runStep } from "../commands/steps.ts";
@@ -22,17 +23,14 @@ const ActionReply = Type.Object({ command: Type.String() });
 export type TestnetRoutes = ReturnType<typeof testnetRoutes>[number];
 
 export function testnetRoutes(call: CommandContext, dir: string) {
-  let last: Promise<unknown> = Promise.resolve();
+  const turns = new Semaphore(1);
   /** One after the other, since each changes the record of the testnet. */
-  const run = (action: Action, nodes: readonly number[]): Promise<ActionResult> => {
-    const done = last.then(async () => {
+  const run = (action: Action, nodes: readonly number[]): Promise<ActionResult> =>
+    turns.run(async () => {
       const words = wordsOf(action, nodes, readRecord(dir).record);
       await runStep(call, dir, words);
       return { command: commandFor(dir, words.join(" ")) };
     });
-    last = done.catch(() => undefined); // it is reported to the page
-    return done;
-  };
   const updates = defineRoute("GET /v1/updates", {
     summary: "Get the state of all nodes and the injected faults, and again when they change",
     response: { as: "events", schema: Type.Unknown() },
