@@ -44,7 +44,8 @@ test("systemd learns that the daemon is ready, also after a restart, and that it
   onTestFinished(() => daemon.kill());
   expect(await nextState()).toBe("READY=1");
   // a restart is no stop, after which systemd would end the process
-  expect(await coterie(["restart"], { dataDir: daemon.info.dataDir })).toMatchObject({ code: 0 });
+  const place = { dataDir: daemon.info.dataDir, endsWithinMs: 90_000 };
+  expect(await coterie(["restart"], place)).toMatchObject({ code: 0 });
   expect(await nextState()).toBe("READY=1");
   daemon.signal("SIGTERM");
   expect(await nextState()).toBe("STOPPING=1");

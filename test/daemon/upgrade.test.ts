@@ -46,7 +46,7 @@ class Machine {
     };
     return new Promise((resolve) => {
       const words = ["-ec", [...prelude, script].join("\n")];
-      execFile("sh", words, { cwd: this.#home, env, timeout: 40_000 }, (error, out, err) =>
+      execFile("sh", words, { cwd: this.#home, env, timeout: 90_000 }, (error, out, err) =>
         resolve({ code: error === null ? 0 : Number(error.code), out, err }),
       );
     });

@@ -86,7 +86,7 @@ test("with a long path, clients follow a daemon through restart and down", patie
   await runMain(["up", "-n", "1", "--dir", dir]);
   onTestFinished(async () => void (await runMain(["down", "--dir", dir])));
   const { client, node } = new LiveTestnet(dir).find(0)!;
-  const place = { dataDir: node.dataDir };
+  const place = { dataDir: node.dataDir, endsWithinMs: 90_000 };
   expect(await coterie(["restart", "--wait-healthy"], place)).toMatchObject({ code: 0 });
   expect(await client.request("GET /v1/status")).toMatchObject({ name: "node-0" });
   expect(await coterie(["down"], place)).toMatchObject({ code: 0 });

@@ -150,11 +150,15 @@ test("down gives up at its deadline with exit code 4", async () => {
 
 test("a daemon that could not start again refuses to restart", async () => {
   using folder = temporaryFolder();
-  const refusal = (script: string) => checkRestart(folder.path, script).then(undefined, String);
-  expect(await refusal(import.meta.filename)).toBeUndefined();
+  const refusal = (script: string) => checkRestart(folder.path, script, []).then(undefined, String);
+  const program = join(folder.path, "program.js");
+  writeFileSync(program, "");
+  expect(await refusal(program)).toBeUndefined();
+  writeFileSync(program, "half installed");
+  expect(await refusal(program)).toContain("the daemon keeps running");
   expect(await refusal(join(folder.path, "moved.js"))).toContain("the program has moved");
   writeFileSync(join(folder.path, "passphrase.key"), "");
-  expect(await refusal(import.meta.filename)).toContain("needs its passphrase");
+  expect(await refusal(program)).toContain("needs its passphrase");
 });
 
 test("down names the process that has the directory but does not answer, and how to end it", async () => {
