@@ -47,7 +47,7 @@ const speed: Readonly<Record<string, Step>> = {
   "large-group": bench("large-group"),
   folders: bench("compare folder-costs small-files large-file --runs 3"),
   "idle-folders": bench("compare many-files idle-floor save quick-save --runs 1"),
-  "age-and-http": bench("compare age connection serve --runs 3"),
+  "age-and-http": bench("compare age connection serve serve-directory --runs 3"),
   memory: bench("compare memory --runs 3"),
   expiry: bench("expiry"),
   keys: bench("compare keys --runs 3"),

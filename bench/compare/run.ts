@@ -14,6 +14,7 @@ import { idle, spread, testnet } from "./groups.ts";
 import { growth } from "./growth.ts";
 import { largeStore } from "./large-store.ts";
 import { memory } from "./memory.ts";
+import { serveDirectory } from "./serve-directory.ts";
 import { serve } from "./serve.ts";
 import { status } from "./status.ts";
 import { copies, writes } from "./writes.ts";
@@ -32,6 +33,7 @@ const all = [
   encryptedBackup,
   connection,
   serve,
+  serveDirectory,
 ];
 const chosen =
   positionals.length === 0 ? byDefault : all.filter(({ name }) => positionals.includes(name));
