@@ -1,5 +1,6 @@
 /** Daemons with default settings that join one by one with one ticket. */
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../src/client/client.ts";
 import { waitUntil } from "../src/host/wait.ts";
 import { type DaemonProcess, launchDaemon, root } from "../test/support/daemon-process.ts";
@@ -47,6 +48,8 @@ export async function formGroup(
       words: ["--name", name, "--enable-faults", ...words],
     });
     stack.defer(daemon.kill);
+    // A saturated machine has to catch up, or a later start would time out.
+    if (daemon.readyMs > 6_000) await sleep(daemon.readyMs);
     return daemon;
   };
   const group = [await start("n0")];

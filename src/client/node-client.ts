@@ -126,6 +126,7 @@ export class NodeClient {
   }
 
   /** All records whose keys begin with `prefix`, in order. */
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- The caller names the type.
   async *listRecords<T extends Shape = Fields>(
     namespace: string,
     options: ListOptions = {},

@@ -130,9 +130,13 @@ async function sendMessage(channel: BulkChannel, message: Uint8Array): Promise<v
 }
 
 /** It does not wait for the end of the channel, which a caller sends a round trip later. */
-function readMessage(channel: BulkChannel): Promise<Uint8Array> {
+async function readMessage(channel: BulkChannel): Promise<Uint8Array> {
   const messages = readFrames(channel, callFraming);
-  return nextMessage(messages).finally(() => messages.return());
+  try {
+    return await nextMessage(messages);
+  } finally {
+    await messages.return();
+  }
 }
 
 export async function nextMessage(messages: AsyncIterator<Uint8Array>): Promise<Uint8Array> {

@@ -75,9 +75,13 @@ const isOurs = (symbol: ts.Symbol | undefined): boolean =>
   symbol?.declarations.every(({ path }) => path.includes("/dist/types/")) === true;
 
 function* stepsOf(checker: ts.Checker, type: ts.Type): Generator<Step> {
-  if (type.isStringLiteralType()) return yield [` = ${type.value}`];
+  if (type.isStringLiteralType()) {
+    yield [` = ${type.value}`];
+    return;
+  }
   if (type.isTypeReference() && !isOurs(type.getSymbol())) {
-    return yield* checker.getTypeArguments(type).map((inner): Step => ["<>", inner]);
+    yield* checker.getTypeArguments(type).map((inner): Step => ["<>", inner]);
+    return;
   }
   for (const member of checker.getPropertiesOfType(type).filter(isOurs)) {
     // The compiler numbers the names of symbols and of private fields.

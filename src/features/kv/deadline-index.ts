@@ -4,7 +4,13 @@
  * key may have changed since. Layout: docs/reference/formats/storage.md, "Storage".
  */
 import { equals } from "uint8arrays/equals";
-import { BinaryReader, BinaryWriter, compareBytes, concatBytes, decodeUtf8 } from "../../core/codec.ts";
+import {
+  BinaryReader,
+  BinaryWriter,
+  compareBytes,
+  concatBytes,
+  decodeUtf8,
+} from "../../core/codec.ts";
 import { authorBytes } from "../../core/ids.ts";
 import type { Store, StoreWriter } from "../../core/ports.ts";
 import { type Change, changesAfter } from "../../state/change-feed.ts";

@@ -86,12 +86,12 @@ export class ByteQueue implements AsyncIterable<Uint8Array> {
   /** Takes exactly `length` bytes. Throws `UNREACHABLE` if the stream ends first. */
   async take(length: number): Promise<Uint8Array> {
     const taken = new Uint8Array(length);
-    await this.fill(taken);
+    await this.readInto(taken);
     return taken;
   }
 
   /** As `take`, into a buffer. Borrowed bytes go straight there, and wake the reader only once. */
-  async fill(bytes: Uint8Array, onBytes: () => void = () => undefined): Promise<void> {
+  async readInto(bytes: Uint8Array, onBytes: () => void = () => undefined): Promise<void> {
     const target: Target = { bytes, filled: 0, onBytes };
     this.#target = target;
     try {

@@ -73,7 +73,7 @@ export function createBulkChannel(
     end: () => (begun === undefined ? bytes.end() : begun.then(() => bytes.end())),
     abort: (reason) => bytes.abort(reason),
     onClose: (handler) => bytes.onClose(handler),
-    ...(begun === undefined && { fill: queue.fill.bind(queue) }),
+    ...(begun === undefined && { fill: queue.readInto.bind(queue) }),
   };
   return Object.assign(counters, info, rest);
 }

@@ -9,7 +9,7 @@ test("borrowed bytes keep their order and value, before, during and after a fill
   const buffer = new Uint8Array(5);
   const onBytes = vi.fn();
   lend(1);
-  const filled = queue.fill(buffer, onBytes);
+  const filled = queue.readInto(buffer, onBytes);
   lend(2);
   expect(onBytes, "a slow peer must not seem silent").toHaveBeenCalledTimes(2);
   lend(3);
@@ -25,7 +25,7 @@ test.each([
   ["TIMEOUT", (queue: ByteQueue) => queue.fail(new CoterieError("TIMEOUT", "too slow"))],
 ])("a fill that is cut short rejects with %s", async (code, cut) => {
   const queue = new ByteQueue(() => undefined);
-  const filled = queue.fill(new Uint8Array(2));
+  const filled = queue.readInto(new Uint8Array(2));
   queue.pushBorrowed(Uint8Array.of(1));
   cut(queue);
   await expect(filled).rejects.toMatchObject({ code });
