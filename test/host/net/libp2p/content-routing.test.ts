@@ -84,9 +84,11 @@ test("a record goes to four members at most, and the lookup of older releases fi
     ["nobody", 0],
   ] as const;
   for (const [index, [audience, copies]] of audiences.entries()) {
-    await first.providers.provide(hashOf(index), signal(), audience);
-    const records = async () =>
-      (await Promise.all(others.map((each) => recordsAt(each, index)))).flat();
+    // A new mesh still closes duplicate connections, and a record may go down with one.
+    const records = async () => {
+      await first.providers.provide(hashOf(index), signal(), audience);
+      return (await Promise.all(others.map((each) => recordsAt(each, index)))).flat();
+    };
     await expect.poll(records).toHaveLength(copies);
     const { contentRouting } = insideOf(others[0]!);
     const lookup = () => contentRouting.findProviders(keyOf(index), { signal: signal() });
