@@ -24,6 +24,7 @@ test("a plugin adds a route, a command and a section of the status", async () =>
   });
   const help = await coterie(["help", "load"], { dataDir });
   expect(help.out).toContain("Show the load averages of all members.");
+  expect((await coterie(["help"], { dataDir })).out).toMatch(/Plugins:\n +load /);
   const status: object = await daemon.client.request("GET /v1/status");
   expect(status).toMatchObject({ load: { members: 1 } });
   expect((await coterie(["laod"], { dataDir })).err).toContain('did you mean "load"');

@@ -28,7 +28,7 @@ export type CommandList = {
   readonly groups: readonly CommandGroup[];
   /** First words that people try, with the command they mean. */
   readonly synonyms: Readonly<Record<string, string>>;
-  /** Loads the commands of plugins, when the first word is none of the others. */
+  /** Loads the commands of plugins for `help`, and when the first word is none of the others. */
   readonly plugins?: (dataDir: string) => Promise<CommandGroup>;
 };
 
@@ -99,8 +99,13 @@ async function addPluginCommands(
   const { operands } = root.parseOptions([...words]);
   const name = operands[0] === "help" ? operands[1] : operands[0];
   const isKnown = root.commands.some((command) => command.name() === name);
-  if (name === undefined || isKnown || plugins === undefined) return;
-  addCommands(root, await plugins(resolveDataDir(root.opts()["dataDir"], io.env)));
+  if (operands.length === 0 || isKnown || plugins === undefined) return;
+  try {
+    addCommands(root, await plugins(resolveDataDir(root.opts()["dataDir"], io.env)));
+  } catch (error) {
+    if (name !== undefined) throw error;
+    io.stderr.write("warning: the commands of plugins are not listed; run: coterie doctor\n");
+  }
 }
 
 /** A tree without subcommands, with the options that every command has. */

@@ -19,6 +19,9 @@ export function isMissingRoute(error: unknown): error is CoterieError {
 
 export function explainOlderDaemon(error: unknown): unknown {
   if (!isMissingRoute(error)) return error;
-  const message = `the running daemon may be older than this command: ${error.message}`;
-  return new CoterieError(error.code, message, { hint, cause: error });
+  const message = `the running daemon may be older than this command, or lack its plugin: ${error.message}`;
+  return new CoterieError(error.code, message, {
+    hint: `to load a plugin or ${hint}`,
+    cause: error,
+  });
 }

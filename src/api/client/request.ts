@@ -74,9 +74,14 @@ export function toRequest(name: RouteName, input: RawInput, accept?: string): Ht
       hint: "only put and write take the option ttlMs",
     });
   }
-  const path = pattern.replaceAll(/\{(\w+)\}/g, (_, parameter: string) =>
-    encodeSegment(String(parameters[parameter])),
-  );
+  const path = pattern.replaceAll(/\{(\w+)\}/g, (_, parameter: string) => {
+    if (parameters[parameter] !== undefined)
+      return encodeSegment(String(parameters[parameter] as string | number));
+    throw new CoterieError(
+      "BAD_REQUEST",
+      `${name} needs "${parameter}" as a property of its input`,
+    );
+  });
   const type = input.json === undefined ? input.type : valueTypes.json;
   const body = input.json === undefined ? input.body : stringifyExactly(input.json);
   return {

@@ -10,7 +10,8 @@ type Member = DataCopies["members"][number];
 export function activityText(folder: JoinedFolder): string {
   const { state, downloads, downloadBytes, hashBytes, connected, warnings, copies } = folder;
   if (state === "scanning" && hashBytes > 0) return `scanning, ${humanBytes(hashBytes)} to read`;
-  const left = `${plural(downloads, "file")} (${humanBytes(downloadBytes)}) to download`;
+  const size = downloadBytes > 0 ? ` (${humanBytes(downloadBytes)})` : "";
+  const left = `${plural(downloads, "file")}${size} to download`;
   if (state !== "idle") return downloads > 0 && state !== "stopped" ? `${state}, ${left}` : state;
   if (downloads > 0) return `waiting, ${left}`;
   if (warnings.length > 0) return "needs attention";

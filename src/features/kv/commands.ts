@@ -13,6 +13,7 @@ import {
 } from "../../cli/format.ts";
 import { inputFileError, readValue, type ValueOptions } from "../../cli/input.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
+import { memberNames, type NameOf } from "../../cli/member-names.ts";
 import {
   limitOption,
   type ListingOptions,
@@ -250,17 +251,19 @@ async function ls(call: CommandContext, options: ListingOptions & MultiOptions):
     return printListing(call, items, ({ key }) => key, long ? multiColumns : undefined);
   }
   const items = listPages(options, (query) => client.request("GET /v1/kv/{ns}", { ns, query }));
-  return printListing(call, items, ({ key }) => key, long ? kvColumns(Date.now()) : undefined);
+  const members = long && call.out.tty ? (await client.request("GET /v1/members")).members : [];
+  const columns = kvColumns(Date.now(), memberNames(members));
+  return printListing(call, items, ({ key }) => key, long ? columns : undefined);
 }
 
 const keyColumns = 48;
 const valueColumns = 60;
 
-function kvColumns(now: number): readonly Column<KvItem>[] {
+function kvColumns(now: number, nameOf: NameOf): readonly Column<KvItem>[] {
   return [
     { title: "KEY", plain: (item) => item.key, widthMax: keyColumns },
     timeColumn("WRITTEN", (item) => item.writtenAt),
-    { title: "AUTHOR", plain: (item) => item.author, human: (item) => shortPeerId(item.author) },
+    { title: "AUTHOR", plain: (item) => item.author, human: (item) => nameOf(item.author) },
     {
       title: "VALUE",
       plain: valueText,

@@ -10,6 +10,6 @@ export function expiryPrefix(
 ): string {
   const { expiresAt, deleted } = item;
   if (expiresAt === undefined || deleted) return "";
-  if (expiresAt <= nowMs) return `(until ${humanAgo(expiresAt, nowMs)}) `;
+  if (expiresAt <= nowMs) return `(lifetime ended ${humanAgo(expiresAt, nowMs)}) `;
   return `(expires in ${humanDuration(expiresAt - nowMs)}) `;
 }

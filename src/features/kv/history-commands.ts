@@ -53,9 +53,13 @@ function parseStamp(text: string): string {
 
 const valueColumns = 60;
 
+/** An expiry has the stamp of its value, and `--to` with that stamp restores the value. */
+const isExpiry = ({ deleted, expiresAt }: KeyVersion): boolean =>
+  deleted && expiresAt !== undefined;
+
 function shownValue(version: KeyVersion): string {
   if (!version.deleted) return valueText(version);
-  return version.expiresAt === undefined ? "(deleted)" : "(expired)";
+  return isExpiry(version) ? "(expired)" : "(deleted)";
 }
 
 async function history(call: CommandContext, key: string, options: NamespaceOptions) {
@@ -64,7 +68,7 @@ async function history(call: CommandContext, key: string, options: NamespaceOpti
   if (out.json) return out.printJson(found);
   const nameOf = memberNames(out.tty ? (await client.request("GET /v1/members")).members : []);
   const columns: Column<KeyVersion>[] = [
-    { title: "STAMP", plain: ({ stamp }) => stamp },
+    { title: "STAMP", plain: (version) => (isExpiry(version) ? "-" : version.stamp) },
     timeColumn("WRITTEN", ({ writtenAt }) => writtenAt),
     { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => nameOf(author) },
     {

@@ -84,7 +84,7 @@ function parseTtl(
   const isRelative = given.name === "ttlMs";
   if (!Number.isInteger(ms) || ms < (isRelative ? 1 : expiresAtMin)) {
     const what = isRelative ? "a positive number of" : "a Unix time in";
-    badFormat(`"${given.name}" must be ${what} milliseconds`);
+    badFormat(`"${given.name}" must be ${what} milliseconds, without quotes`);
   }
   const ttlMs = isRelative ? ms : Math.max(0, ms - state.nowMs());
   return ttlMs > kvLimits.lifetimeMsMax ? badFormat("a lifetime can be ten years at most") : ttlMs;

@@ -31,7 +31,7 @@ test("a key expires on both members, and its value stays in the history", async 
   };
   await expect.poll(entries).toMatchObject([{ deletes: true }]);
   expect((await run("kv get brief")).code).toBe(1);
-  expect((await run("kv history brief")).out).toMatch(/\(expired\)\n.*\sv\n$/);
+  expect((await run("kv history brief")).out).toMatch(/^-\t.*\(expired\)\n.*\sv\n$/);
   expect((await run("kv undo brief")).out).toBe("restored brief: v (its lifetime starts anew)\n");
 });
 
@@ -42,7 +42,7 @@ test("a put without a lifetime is permanent, and its undo is not", async () => {
     ["kv", "ls", "-l", "--prefix", "seat"],
     pair.one.info.dataDir,
   );
-  expect(out).toMatch(/\(expires in .*\) v/);
+  expect(out).toMatch(/one +\(expires in .*\) v/);
   await run("kv put seat v");
   expect(await lifetimeOf("seat")).toBe("permanent");
   await run("kv undo seat");
