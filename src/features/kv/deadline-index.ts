@@ -25,8 +25,8 @@ export type Queue = "own" | "others";
 export type Reminder = RegisterName & { readonly deadlineMs: number; readonly row: Uint8Array };
 
 const pageChanges = 512;
-/** A start reads at most this many changes again. */
-const unsavedChangesMax = 4_096;
+/** A start after a crash reads about this much of the feed again. */
+const unsavedBytesMax = 512 * 1024;
 const cursorKey = metaKey("lifetimes/1/cursor");
 const queuePrefix = (queue: Queue): Uint8Array => metaKey(`lifetimes/1/${queue}/`);
 const nameKey = ({ namespace, key }: RegisterName): Uint8Array =>
@@ -38,7 +38,7 @@ export class DeadlineIndex {
   /** No reminder precedes these keys. A read from further back would step over each removed row. */
   readonly #starts = { own: queuePrefix("own"), others: queuePrefix("others") };
   #revision = 0n;
-  #unsavedChanges = 0;
+  #unsavedBytes = 0;
 
   constructor(store: Store, author: Uint8Array) {
     this.#store = store;
@@ -49,8 +49,8 @@ export class DeadlineIndex {
     if (equals(reader.bytes(storeIdBytes), readStoreId(store))) this.#revision = reader.u64();
   }
 
-  /** Reads a page of the change feed, and returns true if more may follow. */
-  follow(): boolean {
+  /** Reads a page of the change feed, and returns true if more may follow. The last saves the cursor. */
+  follow({ isLast = false } = {}): boolean {
     const changes = changesAfter(this.#store, this.#revision, pageChanges);
     const revision = changes.at(-1)?.revision ?? this.#revision;
     const expiring = changes.flatMap((change) => {
@@ -58,13 +58,13 @@ export class DeadlineIndex {
       const deadlineMs = deadlineOf(keyRef.namespace, decodeEntry(encoded), stamp);
       return deadlineMs === undefined ? [] : { change, deadlineMs };
     });
-    this.#unsavedChanges += changes.length;
-    if (expiring.length > 0 || this.#unsavedChanges > unsavedChangesMax) {
+    for (const { encoded } of changes) this.#unsavedBytes += encoded.length;
+    if (expiring.length > 0 || this.#unsavedBytes > (isLast ? 0 : unsavedBytesMax)) {
       this.#store.transaction((tx) => {
         for (const { change, deadlineMs } of expiring) this.#add(tx, change, deadlineMs);
         tx.put(cursorKey, new BinaryWriter().bytes(readStoreId(tx)).u64(revision).finish());
       });
-      this.#unsavedChanges = 0;
+      this.#unsavedBytes = 0;
     }
     this.#revision = revision;
     return changes.length === pageChanges;

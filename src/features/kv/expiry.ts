@@ -73,6 +73,11 @@ export class Expiry {
       }
     }
     unsubscribe();
+    try {
+      this.#index.follow({ isLast: true });
+    } catch (error) {
+      log.debug("could not save the index of deadlines", { reason: toCoterieError(error).message });
+    }
   }
 
   stop(): void {
