@@ -194,7 +194,8 @@ export class Applier {
     this.#commit(path, intent, placed, change.kind === "put" || change.kind === "mkdir");
     const isSettled = !isRacy && !task.isRestore && isSameContent(intent.result, task.winner);
     if (!isSettled || intent.base?.isMerge) backlog.add(path);
-    if (change.kind === "put") downloads.keepOnly(path);
+    // A rename can make a finished download needless.
+    if (intent.result.kind === "file") downloads.keepOnly(path);
     if (change.kind === "mkdir") scanner.add(path, path);
     if (change.kind === "mkdir" && task.live.length === 0) this.#implied.add(path);
     if (change.kind === "mkdir" && change.leftover) backlog.add(change.leftover);
