@@ -126,7 +126,7 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
         await out.printWrapped(`after all rounds: ${findingText(finding)}`);
       for (const failure of gossipFailures) await out.printWrapped(`after all rounds: ${failure}`);
     }
-    checkRounds(rounds, later);
+    checkRounds(rounds, later, seed);
     requireGossip(gossipFailures);
     const verdict =
       evidence.inconclusive === null ? "passed" : `inconclusive: ${evidence.inconclusive}`;
@@ -192,7 +192,7 @@ async function checkAgain(rounds: readonly Round[]): Promise<Finding[]> {
 }
 
 /** Throws `PARTIAL` (exit code 5) for what is wrong, `TIMEOUT` (4) when the nodes did not become equal. */
-function checkRounds(rounds: readonly Round[], later: readonly Finding[]): void {
+function checkRounds(rounds: readonly Round[], later: readonly Finding[], seed: number): void {
   const findings = [...rounds.flatMap((round) => round.findings), ...later];
   const [first] = findings;
   if (first !== undefined) {
@@ -207,6 +207,7 @@ function checkRounds(rounds: readonly Round[], later: readonly Finding[]): void 
     throw new CoterieError(
       "TIMEOUT",
       `failed: the nodes did not converge after ${plural(unequal.length, "round")} (${unequal[0]})`,
+      { hint: `to repeat these partitions, add: --seed ${seed}` },
     );
   }
 }
