@@ -27,7 +27,7 @@ function remember(fence) {
   seen.fence = fence;
 }
 
-const server = createServer(async (request, response) => {
+async function answer(request, response) {
   if (request.method === "POST") {
     const data = await text(request);
     // nothing may wait between this check and the write
@@ -42,7 +42,9 @@ const server = createServer(async (request, response) => {
     seen.written++;
   }
   response.end(`${JSON.stringify(seen)}\n`);
-});
+}
+
+const server = createServer((request, response) => void answer(request, response));
 server.listen(Number(port), host, () => {
   console.log(`http://${host}:${server.address().port}/`);
 });

@@ -47,7 +47,9 @@ async function followMembers() {
   }
 }
 
-process.once("SIGINT", () => node.delete("jobs", `worker/${peerId}`).finally(() => process.exit()));
+process.once("SIGINT", () => {
+  void node.delete("jobs", `worker/${peerId}`).finally(() => process.exit());
+});
 await node.put("jobs", `worker/${peerId}`, name);
 void followMembers();
 for await (const event of node.follow("jobs")) {

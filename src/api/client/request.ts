@@ -75,8 +75,8 @@ export function toRequest(name: RouteName, input: RawInput, accept?: string): Ht
     });
   }
   const path = pattern.replaceAll(/\{(\w+)\}/g, (_, parameter: string) => {
-    if (parameters[parameter] !== undefined)
-      return encodeSegment(String(parameters[parameter] as string | number));
+    const segment = encodeSegment(String(parameters[parameter]));
+    if (parameters[parameter] !== undefined) return segment;
     throw new CoterieError(
       "BAD_REQUEST",
       `${name} needs "${parameter}" as a property of its input`,
