@@ -13,7 +13,7 @@ import {
 } from "../../core/codec.ts";
 import { authorBytes } from "../../core/ids.ts";
 import type { Store, StoreWriter } from "../../core/ports.ts";
-import { type Change, changesAfter } from "../../state/change-feed.ts";
+import { type Change, changesAfter, lastRevision } from "../../state/change-feed.ts";
 import { decodeEntry } from "../../state/entry.ts";
 import type { RegisterName } from "../../state/history-rows.ts";
 import { deadlineOf } from "../../state/lifetimes.ts";
@@ -52,7 +52,8 @@ export class DeadlineIndex {
   /** Reads a page of the change feed, and returns true if more may follow. The last saves the cursor. */
   follow({ isLast = false } = {}): boolean {
     const changes = changesAfter(this.#store, this.#revision, pageChanges);
-    const revision = changes.at(-1)?.revision ?? this.#revision;
+    // The end of the feed is past its last batch, which is therefore not read again.
+    const revision = changes[pageChanges - 1]?.revision ?? lastRevision(this.#store);
     const expiring = changes.flatMap((change) => {
       const { keyRef, encoded, stamp } = change;
       const deadlineMs = deadlineOf(keyRef.namespace, decodeEntry(encoded), stamp);
