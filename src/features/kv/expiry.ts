@@ -66,8 +66,10 @@ export class Expiry {
         else await settledWithin(clock, Math.min(nextMs, checkMs), this.#changed.promise);
         restMs = pauseMs;
       } catch (error) {
-        const { message: reason } = toCoterieError(error);
-        if (!signal.aborted && restMs === pauseMs)
+        const { code, message: reason } = toCoterieError(error);
+        // `status` reports a full or read-only disk, and reads hide overdue values meanwhile.
+        const isReported = code === "STORE_FULL" || code === "STORE_READ_ONLY";
+        if (!signal.aborted && !isReported && restMs === pauseMs)
           log.warn("could not expire keys; will retry", { reason });
         restMs = checkMs;
       }

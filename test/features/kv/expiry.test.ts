@@ -1,10 +1,12 @@
 /** What reads, watches, hooks and undo make of a value whose lifetime has ended. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { simulateLifetimes } from "../../../sim/lifetimes.ts";
+import { CoterieError } from "../../../src/core/errors.ts";
 import { getRegister, listRegisters, registerEntry } from "../../../src/crdt/register.ts";
 import { watchKeys } from "../../../src/crdt/watch.ts";
 import { createReader } from "../../../src/features/hooks/event-reader.ts";
 import { DeadlineIndex } from "../../../src/features/kv/deadline-index.ts";
+import { Expiry } from "../../../src/features/kv/expiry.ts";
 import { planUndo } from "../../../src/features/kv/history.ts";
 import { entryLifetime } from "../../../src/features/kv/put-lifetime.ts";
 import type { Entry } from "../../../src/state/entry.ts";
@@ -83,6 +85,24 @@ test("a refresh replaces the reminder of its key, also after a restart", async (
   await write(withLifetime(plain("sooner"), hourMs));
   index.follow();
   expect([...index.reminders("own", 9)]).toMatchObject([{ key: "sooner" }]);
+});
+
+test.each([
+  ["STORE_FULL", 0],
+  ["STORE_READ_ONLY", 0],
+  ["INTERNAL", 1],
+] as const)("a pass that fails with %s logs %i warnings", async (code, warnings) => {
+  const context = await nodeWithValue();
+  const warn = vi.spyOn(context.log, "warn");
+  const transaction = vi.spyOn(context.store, "transaction").mockImplementationOnce(() => {
+    throw new CoterieError(code, "refused");
+  });
+  const expiry = new Expiry(context);
+  const running = expiry.run();
+  await expect.poll(() => transaction).toHaveBeenCalled();
+  expiry.stop();
+  await running;
+  expect(warn).toHaveBeenCalledTimes(warnings);
 });
 
 test("an author whose neighbours agree that it is behind adds that to a lifetime", async () => {
