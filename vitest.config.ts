@@ -127,6 +127,17 @@ function seedOfCommit(): string {
   return String(status === 0 ? Number.parseInt(stdout.slice(0, 7), 16) : 0);
 }
 
+const rootPattern = import.meta.dirname.replaceAll("\\", "/").replaceAll(/\W/g, "\\$&");
+
+/**
+ * Node loads `src` itself, which is faster than Vite's transform and its getter for each import.
+ * Its exports are then read-only, so Vite keeps the modules that store-origin.test.ts alters.
+ */
+const sourceLoading = {
+  external: [new RegExp(`^${rootPattern}/src/.*\\.ts$`)],
+  inline: [/\/(platform\/os|store\/store-origin|daemon\/open-state)\.ts$/],
+};
+
 /** Suites do not extend the root, since they would then ignore `--maxWorkers`. */
 const common = {
   env: {
@@ -136,6 +147,7 @@ const common = {
   },
   setupFiles: ["test/support/property-seed.ts"],
   pool: "forks",
+  server: { deps: sourceLoading },
   isolate: false, // loading and compiling the code again for each file takes a third of the CPU time
   testTimeout: 240_000, // This only ends a test that hangs. Each wait has a shorter limit.
   expect: { poll: { timeout: 25_000 } },

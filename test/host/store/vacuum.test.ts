@@ -1,8 +1,8 @@
-import { statSync } from "node:fs";
+import fs, { statSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import type { Store } from "../../../src/core/ports.ts";
-import * as files from "../../../src/host/files.ts";
 import { openDatabase } from "../../../src/host/sqlite.ts";
 import { CheckpointThread } from "../../../src/host/store/checkpoint-thread.ts";
 import { Database, databaseFile } from "../../../src/host/store/database.ts";
@@ -117,12 +117,18 @@ test.for([
   ["cannot yet relieve a disk on which writes have stopped", 0, 8],
 ] as const)("a vacuum that %s waits for space", async ([, before, after]) => {
   const { open } = await emptiedStore();
-  const free = vi.spyOn(files, "freeBytesOn").mockReturnValue(before * MiB);
+  const disk = { type: 0, bsize: MiB, frsize: MiB, blocks: 1_000, bfree: 0, files: 0, ffree: 0 };
+  const free = vi.spyOn(fs, "statfsSync").mockReturnValue({ ...disk, bavail: before });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    free.mockRestore();
+    syncBuiltinESMExports();
+  });
   const vacuum = vi.spyOn(CheckpointThread.prototype, "vacuum");
   const store = open();
   await until(() => free.mock.calls.length > 2);
   expect(vacuum).not.toHaveBeenCalled();
-  free.mockReturnValue(after * MiB);
+  free.mockReturnValue({ ...disk, bavail: after });
   await shrunk(store);
 });
 
