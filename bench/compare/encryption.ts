@@ -1,14 +1,12 @@
-/** What age adds to a backup, and what a connection costs. */
+/** What age adds to a backup. */
 import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
-import { launchPair } from "../../test/support/daemon-pair.ts";
 import { launchDaemon, programIn, root } from "../../test/support/daemon-process.ts";
-import { cpuSecondsOf, untilEach } from "../daemon-group.ts";
 import { requireThat } from "../measurement.ts";
 import { times } from "../speed/runs.ts";
-import { besideRelease, type Comparison, type Measure, startProgram } from "./comparison.ts";
+import { type Comparison, type Measure, startProgram } from "./comparison.ts";
 import { randomKey, value } from "./writes.ts";
 
 const printPeakRss =
@@ -65,27 +63,3 @@ export const encryptedBackup: Comparison = {
   ours: backupOf(true),
   theirs: backupOf(false),
 };
-
-const reconnections = 20;
-
-export const connection = besideRelease(
-  "connection",
-  [{ what: "CPU of both ends to reconnect", unit: "ms", required: 1.15 }],
-  (build) => async (folder, stack) => {
-    const { one, other } = await launchPair(folder, ["--enable-faults"], build);
-    for (const { kill } of [one, other]) stack.defer(kill);
-    const before = cpuSecondsOf([one, other]);
-    await times(reconnections, async () => {
-      for (const blockedPeers of [[other.info.peerId], []]) {
-        await one.client.request("PUT /v1/faults", { json: { blockedPeers } });
-        await untilEach(
-          [one, other],
-          "the link follows the fault",
-          async ({ client }) =>
-            (await client.request("GET /v1/peers")).peers.length !== blockedPeers.length,
-        );
-      }
-    });
-    return [((cpuSecondsOf([one, other]) - before) * 1_000) / reconnections];
-  },
-);

@@ -11,13 +11,7 @@ import { launchPair } from "../../test/support/daemon-pair.ts";
 import { requireThat } from "../measurement.ts";
 import { rssMiBOf } from "../process-usage.ts";
 import { timed, writeRandomFile } from "../speed/runs.ts";
-import {
-  besideRelease,
-  type Comparison,
-  type Measure,
-  type Row,
-  startProgram,
-} from "./comparison.ts";
+import type { Comparison, Measure, Row } from "./comparison.ts";
 import { idleCpuSeconds } from "./groups.ts";
 import { startSyncthings } from "./syncthing.ts";
 
@@ -38,12 +32,8 @@ async function until(what: string, holds: () => boolean | Promise<boolean>, ever
   requireThat(await waitUntil(holds, { timeoutMs: 900_000, everyMs }), what);
 }
 
-async function coteriePair(
-  folder: string,
-  stack: AsyncDisposableStack,
-  build?: string,
-): Promise<Pair> {
-  const { one, other } = await launchPair(folder, [], build);
+async function coteriePair(folder: string, stack: AsyncDisposableStack): Promise<Pair> {
+  const { one, other } = await launchPair(folder);
   for (const { kill } of [one, other]) stack.defer(kill);
   return {
     pids: [one.pid, other.pid],
@@ -227,46 +217,10 @@ function saving(title: string, what: string, delayS: number): Comparison {
   });
 }
 
-const folderCosts = besideRelease(
-  "folder-costs",
-  [
-    "First sync of 10,000 files of 2 KiB",
-    "From saving a file until it arrives",
-    "Idle CPU per minute afterwards",
-  ].map((what) => ({ what, unit: "s", required: 1.15 })),
-  (build) =>
-    measure(
-      async (pair, from, to) => {
-        fs.writeFileSync(join(from, "note.md"), "");
-        const first = await firstSyncSeconds(pair, from, to, [...plant(from, 10_000), "note.md"]);
-        const save = await saveSeconds(pair, from, to);
-        return [first, save, ...(await idleCpuSeconds(pair.pids, 20_000))];
-      },
-      (folder, stack) => coteriePair(folder, stack, build),
-    ),
-);
-
-/** Not Coterie: the least that a pair of Node processes uses while each probes the other once a second. */
-const idleFloor: Comparison = {
-  ...comparison("idle-floor", [time("Idle CPU per minute of two bare Node processes")], (pair) =>
-    sleep(30_000).then(() => idleCpuSeconds(pair.pids)),
-  ),
-  async ours(_folder, stack) {
-    const program = join(import.meta.dirname, "bare-peer.ts");
-    const pids = ["listen", "connect"].map(
-      (role) => startProgram(stack, process.execPath, [program, role]).pid!,
-    );
-    await sleep(30_000);
-    return idleCpuSeconds(pids);
-  },
-};
-
 export const folders: readonly Comparison[] = [
   smallFiles,
-  folderCosts,
   largeFile,
   manyFiles,
-  idleFloor,
   saving("save", "From saving a file until it arrives", 10),
   saving("quick-save", "The same, with Syncthing's shortest watcher delay", 1),
 ];

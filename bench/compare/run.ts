@@ -7,7 +7,7 @@ import { printLoad, withTemporaryFolder } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { number } from "../speed/report.ts";
 import { type Comparison, lastRelease, type Measure, type Row } from "./comparison.ts";
-import { connection, encryptedBackup } from "./encryption.ts";
+import { encryptedBackup } from "./encryption.ts";
 import { file } from "./file.ts";
 import { folders } from "./folders.ts";
 import { idle, spread, testnet } from "./groups.ts";
@@ -31,7 +31,6 @@ const all = [
   largeStore("million", 1_000_000),
   memory,
   encryptedBackup,
-  connection,
   serve,
   serveDirectory,
 ];

@@ -1,6 +1,5 @@
-/** One end of a benchmark, in a process of its own: it is told what to do, one order at a time. */
+/** One end of a benchmark, in a process of its own, whose methods the benchmark calls. */
 import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
 
 export type CallsTo<Peer> = {
   [Name in keyof Peer]: Peer[Name] extends (...args: infer Args) => infer Result
@@ -8,16 +7,24 @@ export type CallsTo<Peer> = {
     : never;
 };
 
+type Call = { readonly id: number; readonly name: string; readonly args: unknown[] };
+type Answer = { readonly id: number; readonly result?: unknown; readonly error?: string };
+
 export function startPeer<Peer>(
   program: string,
   args: readonly string[],
 ): { child: ChildProcess; peer: CallsTo<Peer> } {
   const child = fork(program, args, { execArgv: ["--expose-gc"] });
+  const calls: PromiseWithResolvers<Answer>[] = [];
+  child.on("message", (answer: Answer) => calls[answer.id]?.resolve(answer));
+  child.on("exit", (code) => {
+    for (const { reject } of calls) reject(new Error(`${program} ended with ${code}`));
+  });
   const ask = async (name: string, given: unknown[]): Promise<unknown> => {
-    child.send({ name, args: given });
-    const [{ result, error }] = (await once(child, "message")) as [
-      { result: unknown; error?: string },
-    ];
+    const answer = Promise.withResolvers<Answer>();
+    child.send({ id: calls.length, name, args: given } satisfies Call);
+    calls.push(answer);
+    const { result, error } = await answer.promise;
     if (error !== undefined) throw new Error(`${args.join(" ")}: ${error}`);
     return result;
   };
@@ -30,11 +37,11 @@ export function startPeer<Peer>(
 
 /** In that process: until its starter is gone. */
 export function answerCalls(peer: object): void {
-  process.on("message", ({ name, args }: { name: string; args: unknown[] }) => {
+  process.on("message", ({ id, name, args }: Call) => {
     const method = (peer as Record<string, (...args: unknown[]) => unknown>)[name]!;
     Promise.resolve(method.apply(peer, args)).then(
-      (result) => process.send?.({ result }),
-      (error: unknown) => process.send?.({ error: String(error) }),
+      (result) => process.send?.({ id, result }),
+      (error: unknown) => process.send?.({ id, error: String(error) }),
     );
   });
   process.on("disconnect", () => process.exit());

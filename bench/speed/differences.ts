@@ -1,15 +1,19 @@
 /** Two that were apart: 100 new entries on each side of many that both have. */
-import { cpSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { cpSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Bench, type PeerProcess, until, wireBytes } from "./peers.ts";
+import { until } from "../../test/support/daemon-process.ts";
+import { withTemporaryFolder } from "../measurement.ts";
+import { type CallsTo, startPeer } from "./calls.ts";
+import type { Peer, PeerSettings } from "./peer.ts";
 import type { Benchmark, Figure } from "./report.ts";
 
 const newPerSide = 100;
 /** What two that have just met say to each other is over by then. */
 const calmMs = 1_500;
 
-export type Repair = {
+type Repair = {
   readonly ms: number;
   readonly bytes: number;
   /** Of them in the frames of sessions. */
@@ -17,22 +21,34 @@ export type Repair = {
   readonly cpuMs: number;
 };
 
+type Pair = readonly [CallsTo<Peer>, CallsTo<Peer>];
+type Connected = { readonly pair: Pair; readonly addresses: readonly string[] };
+
 /** A network of two whose stores are alike, `count` entries each. */
-export async function twins(bench: Bench, count: number): Promise<[PeerProcess, PeerProcess]> {
-  const first = await bench.peer("one");
+async function twins(folder: string, stack: DisposableStack, count: number): Promise<Pair> {
+  const secret = randomBytes(32).toString("hex");
+  const start = (name: string): CallsTo<Peer> => {
+    const settings: PeerSettings = { name, folder: join(folder, name), secret };
+    const program = join(import.meta.dirname, "peer.ts");
+    const { child, peer } = startPeer<Peer>(program, [JSON.stringify(settings)]);
+    stack.defer(() => void child.kill());
+    return peer;
+  };
+  mkdirSync(join(folder, "one"));
+  const first = start("one");
   await first.fill("base", count, 100);
-  await bench.end(first);
-  cpSync(join(bench.folder, "one"), join(bench.folder, "two"), { recursive: true });
-  return Promise.all([bench.peer("one"), bench.peer("two")]);
+  await first.stop();
+  cpSync(join(folder, "one"), join(folder, "two"), { recursive: true });
+  return [start("one"), start("two")];
 }
 
-export type Connected = {
-  readonly pair: readonly [PeerProcess, PeerProcess];
-  readonly addresses: readonly string[];
-};
+/** Returns the bytes that have crossed the loopback interface, with all headers. */
+function wireBytes(): number {
+  return Number(/lo:\s*(\d+)/.exec(readFileSync("/proc/net/dev", "utf8"))?.[1]);
+}
 
 /** Starts the two, which are equal, connects them and cuts them apart again, as running nodes are. */
-export async function meetAndPart(pair: readonly [PeerProcess, PeerProcess]): Promise<Connected> {
+async function meetAndPart(pair: Pair): Promise<Connected> {
   const addresses = await Promise.all(pair.map((peer) => peer.start()));
   await pair[1].connect(addresses[0]!);
   await until("they are connected", async () => (await pair[0].connections()) === 1);
@@ -42,18 +58,15 @@ export async function meetAndPart(pair: readonly [PeerProcess, PeerProcess]): Pr
   return { pair, addresses };
 }
 
-/** Heals the cut and waits until both hold `count` entries, and the sum if one is given. */
-export async function repair(
-  { pair, addresses }: Connected,
-  wanted: { readonly count: number; readonly sum?: string },
-): Promise<Repair> {
+/** Heals the cut and waits until both hold `count` entries. */
+async function repair({ pair, addresses }: Connected, count: number): Promise<Repair> {
   const [one, two] = pair;
   const used = async (): Promise<number> => (await one.usage()).cpuMs + (await two.usage()).cpuMs;
   await one.cut([]);
   const inSessions = async (): Promise<number> => (await one.usage()).syncBytes;
   await Promise.all(pair.map((peer) => peer.collectGarbage()));
   const [cpu, sync, bytes] = [await used(), await inSessions(), wireBytes()];
-  const both = Promise.all(pair.map((peer) => peer.reached(wanted.count, wanted.sum ?? "")));
+  const both = Promise.all(pair.map((peer) => peer.reached(count)));
   await two.cut([]);
   const startedAt = await two.connect(addresses[0]!);
   const ms = Math.max(...(await both)) - startedAt;
@@ -66,32 +79,28 @@ export async function repair(
   return result;
 }
 
-async function once(base: number): Promise<Repair> {
-  const bench = new Bench();
-  try {
-    const apart = await meetAndPart(await twins(bench, base));
-    await Promise.all(apart.pair.map((peer, at) => peer.fill(`new${at}`, newPerSide, newPerSide)));
-    return await repair(apart, { count: base + 2 * newPerSide });
-  } finally {
-    await bench.close();
-  }
+async function once(folder: string, base: number): Promise<Repair> {
+  using stack = new DisposableStack();
+  const apart = await meetAndPart(await twins(folder, stack, base));
+  await Promise.all(apart.pair.map((peer, at) => peer.fill(`new${at}`, newPerSide, newPerSide)));
+  const result = await repair(apart, base + 2 * newPerSide);
+  await Promise.all(apart.pair.map((peer) => peer.stop()));
+  return result;
 }
 
-export function reconnectFigures(repairs: readonly Repair[], isJudged: boolean): Figure[] {
-  const wanted = (atMost: number): Pick<Figure, "wanted"> =>
-    isJudged ? { wanted: { atMost } } : {};
+function reconnectFigures(repairs: readonly Repair[]): Figure[] {
   return [
     {
       what: "from the dial until both are equal",
       unit: "ms",
       values: repairs.map(({ ms }) => ms),
-      ...wanted(100),
+      wanted: { atMost: 100 },
     },
     {
       what: "on the wire, connection and bodies included",
       unit: "KiB",
       values: repairs.map(({ bytes }) => bytes / 1024),
-      ...wanted(32),
+      wanted: { atMost: 32 },
     },
     {
       what: "of them in sessions",
@@ -109,8 +118,8 @@ export const differences: Benchmark = {
     const repairs: Repair[] = [];
     for (let run = 0; run < runs; run++) {
       say(`run ${run + 1} of ${runs}`);
-      repairs.push(await once(100_000));
+      repairs.push(await withTemporaryFolder((folder) => once(folder, 100_000)));
     }
-    return reconnectFigures(repairs, true);
+    return reconnectFigures(repairs);
   },
 };

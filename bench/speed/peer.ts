@@ -15,12 +15,19 @@ import { Node } from "../../src/node.ts";
 import type { Entry } from "../../src/state/entry.ts";
 import { State } from "../../src/state/state.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
-import type { PeerCommands, PeerSettings } from "./peers.ts";
+import { answerCalls } from "./calls.ts";
 import { type Accumulator, rangeFingerprint } from "../../src/state/fingerprints.ts";
 import { shardOf } from "../../src/state/shards.ts";
 import { startBound, endBound } from "../../src/state/tables.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
 import { memoryScopeStores } from "../../test/support/memory-store.ts";
+
+export type PeerSettings = {
+  readonly name: string;
+  readonly folder: string;
+  /** 32 bytes in hexadecimal; peers with the same one are one network. */
+  readonly secret: string;
+};
 
 const namespace = "default";
 
@@ -42,7 +49,7 @@ function entriesOf(prefix: string, from: number, count: number): Entry[] {
   return Array.from({ length: count }, (_, index) => entryOf(prefix, from + index));
 }
 
-class Peer {
+export class Peer {
   readonly #settings: PeerSettings;
   readonly #state: State;
   readonly #store: ReturnType<typeof openStore>;
@@ -76,7 +83,7 @@ class Peer {
       rendezvousPort: false,
       bootstrap: [],
       mdns: false,
-      connectionsWanted: this.#settings.connectionsWanted,
+      connectionsWanted: 0,
       connectionsMax: 100,
       addressBookFile: join(this.#settings.folder, "addresses.json"),
       faults: true,
@@ -134,25 +141,12 @@ class Peer {
     return now() - startedAt;
   }
 
-  /** Overwrites every `step`th key from `from` on. */
-  async overwrite(prefix: string, from: number, count: number, step: number): Promise<void> {
-    for (let index = 0; index < count; index++) {
-      const { key } = entryOf(prefix, from + index * step);
-      const bytes = encodeUtf8(`again ${index}`);
-      const entries = [registerEntry(key, { kind: "bytes", bytes })];
-      this.#state.write([{ namespace, entries }], systemClock.wallMs());
-    }
-    await this.#store.flushed();
-  }
-
-  /** Resolves with the time at which this many entries are here and on disk, and the sum of their hashes is that, unless it is empty. */
-  reached(count: number, sum: string): Promise<number> {
+  /** Resolves with the time at which this many entries are here. */
+  reached(count: number): Promise<number> {
     return new Promise((resolve) => {
       let stop = (): void => undefined;
       const check = (): void => {
-        const summary = this.#fingerprint();
-        if (summary.count < count) return;
-        if (sum !== "" && toHex(summary.bytes()) !== sum) return;
+        if (this.#fingerprint().count < count) return;
         const at = now();
         stop();
         resolve(at);
@@ -171,12 +165,16 @@ class Peer {
     return { count: summary.count, sum: toHex(summary.bytes()) };
   }
 
-  usage(): { cpuMs: number; rssBytes: number; syncBytes: number } {
+  /** Run before a measurement, so that no collection of earlier garbage falls into it. */
+  collectGarbage(): void {
+    globalThis.gc?.();
+  }
+
+  usage(): { cpuMs: number; syncBytes: number } {
     const { user, system } = process.cpuUsage();
     const sync = this.#node?.syncStatus();
     return {
       cpuMs: (user + system) / 1000,
-      rssBytes: process.memoryUsage.rss(),
       syncBytes: sync === undefined ? 0 : sync.bytesIn + sync.bytesOut,
     };
   }
@@ -188,33 +186,4 @@ class Peer {
   }
 }
 
-const openedAt = now();
-const peer = new Peer(JSON.parse(process.argv[2] ?? "{}") as PeerSettings);
-const openMs = now() - openedAt;
-const commands: PeerCommands = {
-  openMs: async () => openMs,
-  start: () => peer.start(),
-  connect: (address) => peer.connect(address),
-  cut: (addresses) => peer.cut(addresses),
-  connections: async () => peer.connections(),
-  fill: (...given) => peer.fill(...given),
-  overwrite: (...given) => peer.overwrite(...given),
-  reached: (...given) => peer.reached(...given),
-  digest: async () => peer.digest(),
-  collectGarbage: async () => globalThis.gc?.(),
-  usage: async () => peer.usage(),
-  stop: () => peer.stop(),
-};
-
-type Call = { readonly id: number; readonly name: keyof PeerCommands; readonly given: never[] };
-
-process.on("message", ({ id, name, given }: Call) => {
-  const answer = (message: object): void => void process.send?.({ id, ...message });
-  const command: (...words: never[]) => Promise<unknown> = commands[name];
-  command(...given).then(
-    (result) => answer({ result }),
-    (error: unknown) => answer({ error: String(error) }),
-  );
-});
-process.on("disconnect", () => process.exit(0));
-process.send?.({ id: 0 });
+answerCalls(new Peer(JSON.parse(process.argv[2] ?? "{}") as PeerSettings));

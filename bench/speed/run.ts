@@ -8,7 +8,6 @@ import { parseArgs } from "node:util";
 import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
 import { differences } from "./differences.ts";
 import { largeInputs } from "./large-inputs.ts";
-import { million } from "./million.ts";
 import { type Benchmark, type Figure, lineOf, verdict } from "./report.ts";
 import { median } from "../../src/core/percentile.ts";
 import { transferMany } from "./transfer-many.ts";
@@ -21,7 +20,7 @@ const { values } = parseArgs({
     runs: { type: "string", default: "5" },
   },
 });
-const all: readonly Benchmark[] = [differences, million, largeInputs, transfer, transferMany];
+const all: readonly Benchmark[] = [differences, largeInputs, transfer, transferMany];
 
 async function runAll(): Promise<void> {
   const unknown = values.only.filter((name) => !all.some((one) => one.name === name));
