@@ -21,7 +21,7 @@ import {
 } from "../scenario/summary.ts";
 import { notYetText, stepText } from "../scenario/timeline.ts";
 import { figuresOf, keepFailure, writeReport } from "../scenario/write-report.ts";
-import { commandFor } from "../record/testnet.ts";
+import { noteKept } from "./temporary-testnet.ts";
 
 type RunOptions = {
   readonly dir: string;
@@ -128,11 +128,4 @@ async function reportResult(
   if (inconclusive !== undefined) throw inconclusiveError(file, inconclusive, paths.html);
   const message = `${file}:${failed.line}: ${failed.text}: ${headline(failed.seen)}`;
   throw new CoterieError("SCENARIO_FAILED", message, { hint: `see ${paths.html}` });
-}
-
-function noteKept(call: CommandContext, dir: string): void {
-  call.out.noteUnlessJson("the testnet keeps running. Next:");
-  for (const next of ["status", "down"]) {
-    call.out.noteUnlessJson(`  ${call.runnable(commandFor(dir, next))}`);
-  }
 }

@@ -11,6 +11,8 @@ import { up, type UpOptions } from "./up.ts";
 import { runStep } from "./steps.ts";
 import { LiveTestnet } from "../processes/nodes.ts";
 import { checkPower, tmpdirForPower } from "../faults/power.ts";
+import { disownTestnet } from "../processes/owned-testnets.ts";
+import { commandFor } from "../record/testnet.ts";
 
 /** Makes an empty folder. With `power`, it is one where power failures work, or it throws `REFUSED`. */
 export function temporaryTestnetDir({ power = false }: { readonly power?: boolean } = {}): string {
@@ -19,20 +21,30 @@ export function temporaryTestnetDir({ power = false }: { readonly power?: boolea
   return mkdtempSync(join(parent, "coterie-testnet-"));
 }
 
-/** Starts a testnet, and stops it when `work` is done, has failed or is interrupted. */
+/** Starts a testnet, and stops it when `work` ends. With `keep`, only an interruption stops it. */
 export async function withTemporaryTestnet<T>(
   call: CommandContext,
   nodes: number,
   signal: AbortSignal,
   work: (testnet: TemporaryTestnet) => Promise<T>,
-  { config = "", power = false } = {},
+  { config = "", power = false, keep = false } = {},
 ): Promise<T> {
   const testnet = new TemporaryTestnet(call, temporaryTestnetDir({ power }));
   await testnet.up(nodes, { config });
   try {
     return await raceSignal(work(testnet), signal);
   } finally {
-    await testnet.down();
+    if (keep && !signal.aborted) {
+      disownTestnet(testnet.dir);
+      noteKept(call, testnet.dir);
+    } else await testnet.down();
+  }
+}
+
+export function noteKept(call: CommandContext, dir: string): void {
+  call.out.noteUnlessJson("the testnet keeps running. Next:");
+  for (const next of ["status", "down"]) {
+    call.out.noteUnlessJson(`  ${call.runnable(commandFor(dir, next))}`);
   }
 }
 

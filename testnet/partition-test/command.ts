@@ -38,7 +38,7 @@ export function partitionTestCommand(testnet: Command): void {
     .command("partition-test")
     .summary("partition a new testnet repeatedly under load, and check that nothing was lost")
     .description(
-      "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if writes were acknowledged in each partition, none of them was lost, no daemon crashed, nothing deleted came back, all nodes converged, and gossip works after the last heal.",
+      "It uses a testnet of its own, which is removed afterwards unless --keep is given. The exit code is 0 only if writes were acknowledged in each partition, none of them was lost, no daemon crashed, nothing deleted came back, all nodes converged, and gossip works after the last heal.",
     )
     .option("--rounds <n>", "how many partitions (20)", countTo(100_000))
     .option("--nodes <n>", "how many nodes, from 4 (5)", countTo(nodesMax))
@@ -53,6 +53,7 @@ export function partitionTestCommand(testnet: Command): void {
     )
     .option("--seed <n>", "the same seed gives the same partitions (random)", countTo(seedMax))
     .option("--allow-inconclusive", "pass even if no write was acknowledged during a partition")
+    .option("--keep", "leave the testnet running, to inspect its nodes and their logs")
     .examples(
       "coterie testnet partition-test --rounds 7 --nodes 6",
       "coterie testnet partition-test --kinds ring,bridge --seed 11",
@@ -72,18 +73,19 @@ type PartitionTestOptions = {
   readonly plain?: boolean;
   readonly seed?: number;
   readonly allowInconclusive?: boolean;
+  readonly keep?: boolean;
 };
 
 async function partitionTest(call: CommandContext, options: PartitionTestOptions): Promise<number> {
   const { out } = call;
-  const { split, seed = randomSeed() } = options;
+  const { split, seed = randomSeed(), keep = false } = options;
   const nodes = split?.reduce((sum, size) => sum + size) ?? options.nodes ?? 5;
   if (split === undefined && nodes < nodesMin) {
     throw new CoterieError("USAGE", `--nodes must be at least ${nodesMin}`);
   }
   return runInterruptibly(async (signal) => {
     out.noteUnlessJson(`seed ${seed}, ${nodes} nodes`);
-    const { rounds, later, gossipFailures } = await withTemporaryTestnet(
+    const { dir, rounds, later, gossipFailures } = await withTemporaryTestnet(
       call,
       nodes,
       signal,
@@ -91,6 +93,7 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
         try {
           const all = await runRounds(call, testnet, { ...options, seed });
           return {
+            dir: testnet.dir,
             rounds: all,
             later: await checkAgain(all),
             gossipFailures: await checkGossip(testnet.live()),
@@ -99,6 +102,7 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
           checkDaemons(testnet.record().nodes); // a crash also explains other errors
         }
       },
+      { keep },
     );
     const rows = summarize(rounds);
     const evidence = evidenceOf(rounds, nodes);
@@ -111,6 +115,7 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
       await out.printJson({
         seed,
         nodes,
+        ...(keep && { dir }),
         acknowledged: evidence.counts.ok,
         ...evidence,
         rows,
@@ -207,7 +212,7 @@ function checkRounds(rounds: readonly Round[], later: readonly Finding[], seed: 
     throw new CoterieError(
       "TIMEOUT",
       `failed: the nodes did not converge after ${plural(unequal.length, "round")} (${unequal[0]})`,
-      { hint: `to repeat these partitions, add: --seed ${seed}` },
+      { hint: `to repeat these partitions and inspect the nodes, add: --seed ${seed} --keep` },
     );
   }
 }

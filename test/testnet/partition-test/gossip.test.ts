@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { checkGossip, requireGossip } from "../../../testnet/partition-test/gossip.ts";
-import { patient, startTestnet } from "../../support/testnet.ts";
+import { coterieJson } from "../../support/coterie-command.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { patient, startTestnet, Testnet } from "../../support/testnet.ts";
 
 test("the check after the last heal fails until gossip reaches every node", patient, async () => {
   const testnet = await startTestnet(2);
@@ -13,4 +15,12 @@ test("the check after the last heal fails until gossip reaches every node", pati
   expect(() => requireGossip(failures)).toThrow("gossip does not work after the last heal");
   await testnet.json("heal");
   expect(await checkGossip(testnet.live())).toEqual([]);
+});
+
+test("with --keep, the nodes outlive the command and still gossip", patient, async () => {
+  const words = "testnet partition-test --split 1-1 --rounds 1 --for 1s --plain --keep".split(" ");
+  const { dir } = await coterieJson<{ dir: string }>(words, { dataDir: temporaryFolder() });
+  const testnet = new Testnet(dir);
+  expect(await checkGossip(testnet.live())).toEqual([]);
+  expect(await testnet.json("down")).toMatchObject({ stopped: 2 });
 });
