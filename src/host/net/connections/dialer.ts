@@ -191,12 +191,17 @@ function isTimeout(error: unknown): boolean {
   return byName || error.message.includes("aborted due to timeout");
 }
 
+/** libp2p says "Encryption failed" for a cause without a message, which a close event is. */
+const earlyClose = /^(Encryption failed$|Unexpected EOF|(read|write) (ECONNRESET|EPIPE)$)/;
+
 /** Such as `connection refused at 192.0.2.1:4001`. */
 function dialErrorMessage(error: unknown): string {
   const { message } = toCoterieError(error);
   const [, code = "", address] = /connect (E[A-Z]+) (\S+)/.exec(message) ?? [];
   const meaning = socketErrors[code];
   if (meaning !== undefined) return `${meaning} at ${address}`;
+  if (earlyClose.test(message))
+    return "the other end closed the connection before the handshake, as a tunnel without a daemon does";
   return message.startsWith("connection error ")
     ? message.slice("connection error ".length)
     : message;

@@ -137,6 +137,13 @@ test("a wrong secret, network or epoch has another error than a closed port", as
   );
 });
 
+test.each(["end", "resetAndDestroy"] as const)("a tunnel without a daemon: %s", async (close) => {
+  const member = await node(testNetwork("tunnel"));
+  const port = await tcpServer((socket) => socket.once("data", () => socket[close]()));
+  const { message } = await codedError(() => member.dial([port], signal()), "UNREACHABLE");
+  expect(message).toContain("closed the connection before the handshake");
+});
+
 test("a silent server delays a dial until its timeout, one that sends garbage does not", async () => {
   const member = await node(testNetwork("mute"));
   const mute = await tcpServer(() => {});
