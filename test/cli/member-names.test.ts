@@ -1,8 +1,11 @@
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { eventStream, jsonReply } from "../../src/api/reply.ts";
+import { activityText, memberText } from "../../src/features/folders/summary-text.ts";
+import { judgeGroup } from "../../src/features/health/group-health.ts";
+import { memberFacts } from "../../src/features/health/health-facts.ts";
 import { startFixture } from "../support/api-server.ts";
 import { runOnTerminal } from "../support/cli-terminal.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
@@ -39,4 +42,21 @@ test("commands tell members with equal names apart", async () => {
   ])
     expect.soft(await run(...words), words.join(" ")).toContain(`laptop …${self.slice(-8)}`);
   expect(await run("sync", "--json")).not.toContain("…");
+
+  const listed = members.map((each) => ({ ...each, peer: each.peerId }));
+  vi.spyOn(fixture.context.members, "list").mockReturnValue(listed as never);
+  expect(memberFacts(fixture.context).others[0]?.name).toBe(`laptop …${self.slice(-8)}`);
+});
+
+test("sentences tell them apart too, and do not state a presumed lack as a fact", () => {
+  const lacks = { items: 1, bytes: 5 };
+  const twin = { name: "pi", contact: "online", report: null, lacks, checkedAt: 1 };
+  const members: any[] = ["a", "b"].map((id) => ({ ...twin, peerId: id.repeat(52) }));
+  const both = "pi …aaaaaaaa and pi …bbbbbbbb";
+  const copies = { onlyHere: { items: 0 }, members };
+  const folder: any = { state: "idle", warnings: [], files: 2, bytes: 10, copies };
+  expect(judgeGroup(members).summary).toContain(both);
+  expect(activityText(folder)).toBe(`waiting for ${both}`);
+  expect(memberText(folder, members[0])).toBe("50%, lacks 1 file (5 B)");
+  expect(memberText(folder, { ...members[0], isPresumed: true })).toContain("has not confirmed 1");
 });

@@ -108,6 +108,8 @@ export function restore(
   const paths = [...versions]
     .flatMap(([path, { kind }]) => (kind === "directory" ? [] : path))
     .toSorted();
+  const chosen = versions.get(request.path);
+  const id = chosen && shortId(chosen);
   return (async function* () {
     const giveUp = engine.restores.add(versions);
     try {
@@ -116,7 +118,11 @@ export function restore(
         const failure = folder.requireEngine().failure;
         if (failure !== undefined) throw failure;
         const open = paths.filter((path) => engine.restores.has(path));
-        const progress = { restored: paths.length - open.length, total: paths.length };
+        const progress = {
+          restored: paths.length - open.length,
+          total: paths.length,
+          ...(id && { id }),
+        };
         const failed = open.map((path) => {
           const reason = engine.isIgnored(path) ? "it is ignored" : engine.problemOf(path)?.reason;
           return { path, reason: reason ?? "a directory with files is in its way" };

@@ -223,6 +223,7 @@ export const RestoreProgress = Type.Object(
   {
     restored: Count,
     total: Count,
+    id: Type.Optional(Type.String({ description: "of the version, if the path is a file" })),
     failed: Type.Optional(
       Type.Array(Type.Object({ path: Type.String(), reason: Type.String() }), {
         description: "only in the last event",

@@ -1,4 +1,5 @@
 import { humanBytes, plural } from "../../cli/format.ts";
+import { memberNames } from "../../cli/member-names.ts";
 import { isNothing, isSettled } from "../../durability/amount.ts";
 import type { DataCopies } from "../sync/schema.ts";
 import { amountText, namesText } from "../sync/text.ts";
@@ -30,7 +31,8 @@ function copiesText(copies: DataCopies): string {
   const { onlyHere, members } = copies;
   const asked = members.filter((member) => !isUnasked(member));
   const behind = asked.filter((member) => !hasConfirmed(member));
-  const names = namesText(behind.map(({ name }) => name));
+  const nameOf = memberNames(members, Infinity);
+  const names = namesText(behind.map(({ peerId }) => nameOf(peerId)));
   if (behind.some(({ contact }) => contact === "tooOld")) return `not confirmed by ${names}`;
   if (onlyHere.items > 0) return `${amountText(copies, onlyHere)} only here`;
   if (behind.length > 0) return `waiting for ${names}`;
@@ -57,7 +59,8 @@ export function memberText(folder: JoinedFolder, member: Member): string {
   if (contact === "tooOld") return "unconfirmed: its version is too old to answer";
   if (isUnasked(member)) return "not asked: reached through others";
   const percent = completionOf(folder, member);
-  const verb = isSettled(lacks) ? "will not take" : "lacks";
+  const pending = member.isPresumed ? "has not confirmed" : "lacks";
+  const verb = isSettled(lacks) ? "will not take" : pending;
   const missing = lacks.items === 0 ? "" : `, ${verb} ${amountText({ kind: "folder" }, lacks)}`;
   const standing = percent === null ? (lacks.reason ?? "unconfirmed") : `${percent}%${missing}`;
   return contact === "online"

@@ -1,5 +1,6 @@
 /** Asks members how they are, and judges the group. */
-import { plural, shortPeerId } from "../../cli/format.ts";
+import { plural } from "../../cli/format.ts";
+import { memberNames } from "../../cli/member-names.ts";
 import { raceSignal, withDeadline } from "../../core/concurrency.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { MemberCalls } from "../../core/ports.ts";
@@ -76,8 +77,9 @@ export function judgeGroup(
 ): Pick<GroupHealth, "healthy" | "summary"> {
   const groups = Map.groupBy<string, MemberHealth>(members, conditionOf);
   const [well, total] = [groups.get("healthy")?.length ?? 0, members.length];
+  const nameOf = memberNames(members, Infinity);
   const clauses = Object.entries(predicates).flatMap(([condition, [one, many]]) => {
-    const names = groups.get(condition)?.map(({ name, peerId }) => name || shortPeerId(peerId));
+    const names = groups.get(condition)?.map(({ peerId }) => nameOf(peerId));
     if (names === undefined || (condition === "healthy" && total > 1)) return [];
     return `${namesText(names.toSorted())} ${names.length === 1 ? one : many}`;
   });

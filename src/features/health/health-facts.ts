@@ -1,4 +1,5 @@
 /** Collects what `judgeHealth` needs from the running node. */
+import { memberNames } from "../../cli/member-names.ts";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { ticketPeers } from "../../core/ticket.ts";
@@ -137,13 +138,16 @@ export function memberFacts({
   net,
   node,
 }: FeatureContext): Pick<HealthFacts, "others" | "offline"> {
-  const listed = members.list(clock.wallMs()).filter(({ self }) => !self);
+  const all = members.list(clock.wallMs());
+  const names = all.map(({ peer, name }) => ({ peerId: peer, name }));
+  const nameOf = memberNames(names, Infinity);
+  const listed = all.filter(({ self }) => !self);
   const own = net.protocolVersion(net.self);
   const { seen, reportedBy } = net.duplicates();
   const faults = net.linkFaults();
-  const others = listed.map(({ peer, name, status, connected }) => ({
+  const others = listed.map(({ peer, status, connected }) => ({
     peer,
-    name,
+    name: nameOf(peer),
     status,
     connected: connected && !faults.silent.includes(peer),
     linkFault: linkFaultOf(faults, peer),

@@ -45,6 +45,9 @@ export const DataCopies = Type.Object(
             description: "true if it is reached through others, so `lacks` may be outdated",
           }),
         ),
+        isPresumed: Type.Optional(
+          Type.Boolean({ description: "true if it may have `lacks`, but has not confirmed that" }),
+        ),
       }),
       { description: "the others that should keep it" },
     ),

@@ -19,13 +19,14 @@ export function lackView(lack: Lack): schema.Lack {
 
 export function copiesView(context: ViewContext, report: DataReport): schema.DataCopies {
   const { kind, name, onlyHere, incoming, holders } = report;
-  const members = holders.map(({ peer, contact, isIndirect, lacks, checkedAt = null }) => ({
+  const members = holders.map(({ peer, contact, isIndirect, isPresumed, lacks, checkedAt }) => ({
     peerId: peer,
     name: memberName(context, peer),
     contact,
     lacks: lackView(lacks),
-    checkedAt,
+    checkedAt: checkedAt ?? null,
     ...(isIndirect && { isIndirect }),
+    ...(isPresumed && contact === "online" && { isPresumed }),
   }));
   return { kind, name, onlyHere: lackView(onlyHere), incoming: lackView(incoming), members };
 }

@@ -88,7 +88,8 @@ export async function restore(
     if (failed === undefined) continue;
     line.clear();
     if (out.json) await out.printJson(event);
-    out.noteUnlessJson(`restored ${plural(restored, "file")}`);
+    const version = event.id !== undefined && restored > 0 ? ` (version ${event.id})` : "";
+    out.noteUnlessJson(`restored ${plural(restored, "file")}${version}`);
     for (const { path, reason } of failed) out.noteUnlessJson(`not restored: ${path}: ${reason}`);
     if (failed.length > 0) {
       out.noteUnlessJson(
