@@ -72,9 +72,14 @@ slowTest("each addition to the public types is accepted on purpose", async () =>
   failsUnderWine("runs a checkout with Linux's tsc");
   // The surface only grows, so the latest release has the largest.
   const bySize = recordedReleases().toSorted((a, b) => surfaceOf(a).length - surfaceOf(b).length);
-  const types = unpack(bySize.at(-1) ?? "", "types");
+  const latest = bySize.at(-1) ?? "";
+  const types = unpack(latest, "types");
   symlinkSync(join(root, "node_modules"), join(types, "node_modules"));
   const advice = "mark it @internal, or accept it: npm run test:slow -- releases/surface --update";
-  const added = addedTypes(types, root).map((path) => `${path}\n`);
+  // The types of `request()` depend on its argument, so its fields come from the routes' schemas.
+  const released = new Set(surfaceOf(latest));
+  const surface = await readSurface(root, temporaryFolder());
+  const fields = surface.filter((fact) => fact.startsWith("route ") && !released.has(fact));
+  const added = [...addedTypes(types, root), ...fields].map((path) => `${path}\n`);
   await expect(added.join(""), advice).toMatchFileSnapshot("accepted-types.txt");
 });
