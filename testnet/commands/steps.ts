@@ -18,7 +18,13 @@ import { defaultDir } from "../record/testnet.ts";
 
 export function stepCommands(testnet: Command): void {
   testnet.option("--dir <dir>", "folder of the testnet", defaultDir);
-  testnet.command("status").summary("show the nodes and active faults").run(status);
+  testnet
+    .command("status")
+    .summary("show the nodes and active faults")
+    .description(
+      "The table has a heading only on a terminal, and its columns depend on whether the nodes run daemons, programs or both. Scripts should use --json, which names each field.",
+    )
+    .run(status);
   testnet
     .command("partition")
     .summary("partition the network, in one or both directions")

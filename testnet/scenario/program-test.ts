@@ -194,7 +194,7 @@ export class FailedTest {
   #announce({ what, runsMax, jobs, forMs }: ReductionPhase): Promise<void> {
     const runs = runsMax === 1 ? "1 run" : `up to ${runsMax} runs`;
     const takesMs = Math.ceil(runsMax / jobs) * (forMs + this.#otherMs);
-    return this.#options.onProgress(`${what}: ${runs}, about ${humanDuration(takesMs)} at most`);
+    return this.#options.onProgress(`${what}: ${runs}, in roughly ${humanDuration(takesMs)}`);
   }
 }
 
