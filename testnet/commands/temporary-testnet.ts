@@ -36,7 +36,9 @@ export async function withTemporaryTestnet<T>(
   } finally {
     if (keep && !signal.aborted) {
       disownTestnet(testnet.dir);
-      noteKept(call, testnet.dir);
+      // After an error, no JSON result names the directory.
+      if (call.out.json) call.out.note(`the testnet keeps running in ${testnet.dir}`);
+      else noteKept(call, testnet.dir);
     } else await testnet.down();
   }
 }
