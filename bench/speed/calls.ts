@@ -1,5 +1,6 @@
 /** One end of a benchmark, in a process of its own, whose methods the benchmark calls. */
 import { type ChildProcess, fork } from "node:child_process";
+import { raceSignal } from "../../src/core/concurrency.ts";
 
 export type CallsTo<Peer> = {
   [Name in keyof Peer]: Peer[Name] extends (...args: infer Args) => infer Result
@@ -9,6 +10,9 @@ export type CallsTo<Peer> = {
 
 type Call = { readonly id: number; readonly name: string; readonly args: unknown[] };
 type Answer = { readonly id: number; readonly result?: unknown; readonly error?: string };
+
+/** This only ends a call that hangs. */
+const callMsMax = 300_000;
 
 export function startPeer<Peer>(
   program: string,
@@ -24,7 +28,7 @@ export function startPeer<Peer>(
     const answer = Promise.withResolvers<Answer>();
     child.send({ id: calls.length, name, args: given } satisfies Call);
     calls.push(answer);
-    const { result, error } = await answer.promise;
+    const { result, error } = await raceSignal(answer.promise, AbortSignal.timeout(callMsMax));
     if (error !== undefined) throw new Error(`${args.join(" ")}: ${error}`);
     return result;
   };

@@ -68,9 +68,9 @@ export class Expiry {
       } catch (error) {
         const { code, message: reason } = toCoterieError(error);
         // `status` reports a full or read-only disk, and reads hide overdue values meanwhile.
-        const isReported = code === "STORE_FULL" || code === "STORE_READ_ONLY";
-        if (!signal.aborted && !isReported && restMs === pauseMs)
-          log.warn("could not expire keys; will retry", { reason });
+        const level = code === "STORE_FULL" || code === "STORE_READ_ONLY" ? "debug" : "warn";
+        if (!signal.aborted && restMs === pauseMs)
+          log[level]("could not expire keys; will retry", { reason });
         restMs = checkMs;
       }
     }

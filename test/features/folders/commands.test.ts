@@ -109,7 +109,8 @@ test("restore puts back a version, and fetches a deleted file from another membe
   const { one, other } = pair;
   const { versions } = await json(other, "history", at("b", "plan.md"));
   expect(versions.map(({ author }: any) => author)).toEqual(["one", "other", "one"]);
-  const { err } = await run(other, "restore", at("b", "plan.md"), "--id", versions[2].id);
+  const { code, err } = await run(other, "restore", at("b", "plan.md"), "--id", versions[2].id);
+  expect(code).toBe(0);
   expect(err).toBe(`restored 1 file (version ${versions[2].id})\n`);
   const before = treeOf(at("b"));
   expect(before["plan.md"]).toBe("1\n2\n3\n");

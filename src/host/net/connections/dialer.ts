@@ -191,7 +191,7 @@ function isTimeout(error: unknown): boolean {
   return byName || error.message.includes("aborted due to timeout");
 }
 
-/** libp2p says "Encryption failed" for a cause without a message, which a close event is. */
+/** These mean that the socket closed early. libp2p uses the first if it closed during a write. */
 const earlyClose = /^(Encryption failed$|Unexpected EOF|(read|write) (ECONNRESET|EPIPE)$)/;
 
 /** Such as `connection refused at 192.0.2.1:4001`. */
