@@ -13,7 +13,7 @@ import { readOpenRows } from "../state/open-batch.ts";
 import { keyAfter, metaKey, prefixEnd, schemaVersion, tables } from "../state/tables.ts";
 
 const previousRelease = "0.2.0";
-const sameSchemaRelease = "0.3.0";
+const sameSchemaReleases = ["0.3.0", "0.4.0"];
 const rowsAtOnce = 64;
 /** Where a row of the history queue has the key of its version. */
 const queuedKeyAt = 10;
@@ -36,9 +36,9 @@ export async function downgradeNode(
   release: string,
   inspect?: (scope: string, store: Store) => void,
 ): Promise<number> {
-  if (release !== previousRelease && release !== sameSchemaRelease) {
+  if (release !== previousRelease && !sameSchemaReleases.includes(release)) {
     throw new CoterieError("USAGE", `the stores can only be converted for ${previousRelease}`, {
-      hint: "0.3.0 needs no conversion; for earlier releases, see docs/guides/upgrading.md",
+      hint: "0.3.0 and 0.4.0 need no conversion; for earlier releases, see docs/guides/upgrading.md",
     });
   }
   const paths = dataDirPaths(dataDir);
@@ -46,7 +46,7 @@ export async function downgradeNode(
     throw new CoterieError("NOT_INITIALISED", `there is no node in ${dataDir}`, {
       hint: "check --data-dir",
     });
-  if (release === sameSchemaRelease) return 0;
+  if (release !== previousRelease) return 0;
   const lock = await acquireLock(dataDir);
   try {
     const scopes = scopeStores(paths)

@@ -6,9 +6,9 @@ import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 export function downgradeCommand(command: Command): void {
   command
     .description(
-      "Names the settings that the release cannot read. 0.3.0 needs nothing else.\n\nFor 0.2.0 it converts the stores, so the daemon must be stopped. Keeps the data, with private namespaces, folders and history. If it is interrupted, run it again. Starting this version migrates the stores again.\n\n0.2.0 reads only the .coterieignore at the top of a folder, so copy other ignore patterns there first.",
+      "Names the settings that the release cannot read. 0.3.0 and 0.4.0 need nothing else.\n\nFor 0.2.0 it converts the stores, so the daemon must be stopped. Keeps the data, with private namespaces, folders and history. If it is interrupted, run it again. Starting this version migrates the stores again.\n\n0.2.0 reads only the .coterieignore at the top of a folder, so copy other ignore patterns there first.",
     )
-    .argument("<release>", "the release to return to: 0.2.0 or 0.3.0")
+    .argument("<release>", "the release to return to: 0.2.0, 0.3.0 or 0.4.0")
     .examples("coterie downgrade 0.2.0")
     .run(downgrade);
 }
@@ -25,8 +25,10 @@ async function downgrade({ dataDir, out }: CommandContext, release: string): Pro
   if (out.json) return out.printJson({ release, converted, warnings });
   for (const warning of warnings) out.note(`warning: ${escapeText(warning)}`);
   const first = warnings.length > 0 ? "deal with the warnings, " : "";
-  if (release === "0.3.0")
-    return out.printWrapped(`nothing to convert; ${first}install 0.3.0, then restart the daemon`);
+  if (release !== "0.2.0")
+    return out.printWrapped(
+      `nothing to convert; ${first}install ${release}, then restart the daemon`,
+    );
   await out.printWrapped(
     `converted ${plural(converted, "store")}; ${first}install ${release}, then run: coterie up`,
   );

@@ -49,6 +49,8 @@ test("downgrade names the traps that apply to this node, each time", async () =>
   );
   const { out } = await runPiped(["downgrade", "0.3.0", "--json"], dataDir);
   expect(JSON.parse(out)).toEqual({ release: "0.3.0", converted: 0, warnings: web });
+  const latest = await runPiped(["downgrade", "0.4.0", "--json"], dataDir);
+  expect(JSON.parse(latest.out)).toEqual({ release: "0.4.0", converted: 0, warnings: [] });
 
   rmSync(root, { recursive: true });
   expect((await downgrade()).err).toContain("warning: could not check a folder");
