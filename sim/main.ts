@@ -1,7 +1,7 @@
 /**
  * `npm run sim -- [--seeds 1000] [--from 1] [--nodes 10] [--jobs 2] [--twice 0.01] [--plant NAME] [--json]`: runs seeds of
  * the simulator and says how many an hour; `--seed S [--trace]`: runs one. With `--absence`, nodes are away in every seed for
- * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one (scopes/), and `--folders` a synchronized folder (folders/). `--sync` checks `coterie sync`, alone (sync/) or with `--folders`, `--copies` checks `kv put --copies`, and `--lifetimes` `kv put --ttl`. A seed that breaks something is printed with its
+ * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one (scopes/), and `--folders` a synchronized folder (folders/). `--sync` checks `coterie sync`, alone (sync/) or with `--folders`, `--copies` checks `kv put --copies`, `--lifetimes` `kv put --ttl`, and `--years` lets laptops live for two years (years/). A seed that breaks something is printed with its
  * faults, and cut down. Exit code 1 when something broke.
  */
 import { fork } from "node:child_process";
@@ -26,6 +26,7 @@ const { values } = parseArgs({
     sync: { type: "boolean", default: false },
     copies: { type: "boolean", default: false },
     lifetimes: { type: "boolean", default: false },
+    years: { type: "boolean", default: false },
     absence: { type: "boolean", default: false },
     "stop-at-first": { type: "boolean", default: false },
     json: { type: "boolean", default: false },
@@ -42,6 +43,7 @@ type Report = {
   readonly acknowledged: number;
   readonly syncs: number;
   readonly removals: Readonly<Record<string, number>>;
+  readonly happened: Readonly<Record<string, number>>;
   /** From the heal until all agreed. */
   readonly agreedMs: readonly number[];
   readonly broken: readonly Broken[];
@@ -71,7 +73,8 @@ const hasPlans =
   !values.sharded &&
   !values.sync &&
   !values.copies &&
-  !values.lifetimes;
+  !values.lifetimes &&
+  !values.years;
 const from = Number(values.from);
 const seeds = Number(values.seeds);
 
@@ -91,6 +94,7 @@ async function runSeed(seed: number, twice: boolean): Promise<Broken & Omit<Repo
     acknowledged: outcome.acknowledged,
     syncs: outcome.syncs ?? 0,
     removals: outcome.removals ?? {},
+    happened: outcome.happened ?? {},
     agreedMs: outcome.agreedMs === undefined ? [] : [outcome.agreedMs],
     violations: [...outcome.violations, ...differs],
   };
@@ -106,10 +110,15 @@ async function work(worker: number, jobs: number): Promise<void> {
   process.disconnect();
 }
 
+function addCounts(sums: Record<string, number>, counts: Readonly<Record<string, number>>): void {
+  for (const [name, count] of Object.entries(counts)) sums[name] = (sums[name] ?? 0) + count;
+}
+
 async function runAll(): Promise<Report> {
   const jobs = Math.max(1, Number(values.jobs));
   const sum = { seeds: 0, events: 0, virtualMs: 0, acknowledged: 0, syncs: 0 };
   const removals: Record<string, number> = {};
+  const happened: Record<string, number> = {};
   const agreedMs: number[] = [];
   const broken: Broken[] = [];
   const beganMs = performance.now();
@@ -122,8 +131,8 @@ async function runAll(): Promise<Report> {
     for (const name of ["seeds", "events", "virtualMs", "acknowledged", "syncs"] as const) {
       sum[name] += done[name];
     }
-    for (const [verdict, count] of Object.entries(done.removals))
-      removals[verdict] = (removals[verdict] ?? 0) + count;
+    addCounts(removals, done.removals);
+    addCounts(happened, done.happened);
     agreedMs.push(...done.agreedMs);
     if (done.violations.length > 0) {
       broken.push({ seed: done.seed, violations: done.violations });
@@ -151,7 +160,7 @@ async function runAll(): Promise<Report> {
       `${percent}% of ${removed} deleted or replaced files were checked for resurrection`,
     );
   }
-  return { ...sum, removals, agreedMs, broken };
+  return { ...sum, removals, happened, agreedMs, broken };
 }
 
 function planText({ faults, operations, nodes, healMs }: Plan): string {

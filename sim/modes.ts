@@ -7,6 +7,7 @@ import { simulateSharded } from "./scopes/sharded.ts";
 import { simulateScope } from "./scopes/simulation.ts";
 import { type Outcome, simulate, type SimulationOptions } from "./simulation.ts";
 import { simulateSync } from "./sync/simulation.ts";
+import { simulateYears } from "./years/simulation.ts";
 
 export type ModeFlag =
   | "absence"
@@ -15,7 +16,8 @@ export type ModeFlag =
   | "folders"
   | "sync"
   | "copies"
-  | "lifetimes";
+  | "lifetimes"
+  | "years";
 type Mode = Partial<Record<ModeFlag, boolean>> & { readonly nodesMax: number };
 
 export function simulateMode(
@@ -25,6 +27,7 @@ export function simulateMode(
 ): Promise<Outcome> {
   const { absence = false, nodesMax, sync = false } = mode;
   const options = { ...more, sync };
+  if (mode.years) return simulateYears(seed, options);
   if (mode.folders) return simulateFolder(seed, options);
   if (mode.lifetimes) return simulateLifetimes(seed, options);
   if (mode.copies) return simulateSync(seed, { ...options, copies: true });

@@ -42,6 +42,10 @@ export type SimNodeParts = {
   readonly version: string;
   readonly banned: (peer: PeerId) => void;
   readonly gracePeriodMs: () => number;
+  /** The one in trust.ts by default. */
+  readonly grant?: Grant;
+  /** Of the whole state; there is none by default. */
+  readonly quotaBytes?: number;
 };
 
 export class SimNode {
@@ -52,6 +56,8 @@ export class SimNode {
   readonly scopeStores: SimScopeStores;
   /** What the wall clock is off by. */
   skewMs = 0;
+  /** Where its store is; see `StateDeps.origin`. */
+  origin = "here";
   /** Undefined while it is down. */
   process: Process | undefined;
   /** On its way down, in good order. */
@@ -78,7 +84,7 @@ export class SimNode {
     this.index = deps.index;
     this.name = `n${deps.index}`;
     this.identity = deps.identity;
-    this.#grant = foundingGrant(deps.index);
+    this.#grant = deps.grant ?? foundingGrant(deps.index);
     this.disk = new SimDisk(this.name, deps.prng.fork("disk"), deps.disk);
     this.scopeStores = new SimScopeStores(deps.prng.fork("scopes"), deps.disk);
   }
@@ -108,7 +114,8 @@ export class SimNode {
     const store = this.disk.open(clock);
     const roster = new Roster(network);
     roster.add([this.#grant]);
-    const options = { store, identity, network, random, origin: "here", roster };
+    const quotaBytes = (): number => this.#deps.quotaBytes ?? Number.POSITIVE_INFINITY;
+    const options = { store, identity, network, random, origin: this.origin, roster, quotaBytes };
     const state = new RecordedState(options, this.index, recorder, this.#history);
     const { banned } = this.#deps;
     const log = this.#log();

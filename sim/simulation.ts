@@ -33,6 +33,8 @@ export type Outcome = RunFacts & {
   readonly syncs?: number;
   /** Deleted and replaced files: how many were `checked` for resurrection, and how many were exempt for each reason. */
   readonly removals?: Readonly<Record<string, number>>;
+  /** How often each kind of event happened, so that a pass shows what was tried. */
+  readonly happened?: Readonly<Record<string, number>>;
 };
 
 export type SimulationOptions = {

@@ -1,4 +1,5 @@
 /** Who belongs to the simulated network: two owners, an admin, and members. All know only their own grant at first. */
+import type { Identity } from "../src/core/identity.ts";
 import { publicKeyOf } from "../src/core/ids.ts";
 import type { Gate, PeerId } from "../src/core/ports.ts";
 import { GateSession } from "../src/trust/gate.ts";
@@ -22,11 +23,11 @@ export function foundingGrant(node: number): Grant {
   });
 }
 
-export function nodeIdentity(node: number): Issuer["identity"] & { readonly peer: PeerId } {
+export function nodeIdentity(node: number): Identity {
   return testWriter(`node ${node}`).identity;
 }
 
-function grantTo(node: number, rank: Rank, issuer: Issuer): Grant {
+export function grantTo(node: number, rank: Rank, issuer: Issuer): Grant {
   const subject = nodeIdentity(node).publicKey;
   return signGrant(issuer, { subject, rank, signedAtMs: nowMs });
 }

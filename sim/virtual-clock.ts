@@ -56,7 +56,8 @@ export class VirtualTime {
   }
 
   after(delayMs: number, run: () => void): () => void {
-    return this.at(this.#nowMs + delayMs, run);
+    // After years, a tiny delay would vanish in the sum, and its timer would be early for ever.
+    return this.at(this.#nowMs + (delayMs > 0 ? Math.max(delayMs, 1 / ticksPerMs) : 0), run);
   }
 
   /** Runs all events up to that time, and stands there then; ends early once `isOver` says so. */

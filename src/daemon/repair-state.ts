@@ -1,31 +1,20 @@
-/**
- * Rebuilds a damaged store from the rows that can still be read. Only the batches of entries count. All else follows from them
- * and is computed again, as if a peer had sent them.
- *
- * Other members restore the rest: afterwards the node takes itself for one that was away for long (reconciliation/recency.ts), so it
- * fetches what it lacks, and drops what others have deleted.
- */
+/** Replaces the damaged stores of a node by rebuilt ones (rebuild-store.ts), and keeps the damaged files. */
 import { copyFile, link, readdir, rm } from "node:fs/promises";
 import { extname, join } from "node:path";
 import { toCoterieError } from "../core/errors.ts";
 import { fromHex } from "../core/hex.ts";
-import type { Log, Row } from "../core/ports.ts";
+import type { Log } from "../core/ports.ts";
 import { damagedStorePrefix } from "../host/data-dir/data-dir.ts";
 import { fileError } from "../host/files.ts";
-import { type FileScan, isDamaged } from "../host/store/checksum.ts";
+import { isDamaged } from "../host/store/checksum.ts";
 import { scopePaths, scopeStores } from "../host/store/scope-stores.ts";
 import { installStore, scanStore, storeFiles } from "../host/store/store-folder.ts";
 import { openStore } from "../host/store/store.ts";
 import { acquireLock } from "../host/data-dir/lock.ts";
 import { systemClock, systemRandom } from "../host/system.ts";
 import { openState } from "./open-state.ts";
+import { rebuildStore } from "./rebuild-store.ts";
 import { type LoadedNode, loadNode } from "./setup.ts";
-import { readyRow } from "../scopes/scope-copy.ts";
-import { BatchRecord } from "../state/batch-log.ts";
-import { LeafSet } from "../state/merkle.ts";
-import { State } from "../state/state.ts";
-import { batchNumberOf, metaKey, tables } from "../state/tables.ts";
-import { saveRecency } from "../reconciliation/recency.ts";
 
 type StoredNode = Pick<LoadedNode, "paths" | "identity" | "network">;
 
@@ -38,15 +27,8 @@ export type StateRepair = {
   readonly keptIn: string;
 };
 
-/** Metadata that belongs to the damaged store itself. */
-const replacedMetadata = ["schema", "writer", "origin", "salt", "store", "arrival", readyRow].map(
-  (name) => Buffer.from(metaKey(name)),
-);
 /** Damaged stores that stay until somebody deletes them: the first, and the latest. */
 const keptFilesMax = 3;
-const bundlesAtOnce = 64;
-/** The wall clock for kept entries, later than any timestamp, so that none is quarantined. */
-const wallMsMax = 2 ** 48;
 
 /**
  * Repairs the stores of a stopped node, and returns the sums. Returns undefined if none is damaged. Throws `NOT_INITIALISED`, `ALREADY_RUNNING` and
@@ -93,9 +75,8 @@ export async function repairState(node: StoredNode): Promise<StateRepair | undef
     // as when it is opened: row by row, the file of a checkpoint that a full disk has interrupted looks damaged
     const check = scanStore(folder);
     if (check === undefined || !isDamaged(check)) return undefined;
-    const { scan, live, rows } = readSmallRows(folder);
     await rm(newFolder, { recursive: true, force: true });
-    const entries = await rebuild(node, newFolder, { source: folder, live, rows });
+    const { scan, entries } = await rebuild(node, newFolder);
     const keptIn = await keepFiles(folder, `${damagedStorePrefix}${time}`);
     installStore(folder, newFolder);
     await limitKeptFiles(folder);
@@ -133,72 +114,19 @@ function isTruncated({ paths }: Pick<StoredNode, "paths">): boolean {
   return scanStore(paths.store)?.isTruncated === true;
 }
 
-type ReadRows = {
-  /** The live entries of batches that also have others, by batch number. */
-  readonly live: ReadonlyMap<number, Uint8Array>;
-  /** Metadata, and the rows of features if all of them can be read. */
-  readonly rows: readonly Row[];
-};
-
-function readSmallRows(source: string): ReadRows & { readonly scan: FileScan } {
-  const live = new Map<number, Uint8Array>();
-  const metadata: Row[] = [];
-  const features: Row[] = [];
-  const scan = scanStore(source, (key, value, isStray) => {
-    if (isStray) return; // batches are signed, all else could be forged
-    const [table = 0] = key;
-    if (table === tables.live) live.set(batchNumberOf(key), new Uint8Array(value));
-    if (table !== tables.meta && isStateTable(table)) return;
-    if (replacedMetadata.some((replaced) => replaced.equals(key))) return;
-    const row = { key: new Uint8Array(key), value: new Uint8Array(value) };
-    (table === tables.meta ? metadata : features).push(row);
-  })!;
-  const areFeaturesWhole = scan.damagedPages === 0 && [...scan.damagedTables].every(isStateTable);
-  return { scan, live, rows: areFeaturesWhole ? [...metadata, ...features] : metadata };
-}
-
-function isStateTable(table: number): boolean {
-  return Object.values<number>(tables).includes(table);
-}
-
-/** Writes a new store, and returns the number of its entries. */
 async function rebuild(
-  { identity, network }: StoredNode,
+  { paths, identity, network }: StoredNode,
   folder: string,
-  { source, live, rows }: ReadRows & { readonly source: string },
-): Promise<number> {
+): Promise<ReturnType<typeof rebuildStore>> {
   const store = openStore(folder);
   try {
-    store.transaction((tx) => {
-      for (const { key, value } of rows) tx.put(key, value);
-    });
-    const options = { store, identity, network: network.id, random: systemRandom };
-    const state = new State({ ...options, origin: "repair" });
-    let bundles: Uint8Array[] = [];
-    let entries = 0;
-    const ingest = (): void => {
-      for (const { applied } of state.ingestAll(bundles, identity.peer, wallMsMax))
-        entries += applied;
-      bundles = [];
-    };
-    scanStore(source, (key, value) => {
-      if (key[0] !== tables.batches) return;
-      bundles.push(liveBundle(new Uint8Array(value), live.get(batchNumberOf(key))));
-      if (bundles.length === bundlesAtOnce) ingest();
-    });
-    ingest();
-    saveRecency(store, 1);
+    const target = { store, identity, network: network.id, random: systemRandom };
+    const rebuilt = rebuildStore((visit) => scanStore(paths.store, visit)!, target);
     await store.flushed();
-    return entries;
+    return rebuilt;
   } finally {
     await store.close();
   }
-}
-
-function liveBundle(bundle: Uint8Array, live: Uint8Array | undefined): Uint8Array {
-  if (live === undefined) return bundle;
-  const record = new BatchRecord(bundle);
-  return record.prune(LeafSet.decode(record.present.count, live));
 }
 
 /** As `openState`, after repairing a damaged store. Throws `STORE_DAMAGED` for a truncated one. */

@@ -9,7 +9,6 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Decryption } from "../../cli/age/decrypt.ts";
 import { digestOf } from "../../compat/namespace-digests.ts";
-import { badFormat } from "../../core/codec.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../core/errors.ts";
 import { formatKeyFile, type Identity, identityFromSeed } from "../../core/identity.ts";
@@ -23,11 +22,9 @@ import { storeOrigin } from "../../host/store/store-origin.ts";
 import { acquireLock } from "../../host/data-dir/lock.ts";
 import { systemClock, systemRandom } from "../../host/system.ts";
 import type { NodeFiles, StoreMigration } from "../../migrations/step.ts";
-import { oldestDeletions } from "../../state/deletions.ts";
-import { namespaceFingerprint, stateHash, type StateHash } from "../../state/fingerprints.ts";
+import { namespaceFingerprint, type StateHash } from "../../state/fingerprints.ts";
 import { State } from "../../state/state.ts";
 import { rosterNamespace } from "../../state/statements.ts";
-import { saveRecency } from "../../reconciliation/recency.ts";
 import { decodeGrant, type Grant, type Issuer, ranks, signGrant } from "../../trust/statement.ts";
 import {
   type BackupContent,
@@ -40,6 +37,7 @@ import {
 } from "./backup-file.ts";
 import { type BackupInfo, type BackupRecord, isBackupFile } from "./format.ts";
 import { ScopeRestorer } from "./restore-scopes.ts";
+import { finishBundles, restoreBundles, restoreRecency } from "./restore-state.ts";
 import { syncFolder } from "../../host/platform/flush.ts";
 import { rename } from "../../host/platform/rename.ts";
 
@@ -220,13 +218,6 @@ async function removeRestored(paths: DataDirPaths): Promise<void> {
   await rm(paths.restoring, { force: true });
 }
 
-/**
- * The wall clock for restored entries, later than any timestamp. By this machine's clock, entries from the future would be
- * quarantined in memory, and lost when this process ends.
- */
-const timestampMsMax = 2 ** 48;
-const removedAtOnce = 1_000;
-
 type Filled = ReturnType<StoreMigration["finish"]>;
 
 /** Writes the state and the private namespaces into new stores, and closes them. */
@@ -262,7 +253,7 @@ async function restoreStore(
     const filled = await (step
       ? migrateBundles(backup, content, store, step.begin({ ...target, state }))
       : applyBundles(backup, content, state));
-    saveRecency(store, info.createdAt); // so that nothing comes back that was deleted long ago
+    restoreRecency(store, info);
     await store.flushed();
     return { ...filled, leadMs: state.clock.leadMs(systemClock.wallMs()) };
   } finally {
@@ -297,17 +288,10 @@ async function applyBundles(
   state: State,
 ): Promise<Filled> {
   const { identity, sum, files } = content;
-  await readBundles(backup, content, (bundles) => {
-    const results = state.ingestAll(bundles, identity.peer, timestampMsMax);
-    const refusal = results.find(({ refused }) => refused > 0);
-    if (refusal !== undefined) badFormat(refusal.reason ?? "an entry was refused");
-  });
-  removeCollected(state, sum.entries);
-  const { digest, entries } = stateHash(state);
-  if (digest === sum.digest) return { files, notes: [] };
-  throw backup.badBackup(
-    `its entries (${entries}) do not match its digest (of ${sum.entries} entries)`,
-  );
+  await readBundles(backup, content, (bundles) => restoreBundles(state, bundles, identity.peer));
+  const problem = finishBundles(state, sum);
+  if (problem !== undefined) throw backup.badBackup(problem);
+  return { files, notes: [] };
 }
 
 async function migrateBundles(
@@ -330,14 +314,6 @@ async function migrateBundles(
     throw backup.badBackup(`the entries of namespace ${name} do not match their digest`);
   }
   return migration.finish(content.files);
-}
-
-/** Removes deletions that the node collected after they were written to the backup. It collects the oldest first. */
-function removeCollected(state: State, entries: number): void {
-  for (let left = stateHash(state).entries - entries; left > 0; left -= removedAtOnce) {
-    const oldest = oldestDeletions(state.signed, Math.min(left, removedAtOnce));
-    if (state.remove(oldest) === 0) return;
-  }
 }
 
 /** All but `network.json`. */

@@ -1,0 +1,149 @@
+/**
+ * Follows one disk through its life, and never forgets a deletion. It knows nothing of horizons or version vectors.
+ *
+ *  - `erased`: a value leaves the disk, although no write that could have reached it deleted or replaced the value.
+ *  - `resurrected`: a value is on the disk, although this disk, or one that it is in sync with, has held its deletion.
+ */
+import { toHex } from "../../src/core/hex.ts";
+import { decodeEntry, mergeClasses } from "../../src/state/entry.ts";
+import type { State } from "../../src/state/state.ts";
+import type { KeyRef } from "../../src/state/tables.ts";
+import { subjectName, type Written } from "../recorded-state.ts";
+import { beats } from "../reference-order.ts";
+
+/** Entries by their hashes. */
+export type Entries = ReadonlyMap<string, Written>;
+
+/** What the oracle knows about a disk. It travels with copies of the disk. */
+export type DiskPast = {
+  /** The writes of users that this disk has had, or could have learned of from the disks that it met. */
+  readonly heard: Entries;
+  /** The deletions that this disk has held. */
+  readonly deletions: Entries;
+};
+
+export const noPast: DiskPast = { heard: new Map(), deletions: new Map() };
+
+const isValue = ({ entry }: Written): boolean => entry.body !== undefined;
+
+export class DiskOracle {
+  readonly #name: string;
+  readonly #report: (violation: string) => void;
+  #heard = new Map<string, Written>();
+  #deletions = new Map<string, Written>();
+  /** The live entries, by key. */
+  readonly #held = new Map<string, readonly Written[]>();
+  /** Values that have left the disk since the last `checkVanished`. */
+  #vanished: Written[] = [];
+  #isMoving = false;
+  /** The keys that the user is writing. Any other deletion by this node is one that it thought up itself. */
+  readonly userKeys = new Set<string>();
+  /** Called with each value that left the disk while nothing on the disk replaced it. */
+  onDropped: (value: Written) => void = () => {};
+
+  constructor(name: string, report: (violation: string) => void) {
+    this.#name = name;
+    this.#report = report;
+  }
+
+  get past(): DiskPast {
+    return { heard: new Map(this.#heard), deletions: new Map(this.#deletions) };
+  }
+
+  get live(): Written[] {
+    return [...this.#held.values()].flat();
+  }
+
+  /** Call this when the disk was replaced. What the earlier disk had is lost, through no fault of the node. */
+  replaceDisk({ heard, deletions }: DiskPast): void {
+    this.#heard = new Map(heard);
+    this.#deletions = new Map(deletions);
+    this.#held.clear();
+  }
+
+  /** Call this at each start. It also reads the keys that are gone from the disk. */
+  watch(state: State): void {
+    const keys = [...this.live, ...state.changesAfter(0n, Infinity)];
+    const { unshared } = state;
+    const move = unshared.move.bind(unshared);
+    unshared.move = (correction) => {
+      state.seal();
+      this.#isMoving = true;
+      const moves = move(correction);
+      this.#isMoving = false;
+      // These deletions never left the node, and are earlier now or were superseded already.
+      for (const [hash, { stamp, writer }] of this.#deletions) {
+        const isOwn = toHex(writer).startsWith(toHex(state.writer.subarray(0, 32)));
+        if (isOwn && moves.some(({ after }) => stamp > after)) this.#deletions.delete(hash);
+      }
+      this.#noteDeletions(this.live);
+      return moves;
+    };
+    this.onChange(
+      state,
+      keys.map((one) => ("subject" in one ? one.subject : one.keyRef)),
+    );
+  }
+
+  onChange(state: State, keys: readonly KeyRef[]): void {
+    for (const subject of keys) {
+      const name = subjectName(subject);
+      const before = this.#held.get(name) ?? [];
+      const now = Array.from(state.live(subject), ({ encoded, writer, stamp, hash }): Written => {
+        return { subject, entry: decodeEntry(encoded), writer, stamp, hash: toHex(hash) };
+      });
+      this.#held.set(name, now);
+      const added = now.filter(({ hash }) => !before.some((old) => old.hash === hash));
+      for (const entry of added) if (this.#isUsers(entry)) this.#heard.set(entry.hash, entry);
+      if (this.#isMoving) continue;
+      this.checkDeleted(added, this);
+      this.#noteDeletions(added);
+      for (const old of before.filter(isValue)) {
+        if (now.some(({ hash }) => hash === old.hash)) continue;
+        this.#vanished.push(old);
+        if (!now.some((entry) => beats(entry, old))) this.onDropped(old);
+      }
+    }
+  }
+
+  #noteDeletions(entries: readonly Written[]): void {
+    for (const entry of entries) if (!isValue(entry)) this.#deletions.set(entry.hash, entry);
+  }
+
+  /** Another member's deletion counts once `meet` has brought it from the disk of its writer. */
+  #isUsers(written: Written): boolean {
+    const { entry, subject } = written;
+    const opensEpoch = entry.class !== mergeClasses.lastWriterWins && entry.epoch !== undefined;
+    if (isValue(written) || opensEpoch || this.#isMoving) return true;
+    return this.userKeys.has(subjectName(subject));
+  }
+
+  /** Reports those of the entries whose deletion the other disk has held. */
+  checkDeleted(entries: readonly Written[], other: DiskOracle): void {
+    if (entries.length === 0) return;
+    const deletions = bySubject(other.#deletions);
+    for (const value of entries.filter(isValue)) {
+      const name = subjectName(value.subject);
+      if (deletions.get(name)?.some((deletion) => beats(deletion, value)) === true)
+        this.#report(`resurrected: ${name} on ${this.#name}; ${other.#name} had its deletion`);
+    }
+  }
+
+  /** Call this after disks were on at the same time. */
+  static meet(disks: readonly DiskOracle[]): void {
+    const heard = new Map(disks.flatMap((disk) => [...disk.#heard]));
+    const writes = bySubject(heard);
+    for (const disk of disks) {
+      disk.#heard = new Map(heard);
+      for (const value of disk.#vanished.splice(0)) {
+        const name = subjectName(value.subject);
+        if (writes.get(name)?.some((write) => beats(write, value)) !== true)
+          disk.#report(`erased: ${name} on ${disk.#name}`);
+      }
+    }
+  }
+}
+
+function bySubject(entries: Entries): Map<string, Written[]> {
+  return Map.groupBy(entries.values(), ({ subject }) => subjectName(subject));
+}

@@ -1,0 +1,269 @@
+/**
+ * Plays a story (story.ts) with the default periods. Time passes at no cost while all laptops are off. The oracle (oracle.ts) finds
+ * what is erased or resurrected, and this file what stays unequal.
+ */
+import { encodeUtf8 } from "../../src/core/codec.ts";
+import { toCoterieError } from "../../src/core/errors.ts";
+import { limits } from "../../src/core/limits.ts";
+import { registerEntry } from "../../src/crdt/register.ts";
+import { oldestDeletions } from "../../src/state/deletions.ts";
+import { stateHash } from "../../src/state/fingerprints.ts";
+import { keyRefOf } from "../../src/state/tables.ts";
+import type { Write } from "../../src/state/write.ts";
+import { ranks } from "../../src/trust/statement.ts";
+import { decide } from "../decisions.ts";
+import { type Recorder, subjectName } from "../recorded-state.ts";
+import { type Process, SimNode } from "../sim-node.ts";
+import type { Outcome, SimulationOptions } from "../simulation.ts";
+import { foundingGrant, grantTo, nodeIdentity } from "../trust.ts";
+import { namespaceOf, requestsOf } from "../workload.ts";
+import { World } from "../world.ts";
+import { Laptop } from "./laptop.ts";
+import { DiskOracle } from "./oracle.ts";
+import { type Act, dayMs, drawStory, type Meeting, owner, type Visit } from "./story.ts";
+
+/** Connected members must be equal within this time. */
+const equalMsMax = 60_000;
+const lookEveryMs = 500;
+
+export function simulateYears(seed: number, options: SimulationOptions): Promise<Outcome> {
+  return new YearsSimulation(seed, options).run();
+}
+
+class YearsSimulation extends World<Outcome> {
+  readonly #story = drawStory(this.prng.fork("story"));
+  readonly #laptops: Laptop[];
+  readonly #happened: Record<string, number> = {};
+  #acknowledged = 0;
+  #slowestMs = 0;
+  #lastValue = 0;
+
+  constructor(seed: number, { print }: SimulationOptions) {
+    super(seed, print);
+    const internet = { wires: this.wires, listening: new Map() };
+    const report = (violation: string): void => this.#report(violation);
+    // The oracle watches the stores, so the nodes need not record what they write.
+    const recorder: Recorder = {
+      nowMs: () => this.time.nowMs,
+      wrote: () => {},
+      moved: () => {},
+      repeatsDeletion: ({ entry }) => entry.body === undefined,
+      violation: report,
+    };
+    const issuer = { identity: nodeIdentity(owner), proof: foundingGrant(owner) };
+    this.#laptops = Array.from({ length: this.#story.laptops }, (_, index) => {
+      const prng = this.prng.fork(`laptop ${index}`);
+      const node = new SimNode({
+        index,
+        identity: nodeIdentity(index),
+        internet,
+        prng,
+        connectionsWanted: 20,
+        disk: { flushesEarly: false },
+        recorder,
+        version: "0.5.0",
+        banned: () => report(`n${index} banned a member`),
+        gracePeriodMs: () => limits.gracePeriodMs,
+        grant: index === owner ? issuer.proof : grantTo(index, ranks.member, issuer),
+        quotaBytes: this.#story.quotaBytes,
+      });
+      return new Laptop({ node, time: this.time, prng: prng.fork("mishaps"), report });
+    });
+    const peers = this.#laptops.map(({ node }) => node.peer);
+    for (const { node } of this.#laptops) node.peers = peers.filter((peer) => peer !== node.peer);
+  }
+
+  protected async play(): Promise<Outcome> {
+    for (const meeting of this.#story.meetings) {
+      await this.time.runUntil(meeting.atMs);
+      await this.#meet(meeting);
+    }
+    await this.#reunite();
+    const facts = { acknowledged: this.#acknowledged, happened: this.#happened };
+    return { ...this.finish(), ...facts, agreedMs: this.#slowestMs };
+  }
+
+  async #meet({ visits, cutShortMs, lingerMs }: Meeting): Promise<void> {
+    const present = visits.map(({ laptop }) => this.#laptops[laptop]!);
+    this.#count(present.length === 1 ? "on alone" : "meetings");
+    this.trace.note(this.time.nowMs, `meeting on day ${(this.time.nowMs / dayMs).toFixed(1)}`);
+    for (const visit of visits) await this.#arrive(visit);
+    for (const { laptop, late } of visits) await this.#perform(this.#laptops[laptop]!, late);
+    if (cutShortMs === undefined) {
+      await this.#untilEqual(present);
+      await this.pass(lingerMs);
+    } else {
+      this.#count("meetings cut short");
+      await this.pass(cutShortMs);
+    }
+    await this.#part(present, (index) => visits[index]!.isKilled);
+  }
+
+  async #arrive({ laptop: index, ...visit }: Visit): Promise<void> {
+    const laptop = this.#laptops[index]!;
+    const { node, offAtMs } = laptop;
+    const { mishap, clockSetAfterMs } = visit;
+    await this.pass(visit.startsAfterMs);
+    if (mishap !== undefined && laptop.suffer(mishap)) {
+      node.note(`is ${mishap.kind}`);
+      this.#count(mishap.kind);
+    }
+    node.skewMs = 0;
+    if (offAtMs === undefined) this.#count("joined");
+    else if (node.wallMs() - offAtMs > limits.gracePeriodMs) this.#count("off for over 30 days");
+    if (offAtMs !== undefined && clockSetAfterMs !== undefined) {
+      node.skewMs = offAtMs - node.wallMs();
+      node.note("has a clock that stood still");
+      this.#count("clock stood still");
+    }
+    node.start();
+    node.process!.clock.after(clockSetAfterMs ?? 0, () => (node.skewMs = 0));
+    await this.#perform(laptop, visit.early);
+  }
+
+  async #part(present: readonly Laptop[], isKilled: (index: number) => boolean): Promise<void> {
+    for (const [index, laptop] of present.entries())
+      await this.#during(laptop.switchOff(isKilled(index)));
+    DiskOracle.meet(present.map(({ oracle }) => oracle));
+  }
+
+  /** In the end all are members and meet. After another grace period they meet again, and must collect all deletions. */
+  async #reunite(): Promise<void> {
+    const all = this.#laptops;
+    const readmissions = all.map((_, subject): Act => ({ kind: "readmit member", subject }));
+    for (const isLast of [false, true]) {
+      await this.pass(limits.gracePeriodMs + 2 * dayMs);
+      for (const { node } of all) {
+        node.skewMs = 0;
+        node.start();
+      }
+      await this.#untilEqual(all);
+      await this.#perform(all[owner]!, readmissions.slice(1));
+      await this.#untilEqual(all);
+      if (isLast) await this.#until("uncollected", 3 * equalMsMax, () => this.#uncollected());
+      else await this.pass(2 * limits.syncIntervalMs);
+      await this.#part(all, () => false);
+    }
+  }
+
+  #uncollected(): string | undefined {
+    const holders = this.#laptops.filter(({ node }) => {
+      return oldestDeletions(node.process!.store, 1).length > 0;
+    });
+    return holders[0] && `${holders[0].node.name} keeps deletions that all have seen`;
+  }
+
+  async #untilEqual(present: readonly Laptop[]): Promise<void> {
+    await this.time.runUntil(this.time.nowMs + equalMsMax, () => {
+      return present.every(({ node }) => node.skewMs === 0);
+    });
+    const tookMs = await this.#until("unequal", equalMsMax, () => difference(present));
+    if (tookMs === undefined) return;
+    this.#slowestMs = Math.max(this.#slowestMs, tookMs);
+    for (const [one, other] of membersAmong(present)) {
+      one.oracle.checkDeleted(one.oracle.live, other.oracle);
+      other.oracle.checkDeleted(other.oracle.live, one.oracle);
+    }
+  }
+
+  /** Returns how long the problem lasted, or reports it. */
+  async #until(
+    kind: string,
+    withinMs: number,
+    problem: () => string | undefined,
+  ): Promise<number | undefined> {
+    for (let waitedMs = 0; waitedMs < withinMs; waitedMs += lookEveryMs) {
+      if (problem() === undefined) return waitedMs;
+      await this.pass(lookEveryMs);
+    }
+    this.#report(`${kind}: ${problem()}`);
+    return undefined;
+  }
+
+  async #perform(laptop: Laptop, acts: readonly Act[]): Promise<void> {
+    for (const act of acts) {
+      laptop.node.note(`is told: ${JSON.stringify(act)}`);
+      await this.#during(this.#act(laptop, laptop.node.process!, act));
+    }
+  }
+
+  async #act(laptop: Laptop, process: Process, act: Act): Promise<void> {
+    const { index: node } = laptop.node;
+    const value = ++this.#lastValue;
+    if (act.kind === "backup") {
+      laptop.backUp(process);
+      this.#count("backed up");
+    } else if ("subject" in act) {
+      const nodes = this.#laptops.map((each) => each.node);
+      const isMember = (): boolean => process.admission.roster.isMember(nodes[act.subject]!.peer);
+      const wasMember = isMember();
+      const kind = act.kind === "remove member" ? "remove" : "readmit";
+      await decide(nodes, { atMs: 0, node, kind, subject: act.subject }, this.model);
+      if (isMember() !== wasMember) this.#count(wasMember ? "removed" : "readmitted");
+    } else if ("keys" in act) {
+      const text = { kind: "text", bytes: encodeUtf8(`v${value}`) } as const;
+      const body = act.kind === "bulk put" ? text : undefined;
+      const writes = act.keys.map((key) => registerEntry(`b${key}`, body));
+      await this.#write(laptop, "default", writes);
+      this.#count(act.kind);
+    } else {
+      const operation = { ...act, atMs: 0, node, value };
+      for (const { writes } of requestsOf(operation, process.state, () => {}))
+        await this.#write(laptop, namespaceOf(operation), writes);
+      this.#count(act.kind);
+    }
+  }
+
+  async #write(
+    { node, oracle }: Laptop,
+    namespace: string,
+    writes: readonly Write[],
+  ): Promise<void> {
+    for (const write of writes) oracle.userKeys.add(subjectName(keyRefOf(namespace, write)));
+    try {
+      await node.process!.node.write(namespace, writes);
+      this.#acknowledged++;
+    } catch (error) {
+      if (toCoterieError(error).code !== "STATE_QUOTA") throw error;
+      this.#count("refused at the quota");
+    } finally {
+      oracle.userKeys.clear();
+    }
+  }
+
+  /** Lets time pass until the work is done. */
+  async #during(work: Promise<void>): Promise<void> {
+    let isDone = false;
+    void work.finally(() => (isDone = true));
+    await this.time.runUntil(this.time.nowMs + equalMsMax, () => isDone);
+    if (!isDone) this.#report("stuck: a write or a stop did not end");
+  }
+
+  #count(event: string): void {
+    this.#happened[event] = (this.#happened[event] ?? 0) + 1;
+  }
+
+  #report(violation: string): void {
+    this.trace.note(this.time.nowMs, violation);
+    this.model.violation(violation);
+  }
+}
+
+/** The pairs in which neither has heard that one of them was removed. */
+function membersAmong(present: readonly Laptop[]): [Laptop, Laptop][] {
+  const pairs = present.flatMap((one, index) =>
+    present.slice(index + 1).map((other): [Laptop, Laptop] => [one, other]),
+  );
+  return pairs.filter((pair) => {
+    return pair.every(({ node }) => {
+      const { roster } = node.process!.admission;
+      return pair.every((each) => roster.standingOf(each.node.peer)?.kind !== "removed");
+    });
+  });
+}
+
+function difference(present: readonly Laptop[]): string | undefined {
+  const digestOf = ({ node }: Laptop): string => stateHash(node.process!.state).digest;
+  const pair = membersAmong(present).find(([one, other]) => digestOf(one) !== digestOf(other));
+  return pair?.map(({ node }) => node.name).join(" and ");
+}

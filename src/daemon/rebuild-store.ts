@@ -1,0 +1,89 @@
+/**
+ * Fills a new store from the rows of a damaged one that can still be read. Only the batches of entries count. All else follows from
+ * them and is computed again, as if a peer had sent them.
+ *
+ * Other members restore the rest: afterwards the node takes itself for one that was away for long (reconciliation/recency.ts), so it
+ * fetches what it lacks, and drops what others have deleted.
+ */
+import type { Row } from "../core/ports.ts";
+import type { FileScan, RowVisitor } from "../host/store/checksum.ts";
+import { saveRecency } from "../reconciliation/recency.ts";
+import { readyRow } from "../scopes/scope-copy.ts";
+import { BatchRecord } from "../state/batch-log.ts";
+import { LeafSet } from "../state/merkle.ts";
+import { State, type StateDeps } from "../state/state.ts";
+import { batchNumberOf, metaKey, tables } from "../state/tables.ts";
+
+/** Visits the rows of the damaged store that can be read. */
+export type RowScanner = (visit: RowVisitor) => FileScan;
+
+/** Metadata that belongs to the damaged store itself. */
+const replacedMetadata = ["schema", "writer", "origin", "salt", "store", "arrival", readyRow].map(
+  (name) => Buffer.from(metaKey(name)),
+);
+const bundlesAtOnce = 64;
+/** The wall clock for kept entries, later than any timestamp, so that none is quarantined. */
+const wallMsMax = 2 ** 48;
+
+/** Returns the damage, and the number of entries that were kept. The caller flushes the new store. */
+export function rebuildStore(
+  scanRows: RowScanner,
+  target: Pick<StateDeps, "store" | "identity" | "network" | "random">,
+): { readonly scan: FileScan; readonly entries: number } {
+  const { store, identity } = target;
+  const { scan, live, rows } = readSmallRows(scanRows);
+  store.transaction((tx) => {
+    for (const { key, value } of rows) tx.put(key, value);
+  });
+  const state = new State({ ...target, origin: "repair" });
+  let bundles: Uint8Array[] = [];
+  let entries = 0;
+  const ingest = (): void => {
+    for (const { applied } of state.ingestAll(bundles, identity.peer, wallMsMax))
+      entries += applied;
+    bundles = [];
+  };
+  scanRows((key, value) => {
+    if (key[0] !== tables.batches) return;
+    bundles.push(liveBundle(new Uint8Array(value), live.get(batchNumberOf(key))));
+    if (bundles.length === bundlesAtOnce) ingest();
+  });
+  ingest();
+  saveRecency(store, 1);
+  return { scan, entries };
+}
+
+type SmallRows = {
+  readonly scan: FileScan;
+  /** The live entries of batches that also have others, by batch number. */
+  readonly live: ReadonlyMap<number, Uint8Array>;
+  /** Metadata, and the rows of features if all of them can be read. */
+  readonly rows: readonly Row[];
+};
+
+function readSmallRows(scanRows: RowScanner): SmallRows {
+  const live = new Map<number, Uint8Array>();
+  const metadata: Row[] = [];
+  const features: Row[] = [];
+  const scan = scanRows((key, value, isStray) => {
+    if (isStray) return; // batches are signed, all else could be forged
+    const [table = 0] = key;
+    if (table === tables.live) live.set(batchNumberOf(key), new Uint8Array(value));
+    if (table !== tables.meta && isStateTable(table)) return;
+    if (replacedMetadata.some((replaced) => replaced.equals(key))) return;
+    const row = { key: new Uint8Array(key), value: new Uint8Array(value) };
+    (table === tables.meta ? metadata : features).push(row);
+  });
+  const areFeaturesWhole = scan.damagedPages === 0 && [...scan.damagedTables].every(isStateTable);
+  return { scan, live, rows: areFeaturesWhole ? [...metadata, ...features] : metadata };
+}
+
+function isStateTable(table: number): boolean {
+  return Object.values<number>(tables).includes(table);
+}
+
+function liveBundle(bundle: Uint8Array, live: Uint8Array | undefined): Uint8Array {
+  if (live === undefined) return bundle;
+  const record = new BatchRecord(bundle);
+  return record.prune(LeafSet.decode(record.present.count, live));
+}
