@@ -117,22 +117,19 @@ function checkOrder(live: LiveSet, horizon: bigint, model: Model, report: Report
   const bySubject = Map.groupBy(live.values(), ({ subject }) => subjectName(subject));
   const isCollected = ({ entry, stamp }: Written): boolean =>
     entry.body === undefined && (entry.class === 1 || entry.epoch === undefined) && stamp < horizon;
-  const mayBeGone = (written: Written): boolean =>
-    isCollected(written) || model.isReplaceable(written);
-  const collected = Map.groupBy([...model.written.values()].filter(mayBeGone), ({ subject }) =>
+  const collected = Map.groupBy([...model.written.values()].filter(isCollected), ({ subject }) =>
     subjectName(subject),
   );
-  const overwrites = (x: Written, y: Written): boolean => !model.isRepeated(x) && beats(x, y);
   for (const entry of model.acknowledged.values()) {
     const name = subjectName(entry.subject);
     const others = bySubject.get(name) ?? [];
     const deletions = collected.get(name) ?? [];
-    const isGone = [...others, ...deletions].some((other) => overwrites(other, entry));
-    if (!live.has(entry.hash) && !isGone && !mayBeGone(entry)) {
+    const isGone = [...others, ...deletions].some((other) => beats(other, entry));
+    if (!live.has(entry.hash) && !isGone && !isCollected(entry)) {
       report(`lost: an acknowledged write of ${name}`);
     }
     for (const other of others) {
-      if (beats(entry, other) && !model.isUnsent(other)) report(`resurrected: ${name}`);
+      if (beats(entry, other)) report(`resurrected: ${name}`);
     }
   }
 }

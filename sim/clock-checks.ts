@@ -62,8 +62,6 @@ export class ClockChecks {
       const [row] = state.live(subject);
       const winner = row && this.#model.written.get(toHex(row.hash));
       if (winner?.atMs === undefined || winner.atMs + earlierMsMax >= atMs) continue;
-      // a node that was away sends it after a later deletion was collected
-      if (this.#model.isUnsent(winner)) continue;
       this.#model.violation(`${subjectName(subject)} was overwritten by an earlier write`);
     }
   }

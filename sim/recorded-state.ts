@@ -33,8 +33,8 @@ export type Recorder = {
   received?(node: number, header: SignedHeader): void;
   /** Entries that were signed again with earlier timestamps, by what they were. */
   moved(entries: ReadonlyMap<Written, Written>): void;
-  /** True for an old deletion that is written again: it replaces only what the first one had seen. */
-  repeatsDeletion(written: Written): boolean;
+  /** True for a deletion that is signed again: it replaces only the value that came back. */
+  repeatsDeletion?(written: Written): boolean;
   violation(what: string): void;
 };
 
@@ -169,7 +169,7 @@ export class RecordedState extends State {
 
   /** A node reads its own writes: the entry lives, and nothing that it was to replace. */
   #reads(written: Written): void {
-    if (this.#recorder.repeatsDeletion(written)) return;
+    if (this.#recorder.repeatsDeletion?.(written) === true) return;
     const { subject, hash, writer } = written;
     const live = [...this.live(subject)];
     const lives = live.some((row) => toHex(row.hash) === hash);

@@ -2,11 +2,13 @@
  * One machine of the simulated network: its disk, its wall clock, and the process on it, which comes and goes. The
  * process runs the same `Node` as the daemon; only what is below the ports is simulated.
  */
+import { toHex } from "../src/core/hex.ts";
 import type { Identity } from "../src/core/identity.ts";
 import type { Log, Metrics, PeerId, Store } from "../src/core/ports.ts";
 import { createMetrics } from "../src/host/metrics.ts";
 import { Admission } from "../src/membership/admission.ts";
 import { Node } from "../src/node.ts";
+import type { SaveDropped } from "../src/reconciliation/obsolete-entries.ts";
 import { Roster } from "../src/trust/roster.ts";
 import type { Grant } from "../src/trust/statement.ts";
 import type { Prng } from "./prng.ts";
@@ -54,6 +56,8 @@ export class SimNode {
   readonly identity: Identity;
   readonly disk: SimDisk;
   readonly scopeStores: SimScopeStores;
+  /** The hashes of the values that it saved before it dropped them. */
+  readonly saved = new Set<string>();
   /** What the wall clock is off by. */
   skewMs = 0;
   /** Where its store is; see `StateDeps.origin`. */
@@ -141,7 +145,12 @@ export class SimNode {
     const parts = { clock, random, log, metrics, store, net, state, identity, network };
     const { gracePeriodMs } = this.#deps;
     const scopeStores = this.scopeStores.of(clock);
-    const node = new Node({ ...parts, pubsub: net.gossip, gracePeriodMs, admission, scopeStores });
+    const saveDropped: SaveDropped = async (values) => {
+      await clock.sleep(random.between(1, 10));
+      for (const { hash } of values) this.saved.add(toHex(hash));
+    };
+    const ports = { pubsub: net.gossip, scopeStores, saveDropped };
+    const node = new Node({ ...parts, ...ports, gracePeriodMs, admission });
     this.note("starts");
     this.process = { clock, metrics, store, net, state, admission, node };
     node.start();

@@ -6,7 +6,6 @@ import { toCoterieError } from "../src/core/errors.ts";
 import { limits } from "../src/core/limits.ts";
 import { getRegister } from "../src/crdt/register.ts";
 import type { State } from "../src/state/state.ts";
-import { timestampAt } from "../src/state/hybrid-clock.ts";
 import { syncLimits } from "../src/reconciliation/limits.ts";
 import { testWriter } from "../test/state/fixture.ts";
 import { disagreement, outsiders } from "./agreement.ts";
@@ -119,7 +118,6 @@ class Simulation extends World<Outcome> {
     }
     if (absence !== undefined && agreedMs !== undefined) {
       await this.time.runUntil(this.time.nowMs + comparedMs);
-      this.model.beginAbsence(absence.away, timestampAt(this.#nodes[0]!.wallMs()));
       this.#gracePeriodMs = absence.gracePeriodMs;
       agreedMs = await this.#suffer(absence);
     }
@@ -142,9 +140,6 @@ class Simulation extends World<Outcome> {
       }
     }
     await this.time.runUntil(fromMs + healMs);
-    if (this.#plan.absence?.operations === operations) {
-      this.model.endAbsence(timestampAt(this.#nodes[0]!.wallMs() + restartMs / 3));
-    }
     this.#heal();
     return (await this.#agreeWithoutHeld()) ? this.#agree() : undefined;
   }

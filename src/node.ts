@@ -29,6 +29,7 @@ import { membersTopic, stateTopic } from "./gossip/messages.ts";
 import { GossipRateLimiter } from "./gossip/rate-limits.ts";
 import { StateGossip } from "./gossip/state-gossip.ts";
 import type { Admission } from "./membership/admission.ts";
+import { awaitedMembers } from "./membership/awaited-members.ts";
 import type { MemberList } from "./membership/members.ts";
 import { Membership } from "./membership/membership.ts";
 import { Scopes } from "./scopes/scopes.ts";
@@ -48,6 +49,7 @@ import type { KeyRef } from "./state/tables.ts";
 import { type Write, writeIfAbsent } from "./state/write.ts";
 import { ClockCorrection } from "./reconciliation/clock-correction.ts";
 import { LocalReplica } from "./reconciliation/local-replica.ts";
+import type { SaveDropped } from "./reconciliation/obsolete-entries.ts";
 import { Recency } from "./reconciliation/recency.ts";
 import { SyncRunner } from "./reconciliation/runner.ts";
 import { Roster } from "./trust/roster.ts";
@@ -78,6 +80,8 @@ export type NodeDeps = {
   /** Of each store. Without them, no history is kept. */
   readonly historyLimits?: HistoryLimits;
   readonly scopeStores: ScopeStores;
+  /** @internal Without it, values that are presumed deleted are dropped without a copy. */
+  readonly saveDropped?: SaveDropped;
 };
 
 const forkedStoreWarning =
@@ -117,6 +121,7 @@ export class Node implements Replication {
   readonly #gossip: StateGossip;
   readonly #writes: LocalWrites;
   readonly #collector: DeletionCollector;
+  readonly #recency: Recency;
   readonly #penalties: PeerPenalties;
   readonly #changeListeners = new Set<ChangeListener>();
   readonly #topicReceivers = new Map<string, TopicValidator>();
@@ -149,9 +154,22 @@ export class Node implements Replication {
     state.nowMs = () => this.clocks.medianMs();
     if (deps.historyLimits) state.keepHistory(deps.historyLimits, clock.wallMs());
     const gracePeriodMs = deps.gracePeriodMs ?? (() => limits.gracePeriodMs);
-    const recency = new Recency({ ...shared, gracePeriodMs, replication: this });
-    const isOutdated = (wallMs: number): boolean => recency.isOutdated(wallMs);
-    this.#collector = new DeletionCollector({ ...shared, gracePeriodMs, isOutdated });
+    this.#collector = new DeletionCollector({
+      ...shared,
+      gracePeriodMs,
+      awaitedMembers: () => awaitedMembers(this.members.list(clock.wallMs())),
+      isOutdated: (wallMs) => this.#recency.isOutdated(wallMs),
+      // The collector also runs inside sessions, which must not be fed in the same turn.
+      onCollected: () => void clock.after(0, () => this.#sync.feed({ kind: "changed" })),
+    });
+    this.#recency = new Recency({
+      ...shared,
+      gracePeriodMs,
+      collector: this.#collector,
+      replication: this,
+      saveDropped: deps.saveDropped ?? (() => Promise.resolve()),
+      reconcile: (peer) => this.#sync.feed({ kind: "awaited", peer }),
+    });
     const syncIntervalMs = deps.syncIntervalMs ?? (() => limits.syncIntervalMs);
     this.scopes = new Scopes({
       ...deps,
@@ -167,7 +185,7 @@ export class Node implements Replication {
     });
     this.#sync = new SyncRunner({
       ...shared,
-      recency,
+      recency: this.#recency,
       replica: new LocalReplica(state, shared.onCommitResult, this.recentBatches),
       syncIntervalMs,
       recentlyHeard: () => this.members.recentlyHeard(clock.wallMs()),
@@ -238,6 +256,7 @@ export class Node implements Replication {
   stop(): void {
     this.durability.stop();
     this.#collector.stop();
+    this.#recency.stop();
     this.#gossip.stop();
     this.#writes.stop();
     this.clocks.stop();
@@ -293,9 +312,25 @@ export class Node implements Replication {
     return this.#sync.outOfSyncForMs(peer);
   }
 
+  /**
+   * See `Agreement.stuckForMs`.
+   * @internal
+   */
+  stuckForMs(peer: PeerId): number {
+    return this.#sync.stuckForMs(peer);
+  }
+
   /** How long ago this node was last in sync with any neighbour; undefined if never. */
   inSyncAgoMs(): number | undefined {
     return this.#sync.inSyncAgoMs();
+  }
+
+  /**
+   * See `Recency.outdatedSinceMs`.
+   * @internal
+   */
+  outdatedSinceMs(): number | undefined {
+    return this.#recency.outdatedSinceMs(this.#deps.clock.wallMs());
   }
 
   /** See `Agreement.stalledForMs`. */

@@ -1,15 +1,13 @@
 /** A laptop of the story: its node, its backups and copies, and what can happen to its disk while it is off. */
 import type { Store } from "../../src/core/ports.ts";
 import { rebuildStore } from "../../src/daemon/rebuild-store.ts";
-import {
-  finishBundles,
-  restoreBundles,
-  restoreRecency,
-} from "../../src/features/backup/restore-state.ts";
+import { StateRestorer } from "../../src/features/backup/restore-state.ts";
+import { readRecency } from "../../src/reconciliation/recency.ts";
 import { stateHash, type StateHash } from "../../src/state/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { tables } from "../../src/state/tables.ts";
 import type { Prng } from "../prng.ts";
+import { subjectName } from "../recorded-state.ts";
 import type { Process, SimNode } from "../sim-node.ts";
 import { network } from "../trust.ts";
 import { ProcessClock, type VirtualTime } from "../virtual-clock.ts";
@@ -19,7 +17,7 @@ import type { Mishap } from "./story.ts";
 type Rows = readonly [string, Uint8Array][];
 type Copy = { readonly rows: Rows; readonly past: DiskPast };
 type Backup = {
-  readonly info: Parameters<typeof restoreRecency>[1];
+  readonly info: ConstructorParameters<typeof StateRestorer>[2];
   readonly bundles: readonly Uint8Array[];
   readonly sum: StateHash;
   readonly heard: Entries;
@@ -30,6 +28,8 @@ type LaptopDeps = {
   readonly time: VirtualTime;
   readonly prng: Prng;
   readonly report: (violation: string) => void;
+  /** See `DiskOracle`. */
+  readonly originals: Map<string, string>;
 };
 
 export class Laptop {
@@ -45,7 +45,10 @@ export class Laptop {
   constructor(deps: LaptopDeps) {
     this.#deps = deps;
     this.node = deps.node;
-    this.oracle = new DiskOracle(deps.node.name, deps.report);
+    this.oracle = new DiskOracle(deps.node.name, deps.report, deps.originals);
+    this.oracle.onDropped = ({ hash, subject }) => {
+      if (!this.node.saved.has(hash)) deps.report(`dropped unsaved: ${subjectName(subject)}`);
+    };
     this.node.onStart = ({ node, state }) => {
       node.onChange((keys) => this.oracle.onChange(state, keys));
       this.oracle.watch(state);
@@ -64,7 +67,8 @@ export class Laptop {
 
   backUp({ state }: Process): void {
     const bundles = [...state.batchSlices(2 ** 20)].flat().map(({ bundle }) => bundle);
-    const info = { createdAt: this.node.wallMs() };
+    const { equalMs } = readRecency(state.signed);
+    const info = { createdAt: this.node.wallMs(), equalMs, peerId: this.node.peer };
     this.#backups.push({ info, bundles, sum: stateHash(state), heard: this.oracle.past.heard });
   }
 
@@ -99,10 +103,10 @@ export class Laptop {
     const store = this.#newStore(heard);
     const { identity, origin } = this.node;
     const state = new State({ store, identity, network, random: this.#deps.prng, origin });
-    restoreBundles(state, bundles, identity.peer);
-    const problem = finishBundles(state, sum);
+    const restorer = new StateRestorer(store, state, info);
+    restorer.add(bundles);
+    const { problem } = restorer.finish(sum);
     if (problem !== undefined) this.#deps.report(`unusable backup: ${problem}`);
-    restoreRecency(store, info);
   }
 
   /** Damages some rows, mostly the latest batches, of which other laptops have the fewest copies. */

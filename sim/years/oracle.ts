@@ -4,6 +4,7 @@
  *  - `erased`: a value leaves the disk, although no write that could have reached it deleted or replaced the value.
  *  - `resurrected`: a value is on the disk, although this disk, or one that it is in sync with, has held its deletion.
  */
+import { equals } from "uint8arrays/equals";
 import { toHex } from "../../src/core/hex.ts";
 import { decodeEntry, mergeClasses } from "../../src/state/entry.ts";
 import type { State } from "../../src/state/state.ts";
@@ -22,8 +23,6 @@ export type DiskPast = {
   readonly deletions: Entries;
 };
 
-export const noPast: DiskPast = { heard: new Map(), deletions: new Map() };
-
 const isValue = ({ entry }: Written): boolean => entry.body !== undefined;
 
 export class DiskOracle {
@@ -36,12 +35,15 @@ export class DiskOracle {
   /** Values that have left the disk since the last `checkVanished`. */
   #vanished: Written[] = [];
   #isMoving = false;
+  readonly #originals: Map<string, string>;
   /** The keys that the user is writing. Any other deletion by this node is one that it thought up itself. */
   readonly userKeys = new Set<string>();
   /** Called with each value that left the disk while nothing on the disk replaced it. */
   onDropped: (value: Written) => void = () => {};
 
-  constructor(name: string, report: (violation: string) => void) {
+  /** All disks share `originals`: for each write that was signed again with a corrected timestamp, its first hash. */
+  constructor(name: string, report: (violation: string) => void, originals: Map<string, string>) {
+    this.#originals = originals;
     this.#name = name;
     this.#report = report;
   }
@@ -95,7 +97,10 @@ export class DiskOracle {
       this.#held.set(name, now);
       const added = now.filter(({ hash }) => !before.some((old) => old.hash === hash));
       for (const entry of added) if (this.#isUsers(entry)) this.#heard.set(entry.hash, entry);
-      if (this.#isMoving) continue;
+      if (this.#isMoving) {
+        this.#noteMoved(before, added);
+        continue;
+      }
       this.checkDeleted(added, this);
       this.#noteDeletions(added);
       for (const old of before.filter(isValue)) {
@@ -104,6 +109,23 @@ export class DiskOracle {
         if (!now.some((entry) => beats(entry, old))) this.onDropped(old);
       }
     }
+  }
+
+  #noteMoved(before: readonly Written[], added: readonly Written[]): void {
+    for (const now of added.filter(isValue)) {
+      const old = before.findLast(({ entry }) => entry.body && equals(entry.body, now.entry.body!));
+      if (old !== undefined) this.#originals.set(now.hash, this.#originalOf(old));
+    }
+  }
+
+  #originalOf({ hash }: Written): string {
+    return this.#originals.get(hash) ?? hash;
+  }
+
+  /** A backup can hold a write as it was before its timestamp was corrected. The write then lives on in its other form. */
+  #replaces(write: Written, value: Written): boolean {
+    const isSameWrite = this.#originalOf(write) === this.#originalOf(value);
+    return beats(write, value) || (isSameWrite && write.stamp < value.stamp);
   }
 
   #noteDeletions(entries: readonly Written[]): void {
@@ -137,7 +159,7 @@ export class DiskOracle {
       disk.#heard = new Map(heard);
       for (const value of disk.#vanished.splice(0)) {
         const name = subjectName(value.subject);
-        if (writes.get(name)?.some((write) => beats(write, value)) !== true)
+        if (writes.get(name)?.some((write) => disk.#replaces(write, value)) !== true)
           disk.#report(`erased: ${name} on ${disk.#name}`);
       }
     }

@@ -42,14 +42,21 @@ class YearsSimulation extends World<Outcome> {
     super(seed, print);
     const internet = { wires: this.wires, listening: new Map() };
     const report = (violation: string): void => this.#report(violation);
-    // The oracle watches the stores, so the nodes need not record what they write.
+    // The oracle watches the stores, so this only counts.
     const recorder: Recorder = {
       nowMs: () => this.time.nowMs,
-      wrote: () => {},
+      wrote: (node, _, entries) => {
+        const { userKeys } = this.#laptops[node]!.oracle;
+        const own = entries.filter(({ subject, entry }) => {
+          return entry.body === undefined && !userKeys.has(subjectName(subject));
+        });
+        this.#count("deletions signed again", own.length);
+      },
       moved: () => {},
       repeatsDeletion: ({ entry }) => entry.body === undefined,
       violation: report,
     };
+    const originals = new Map<string, string>();
     const issuer = { identity: nodeIdentity(owner), proof: foundingGrant(owner) };
     this.#laptops = Array.from({ length: this.#story.laptops }, (_, index) => {
       const prng = this.prng.fork(`laptop ${index}`);
@@ -67,7 +74,7 @@ class YearsSimulation extends World<Outcome> {
         grant: index === owner ? issuer.proof : grantTo(index, ranks.member, issuer),
         quotaBytes: this.#story.quotaBytes,
       });
-      return new Laptop({ node, time: this.time, prng: prng.fork("mishaps"), report });
+      return new Laptop({ node, time: this.time, prng: prng.fork("mishaps"), report, originals });
     });
     const peers = this.#laptops.map(({ node }) => node.peer);
     for (const { node } of this.#laptops) node.peers = peers.filter((peer) => peer !== node.peer);
@@ -79,6 +86,7 @@ class YearsSimulation extends World<Outcome> {
       await this.#meet(meeting);
     }
     await this.#reunite();
+    for (const { node } of this.#laptops) this.#count("values saved and dropped", node.saved.size);
     const facts = { acknowledged: this.#acknowledged, happened: this.#happened };
     return { ...this.finish(), ...facts, agreedMs: this.#slowestMs };
   }
@@ -239,8 +247,8 @@ class YearsSimulation extends World<Outcome> {
     if (!isDone) this.#report("stuck: a write or a stop did not end");
   }
 
-  #count(event: string): void {
-    this.#happened[event] = (this.#happened[event] ?? 0) + 1;
+  #count(event: string, times = 1): void {
+    this.#happened[event] = (this.#happened[event] ?? 0) + times;
   }
 
   #report(violation: string): void {

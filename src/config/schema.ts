@@ -123,7 +123,7 @@ const configSchema = Type.Object({
       minimum: 1,
       maximum: 3_650,
       description:
-        "Days to keep tombstones for offline members; the same on all nodes, or the shortest applies",
+        "Days to keep tombstones, and longer while a member has not seen them; the same on all nodes, or the shortest applies",
     }),
     historyDays: Type.Integer({
       default: 7,

@@ -27,6 +27,7 @@ import { NetworkRecordWriter } from "./network-record.ts";
 import { Drain } from "./drain.ts";
 import { underWay } from "../features/reporting.ts";
 import { startFeatures } from "./start-features.ts";
+import { DroppedValues } from "../features/export/dropped-values.ts";
 import { publishFirstFreeSpace, readFreeSpace } from "../features/files/free-space.ts";
 import { builtInFeatures } from "../features/index.ts";
 import { loadPlugins } from "../features/plugins.ts";
@@ -233,6 +234,12 @@ class RunningNode {
     this.#net = net;
     this.#started.push({ name: "network", stop: () => net.stop() });
     if (enableFaults) await injectStartFaults(net, paths.startFaults);
+    const dropped = new DroppedValues({
+      folder: paths.dropped,
+      clock: this.#clock,
+      log: this.log.child("node"),
+      origin: { network: network.name, node: config.node.name },
+    });
     const node = new Node({
       clock: this.#clock,
       random: systemRandom,
@@ -247,6 +254,7 @@ class RunningNode {
       admission,
       verifyInPool: verifySignatureInPool,
       scopeStores: scopeStores(paths, this.#storeOptions()),
+      saveDropped: (values) => dropped.save(values),
       syncIntervalMs: () => this.#config.config.sync.intervalMs,
       probeIntervalMs: () =>
         machine.isOnBattery ? limits.probeIntervalOnBatteryMs : limits.probeIntervalMs,

@@ -2,17 +2,26 @@
  * Fills a new store from the rows of a damaged one that can still be read. Only the batches of entries count. All else follows from
  * them and is computed again, as if a peer had sent them.
  *
- * Other members restore the rest: afterwards the node takes itself for one that was away for long (reconciliation/recency.ts), so it
- * fetches what it lacks, and drops what others have deleted.
+ * Other members restore the rest. The new store has no version vector, so it vouches for nothing that it may have lost, and it counts as
+ * outdated (reconciliation/recency.ts).
  */
 import type { Row } from "../core/ports.ts";
 import type { FileScan, RowVisitor } from "../host/store/checksum.ts";
+import { updateLearned } from "../membership/learned-statements.ts";
 import { saveRecency } from "../reconciliation/recency.ts";
 import { readyRow } from "../scopes/scope-copy.ts";
 import { BatchRecord } from "../state/batch-log.ts";
+import { decodeEntry, mergeClasses } from "../state/entry.ts";
 import { LeafSet } from "../state/merkle.ts";
 import { State, type StateDeps } from "../state/state.ts";
-import { batchNumberOf, metaKey, tables } from "../state/tables.ts";
+import {
+  acceptedStatement,
+  registerType,
+  rosterNamespace,
+  statementProblem,
+} from "../state/statements.ts";
+import { batchNumberOf, decodeKeyRow, metaKey, tables, typePrefix } from "../state/tables.ts";
+import type { Statement } from "../trust/statement.ts";
 
 /** Visits the rows of the damaged store that can be read. */
 export type RowScanner = (visit: RowVisitor) => FileScan;
@@ -21,6 +30,7 @@ export type RowScanner = (visit: RowVisitor) => FileScan;
 const replacedMetadata = ["schema", "writer", "origin", "salt", "store", "arrival", readyRow].map(
   (name) => Buffer.from(metaKey(name)),
 );
+const rosterRows = typePrefix(rosterNamespace, mergeClasses.lastWriterWins, registerType);
 const bundlesAtOnce = 64;
 /** The wall clock for kept entries, later than any timestamp, so that none is quarantined. */
 const wallMsMax = 2 ** 48;
@@ -30,7 +40,7 @@ export function rebuildStore(
   scanRows: RowScanner,
   target: Pick<StateDeps, "store" | "identity" | "network" | "random">,
 ): { readonly scan: FileScan; readonly entries: number } {
-  const { store, identity } = target;
+  const { store, identity, network } = target;
   const { scan, live, rows } = readSmallRows(scanRows);
   store.transaction((tx) => {
     for (const { key, value } of rows) tx.put(key, value);
@@ -38,17 +48,22 @@ export function rebuildStore(
   const state = new State({ ...target, origin: "repair" });
   let bundles: Uint8Array[] = [];
   let entries = 0;
+  const statements: Statement[] = [];
   const ingest = (): void => {
     for (const { applied } of state.ingestAll(bundles, identity.peer, wallMsMax))
       entries += applied;
     bundles = [];
   };
-  scanRows((key, value) => {
+  scanRows((key, value, isStray) => {
+    if (!isStray && key.subarray(0, rosterRows.length).equals(rosterRows))
+      statements.push(...statementIn(key, new Uint8Array(value), network));
     if (key[0] !== tables.batches) return;
     bundles.push(liveBundle(new Uint8Array(value), live.get(batchNumberOf(key))));
     if (bundles.length === bundlesAtOnce) ingest();
   });
   ingest();
+  // Without a lost grant, other members would refuse the entries of its subject.
+  updateLearned(store, state, statements);
   saveRecency(store, 1);
   return { scan, entries };
 }
@@ -76,6 +91,20 @@ function readSmallRows(scanRows: RowScanner): SmallRows {
   });
   const areFeaturesWhole = scan.damagedPages === 0 && [...scan.damagedTables].every(isStateTable);
   return { scan, live, rows: areFeaturesWhole ? [...metadata, ...features] : metadata };
+}
+
+/** Returns the copy of a statement in a row of the keys table, if it has a valid one. */
+function statementIn(key: Uint8Array, value: Uint8Array, network: Uint8Array): Statement[] {
+  const keyRef = {
+    namespace: rosterNamespace,
+    class: mergeClasses.lastWriterWins,
+    type: "",
+    key: "",
+  };
+  const { copy } = decodeKeyRow(keyRef, key.length, key, value);
+  const entry = copy && decodeEntry(copy.encoded);
+  const isValid = entry !== undefined && statementProblem(network, entry) === undefined;
+  return isValid ? [acceptedStatement(network, entry)] : [];
 }
 
 function isStateTable(table: number): boolean {

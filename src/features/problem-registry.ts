@@ -162,9 +162,10 @@ export const problemRegistry = {
     fix: "Install the same version on all members. `coterie members` shows their versions.",
   },
   MEMBER_OUT_OF_SYNC: {
-    severity: "warning",
-    meaning: "A live member's state has differed from this node's for at least 10 seconds.",
-    fix: "It catches up by itself unless it cannot write. Run `coterie doctor` on that member.",
+    severity: "either",
+    meaning:
+      "A live member's state has differed from this node's for at least 10 seconds. It is an error if they are connected, and have made no progress for a minute.",
+    fix: "Run `coterie doctor` on both machines. Look for a full disk, a wrong clock, a used-up quota or an older version.",
   },
   MEMBER_REJECTS: {
     severity: "warning",
@@ -258,6 +259,12 @@ export const problemRegistry = {
     severity: "error",
     meaning: "Other members should be online, but none is connected to this node.",
     fix: "Check the network and firewalls. `coterie doctor` has the details.",
+  },
+  NODE_OUTDATED: {
+    severity: "warning",
+    meaning:
+      "This node has not been in sync with a member for half the grace period, or since a repair. It may show values that others have deleted.",
+    fix: "Run it while another member is online.",
   },
   NODE_OUT_OF_SYNC: {
     severity: "error",
@@ -365,6 +372,12 @@ export const problemRegistry = {
     severity: "warning",
     meaning: "The tokens of web applications cannot be read.",
     fix: "Repair or remove `tokens.json` in the data directory, then restart the daemon.",
+  },
+  VALUES_DROPPED: {
+    severity: "warning",
+    meaning:
+      "This node dropped old values because other members had deleted them, and saved a copy in `dropped/` in its data directory.",
+    fix: "Delete the copy to clear the warning. `coterie import FILE` brings its values back.",
   },
   WRITER_FORKED: {
     severity: "warning",

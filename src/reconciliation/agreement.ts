@@ -18,9 +18,14 @@ export const latestWritesMs = 30_000;
 /** Failures that are further apart are unrelated, as before and after a time offline. */
 const stallGapMs = 60_000;
 
+/** A few sessions without progress are normal, as while entries are on their way. */
+const fruitlessSessionsMin = 3;
+
 export class Agreement {
   /** When a session first failed to bring the states in sync, and none has since; undefined while they are. */
   readonly #outOfSyncSinceMs = new Map<PeerId, number | undefined>();
+  /** Of the sessions in a row that ran to their end, and left a difference that they could not reduce. */
+  readonly #fruitless = new Map<PeerId, { readonly sinceMs: number; readonly count: number }>();
   #lastInSyncMs: number | undefined;
   #stall:
     | { readonly sinceMs: number; readonly lastMs: number; readonly isRepeated: boolean }
@@ -30,12 +35,29 @@ export class Agreement {
     const { peer } = session;
     const isInSync = judge(session);
     this.#recordStall(session, nowMs);
+    this.#recordProgress(session, isInSync, nowMs);
     if (isInSync === true) {
       this.#outOfSyncSinceMs.set(peer, undefined);
       this.#lastInSyncMs = nowMs;
     } else if (isInSync === false) {
       this.#outOfSyncSinceMs.set(peer, this.#outOfSyncSinceMs.get(peer) ?? nowMs);
     }
+  }
+
+  #recordProgress(session: SessionReport, isInSync: boolean | undefined, nowMs: number): void {
+    const { peer, opened, code, received, unfinished, yielded, complete, sentOlder } = session;
+    if (isInSync === true || received > 0 || unfinished || yielded === true) {
+      this.#fruitless.delete(peer);
+    } else if (opened && code === undefined && (sentOlder || !complete)) {
+      const { sinceMs = nowMs, count = 0 } = this.#fruitless.get(peer) ?? {};
+      this.#fruitless.set(peer, { sinceMs, count: count + 1 });
+    }
+  }
+
+  /** How long sessions with the neighbour have worked without bringing the states any closer; 0 during a transfer, however long. */
+  stuckForMs(peer: PeerId, nowMs: number): number {
+    const { sinceMs = nowMs, count = 0 } = this.#fruitless.get(peer) ?? {};
+    return count < fruitlessSessionsMin ? 0 : nowMs - sinceMs;
   }
 
   #recordStall({ code, durationMs, equal, received, sent }: SessionReport, nowMs: number): void {
@@ -59,6 +81,7 @@ export class Agreement {
 
   forget(peer: PeerId): void {
     this.#outOfSyncSinceMs.delete(peer);
+    this.#fruitless.delete(peer);
   }
 
   /** How long the neighbour has been out of sync: 0 if it is not, undefined if no session has shown it. */

@@ -13,7 +13,7 @@ import type { ShardDigest } from "./digests.ts";
 import type { Frame, HeardMember } from "./frames.ts";
 import { syncLimits } from "./limits.ts";
 import { boundOfTime } from "./negentropy.ts";
-import { isRecent, type PeerRecency, unknownRecency } from "./recency.ts";
+import { type PeerRecency, unknownRecency } from "./recency.ts";
 import type { Session, SessionContext } from "./session.ts";
 
 export type HelloFrame = Extract<Frame, { kind: "hello" }>;
@@ -29,32 +29,27 @@ export function sessionBound(wallMs: number, peerWallMs: number = wallMs): Bound
   return boundOfTime(Math.min(wallMs, peerWallMs) + limits.futureToleranceMs);
 }
 
-/** Returns the hello that it sent. */
 export function sendHello(
   context: SessionContext,
   session: Session,
   wallMs: number,
   digests: readonly ShardDigest[],
   answered?: HelloFrame,
-): HelloFrame {
+): void {
   const { peer } = session;
-  const described = context.recency?.describe(wallMs, answered && { ...answered.recency, peer });
+  const described = context.recency?.describe(peer, wallMs, answered?.recency);
   const { wantsVector, ...recency } = described ?? { ...unknownRecency, wantsVector: false };
   if (wantsVector) session.versionPages = [];
-  if (answered?.recency.outdated === true && isRecent(recency)) {
-    session.receivedEntries.admit = (bundle) => context.recency!.admit(peer, bundle);
-  }
+  session.lastBatchNumber = context.recency?.lastBatchNumber ?? 0;
   const refusals = [...(wantsVector ? [vectorRequest] : []), ...context.replica.refusals()];
-  const hello: HelloFrame = {
+  session.send({
     kind: "hello",
     wallMs,
     digests,
     heard: heardMembers(context),
     recency,
     refusals: refusals.slice(0, syncLimits.syncRefusalsMax),
-  };
-  session.send(hello);
-  return hello;
+  });
 }
 
 /** Sends the whole version vector if the peer's hello asks for it, and returns true then. */
@@ -62,9 +57,11 @@ export function sendVersions(
   { recency }: SessionContext,
   session: Session,
   theirs: HelloFrame,
+  wallMs: number,
 ): boolean {
   if (recency === undefined || !theirs.refusals.some(isVectorRequest)) return false;
-  for (const versions of recency.versionPages()) session.send({ kind: "versions", versions });
+  for (const versions of recency.versionPages(session.peer, wallMs))
+    session.send({ kind: "versions", versions });
   return true;
 }
 
@@ -93,8 +90,9 @@ export function onStatesEqual(
   theirs: HelloFrame,
   wallMs: number,
 ): void {
-  const upTo = fromDescendingTimestamp(session.lower.ts);
-  recency?.onEqual(peerRecency(session, theirs), upTo, Math.floor(Math.min(wallMs, theirs.wallMs)));
+  const stamp = fromDescendingTimestamp(session.lower.ts);
+  const compared = { batchNumber: session.lastBatchNumber, stamp };
+  recency?.onEqual(session.peer, peerRecency(session, theirs), compared, Math.floor(wallMs));
 }
 
 function heardMembers({ recentlyHeard }: SessionContext): HeardMember[] {
@@ -108,28 +106,18 @@ function heardMembers({ recentlyHeard }: SessionContext): HeardMember[] {
     .toSorted((a, b) => compareBytes(a.key, b.key));
 }
 
-/**
- * Reports the peer's clock and members. `wallMs` is the local time at which the peer sent the frame, as far as known.
- * `saidOutdated`: what this node told the peer; another session may have brought it up to date since.
- */
+/** Reports the peer's clock and members. `wallMs` is the local time at which the peer sent the frame, as far as known. */
 export function applyHello(
   { emit, recency }: SessionContext,
   session: Session,
   frame: HelloFrame,
-  {
-    wallMs,
-    mayBeLate,
-    saidOutdated,
-  }: { readonly wallMs: number; readonly mayBeLate: boolean; readonly saidOutdated: boolean },
+  { wallMs, mayBeLate }: { readonly wallMs: number; readonly mayBeLate: boolean },
 ): void {
   const { peer } = session;
   session.refusals = new Set(
     frame.refusals.filter((one) => !isVectorRequest(one)).map(refusalName),
   );
-  recency?.followHorizon(frame.recency, wallMs);
-  if (frame.recency.outdated && saidOutdated && recency !== undefined) {
-    session.isTooLate = (now) => !recency.mayMergeOutdated(now.wallMs);
-  }
+  session.receivedEntries.sieve = recency?.sieve(peer, frame.recency);
   emit({ kind: "clockOffset", peer, offsetMs: Math.round(frame.wallMs - wallMs), mayBeLate });
   for (const { key, ageSeconds } of frame.heard) {
     emit({ kind: "memberHeard", member: peerIdOf(key), ageMs: ageSeconds * 1000 });

@@ -57,10 +57,7 @@ export class Initiator implements SessionHandler {
   readonly #context: SessionContext;
   readonly #session: Session;
   #helloSent: Now | undefined;
-  #saidOutdated = false;
   #hello: HelloFrame | undefined;
-  /** Hashes; see recency.ts. */
-  readonly #unsentDeletions = new Set<string>();
   #isGreeted = false;
   /** False until the digests are compared, which may have to wait for `SessionContext.isReady`. */
   #hasCompared = false;
@@ -84,8 +81,7 @@ export class Initiator implements SessionHandler {
     replica.promote(wallMs);
     this.#helloSent = now;
     const digests = digestsOf(replica, sessionBound(wallMs));
-    const hello = sendHello(this.#context, this.#session, wallMs, digests);
-    this.#saidOutdated = hello.recency.outdated;
+    sendHello(this.#context, this.#session, wallMs, digests);
   }
 
   onFrame(frame: Frame, now: Now): void {
@@ -130,19 +126,16 @@ export class Initiator implements SessionHandler {
     this.#isGreeted = true;
     this.#hello = frame;
     const { recency } = this.#context;
-    if (recency?.isBehind(frame.recency, now.wallMs) === true) {
-      const theirs = peerRecency(this.#session, frame);
-      this.#session.takeOver = (shard, items) =>
-        recency.takeOver(shard, items, this.#unsentDeletions, theirs, now.wallMs);
-    }
+    const { peer } = this.#session;
+    recency?.onHello(peer, frame.recency, now.wallMs);
+    this.#session.catchUp = recency?.catchUp(peer, peerRecency(this.#session, frame), now.wallMs);
     const travelMs = (now.monotonicMs - sent.monotonicMs) / 2;
     applyHello(this.#context, this.#session, frame, {
       // not from when this node sent its own: the clock may have been set since
       wallMs: now.wallMs - travelMs,
       mayBeLate: travelMs > limits.clockOffMs / 2,
-      saidOutdated: this.#saidOutdated,
     });
-    this.#hasAsked = sendVersions(this.#context, this.#session, frame);
+    this.#hasAsked = sendVersions(this.#context, this.#session, frame, now.wallMs);
     this.#session.lower = sessionBound(Math.floor(sent.wallMs), frame.wallMs);
     for (const { shard, ...digest } of frame.digests) this.#theirDigests.set(shard, digest);
   }
@@ -250,7 +243,7 @@ export class Initiator implements SessionHandler {
         return new SnapshotPull(context, session, shard);
       }
       const isServing = context.cursors.isServing(session.peer, shard);
-      const canOffer = session.takeOver === undefined;
+      const canOffer = session.catchUp === undefined;
       if (canOffer && (isServing || needsSnapshot(theirs.count, ours.count - theirs.count))) {
         return new SnapshotPush(context, session, shard);
       }
@@ -262,6 +255,7 @@ export class Initiator implements SessionHandler {
   #waitForLease(current: CurrentShard, now: Now): boolean {
     current.waitUntilMs ??= now.monotonicMs + leaseWaitMsMax;
     if (now.monotonicMs < current.waitUntilMs) return false;
+    this.#session.hasYielded = true;
     this.#settle(false);
     return true;
   }
@@ -280,7 +274,6 @@ export class Initiator implements SessionHandler {
 
   #close(now: Now): void {
     const equal = this.#isAllEqual && this.#queue.length === 0;
-    if (!this.#session.isLate(now)) this.#context.recency?.onTakenOver(this.#unsentDeletions);
     if (equal && this.#hello !== undefined) {
       onStatesEqual(this.#context, this.#session, this.#hello, now.wallMs);
     }

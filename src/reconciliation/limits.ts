@@ -36,8 +36,9 @@ export const syncLimits = {
   /** Writers in a `versions` frame, and such frames in a session. */
   syncVersionsPerPageMax: 1_024,
   syncVersionPagesMax: 32,
-  /** How long an outdated node keeps back old entries of writers that a cut-off version vector does not list. */
-  syncUndecidedMsMax: 600_000,
+  /** Of received values that wait for their deletions to be signed again, and of the values that are saved at once. */
+  obsoleteBytesMax: 4 * MiB,
+  obsoletePartBytes: 256 * KiB,
   /** Neighbours and former neighbours whose back-off is remembered. */
   syncPeersRemembered: 1_024,
 } as const;

@@ -15,7 +15,7 @@ import type {
   StoreReader,
   SyncItem,
 } from "../core/ports.ts";
-import { emptyIngestResult } from "../state/acceptance.ts";
+import { emptyIngestResult, type Sieve } from "../state/acceptance.ts";
 import { type BatchRecord, readBatchRecord } from "../state/batch-log.ts";
 import { bundleOverheadBytes } from "../state/bundle.ts";
 import { decodeEntry } from "../state/entry.ts";
@@ -59,9 +59,16 @@ export class LocalReplica implements Replica {
     }
   }
 
-  ingestAll(bundles: readonly Uint8Array[], from: PeerId, nowMs: number): readonly IngestResult[] {
+  ingestAll(
+    bundles: readonly Uint8Array[],
+    from: PeerId,
+    nowMs: number,
+    sieve?: Sieve,
+  ): readonly IngestResult[] {
     try {
-      const results = this.#state.ingestAll(bundles, from, nowMs);
+      const results = sieve
+        ? this.#state.ingestSifted(bundles, from, nowMs, sieve)
+        : this.#state.ingestAll(bundles, from, nowMs);
       for (const [index, { applied }] of results.entries()) {
         if (applied === 0) continue;
         const arrival = { via: "reconciliation", from, receivedMs: nowMs } as const;

@@ -1,50 +1,34 @@
 /**
- * Nodes that were away for so long that they may have missed deletions, which the others have collected since
- * (state/deletions.ts).
+ * Keeps what a node knows about how current its state is, and gives each session what it needs to judge old entries (verdict.ts).
  *
- * A node remembers when its state was last equal to that of the network. After half a grace period without that, it is
- * *outdated*: the others may have collected deletions that it never received. An outdated node does not let others fetch
- * its entries. It opens the sessions itself, and for each of its entries that the other node lacks, it decides by the
- * version vector of that node:
- *
- *  1. The other node has taken in the entry before, so it was deleted there: remove it here.
- *  2. Otherwise the entry was never sent. Send it; but write an old deletion again, so that it lives for a whole grace
- *     period. That waits for the next session, which shows whether the others have written the key since.
- *
- * Only an outdated node removes entries because of what another one says, so a hostile member cannot make connected members
- * delete anything that way. Outdated nodes exchange everything among themselves until they meet a recent one. They are recent
- * again after a sixth of a grace period: then they are the network.
+ * A node remembers when it was last in sync. After half a grace period it is *outdated*, and only then does it drop entries on a peer's
+ * word. Outdated nodes that are in sync only with each other stay so for a sixth of a grace period: then they are the network.
  */
-import { equals } from "uint8arrays/equals";
-import { bytesKey, compareBytes, BinaryReader, BinaryWriter } from "../core/codec.ts";
+import QuickLRU from "quick-lru";
+import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import type { SlicedWork } from "../core/concurrency.ts";
-import { authorBytes, writerBytes } from "../core/ids.ts";
 import { type CoterieError, toCoterieError } from "../core/errors.ts";
-import type { Log, PeerId, Store, SyncItem } from "../core/ports.ts";
-import { BatchLogReader } from "../state/batch-log.ts";
-import { decodeEntry, type Entry, entryBytesUpperBound, mergeClasses } from "../state/entry.ts";
-import {
-  expiredDeletions,
-  isCollectable,
-  latestHorizon,
-  moveHorizon,
-  readHorizon,
-} from "../state/deletions.ts";
-import { timestampAt } from "../state/hybrid-clock.ts";
-import type { Replication } from "../state/local-writes.ts";
+import { limits } from "../core/limits.ts";
+import type { PeerId, Store, StoreReader, SyncItem } from "../core/ports.ts";
+import type { Sieve } from "../state/acceptance.ts";
+import { lastBatchNumber } from "../state/batch-log.ts";
+import { type Confirmation, putConfirmation, readConfirmation } from "../state/confirmations.ts";
+import type { DeletionCollector } from "../state/deletion-collector.ts";
+import { collectIntervalMs, readHorizon } from "../state/deletions.ts";
+import { timestampMs } from "../state/hybrid-clock.ts";
 import { metaKeys } from "../state/metadata.ts";
-import { locate } from "../state/range-index.ts";
-import type { State } from "../state/state.ts";
-import { type EntryLocator, fromDescendingTimestamp } from "../state/tables.ts";
 import { VersionVector } from "../state/version-vector.ts";
-import type { DeferredWrite, WriterStamp } from "../state/write.ts";
+import type { WriterStamp } from "../state/write.ts";
 import { syncLimits } from "./limits.ts";
+import { type ObsoleteDeps, ObsoleteEntries } from "./obsolete-entries.ts";
+import { mayHaveMissed } from "./verdict.ts";
 import { VersionExchange } from "./version-exchange.ts";
 
 /** What a node says about its state in the hello of a session. */
 export type StateRecency = {
   /** When the state was last equal to that of the network, in Unix milliseconds; 0 if it was never compared. */
   readonly equalMs: number;
+  /** Only releases up to 0.4.0 go by this flag; see `Recency.describe`. */
   readonly outdated: boolean;
   /** Deletions before this timestamp were collected. */
   readonly horizon: bigint;
@@ -62,238 +46,179 @@ export const unknownRecency: StateRecency = {
   versions: [],
 };
 
-type RecencyDeps = {
-  readonly log: Log;
-  readonly store: Store;
-  readonly state: State;
-  readonly replication: Pick<Replication, "write">;
+/** Lets the side that opened a session hold back its entries that the peer has deleted, and then drop them. */
+export type CatchUp = {
+  find(shard: string, items: readonly SyncItem[]): SlicedWork<SyncItem[]>;
+  drop(shard: string, items: readonly SyncItem[]): void;
+};
+
+type RecencyDeps = Omit<ObsoleteDeps, "versions"> & {
+  readonly collector: Pick<DeletionCollector, "follow">;
   readonly gracePeriodMs: () => number;
   readonly onCommitResult: (error: CoterieError | undefined) => void;
 };
 
-/** Every so many hellos list as many writers as fit, others a few. */
-const hellosPerLongList = 16;
-const shortListVersions = 16;
-/** A node that is seldom online learns too little from hellos, so each fetches a whole vector this often. */
-const vectorsPerGracePeriod = 30;
-/** `equalMs` is saved when it has changed by this part of the grace period. */
+type SavedRecency = {
+  readonly equalMs: number;
+  /** Since when this node has been in sync only with outdated ones; 0 if it has not. */
+  readonly aloneSinceMs: number;
+};
+
+/** An idle node saves `equalMs` when that has changed by this part of the grace period. */
 const savedPerGracePeriod = 1_000;
-const takeOverSlice = 128;
-const takenOver = "this node was offline for a long time; removed what other members had deleted";
-/** Some milliseconds of work. Others are collected in the background. */
-const collectedAtOnce = 256;
 
 export class Recency {
   readonly #deps: RecencyDeps;
   readonly #versions: VersionVector;
   readonly #exchange: VersionExchange;
-  #equalMs = 0;
-  #savedMs = 0;
-  /** Since when this node has met only outdated ones; 0 if it is not outdated. */
-  #aloneSinceMs = 0;
-  /** When this node, outdated, last met a recent one. */
-  #metRecentMs = 0;
-  #hellos = 0;
-  /** When this node last merged the whole vector of a recent one. */
-  #wholeVectorMs = 0;
-  /** Since when this node, outdated, has kept back entries; see `#awaitsWholeVector`. */
-  #undecidedSinceMs: number | undefined;
-  /** Hashes of old deletions that were never sent, found by earlier sessions. */
-  readonly #unsentDeletions = new Set<string>();
+  readonly #obsolete: ObsoleteEntries;
+  #own: SavedRecency;
+  /** The horizons of the neighbours whose last hello had the flag `outdated`. */
+  readonly #flagged = new QuickLRU<PeerId, bigint>({ maxSize: syncLimits.syncPeersRemembered });
 
   constructor(deps: RecencyDeps) {
     this.#deps = deps;
-    this.#versions = new VersionVector(deps.store, () => ({
-      writer: deps.state.writer,
-      hasUnshared: deps.state.unshared.exist,
-    }));
-    this.#exchange = new VersionExchange(this.#versions);
-    const row = deps.store.get(metaKeys.recency);
-    if (row === undefined) return;
-    const reader = new BinaryReader(row);
-    this.#equalMs = this.#savedMs = Number(reader.u64());
-    this.#aloneSinceMs = Number(reader.u64());
+    this.#versions = new VersionVector(deps.store, () => deps.state.writer);
+    this.#exchange = new VersionExchange(this.#versions, deps.gracePeriodMs);
+    this.#obsolete = new ObsoleteEntries({ ...deps, versions: this.#versions });
+    this.#own = readRecency(deps.store);
+  }
+
+  stop(): void {
+    this.#obsolete.stop();
   }
 
   isOutdated(wallMs: number): boolean {
-    return this.#equalMs > 0 && wallMs - this.#equalMs > this.#deps.gracePeriodMs() / 2;
+    return this.#isOld(this.#own.equalMs, wallMs);
   }
 
-  /** What to say in a hello. `to`: the hello that this one answers. */
+  /** When this node was last in sync with anybody, if that is long ago; otherwise undefined. A repair sets it to 1. */
+  outdatedSinceMs(wallMs: number): number | undefined {
+    const lastMs = Math.max(this.#own.equalMs, this.#own.aloneSinceMs);
+    return this.#isOld(lastMs, wallMs) ? lastMs : undefined;
+  }
+
+  /** A peer's time is judged by this node's clock, since the peer's may have stood still. */
+  #isOld(equalMs: number, wallMs: number): boolean {
+    return equalMs > 0 && wallMs - equalMs > this.#deps.gracePeriodMs() / 2;
+  }
+
+  /** Call this with each hello of a peer, before the states are compared. */
+  onHello(peer: PeerId, theirs: StateRecency, wallMs: number): void {
+    if (theirs.outdated) this.#flagged.set(peer, theirs.horizon);
+    else this.#flagged.delete(peer);
+    this.#tryWrite(() => {
+      this.#deps.collector.follow(theirs.horizon, wallMs);
+      // What a new node gets from an outdated one is as old.
+      if (this.#own.equalMs === 0 && this.#isOld(theirs.equalMs, wallMs))
+        this.#save({ equalMs: theirs.equalMs, aloneSinceMs: 0 });
+    });
+  }
+
+  /**
+   * What to say in a hello. `answered` is the hello that this one answers.
+   *
+   * An outdated node of a release up to 0.4.0 flags its hello, and keeps its horizon until it has caught up with a peer without the flag.
+   * It then drops whatever that peer's vector covers, removals of members too. So it gets no vector: it sends all, and this node judges.
+   * This node sets the flag only for such a peer that has nothing to catch up with, since that one would otherwise refuse the session.
+   */
   describe(
+    peer: PeerId,
     wallMs: number,
-    to?: StateRecency & { readonly peer: PeerId },
+    answered?: StateRecency,
   ): StateRecency & { readonly wantsVector: boolean } {
-    const { store, gracePeriodMs } = this.#deps;
-    const own = { equalMs: this.#equalMs, outdated: this.isOutdated(wallMs) };
-    const isTurn = this.#hellos++ % hellosPerLongList === 0;
-    const isLong = isTurn || own.outdated || (to !== undefined && !isRecent(to));
-    const limit = isLong ? syncLimits.syncVersionsMax : shortListVersions;
-    const isDue = Math.abs(wallMs - this.#wholeVectorMs) > gracePeriodMs() / vectorsPerGracePeriod;
+    const { equalMs } = this.#own;
+    const isCurrent = (one: Pick<StateRecency, "equalMs">): boolean =>
+      one.equalMs > 0 && !this.#isOld(one.equalMs, wallMs);
+    const needs = {
+      own: !isCurrent(this.#own),
+      peer: answered !== undefined && !isCurrent(answered),
+    };
+    const { versions, wantsVector } = this.#exchange.forHello(wallMs, needs);
     return {
-      ...own,
-      horizon: readHorizon(store),
-      versions: this.#exchange.forHello(limit, to?.peer),
-      wantsVector: !isRecent(own) || (isTurn && isDue),
+      equalMs,
+      outdated: this.#flagged.has(peer) && !this.#catchesUpHere(peer, wallMs),
+      horizon: readHorizon(this.#deps.store),
+      versions: this.#catchesUpHere(peer, wallMs) ? [] : versions,
+      wantsVector,
     };
   }
 
-  /** See `VersionExchange.pages`. */
-  versionPages(): WriterStamp[][] {
-    return this.#exchange.pages();
+  /** The whole version vector, for a peer that has asked for it. */
+  versionPages(peer: PeerId, wallMs: number): WriterStamp[][] {
+    return this.#catchesUpHere(peer, wallMs) ? [[]] : this.#exchange.pages();
   }
 
-  /** See `VersionExchange.admit`. */
-  admit(peer: PeerId, bundle: Uint8Array): boolean {
-    return this.#exchange.admit(peer, bundle, readHorizon(this.#deps.store));
+  /** True for an outdated peer of an earlier release, unless this node is outdated too and has collected no more. */
+  #catchesUpHere(peer: PeerId, wallMs: number): boolean {
+    const horizon = this.#flagged.get(peer);
+    if (horizon === undefined) return false;
+    return !this.isOutdated(wallMs) || horizon < readHorizon(this.#deps.store);
   }
 
-  /** Collects what the peer has collected, so that both states are compared without it. */
-  followHorizon({ outdated, horizon }: StateRecency, wallMs: number): void {
-    const { store, state, gracePeriodMs } = this.#deps;
-    const latest = latestHorizon(wallMs, gracePeriodMs());
-    const isAhead = horizon > readHorizon(store) && horizon <= latest;
-    if (!isAhead || outdated || this.isOutdated(wallMs)) return;
-    this.#tryWrite(() => {
-      moveHorizon(store, horizon, latest);
-      state.remove(expiredDeletions(store, collectedAtOnce));
-    });
+  /** True if this node has to open the session itself, since only that side can hold back entries. It is never true on both sides. */
+  mustOpen(peer: PeerId, theirs: StateRecency, wallMs: number): boolean {
+    const isOlder = this.#own.equalMs < theirs.equalMs;
+    return isOlder && this.#isBehind(theirs, wallMs) && !this.#catchesUpHere(peer, wallMs);
   }
 
-  /** Returns true if the peer is recent and this node is not, so that entries must be compared by `takeOver`. */
-  isBehind(theirs: StateRecency, wallMs: number): boolean {
-    // what a new node gets from an outdated one is as old; with a time ahead, this one would never be outdated
-    if (this.#equalMs === 0 && theirs.outdated) {
-      this.#save(Math.min(theirs.equalMs, Math.floor(wallMs)), 0);
-      // and it would never be equal to that one while it refused its old deletions
-      const { store } = this.#deps;
-      if (theirs.horizon < readHorizon(store))
-        this.#tryWrite(() => moveHorizon(store, theirs.horizon, theirs.horizon));
-    }
-    const isBehind = this.isOutdated(wallMs) && isRecent(theirs);
-    if (isBehind) this.#metRecentMs = wallMs;
-    return isBehind;
+  #isBehind({ horizon }: StateRecency, wallMs: number): boolean {
+    return this.isOutdated(wallMs) && mayHaveMissed(this.#own.equalMs, horizon);
   }
 
-  /** Outdated nodes exchange everything, unless this one can take over the state of a recent one. */
-  mayMergeOutdated(wallMs: number): boolean {
-    const hasMetRecent = wallMs - this.#metRecentMs < this.#deps.gracePeriodMs() / 6;
-    return this.isOutdated(wallMs) && !hasMetRecent;
-  }
-
-  /** Call this when both states were equal up to the timestamp `upTo`, at the earlier of both wall clocks. */
-  onEqual(theirs: PeerRecency, upTo: bigint, wallMs: number): void {
-    this.#tryWrite(() => {
-      this.#versions.merge(theirs.versions, upTo);
-      if (theirs.isWhole && isRecent(theirs)) this.#wholeVectorMs = wallMs;
-    });
-    const isNetwork = !this.isOutdated(wallMs) || isRecent(theirs);
-    const aloneSinceMs = this.#aloneSinceMs || wallMs;
-    const gracePeriodMs = this.#deps.gracePeriodMs();
-    if (!isNetwork && wallMs - aloneSinceMs < gracePeriodMs / 6) {
-      if (this.#aloneSinceMs === 0) this.#save(this.#equalMs, aloneSinceMs);
-      return;
-    }
-    this.#unsentDeletions.clear();
-    this.#undecidedSinceMs = undefined;
-    this.#equalMs = Math.max(this.#equalMs, wallMs);
-    const isDue = this.#equalMs - this.#savedMs > gracePeriodMs / savedPerGracePeriod;
-    if (isDue || this.#aloneSinceMs > 0) this.#save(this.#equalMs, 0);
-  }
-
-  /** Call this at the end of a session, in which this node received all that the peer had, with what `takeOver` found. */
-  onTakenOver(unsentDeletions: ReadonlySet<string>): void {
-    for (const hash of unsentDeletions) this.#unsentDeletions.add(hash);
-  }
-
-  /**
-   * Decides about entries that a recent peer lacks. Returns those to send, and adds the hashes of old deletions that were
-   * never sent to `found`.
-   */
-  *takeOver(
-    shard: string,
-    items: readonly SyncItem[],
-    found: Set<string>,
-    peer: PeerRecency,
-    wallMs: number,
-  ): SlicedWork<SyncItem[]> {
-    if (items.length === 0) return [];
-    const theirs = new Map(peer.versions.map(({ writer, stamp }) => [bytesKey(writer), stamp]));
-    const undecidedBefore = this.#awaitsWholeVector(peer, wallMs) ? peer.horizon : 0n;
-    const rewriteBefore = timestampAt(wallMs - this.#deps.gracePeriodMs() / 2);
-    const unsent: SyncItem[] = [];
-    let removed = 0;
-    for (let from = 0; from < items.length; from += takeOverSlice) {
-      if (from > 0) yield;
-      const batches = new BatchLogReader(this.#deps.store);
-      const obsolete: EntryLocator[] = [];
-      for (const item of items.slice(from, from + takeOverSlice)) {
-        const locator = locate(this.#deps.store, shard, item);
-        const batch = locator && batches.get(locator.batchNumber);
-        const encoded = locator && batch?.entry(locator.index);
-        if (locator === undefined || batch === undefined || encoded === undefined) continue;
-        const stamp = fromDescendingTimestamp(item.ts);
-        const { namespace, writer } = batch;
-        const entry = decodeEntry(encoded);
-        const isOldDeletion = isCollectable(entry) && stamp < rewriteBefore;
-        if (stamp < undecidedBefore && !theirs.has(bytesKey(writer))) continue;
-        if (stamp <= (theirs.get(bytesKey(writer)) ?? -1n)) obsolete.push(locator);
-        else if (!isOldDeletion) unsent.push(item);
-        else if (namespace === "sys" && !this.#isOwn(writer)) obsolete.push(locator);
-        else if (this.#unsentDeletions.has(bytesKey(item.id))) {
-          void this.#rewrite(namespace, entry, { writer, stamp }, item.id, locator);
-        } else found.add(bytesKey(item.id));
-      }
-      removed += this.#deps.state.remove(obsolete, true);
-    }
-    if (removed > 0) this.#deps.log.info(takenOver, { shard, removed, sent: unsent.length });
-    return unsent;
-  }
-
-  /**
-   * A released peer cuts off its vector, so another neighbour should decide about the other writers. If none does in time,
-   * their entries are sent: a value that returns is better than one that is lost.
-   */
-  #awaitsWholeVector({ isWhole, versions }: PeerRecency, wallMs: number): boolean {
-    if (isWhole || versions.length < syncLimits.syncVersionsMax) return false;
-    this.#undecidedSinceMs ??= wallMs;
-    return Math.abs(wallMs - this.#undecidedSinceMs) < syncLimits.syncUndecidedMsMax;
-  }
-
-  /** In namespace `sys`, only the author of an entry may delete it. */
-  #isOwn(writer: Uint8Array): boolean {
-    const own = this.#deps.state.writer.subarray(0, authorBytes);
-    return equals(writer.subarray(0, authorBytes), own);
-  }
-
-  /** Writes a deletion with a new timestamp, unless it is overwritten by then. */
-  async #rewrite(
-    namespace: string,
-    entry: Entry,
-    version: WriterStamp,
-    hash: Uint8Array,
-    locator: EntryLocator,
-  ): Promise<void> {
-    const { class: entryClass, type, key } = entry;
-    const make: DeferredWrite["make"] = (live) => {
-      for (const row of live) if (equals(row.hash, hash)) return deletionAfter(entry, version);
-      return undefined;
+  /** Returns undefined unless this node may have missed deletions that the peer has collected. */
+  catchUp(peer: PeerId, theirs: PeerRecency, wallMs: number): CatchUp | undefined {
+    if (!this.#isBehind(theirs, wallMs)) return undefined;
+    const { equalMs } = this.#own;
+    return {
+      find: (shard, items) => this.#obsolete.find(shard, items, theirs, equalMs),
+      drop: (shard, items) => this.#obsolete.drop(shard, items, peer),
     };
-    const bytes = entryBytesUpperBound(entry) + writerBytes + 8;
-    const { replication, state, log } = this.#deps;
-    try {
-      await replication.write(namespace, [{ class: entryClass, type, key, bytes, make }]);
-      state.remove([locator]);
-    } catch (error) {
-      // tried again in the next session
-      log.debug("a deletion was not written again", { reason: toCoterieError(error).message });
-    }
   }
 
-  #save(equalMs: number, aloneSinceMs: number): void {
-    this.#equalMs = this.#savedMs = equalMs;
-    this.#aloneSinceMs = aloneSinceMs;
-    this.#tryWrite(() => saveRecency(this.#deps.store, equalMs, aloneSinceMs));
+  /** See `ObsoleteEntries.sieve`. */
+  sieve(peer: PeerId, theirs: StateRecency): Sieve {
+    return this.#obsolete.sieve(peer, theirs.equalMs);
+  }
+
+  /** Read this before the states are compared; `onEqual` needs it. */
+  get lastBatchNumber(): number {
+    return lastBatchNumber(this.#deps.store);
+  }
+
+  /** Call this when both states were equal, as far as `compared` says. */
+  onEqual(peer: PeerId, theirs: PeerRecency, compared: Confirmation, wallMs: number): void {
+    const { store, gracePeriodMs } = this.#deps;
+    const saved = readRecency(store);
+    const own = (this.#own = this.#afterEqual(theirs, compared, wallMs));
+    this.#tryWrite(() => {
+      this.#versions.merge(theirs.versions, compared.stamp);
+      if (theirs.isWhole) this.#exchange.onWholeVector(wallMs);
+      const before = readConfirmation(store, peer);
+      const isNews =
+        compared.batchNumber > before.batchNumber ||
+        timestampMs(compared.stamp - before.stamp) > collectIntervalMs(gracePeriodMs());
+      if (isNews) store.transaction((tx) => putConfirmation(tx, peer, compared));
+      const isDue = own.equalMs - saved.equalMs > gracePeriodMs() / savedPerGracePeriod;
+      if (isNews || isDue || own.aloneSinceMs !== saved.aloneSinceMs) this.#save(own);
+    });
+  }
+
+  #afterEqual(theirs: StateRecency, compared: Confirmation, wallMs: number): SavedRecency {
+    const { equalMs } = this.#own;
+    const aloneSinceMs = this.#own.aloneSinceMs || wallMs;
+    const latestMs = Math.max(equalMs, theirs.equalMs);
+    const hasWaited = wallMs - aloneSinceMs >= this.#deps.gracePeriodMs() / 6;
+    if (this.isOutdated(wallMs) && this.#isOld(latestMs, wallMs) && !hasWaited)
+      return { equalMs: latestMs, aloneSinceMs };
+    // The session left out what is ahead of the slower clock.
+    const comparedMs = timestampMs(compared.stamp) - limits.futureToleranceMs;
+    return { equalMs: Math.max(equalMs, comparedMs), aloneSinceMs: 0 };
+  }
+
+  #save(own: SavedRecency): void {
+    this.#own = own;
+    saveRecency(this.#deps.store, own.equalMs, own.aloneSinceMs);
   }
 
   /** A node whose disk is full still sends its entries, so a session goes on without these writes. */
@@ -306,29 +231,13 @@ export class Recency {
   }
 }
 
-/** False for a node that is outdated or new. */
-export function isRecent({
-  equalMs,
-  outdated,
-}: Pick<StateRecency, "equalMs" | "outdated">): boolean {
-  return !outdated && equalMs > 0;
+export function readRecency(store: StoreReader): SavedRecency {
+  const reader = new BinaryReader(store.get(metaKeys.recency) ?? new Uint8Array(16));
+  return { equalMs: Number(reader.u64()), aloneSinceMs: Number(reader.u64()) };
 }
 
 /** `equalMs`: when the state in the store was that of the network; see `Recency`. */
 export function saveRecency(store: Store, equalMs: number, aloneSinceMs = 0): void {
   const row = new BinaryWriter().u64(BigInt(equalMs)).u64(BigInt(aloneSinceMs)).finish();
   store.transaction((tx) => tx.put(metaKeys.recency, row));
-}
-
-/** The same deletion, which supersedes the one before and nothing that was written since. */
-function deletionAfter(entry: Entry, { writer, stamp }: WriterStamp): Entry {
-  if (entry.class === mergeClasses.lastWriterWins) {
-    return { ...entry, epoch: entry.epoch ?? stamp };
-  }
-  if (entry.class !== mergeClasses.multiValue) return entry;
-  const others = (entry.context ?? []).filter((seen) => !equals(seen.writer, writer));
-  const context = [...others, { writer, stamp }].toSorted((a, b) =>
-    compareBytes(a.writer, b.writer),
-  );
-  return { ...entry, context };
 }

@@ -79,16 +79,17 @@ export class Responder implements SessionHandler {
 
   #onHello(frame: HelloFrame, now: Now): void {
     this.#hello = frame;
-    const isBehind = this.#context.recency?.isBehind(frame.recency, now.wallMs) === true;
-    if (isBehind || !this.#admit()) return this.#refuse();
+    const { replica, recency } = this.#context;
+    const { peer } = this.#session;
+    recency?.onHello(peer, frame.recency, now.wallMs);
+    const mustOpen = recency?.mustOpen(peer, frame.recency, now.wallMs) === true;
+    if (mustOpen || !this.#admit()) return this.#refuse();
     const wallMs = Math.floor(now.wallMs);
-    const { replica } = this.#context;
     replica.promote(wallMs);
-    const saidOutdated = this.#context.recency?.isOutdated(wallMs) === true;
-    applyHello(this.#context, this.#session, frame, { wallMs, mayBeLate: true, saidOutdated });
+    applyHello(this.#context, this.#session, frame, { wallMs, mayBeLate: true });
     this.#session.lower = sessionBound(wallMs, frame.wallMs);
     const digests = digestsOf(replica, this.#session.lower);
-    sendVersions(this.#context, this.#session, frame);
+    sendVersions(this.#context, this.#session, frame, wallMs);
     sendHello(this.#context, this.#session, wallMs, digests, frame);
     this.#isGreeted = true;
     this.#theirDigests = frame.digests;

@@ -108,6 +108,14 @@ export class SyncRunner {
     return this.#agreement.outOfSyncForMs(peer, this.#deps.clock.monotonicMs());
   }
 
+  /**
+   * See `Agreement.stuckForMs`.
+   * @internal
+   */
+  stuckForMs(peer: PeerId): number {
+    return this.#agreement.stuckForMs(peer, this.#deps.clock.monotonicMs());
+  }
+
   /** See `Agreement.inSyncAgoMs`. */
   inSyncAgoMs(): number | undefined {
     return this.#agreement.inSyncAgoMs(this.#deps.clock.monotonicMs());

@@ -14,7 +14,7 @@ import {
   protocolError,
   toCoterieError,
 } from "../core/errors.ts";
-import type { Bound, PeerId, RefusalNames, Replica, SyncItem } from "../core/ports.ts";
+import type { Bound, PeerId, RefusalNames, Replica } from "../core/ports.ts";
 import type { CorruptionChecker } from "./corruption-checker.ts";
 import type { Now, SessionId, SyncEffect } from "./effects.ts";
 import { decodeFrame, encodeFrame, type Frame } from "./frames.ts";
@@ -22,7 +22,7 @@ import { startBound } from "../state/tables.ts";
 import type { WriterStamp } from "../state/write.ts";
 import { syncLimits } from "./limits.ts";
 import type { SyncCursors, ShardLeases, UnavailableIds } from "./progress.ts";
-import type { Recency } from "./recency.ts";
+import type { CatchUp, Recency } from "./recency.ts";
 import { ReceivedEntries } from "./transfer.ts";
 
 /** What all sessions of a node share. */
@@ -83,14 +83,16 @@ export class Session {
   sent = 0;
   /** Position of the oldest entry sent, as in `Bound`. */
   oldestSentTs = 0n;
+  /** See `SessionReport.yielded`. */
+  hasYielded = false;
   /** What the peer refuses. */
   refusals: RefusalNames = new Set();
   /** The pages of the peer's version vector; undefined unless this node has asked for them. */
   versionPages: (readonly WriterStamp[])[] | undefined;
-  /** Set between outdated nodes: true once this one has met a recent one, and must not take old entries any more. */
-  isTooLate: ((now: Now) => boolean) | undefined;
-  /** Set if this node was away for too long: chooses which of its entries to send, see recency.ts. */
-  takeOver: ((shard: string, items: readonly SyncItem[]) => SlicedWork<SyncItem[]>) | undefined;
+  /** The last batch in this store before the states were compared. */
+  lastBatchNumber = 0;
+  /** Set if this node may have missed deletions that the peer has collected. */
+  catchUp: CatchUp | undefined;
   outcome: SessionOutcome | undefined;
   readonly #context: SessionContext;
   #handler: SessionHandler | undefined;
@@ -140,7 +142,6 @@ export class Session {
   }
 
   receive(bytes: Uint8Array, now: Now): void {
-    this.#endIfTooLate(now);
     this.guard(() => {
       const frame = decodeFrame(bytes);
       if (this.#work !== undefined || this.#nextFrame !== undefined) {
@@ -189,7 +190,6 @@ export class Session {
 
   /** Does one slice of work. */
   work(now: Now): void {
-    this.#endIfTooLate(now);
     this.guard(() => {
       if (this.receivedEntries.hasWork) this.#ingest(now);
       else if (this.#work?.next().done === true) {
@@ -198,11 +198,6 @@ export class Session {
         this.#handler?.onWorkDone(now);
       }
     });
-  }
-
-  #endIfTooLate(now: Now): void {
-    if (this.isTooLate?.(now) === true)
-      this.fail("OVERLOADED", "this node takes over a newer state");
   }
 
   #ingest(now: Now): void {

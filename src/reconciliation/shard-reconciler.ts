@@ -40,6 +40,8 @@ export class ShardReconciler implements ShardTask {
   #deferredRange: OpenRange | undefined;
   #needIds: readonly NeededId[] = [];
   #haveItems: readonly SyncItem[] = [];
+  /** Entries that the peer has deleted. They are dropped at the end, since some are only replaced by entries on their way. */
+  readonly #obsolete: SyncItem[] = [];
   /** Ids in the last `want`. */
   #requestedIds: readonly NeededId[] = [];
   /** The peer's digest after the last transfer. */
@@ -103,10 +105,11 @@ export class ShardReconciler implements ShardTask {
     this.#needIds = needIds.filter(
       ({ id }) => !unavailableIds.isBackedOff(peer, id, now.monotonicMs),
     );
-    const { takeOver } = this.#session;
-    const unsent =
-      takeOver === undefined ? haveItems : yield* takeOver(this.#scope.shard, haveItems);
-    this.#haveItems = hold ? [] : unsent;
+    const { catchUp } = this.#session;
+    const obsolete = new Set(catchUp && (yield* catchUp.find(this.#scope.shard, haveItems)));
+    for (const item of obsolete) this.#obsolete.push(item);
+    if (hold) this.#session.hasYielded = true;
+    this.#haveItems = hold ? [] : haveItems.filter((item) => !obsolete.has(item));
     if (this.#needIds.length < needIds.length) this.#hasUnfetched = true;
     if (this.#haveItems.length < haveItems.length) this.#hasUnsent = true;
     yield* this.#proceed(now);
@@ -114,7 +117,7 @@ export class ShardReconciler implements ShardTask {
 
   *#proceed(now: Now): SlicedWork<void> {
     if (this.#needIds.length > 0 || this.#haveItems.length > 0) yield* this.#transfer();
-    else if (this.#isOutOfTime(now)) this.result = { kind: "different" };
+    else if (this.#isOutOfTime(now)) this.#end("different");
     else yield* this.#startNextRound();
   }
 
@@ -143,7 +146,12 @@ export class ShardReconciler implements ShardTask {
     const isEqual = theirs === undefined || sameDigest(digestOf(replica, shard, lower), theirs);
     const unequal = this.#hasUnfetched || this.#hasRefused ? "different" : "fetched";
     const hasRemainder = this.#hasUnfetched || this.#hasUnsent;
-    this.result = { kind: isEqual && !hasRemainder ? "equal" : unequal };
+    this.#end(isEqual && !hasRemainder ? "equal" : unequal);
+  }
+
+  #end(kind: "equal" | "fetched" | "different"): void {
+    this.#session.catchUp?.drop(this.#scope.shard, this.#obsolete);
+    this.result = { kind };
   }
 
   *#transfer(): SlicedWork<void> {

@@ -209,7 +209,7 @@ export class Sync {
     const durationMs = nowMs - startedMs;
     const sentOlder = session.oldestSentTs > boundOfTime(now.wallMs - latestWritesMs).ts;
     const ended = { session: id, peer, opened, received, sent, sentOlder, durationMs };
-    const report = { ...ended, equal, complete, unfinished, code };
+    const report = { ...ended, equal, complete, unfinished, code, yielded: session.hasYielded };
     this.#effects.push({ kind: "sessionEnded", report });
   }
 

@@ -11,6 +11,7 @@ import type { SlicedWork } from "../core/concurrency.ts";
 import { CoterieError, protocolError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { Bound, IngestResult, PeerId, Replica, SyncItem } from "../core/ports.ts";
+import type { Sieve } from "../state/acceptance.ts";
 import { digestOf } from "./digests.ts";
 import type { Frame } from "./frames.ts";
 import { syncLimits } from "./limits.ts";
@@ -155,8 +156,15 @@ export const ingestSliceBundles = 32;
 const ingestSliceEntries = 1_024;
 const ingestSliceBytes = 256 * 1024;
 
+/** The replica of the public state also takes a sieve. */
+type SiftingReplica = {
+  ingestAll(
+    ...words: [...Parameters<Replica["ingestAll"]>, sieve?: Sieve]
+  ): readonly IngestResult[];
+};
+
 export class ReceivedEntries {
-  readonly #replica: Replica;
+  readonly #replica: SiftingReplica;
   readonly #countEntries: (bundle: Uint8Array) => number;
   readonly #peer: PeerId;
   readonly #assembler = new BundleAssembler();
@@ -165,8 +173,8 @@ export class ReceivedEntries {
   #counts = zeroCounts();
   /** Entries that changed the local state since the session started. */
   applied = 0;
-  /** If set, bundles that it returns false for are dropped. */
-  admit: ((bundle: Uint8Array) => boolean) | undefined;
+  /** Holds back the entries that were deleted long ago; see obsolete-entries.ts. */
+  sieve: Sieve | undefined;
 
   constructor(replica: Replica, countEntries: (bundle: Uint8Array) => number, peer: PeerId) {
     this.#replica = replica;
@@ -208,9 +216,10 @@ export class ReceivedEntries {
       if (!fits && count > 0) break;
       count++;
     }
-    const slice = this.#pending.slice(0, count).filter((bundle) => this.admit?.(bundle) ?? true);
+    const slice = this.#pending.slice(0, count);
     this.#pending = this.#pending.slice(count);
-    for (const result of this.#replica.ingestAll(slice, this.#peer, nowMs)) this.#count(result);
+    for (const result of this.#replica.ingestAll(slice, this.#peer, nowMs, this.sieve))
+      this.#count(result);
   }
 
   #count(result: IngestResult): void {

@@ -1,39 +1,47 @@
 /**
  * How version vectors travel. A hello lists a few writers, each in turn, whatever the size of the group. A node that needs
  * the whole vector says so in its hello, and gets it in `versions` frames before anything is compared: a vector read later
- * could cover entries that the comparison missed.
- *
- * Releases up to 4a53f3e know only hellos. An outdated one sends the deleted entries of all writers that were not listed.
- * These entries are dropped here, and the next hello lists their writers.
+ * could cover entries that the comparison missed. Releases up to 4a53f3e know only hellos.
  */
-import QuickLRU from "quick-lru";
 import { bytesKey, compareBytes } from "../core/codec.ts";
-import type { PeerId } from "../core/ports.ts";
-import { peekBundle } from "../state/bundle.ts";
-import { writerOf } from "../state/header.ts";
 import type { VersionVector } from "../state/version-vector.ts";
 import type { WriterStamp } from "../state/write.ts";
 import { syncLimits } from "./limits.ts";
 
 const { syncVersionsMax, syncVersionsPerPageMax, syncVersionPagesMax } = syncLimits;
 
+/** Every so many hellos list as many writers as fit, others a few. */
+const hellosPerLongList = 16;
+const shortListVersions = 16;
+/** A node that is seldom online learns too little from hellos, so each fetches a whole vector this often. */
+const vectorsPerGracePeriod = 30;
+
 export class VersionExchange {
   readonly #vector: VersionVector;
-  /** By peer and writer: the versions that covered entries which the peer sent. */
-  readonly #missed = new QuickLRU<PeerId, Map<string, WriterStamp>>({
-    maxSize: syncLimits.syncSessionsMax,
-  });
+  readonly #gracePeriodMs: () => number;
+  #hellos = 0;
+  /** When this node last merged a whole vector. */
+  #wholeVectorMs = 0;
 
-  constructor(vector: VersionVector) {
+  constructor(vector: VersionVector, gracePeriodMs: () => number) {
     this.#vector = vector;
+    this.#gracePeriodMs = gracePeriodMs;
   }
 
-  /** At most `limit`, ascending by writer. `answered`: the peer, if it has opened the session. */
-  forHello(limit: number, answered?: PeerId): WriterStamp[] {
-    const listed = new Map(answered === undefined ? [] : this.#missed.get(answered));
-    if (answered !== undefined) this.#missed.delete(answered);
-    for (const one of this.#vector.next(limit - listed.size)) listed.set(bytesKey(one.writer), one);
-    return [...listed.values()].toSorted((a, b) => compareBytes(a.writer, b.writer));
+  /** `needs` says which sides are new or outdated. The versions are ascending by writer. */
+  forHello(
+    wallMs: number,
+    needs: { readonly own: boolean; readonly peer: boolean },
+  ): { versions: WriterStamp[]; wantsVector: boolean } {
+    const isTurn = this.#hellos++ % hellosPerLongList === 0;
+    const limit = isTurn || needs.own || needs.peer ? syncVersionsMax : shortListVersions;
+    const listed = new Map(this.#vector.next(limit).map((one) => [bytesKey(one.writer), one]));
+    const isDue =
+      Math.abs(wallMs - this.#wholeVectorMs) > this.#gracePeriodMs() / vectorsPerGracePeriod;
+    return {
+      versions: [...listed.values()].toSorted((a, b) => compareBytes(a.writer, b.writer)),
+      wantsVector: needs.own || (isTurn && isDue),
+    };
   }
 
   /** The whole vector, in at least one page. */
@@ -45,17 +53,7 @@ export class VersionExchange {
     return pages;
   }
 
-  /** Returns false for a bundle of an outdated peer that was taken in before, and whose deletion may have been collected. */
-  admit(peer: PeerId, bundle: Uint8Array, horizon: bigint): boolean {
-    const header = peekBundle(bundle);
-    if (header === undefined || header.stamp >= horizon) return true;
-    const writer = writerOf(header);
-    const stamp = this.#vector.get(writer);
-    if (stamp === undefined || stamp < header.stamp) return true;
-    const missed = this.#missed.get(peer) ?? new Map<string, WriterStamp>();
-    // one place is for this node's own writer
-    if (missed.size < syncVersionsMax - 1) missed.set(bytesKey(writer), { writer, stamp });
-    this.#missed.set(peer, missed);
-    return false;
+  onWholeVector(wallMs: number): void {
+    this.#wholeVectorMs = wallMs;
   }
 }

@@ -87,3 +87,18 @@ export function refuseTemporarily(
 ): IngestResult {
   return { ...result, refused: result.refused + entries, reason: result.reason ?? reason };
 }
+
+/** Returns the entries of a valid bundle that should be applied. */
+export type Sieve = (bundle: VerifiedBundle) => VerifiedBundle["entries"];
+
+/** Counts the entries that the sieve holds back as known, so that they are not taken for a failed transfer. */
+export function sift(validation: BundleValidation, sieve: Sieve): BundleValidation {
+  const { result, accepted } = validation;
+  if (accepted === undefined) return validation;
+  const entries = sieve(accepted);
+  if (entries.length === accepted.entries.length) return validation;
+  return {
+    result: { ...result, known: accepted.entries.length - entries.length },
+    accepted: entries.length === 0 ? undefined : { ...accepted, entries },
+  };
+}

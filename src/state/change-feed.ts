@@ -51,7 +51,7 @@ export function changesAfter(store: StoreReader, after: bigint, limit: number): 
   return changes;
 }
 
-/** A batch as it is stored: all its live entries, and some that are superseded. */
+/** A stored batch with only its live entries. A superseded one would live again in a copy, if its deletion has been collected. */
 export type RawBatchRecord = {
   readonly batchNumber: number;
   readonly bundle: Uint8Array;
@@ -69,8 +69,10 @@ export function batchRecordsAfter(
   let bytes = 0;
   const from = batchRecordKey(after + 1);
   for (const { key, value } of store.range({ from, to: Uint8Array.of(tables.batches + 1) })) {
-    const { size } = new BatchRecord(value).present;
-    found.push({ batchNumber: batchNumberOf(key), bundle: value, entries: size });
+    const [batchNumber, batch] = [batchNumberOf(key), new BatchRecord(value)];
+    const live = readLiveIndexes(store, batchNumber, batch.present);
+    const bundle = live.size === batch.present.size ? value : batch.prune(live);
+    found.push({ batchNumber, bundle, entries: live.size });
     bytes += value.length;
     if (bytes >= maxBytes) break;
   }

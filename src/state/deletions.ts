@@ -1,10 +1,9 @@
 /**
  * Collects deletions, so that the store does not grow with everything that was ever deleted.
  *
- * A deletion must live until all nodes have received it: after that, nothing that it deleted can come back. It is collected
- * when it is older than the grace period. All nodes do so at the same times: the *horizon* is the timestamp that was one
- * grace period ago when the last interval began. Deletions before the horizon are removed and not accepted any more, so
- * equal states stay equal. reconciliation/recency.ts takes care of nodes that were away for too long to receive a deletion.
+ * A deletion must live until all nodes have received it: after that, nothing that it deleted can come back. deletion-collector.ts
+ * decides when that is, and moves the *horizon*. Deletions before the horizon are removed and not accepted any more, and neighbours take
+ * the later of their horizons, so equal states stay equal. reconciliation/verdict.ts takes care of values that turn up afterwards.
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";
@@ -16,10 +15,11 @@ import { writerOf } from "./header.ts";
 import { timestampAt } from "./hybrid-clock.ts";
 import { revisionOf } from "./live-entries.ts";
 import type { LiveEntriesWriter } from "./live-entries-writer.ts";
+import type { VersionedEntry } from "./merge.ts";
 import { metaKeys, readNumber, readStoreId, storeIdBytes } from "./metadata.ts";
 import { type EntryLocator, type KeyRef, keyRefOf, metaKey, tables } from "./tables.ts";
 
-/** The horizon moves this many times in a grace period. */
+/** Deletions become old enough to be collected at this many times in a grace period. */
 const intervalsPerGracePeriod = 30;
 const stampMax = 2n ** 64n - 1n;
 
@@ -39,7 +39,7 @@ export function deletionKey(stamp: bigint, { batchNumber, index }: EntryLocator)
 /** The value of a row says nothing. */
 export const deletionRow = Uint8Array.of(1);
 
-/** Returns the horizon at a time. */
+/** Returns the timestamp before which deletions are old enough to be collected. */
 export function horizonAt(wallMs: number, graceMs: number): bigint {
   const intervalMs = collectIntervalMs(graceMs);
   return timestampAt(Math.floor(wallMs / intervalMs) * intervalMs - graceMs);
@@ -77,12 +77,12 @@ export function oldestDeletions(
   store: StoreReader,
   limit: number,
   before = stampMax,
-): EntryLocator[] {
+): (EntryLocator & { readonly stamp: bigint })[] {
   const from = Uint8Array.of(tables.deletions);
   const to = new BinaryWriter().u8(tables.deletions).u64(before).finish();
   return [...store.range({ from, to, limit })].map(({ key }) => {
-    const reader = new BinaryReader(key.subarray(1 + 8));
-    return { batchNumber: reader.u48(), index: reader.u8() };
+    const reader = new BinaryReader(key.subarray(1));
+    return { stamp: reader.u64(), batchNumber: reader.u48(), index: reader.u8() };
   });
 }
 
@@ -112,7 +112,7 @@ function collectedKey(namespace: string): Uint8Array {
   return metaKey(`collected/${namespace}`);
 }
 
-type RemovedEntry = { readonly keyRef: KeyRef; readonly revision: bigint };
+type RemovedEntry = VersionedEntry & { readonly keyRef: KeyRef; readonly revision: bigint };
 
 /** Removes entries that nothing overwrites. Returns those that still lived. */
 export function removeEntries(
@@ -133,7 +133,14 @@ export function removeEntries(
       const [writer, hash] = [writerOf(header), tree.leaf(index)!];
       const metadata = { keyRef, writer, range: entry.range, stamp, index, hash };
       live.withdraw(metadata, batchNumber, entry.body === undefined);
-      removed.push({ keyRef, revision: revisionOf(batchNumber, index) });
+      removed.push({
+        keyRef,
+        entry,
+        writer,
+        stamp,
+        hash,
+        revision: revisionOf(batchNumber, index),
+      });
     }
   }
   return removed;

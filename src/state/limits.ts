@@ -27,6 +27,12 @@ export const stateLimits = {
   scrubBytes: 64 * KiB,
   scrubPauseMs: 250,
 
+  // deletions
+  /** Old deletions wait for absent members while all deletions take less than the quota of the state, divided by this. */
+  waitingDeletionsQuotaDivisor: 32,
+  /** An outdated node may have collected deletions that it never sent, and needs them until it has caught up. */
+  archivedDeletions: { usually: 5_000, whileOutdated: 1_000_000 },
+
   // the open batch
   openBatchMs: 25,
   openBatchBytesMax: 32 * KiB,

@@ -11,6 +11,7 @@ import { LeafSet } from "./merkle.ts";
 import { ValueCounter } from "./namespaces.ts";
 import type { RangeIndexWriter } from "./range-index-writer.ts";
 import { shardOf } from "./shards.ts";
+import { rosterNamespace } from "./statements.ts";
 import {
   descendingTimestamp,
   encodeKeyRow,
@@ -123,7 +124,9 @@ export class LiveEntriesWriter {
     const locator = { batchNumber, index };
     this.#index.insert(shard, { ts: descendingTimestamp(stamp), id: hash }, locator);
     if (!isDeletion) this.#values.add(namespace, 1);
-    const isCopied = incoming.hasCopies && isWorthCopying(entry, encoded);
+    // With the copy of a statement, a repair keeps an admission or a removal whose batch is damaged.
+    const isCopied =
+      namespace === rosterNamespace || (incoming.hasCopies && isWorthCopying(entry, encoded));
     this.#tx.put(
       key,
       encodeKeyRow(locator, metadata, isDeletion, isCopied ? { writer, encoded } : undefined),

@@ -39,6 +39,8 @@ type StoreMetadata = {
   readonly salt: Uint8Array;
   readonly skipped: SkippedNumbers;
   readonly nonce: Uint8Array;
+  /** The nonce that was replaced just now, because the store was moved. */
+  readonly formerNonce: Uint8Array | undefined;
   readonly forks: number;
   readonly highestStamp: bigint;
 };
@@ -54,10 +56,13 @@ export function openStoreMetadata(store: Store, random: Random, location: Locati
   const salt = randomBytesOnce(store, random, metaKeys.salt, 16);
   const isNew = store.get(metaKeys.store) === undefined;
   randomBytesOnce(store, random, metaKeys.store, storeIdBytes);
+  const nonceBefore = store.get(metaKeys.writer)?.slice();
+  const nonce = openWriterNonce(store, random, location);
   return {
     salt,
     skipped: isNew ? { from: 0, to: 0 } : numbersToSkip(store),
-    nonce: openWriterNonce(store, random, location),
+    nonce,
+    formerNonce: nonceBefore && !equals(nonceBefore, nonce) ? nonceBefore : undefined,
     forks: Number(readNumber(store, metaKeys.forks)),
     highestStamp: highestTimestamp(store),
   };

@@ -4,7 +4,7 @@
  * clock and no connections: time, randomness and the store are passed in.
  */
 import QuickLRU from "quick-lru";
-import { BinaryWriter } from "../core/codec.ts";
+import { BinaryWriter, concatBytes } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
 import { nonceBytes, peerIdOf } from "../core/ids.ts";
@@ -22,6 +22,8 @@ import {
   type AcceptanceRule,
   type BundleValidation,
   emptyIngestResult,
+  type Sieve,
+  sift,
   validateBundle,
 } from "./acceptance.ts";
 import { skipBatchNumbers, type SkippedNumbers } from "./batch-log.ts";
@@ -34,6 +36,7 @@ import {
   lastRevision,
   type RawBatchRecord,
 } from "./change-feed.ts";
+import { archiveDeletions } from "./deletion-archive.ts";
 import { removeEntries, saveCollected } from "./deletions.ts";
 import type { Entry } from "./entry.ts";
 import { detectForks, missingRetirements } from "./fork-detector.ts";
@@ -66,6 +69,7 @@ import type { Roster } from "../trust/roster.ts";
 import { acceptedStatement, rosterNamespace } from "./statements.ts";
 import { storedStatements } from "./stored-statements.ts";
 import { UnsharedWrites } from "./unshared-writes.ts";
+import { vouchForFormerWriter } from "./version-vector.ts";
 import { resolveWrites, type WriteBatch, type WriteConditions } from "./write.ts";
 import { forgetFormerWriters, LocalWriter, signAndApply, type Signer } from "./writer.ts";
 
@@ -177,6 +181,8 @@ export class State {
     });
     unlessReadOnly(() => {
       this.#store.transaction((tx) => skipBatchNumbers(tx, this.#skipped));
+      if (meta.formerNonce !== undefined)
+        vouchForFormerWriter(this.#store, concatBytes(this.#own.author, meta.formerNonce));
       if (!this.unshared.exist) forgetFormerWriters(this.#store, this.#own);
     });
     options.roster?.add([...storedStatements(this.#store, options.network)]);
@@ -424,13 +430,26 @@ export class State {
    * in the same order. Throws only errors of the store, not for invalid bytes.
    */
   ingestAll(bundles: readonly Uint8Array[], from: PeerId, wallMs: number): IngestResult[] {
-    const offers = bundles.map((bundle) => this.validate(bundle, from, wallMs));
+    return this.ingestSifted(bundles, from, wallMs, ({ entries }) => entries);
+  }
+
+  /**
+   * As `ingestAll`. The entries that the sieve holds back count as known.
+   * @internal
+   */
+  ingestSifted(
+    bundles: readonly Uint8Array[],
+    from: PeerId,
+    wallMs: number,
+    sieve: Sieve,
+  ): IngestResult[] {
+    const offers = bundles.map((bundle) => sift(this.validate(bundle, from, wallMs), sieve));
     const accepted = offers.flatMap((offer) => offer.accepted ?? []);
     const outcomes = (accepted.length === 0 ? [] : this.apply(accepted, wallMs)).values();
     return offers.map((offer) => {
       if (offer.accepted === undefined) return offer.result;
       const { applied, known } = outcomes.next().value ?? emptyIngestResult;
-      return { ...offer.result, applied, known };
+      return { ...offer.result, applied, known: offer.result.known + known };
     });
   }
 
@@ -582,8 +601,10 @@ export class State {
       const live = this.#openWriter(tx);
       const gone = removeEntries(tx, live, entries);
       live.finish();
-      if (!notify) saveCollected(tx, gone);
-      else if (gone.length > 0) renewStoreId(tx, this.#options.random);
+      if (!notify) {
+        saveCollected(tx, gone);
+        archiveDeletions(tx, gone);
+      } else if (gone.length > 0) renewStoreId(tx, this.#options.random);
       return gone;
     });
     if (notify && removed.length > 0) this.#events?.changed(removed.map(({ keyRef }) => keyRef));

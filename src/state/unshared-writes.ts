@@ -20,7 +20,7 @@ import type { History } from "./history.ts";
 import { type HybridClock, timestampAt, timestampMax, timestampMs } from "./hybrid-clock.ts";
 import { extendLifetime } from "./lifetimes.ts";
 import type { LiveEntriesWriter } from "./live-entries-writer.ts";
-import { metaKeys } from "./metadata.ts";
+import { metaKeys, readNumber } from "./metadata.ts";
 import { predecessorOf, withPredecessor } from "./predecessors.ts";
 import { itemsWithin } from "./range-index.ts";
 import { shardsOf } from "./shards.ts";
@@ -191,6 +191,13 @@ function withdrawAll(
       });
     return [{ namespace, nonce: writer.slice(authorBytes), stamp, encoded }];
   });
+}
+
+/** Returns the timestamp up to which this node's writes are final. No write is ever made or moved before it. */
+export function lastSettledStamp(store: StoreReader): bigint {
+  const last = readNumber(store, metaKeys.stamp);
+  const known = readStarts(store)[0]?.known ?? last;
+  return known < last ? known : last;
 }
 
 function readStarts(store: StoreReader): Start[] {

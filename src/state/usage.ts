@@ -12,7 +12,7 @@ import { tables, usageKey } from "./tables.ts";
 export type Usage = { values: number; deletions: number };
 
 /** Counted for each entry in addition to its encoded bytes: its rows in the indexes, and its part of the batch. */
-const bytesPerEntry = 256;
+export const bytesPerEntry = 256;
 
 export function addToUsage(usage: Usage, encodedBytes: number, isDeletion: boolean): void {
   usage[isDeletion ? "deletions" : "values"] += encodedBytes + bytesPerEntry;

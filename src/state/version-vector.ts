@@ -3,13 +3,15 @@
  * were overwritten or deleted since. So an entry that is covered, but not here, is obsolete, even if the deletion that
  * removed it was collected.
  *
- * A node vouches for what it wrote itself. Two nodes with equal states have taken in the same entries, so each then
- * knows what the other one knows.
+ * A node vouches for what it wrote itself, and a store that was moved or copied for what its former writer had written by then. After a
+ * repair, a restore or a fork, it cannot know what it lacks, and vouches for no former writer. Two nodes with equal states have taken
+ * in the same entries, so each then knows what the other one knows.
  */
-import { bytesKey, BinaryReader, BinaryWriter, concatBytes } from "../core/codec.ts";
+import { equals } from "uint8arrays/equals";
+import { BinaryReader, BinaryWriter, concatBytes } from "../core/codec.ts";
 import type { Store } from "../core/ports.ts";
-import { metaKeys, readNumber } from "./metadata.ts";
 import { tables } from "./tables.ts";
+import { lastSettledStamp } from "./unshared-writes.ts";
 import type { WriterStamp } from "./write.ts";
 
 const tableStart = Uint8Array.of(tables.versions);
@@ -23,32 +25,32 @@ export function encodeVersion(stamp: bigint): Uint8Array {
   return new BinaryWriter().u64(stamp).finish();
 }
 
+/** Call this when a store takes a new writer because it was moved or copied, before the new one writes. */
+export function vouchForFormerWriter(store: Store, writer: Uint8Array): void {
+  store.transaction((tx) => tx.put(versionKey(writer), encodeVersion(lastSettledStamp(tx))));
+}
+
 export class VersionVector {
   readonly #store: Store;
-  readonly #own: () => { readonly writer: Uint8Array; readonly hasUnshared: boolean };
+  readonly #ownWriter: () => Uint8Array;
   /** The key at which `next` continues. */
   #cursor: Uint8Array | undefined;
 
-  /** `own` returns the writer of this node, and whether it has writes whose timestamps may still be moved back. */
-  constructor(
-    store: Store,
-    own: () => { readonly writer: Uint8Array; readonly hasUnshared: boolean },
-  ) {
+  constructor(store: Store, ownWriter: () => Uint8Array) {
     this.#store = store;
-    this.#own = own;
+    this.#ownWriter = ownWriter;
   }
 
-  /** The version of a writer other than this node's. */
   get(writer: Uint8Array): bigint | undefined {
+    if (equals(writer, this.#ownWriter())) return lastSettledStamp(this.#store);
     const row = this.#store.get(versionKey(writer));
     return row && decodeVersion(row);
   }
 
   /** Returns at most `limit` versions: this node's, then those of the writers after the ones that the last call returned. */
   next(limit: number): WriterStamp[] {
-    const { writer, hasUnshared } = this.#own();
-    // others would take later writes with earlier timestamps for deleted
-    const own = hasUnshared ? [] : [{ writer, stamp: readNumber(this.#store, metaKeys.stamp) }];
+    const writer = this.#ownWriter();
+    const own = [{ writer, stamp: lastSettledStamp(this.#store) }];
     const cursor = this.#cursor ?? versionKey(writer);
     const after = this.#read(cursor, tableEnd, limit - own.length);
     const others = [...after, ...this.#read(tableStart, cursor, limit - own.length - after.length)];
@@ -66,10 +68,10 @@ export class VersionVector {
 
   /** Call this when both states are equal. `upTo`: entries with later timestamps were not compared. */
   merge(theirs: readonly WriterStamp[], upTo: bigint): void {
-    const own = bytesKey(this.#own().writer);
+    const own = this.#ownWriter();
     const newer = theirs
       .map(({ writer, stamp }) => ({ writer, stamp: stamp < upTo ? stamp : upTo }))
-      .filter(({ writer, stamp }) => (this.get(writer) ?? -1n) < stamp && bytesKey(writer) !== own);
+      .filter(({ writer, stamp }) => (this.get(writer) ?? -1n) < stamp && !equals(writer, own));
     if (newer.length === 0) return;
     this.#store.transaction((tx) => {
       for (const { writer, stamp } of newer) tx.put(versionKey(writer), encodeVersion(stamp));

@@ -24,9 +24,7 @@ import {
 import { stateLimits } from "./limits.ts";
 import type { ApplyResult, LiveEntriesWriter } from "./live-entries-writer.ts";
 import { LeafSet, PrunedTree } from "./merkle.ts";
-import { metaKeys, readNumber } from "./metadata.ts";
 import { metaKey, prefixEnd } from "./tables.ts";
-import { encodeVersion, versionKey } from "./version-vector.ts";
 
 /** The author key of this node and the current nonce. */
 export class LocalWriter {
@@ -180,7 +178,6 @@ export function forgetFormerWriters(store: Store, own: LocalWriter): void {
       const { seq } = readChain(tx, namespace, nonce);
       const writer = concatBytes(own.author, nonce);
       removeKeptHeaders(tx, namespace, writer, seq);
-      tx.put(versionKey(writer), encodeVersion(readNumber(tx, metaKeys.stamp)));
       tx.remove(key);
     }
   });

@@ -114,7 +114,9 @@ test("registers in roster survive their authors, and old deletions stay for a gr
       store,
       state,
       gracePeriodMs: () => 1_000,
+      awaitedMembers: () => [],
       isOutdated: () => false,
+      onCollected: () => undefined,
       onCommitResult: () => undefined,
     });
     collector.start();

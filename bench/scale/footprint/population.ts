@@ -37,7 +37,7 @@ export async function populate(dataDir: string, others: readonly TestWriter[]): 
   const issuer = roster.issuer(node.identity)!;
   const terms = { rank: ranks.member, invitation: testWriter("ticket").identity.publicKey };
   const { store, state } = openState(node, { roster });
-  const versions = new VersionVector(store, () => ({ writer: state.writer, hasUnshared: false }));
+  const versions = new VersionVector(store, () => state.writer);
   for (let from = 0; from < others.length; from += membersPerTransaction) {
     const some = others.slice(from, from + membersPerTransaction);
     const nowMs = Date.now();

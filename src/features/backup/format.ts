@@ -30,6 +30,8 @@ export type BackupInfo = {
   readonly version: string;
   /** Unix ms when the backup began. */
   readonly createdAt: number;
+  /** @internal Unix ms when the node was last in sync with another, or 0 if never. Releases up to 0.4.0 omit it. */
+  readonly equalMs?: number;
   readonly peerId: PeerId;
   readonly name: string;
   /** `id` in hexadecimal. */
@@ -320,13 +322,14 @@ function decodeText(bytes: Uint8Array): string {
 }
 
 function decodeInfo(text: string): BackupInfo {
-  const { version, createdAt, peerId, name, network, encrypted, privateNamespaces } =
+  const { version, createdAt, equalMs, peerId, name, network, encrypted, privateNamespaces } =
     parseObject(text);
   const { id, name: networkName } = fieldsOf(network);
   if (typeof createdAt !== "number") badFormat("createdAt must be a number");
   return {
     version: textOf(version),
     createdAt,
+    ...(Number.isSafeInteger(equalMs) && { equalMs: Math.max(0, equalMs as number) }),
     peerId: textOf(peerId),
     name: textOf(name),
     network: { id: textOf(id), name: textOf(networkName) },

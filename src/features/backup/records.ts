@@ -16,6 +16,7 @@ import {
   secretFileContent,
 } from "../../host/data-dir/passphrase.ts";
 import { version } from "../../host/system.ts";
+import { readRecency } from "../../reconciliation/recency.ts";
 import type { Scopes } from "../../scopes/scopes.ts";
 import { stateHash } from "../../state/fingerprints.ts";
 import { decodeGrant, ranks } from "../../trust/statement.ts";
@@ -46,6 +47,7 @@ export async function* backupRecords(context: BackupContext): AsyncGenerator<Bac
   const info = {
     version,
     createdAt: Math.round(clock.wallMs()),
+    equalMs: readRecency(state.signed).equalMs,
     peerId: identity.peer,
     name: config().node.name,
     network: { id: toHex(network.id), name: network.name },

@@ -1,9 +1,14 @@
 /** Writes the public state of a backup into a new store, as if a peer had sent it. */
+import { equals } from "uint8arrays/equals";
+import { plural } from "../../cli/format.ts";
 import { badFormat } from "../../core/codec.ts";
-import type { PeerId, Store } from "../../core/ports.ts";
+import { publicKeyOf } from "../../core/ids.ts";
+import type { Store } from "../../core/ports.ts";
 import { saveRecency } from "../../reconciliation/recency.ts";
+import { peekBundle } from "../../state/bundle.ts";
 import { oldestDeletions } from "../../state/deletions.ts";
 import { stateHash, type StateHash } from "../../state/fingerprints.ts";
+import { timestampMs } from "../../state/hybrid-clock.ts";
 import type { State } from "../../state/state.ts";
 import type { BackupInfo } from "./format.ts";
 
@@ -14,30 +19,58 @@ import type { BackupInfo } from "./format.ts";
 const timestampMsMax = 2 ** 48;
 const removedAtOnce = 1_000;
 
-/** Throws `BAD_FORMAT`. */
-export function restoreBundles(state: State, bundles: readonly Uint8Array[], from: PeerId): void {
-  const results = state.ingestAll(bundles, from, timestampMsMax);
-  const refusal = results.find(({ refused }) => refused > 0);
-  if (refusal !== undefined) badFormat(refusal.reason ?? "an entry was refused");
-}
+type Info = Pick<BackupInfo, "createdAt" | "equalMs" | "peerId">;
 
-/** Call this after the last bundle. Returns why the state is not the one that was backed up, if so. */
-export function finishBundles(state: State, sum: StateHash): string | undefined {
-  removeCollected(state, sum.entries);
-  const { digest, entries } = stateHash(state);
-  if (digest === sum.digest) return undefined;
-  return `its entries (${entries}) do not match its digest (of ${sum.entries} entries)`;
-}
+export class StateRestorer {
+  readonly #store: Store;
+  readonly #state: State;
+  readonly #info: Info;
+  /** The time of the latest entry by another member; 0 if there is none. */
+  #lastHeardMs = 0;
 
-/** Removes deletions that the node collected after they were written to the backup. It collects the oldest first. */
-function removeCollected(state: State, entries: number): void {
-  for (let left = stateHash(state).entries - entries; left > 0; left -= removedAtOnce) {
-    const oldest = oldestDeletions(state.signed, Math.min(left, removedAtOnce));
-    if (state.remove(oldest) === 0) return;
+  constructor(store: Store, state: State, info: Info) {
+    this.#store = store;
+    this.#state = state;
+    this.#info = info;
   }
-}
 
-/** Tells the restored node how old its state is, so that nothing comes back that was deleted long ago. */
-export function restoreRecency(store: Store, info: Pick<BackupInfo, "createdAt">): void {
-  saveRecency(store, info.createdAt);
+  /** Throws `BAD_FORMAT`. */
+  add(bundles: readonly Uint8Array[]): void {
+    const { peerId } = this.#info;
+    const results = this.#state.ingestAll(bundles, peerId, timestampMsMax);
+    const refusal = results.find(({ refused }) => refused > 0);
+    if (refusal !== undefined) badFormat(refusal.reason ?? "an entry was refused");
+    const self = publicKeyOf(peerId);
+    for (const { author, stamp } of bundles.flatMap((bundle) => peekBundle(bundle) ?? [])) {
+      if (!equals(author, self))
+        this.#lastHeardMs = Math.max(this.#lastHeardMs, timestampMs(stamp));
+    }
+  }
+
+  /** `problem` says why the state is not the one that was backed up, if so. */
+  finish(sum: StateHash): { readonly problem?: string; readonly notes: string[] } {
+    const { createdAt, equalMs } = this.#info;
+    const surplus = stateHash(this.#state).entries - sum.entries;
+    // Releases up to 0.4.0 also wrote values whose deletions they had collected. Only other members can tell which those are.
+    if (surplus > 0 && equalMs === undefined) {
+      saveRecency(this.#store, 1);
+      const values = plural(surplus, "deleted value");
+      return { notes: [`up to ${values} may be visible until the node has synced with a member`] };
+    }
+    this.#removeCollected(surplus);
+    // The node may have been out of touch long before the backup, and must not pass for recent.
+    saveRecency(this.#store, Math.min((equalMs ?? this.#lastHeardMs) || createdAt, createdAt));
+    const { digest, entries } = stateHash(this.#state);
+    if (digest === sum.digest) return { notes: [] };
+    const problem = `its entries (${entries}) do not match its digest (of ${sum.entries} entries)`;
+    return { problem, notes: [] };
+  }
+
+  /** Removes deletions that the node collected after they were written to the backup. It collects the oldest first. */
+  #removeCollected(count: number): void {
+    for (let left = count; left > 0; left -= removedAtOnce) {
+      const oldest = oldestDeletions(this.#store, Math.min(left, removedAtOnce));
+      if (this.#state.remove(oldest) === 0) return;
+    }
+  }
 }

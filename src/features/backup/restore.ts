@@ -25,6 +25,7 @@ import type { NodeFiles, StoreMigration } from "../../migrations/step.ts";
 import { namespaceFingerprint, type StateHash } from "../../state/fingerprints.ts";
 import { State } from "../../state/state.ts";
 import { rosterNamespace } from "../../state/statements.ts";
+import { saveRecency } from "../../reconciliation/recency.ts";
 import { decodeGrant, type Grant, type Issuer, ranks, signGrant } from "../../trust/statement.ts";
 import {
   type BackupContent,
@@ -37,7 +38,7 @@ import {
 } from "./backup-file.ts";
 import { type BackupInfo, type BackupRecord, isBackupFile } from "./format.ts";
 import { ScopeRestorer } from "./restore-scopes.ts";
-import { finishBundles, restoreBundles, restoreRecency } from "./restore-state.ts";
+import { StateRestorer } from "./restore-state.ts";
 import { syncFolder } from "../../host/platform/flush.ts";
 import { rename } from "../../host/platform/rename.ts";
 
@@ -60,7 +61,7 @@ export type RestoreReport = BackupReport & {
   readonly needsTicket: boolean;
   /** How far the newest restored timestamp is ahead of this machine's clock. */
   readonly leadMs: number;
-  /** What the user should know after a migration. */
+  /** What the user should know about a backup of an earlier release. */
   readonly notes: readonly string[];
 };
 
@@ -125,8 +126,9 @@ export async function restoreBackup(options: {
 
 function reportOf({ path }: BackupFile, content: StoredContent): BackupReport {
   const { info, sum, bytes, namespaces } = content;
+  const { equalMs: _equalMs, ...shown } = info;
   const owner = info.encrypted?.owner ?? grantIn(content)?.rank === ranks.owner;
-  return { file: path, bytes, ...info, ...sum, namespaces, owner };
+  return { file: path, bytes, ...shown, ...sum, namespaces, owner };
 }
 
 async function restoreInto(
@@ -252,8 +254,8 @@ async function restoreStore(
     const state = new State({ ...target, random: systemRandom, origin });
     const filled = await (step
       ? migrateBundles(backup, content, store, step.begin({ ...target, state }))
-      : applyBundles(backup, content, state));
-    restoreRecency(store, info);
+      : applyBundles(backup, content, new StateRestorer(store, state, info)));
+    if (step) saveRecency(store, info.createdAt); // so that nothing comes back that was deleted long ago
     await store.flushed();
     return { ...filled, leadMs: state.clock.leadMs(systemClock.wallMs()) };
   } finally {
@@ -285,13 +287,12 @@ async function readRecords(
 async function applyBundles(
   backup: BackupFile,
   content: BackupContent,
-  state: State,
+  restorer: StateRestorer,
 ): Promise<Filled> {
-  const { identity, sum, files } = content;
-  await readBundles(backup, content, (bundles) => restoreBundles(state, bundles, identity.peer));
-  const problem = finishBundles(state, sum);
+  await readBundles(backup, content, (bundles) => restorer.add(bundles));
+  const { problem, notes } = restorer.finish(content.sum);
   if (problem !== undefined) throw backup.badBackup(problem);
-  return { files, notes: [] };
+  return { files: content.files, notes };
 }
 
 async function migrateBundles(

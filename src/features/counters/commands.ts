@@ -45,7 +45,7 @@ export function counterCommands(counter: Command): void {
     .command("del")
     .summary("delete a counter")
     .description(
-      "Additions by nodes that have not seen the deletion yet but were made before it are deleted too; later additions count.",
+      "Additions that other members make before they learn of the deletion are deleted too, even if they make them later, as while offline. Adding after that begins a new counter.",
     )
     .argument("<key>", "key of the counter")
     .addOption(namespaceOption())

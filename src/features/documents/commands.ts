@@ -77,7 +77,9 @@ export function docCommands(doc: Command): void {
   doc
     .command("del")
     .summary("delete a document")
-    .description("Edits that others make before they learn of the deletion are deleted too.")
+    .description(
+      "Edits that other members make before they learn of the deletion are deleted too, even if they make them later, as while offline.",
+    )
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
     .examples("coterie doc del notes")

@@ -9,6 +9,7 @@ import type { LinkFaults } from "../../host/net/types.ts";
 import type { FeatureContext, Gauge } from "../feature.ts";
 import { memberName } from "../namespace-errors.ts";
 import type { Problem } from "../problem.ts";
+import { absenceProblems } from "./absence-problems.ts";
 import { type ComparedMember, summarizeCopies } from "./copies.ts";
 import { diskProblems } from "./disk-problems.ts";
 import {
@@ -35,7 +36,7 @@ export function isHealthy(context: FeatureContext): boolean {
 
 /** Without those of features. */
 export function nodeProblems(context: FeatureContext): Problem[] {
-  return allProblems(nodeFacts(context, stateWarnings(context)));
+  return allProblems(nodeFacts(context, [...stateWarnings(context), ...absenceProblems(context)]));
 }
 
 export function healthFacts(context: FeatureContext, reports: readonly DataReport[]): HealthFacts {
@@ -44,6 +45,7 @@ export function healthFacts(context: FeatureContext, reports: readonly DataRepor
       ...featureProblems(context),
       ...stateWarnings(context),
       ...diskProblems(context.paths),
+      ...absenceProblems(context),
     ]),
     copies: summarizeCopies(reports, comparedMembers(context)),
   };
@@ -152,6 +154,7 @@ export function memberFacts({
     connected: connected && !faults.silent.includes(peer),
     linkFault: linkFaultOf(faults, peer),
     outOfSyncForMs: node.outOfSyncForMs(peer),
+    stuckForMs: node.stuckForMs(peer),
     isIncompatible: (net.protocolVersion(peer) ?? own) !== own,
     runsTwice: seen.includes(peer),
     seesUsTwice: reportedBy.includes(peer),

@@ -2,7 +2,7 @@
  * Judges whether this node works, in one sentence, and lists what is wrong. Problems of other members, such as one that
  * failed, are listed but leave this node healthy: otherwise one broken machine would make every container that checks its
  * health restart. A member that works for others but that this node cannot reach is an error, since folders, shares and
- * services between the two fail.
+ * services between the two fail. So is a neighbour whose state stays different, since the two serve different values.
  *
  * A member agrees if audits show that it has all of this node's data, of every kind, and this node lacks nothing. Other members
  * get the sentence about that too, so it has no names or amounts of data.
@@ -25,6 +25,8 @@ export type OtherMember = {
   readonly connected: boolean;
   /** See `Node.outOfSyncForMs`. */
   readonly outOfSyncForMs: number | undefined;
+  /** See `Agreement.stuckForMs`. */
+  readonly stuckForMs?: number;
   /** True if it speaks another version of the sync protocol than this node. */
   readonly isIncompatible?: boolean;
   /** See `Duplicates`. */
@@ -59,6 +61,8 @@ const outOfSyncMsMin = 10_000;
 /** Sessions with random neighbours take place every `limits.syncIntervalMs`. */
 const unsyncedMsMax = 120_000;
 const stalledMsMax = 30_000;
+/** Connected members become equal within this time. */
+const stuckMsMax = 60_000;
 
 export function judgeHealth(facts: HealthFacts): Health {
   const problems = allProblems(facts);
@@ -83,6 +87,7 @@ export function allProblems(facts: NodeFacts): Problem[] {
     ...ownProblems(facts),
     ...linkProblems(facts),
     ...clockProblems(facts),
+    ...stuckMembers(facts.others),
     ...otherProblems(facts),
   ];
   return [...ofNode.map(published), ...facts.problems].toSorted(
@@ -193,6 +198,13 @@ function otherProblems({ others, quotaProblems }: NodeFacts): Problem[] {
   return [...missing, ...quotas];
 }
 
+function stuckMembers(others: readonly OtherMember[]): Problem[] {
+  return clauseOf(
+    others.filter(isStuck),
+    ["is", "are"].map((verb) => `${verb} connected, but cannot get in sync with this node`),
+  ).map((message) => failure("MEMBER_OUT_OF_SYNC", message, stuckHint));
+}
+
 /** Members whose versions cannot work with this node's. */
 export function incompatibleMembers(others: readonly OtherMember[]): Problem[] {
   return problemOf(
@@ -210,7 +222,7 @@ function missingMembers(others: readonly OtherMember[]): Problem[] {
   const [failed, suspect] = (["failed", "suspect"] as const).map((wanted) =>
     compatible.filter(({ status }) => status === wanted),
   );
-  const late = compatible.filter(isOutOfSync);
+  const late = compatible.filter((member) => isOutOfSync(member) && !isStuck(member));
   return [
     ...incompatibleMembers(others),
     ...problemOf(
@@ -244,7 +256,9 @@ const failedHint =
   "start it again, or check its network; if it is gone for good: coterie members remove NAME";
 const suspectHint = "wait a few seconds: it will either answer or be marked as failed";
 const outOfSyncHint =
-  "it catches up by itself unless it cannot write; on that machine run: coterie doctor";
+  "it may still be catching up; if this lasts, on that machine run: coterie doctor";
+const stuckHint =
+  "a full disk, a wrong clock, a used-up quota or an older version can cause this; on both machines run: coterie doctor";
 
 function problemOf(
   code: WarningCode,
@@ -316,6 +330,10 @@ function isDuplicate(others: readonly OtherMember[]): boolean {
 
 function isOutOfSync({ status, outOfSyncForMs = 0 }: OtherMember): boolean {
   return status === "alive" && outOfSyncForMs >= outOfSyncMsMin;
+}
+
+function isStuck({ connected, stuckForMs = 0 }: OtherMember): boolean {
+  return connected && stuckForMs > stuckMsMax;
 }
 
 function longestDelay(members: readonly OtherMember[]): string {

@@ -100,6 +100,9 @@ export function kvCommands(kv: Command): void {
     .run(put);
   kv.command("del")
     .summary("delete a key, or all keys with a prefix")
+    .description(
+      "If another member puts the key before it learns of the deletion, the later of the two wins. Of a key written with --multi, the values that this node has not received yet stay.",
+    )
     .argument("[key]", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
     .option("--prefix <prefix>", "delete all keys with this prefix, after asking")

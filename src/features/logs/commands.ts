@@ -88,7 +88,9 @@ export function logCommands(log: Command): void {
   log
     .command("del")
     .summary("delete a log")
-    .description("Items that others append before they learn of the deletion are deleted too.")
+    .description(
+      "Items that other members append before they learn of the deletion are deleted too, even if they append them later, as while offline.",
+    )
     .argument("<name>", "name of the log")
     .addOption(namespaceOption())
     .examples("coterie log del diary")

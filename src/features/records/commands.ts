@@ -74,7 +74,7 @@ export function recordCommands(record: Command): void {
     .command("rm")
     .summary("delete a record with all of its fields")
     .description(
-      "Fields that were set by members who had not seen the deletion are deleted too. Setting a field afterwards begins a new record.",
+      "Fields that other members set before they learn of the deletion are deleted too, even if they set them later, as while offline. Setting a field after that begins a new record.",
     )
     .argument("<key>", "key of the record")
     .addOption(namespaceOption())

@@ -30,6 +30,7 @@ export function setCommands(set: Command): void {
   set
     .command("rm")
     .summary("remove elements from a set")
+    .description("An element stays if another member adds it before learning of the removal.")
     .argument("<name>", "name of the set")
     .argument("<element...>", "elements to remove")
     .addOption(namespaceOption())

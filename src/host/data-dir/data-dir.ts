@@ -82,6 +82,8 @@ export type DataDirPaths = {
   readonly receipts: string;
   /** What only this node had when its daemon stopped. */
   readonly losses: string;
+  /** @internal Exports of the values that this node dropped because others had deleted them. */
+  readonly dropped: string;
   readonly startFaults: string;
   readonly store: string;
   /** The stores of private namespaces. */
@@ -127,6 +129,7 @@ export function dataDirPaths(root: string): DataDirPaths {
     advertised: join(root, "advertised.json"),
     receipts: join(root, "receipts.json"),
     losses: join(root, "losses.json"),
+    dropped: join(root, "dropped"),
     startFaults: join(root, "start-faults.json"),
     store: join(root, "store"),
     scopes: join(root, "scopes"),

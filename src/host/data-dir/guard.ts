@@ -19,7 +19,14 @@ export const dataDirReason = "it is part of a node's data directory, which holds
 const workplace = /^(?:program|jobs\/[^/]+\/[^/]+)(?:\/|$)/;
 const stickyBit = 0o1000;
 const names = dataDirPaths("");
-const nodeNames = [...Object.values(names), "control.sock", "daemon.log", "doctor.probe", "edits"];
+/** The files in `dropped` are there for the user to import. */
+const nodeNames = [
+  ...Object.values(names),
+  "control.sock",
+  "daemon.log",
+  "doctor.probe",
+  "edits",
+].filter((name) => name !== names.dropped);
 
 const statOf = (path: string): Stats | undefined =>
   unlessFailing(() => fs.statSync(path, { throwIfNoEntry: false }));

@@ -58,9 +58,16 @@ export class OwnFiles {
   }
 }
 
-/** The settings may be a link to the user's own file, and jobs have users' files. The root is recognized by its contents. */
+/** The settings may be a link to the user's own file, and jobs and dropped values are users' files. The root is recognized by its contents. */
 function pathsOf(dataDir: string): string[] {
-  const { root: _root, config: _config, jobs, blocks, ...rest } = dataDirPaths(dataDir);
+  const {
+    root: _root,
+    config: _config,
+    dropped: _dropped,
+    jobs,
+    blocks,
+    ...rest
+  } = dataDirPaths(dataDir);
   if (![rest.lock, rest.identity].some(fs.existsSync)) return [];
   const large = [basename(jobs), basename(blocks)];
   const tree = (path: string): string[] => {

@@ -1,0 +1,36 @@
+/** What a long absence means for this node: before it has caught up, and after. */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { humanDuration, plural } from "../../cli/format.ts";
+import { unlessFailing } from "../../host/files.ts";
+import { quote } from "../../host/platform/shell.ts";
+import type { FeatureContext } from "../feature.ts";
+import { type Problem, published, warning } from "../problem.ts";
+
+export function absenceProblems(context: FeatureContext): Problem[] {
+  return [...outdated(context), ...droppedValues(context.paths.dropped)];
+}
+
+function outdated({ clock, members, node }: FeatureContext): Problem[] {
+  const sinceMs = node.outdatedSinceMs();
+  if (sinceMs === undefined || members.list(clock.wallMs()).length < 2) return [];
+  const since =
+    sinceMs > 1
+      ? `for ${humanDuration(clock.wallMs() - sinceMs)}`
+      : "since its store was repaired or restored";
+  const message = `this node is outdated: it has not been in sync with a member ${since}`;
+  const fix = "it may show values that others have deleted; run it while another member is online";
+  return [published(warning("NODE_OUTDATED", message, fix))];
+}
+
+function droppedValues(folder: string): Problem[] {
+  const names = unlessFailing(() => readdirSync(folder)) ?? [];
+  const files = names.filter((name) => name.endsWith(".jsonl"));
+  if (files.length === 0) return [];
+  const latest = join(folder, files.toSorted().at(-1)!);
+  const what = "this node dropped old values that other members had deleted";
+  const where = files.length === 1 ? latest : `${plural(files.length, "file")} in ${folder}`;
+  const fix = `delete the copy to clear this warning; to bring its values back, run: coterie import ${quote(latest)}`;
+  const problem = warning("VALUES_DROPPED", `${what}, and saved a copy: ${where}`, fix);
+  return [{ ...problem, messageFor: () => what }];
+}

@@ -1,0 +1,251 @@
+/**
+ * Carries out the verdicts of verdict.ts. As the holder, a node drops the entries. As the witness, it leaves them out of what it
+ * receives, and signs their deletions again, which also reaches the holders that do not know that they are stale.
+ *
+ * What is only presumed deleted is saved first. If anything fails, the entries stay where they are, and the next session finds them again.
+ */
+import { bytesKey } from "../core/codec.ts";
+import type { SlicedWork } from "../core/concurrency.ts";
+import { toCoterieError } from "../core/errors.ts";
+import { authorBytes, peerIdOf } from "../core/ids.ts";
+import type { Clock, Log, PeerId, Store, SyncItem } from "../core/ports.ts";
+import type { Sieve } from "../state/acceptance.ts";
+import { BatchLogReader } from "../state/batch-log.ts";
+import type { VerifiedBundle } from "../state/bundle.ts";
+import { archivedDeletion, lastArchivedStamp } from "../state/deletion-archive.ts";
+import { readHorizon } from "../state/deletions.ts";
+import { decodeEntry, entryBytesUpperBound } from "../state/entry.ts";
+import { compareWithLive } from "../state/live-entries.ts";
+import type { Replication } from "../state/local-writes.ts";
+import { locate } from "../state/range-index.ts";
+import type { State } from "../state/state.ts";
+import { entryKey, type EntryLocator, fromDescendingTimestamp, keyRefOf } from "../state/tables.ts";
+import type { VersionVector } from "../state/version-vector.ts";
+import type { DeferredWrite, WriterStamp } from "../state/write.ts";
+import { syncLimits } from "./limits.ts";
+import { deletionOf, type JudgedEntry, mayHaveMissed, type Verdict, verdictOn } from "./verdict.ts";
+
+/** Resolves when the values are on disk, in a form that the user can restore them from. */
+export type SaveDropped = (values: readonly JudgedEntry[]) => Promise<void>;
+
+export type ObsoleteDeps = {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly store: Store;
+  readonly state: State;
+  readonly versions: VersionVector;
+  readonly replication: Pick<Replication, "write">;
+  readonly saveDropped: SaveDropped;
+  /** Asks for a session with the peer, which may end equal now. */
+  readonly reconcile: (peer: PeerId) => void;
+};
+
+type HeldEntry = JudgedEntry & { readonly locator: EntryLocator };
+type ReceivedEntry = JudgedEntry & { readonly index: number };
+type Refused = ReceivedEntry & { readonly verdict: Verdict; readonly from: PeerId };
+
+/** Some milliseconds of work. */
+const entriesPerSlice = 128;
+
+export class ObsoleteEntries {
+  readonly #deps: ObsoleteDeps;
+  /** Entries of this store that wait to be dropped, by shard. */
+  readonly #held = new Map<
+    string,
+    { readonly items: readonly SyncItem[]; readonly peer: PeerId }
+  >();
+  /** Received entries that wait for their deletions, by hash. */
+  readonly #refused = new Map<string, Refused>();
+  #refusedBytes = 0;
+  #status: "idle" | "working" | "stopped" = "idle";
+
+  constructor(deps: ObsoleteDeps) {
+    this.#deps = deps;
+  }
+
+  stop(): void {
+    this.#status = "stopped";
+  }
+
+  /** As the holder: returns those of the items that are presumed deleted. The peer lacks all of them. */
+  *find(
+    shard: string,
+    items: readonly SyncItem[],
+    { horizon, versions }: { readonly horizon: bigint; readonly versions: readonly WriterStamp[] },
+    equalMs: number,
+  ): SlicedWork<SyncItem[]> {
+    if (items.length === 0) return [];
+    const theirs = new Map(versions.map(({ writer, stamp }) => [bytesKey(writer), stamp]));
+    const found: SyncItem[] = [];
+    for (let from = 0; from < items.length; from += entriesPerSlice) {
+      if (from > 0) yield;
+      const batches = new BatchLogReader(this.#deps.store);
+      for (const item of items.slice(from, from + entriesPerSlice)) {
+        const held = this.#read(batches, shard, item);
+        if (held === undefined) continue;
+        const witness = { horizon, version: theirs.get(bytesKey(held.writer)) };
+        if (verdictOn(held, witness, equalMs) !== "keep") found.push(item);
+      }
+    }
+    return found;
+  }
+
+  /** Call this with what `find` returned, once the peer's entries have arrived. Those that they replaced are gone by then. */
+  drop(shard: string, items: readonly SyncItem[], peer: PeerId): void {
+    if (items.length === 0) return;
+    this.#held.set(shard, { items, peer });
+    this.#workSoon();
+  }
+
+  /** As the witness: returns what lets only those entries of a peer through that are not deleted. */
+  sieve(from: PeerId, holderEqualMs: number): Sieve {
+    const { store } = this.#deps;
+    return (bundle) => {
+      const horizon = readHorizon(store);
+      if (bundle.header.stamp >= horizon) return bundle.entries;
+      const mayKnow =
+        mayHaveMissed(holderEqualMs, horizon) || lastArchivedStamp(store) !== undefined;
+      if (!mayKnow) return bundle.entries;
+      return bundle.entries.filter(({ entry, hash, index }) => {
+        const { header, writer } = bundle;
+        const received = { namespace: header.namespace, stamp: header.stamp, writer };
+        const judged = { ...received, entry, hash, index };
+        const verdict = this.#judge(judged, horizon, holderEqualMs);
+        if (verdict === "keep" || !this.#mayDelete(bundle)) return true;
+        this.#refuse({ ...judged, verdict, from });
+        return false;
+      });
+    };
+  }
+
+  #judge(received: ReceivedEntry, horizon: bigint, holderEqualMs: number): Verdict {
+    const { store, versions } = this.#deps;
+    const comparison = this.#compare(received);
+    if (comparison === "covered") return "keep"; // and the merge ignores it
+    const witness = {
+      horizon,
+      version: versions.get(received.writer),
+      archived: archivedDeletion(store, keyRefOf(received.namespace, received.entry)),
+      hasOlder: comparison === "newer",
+    };
+    return verdictOn(received, witness, holderEqualMs);
+  }
+
+  #compare(received: ReceivedEntry): ReturnType<typeof compareWithLive> {
+    const keyRef = keyRefOf(received.namespace, received.entry);
+    const key = entryKey({ ...received, keyRef, range: received.entry.range });
+    return compareWithLive(this.#deps.store, keyRef, { ...received, key });
+  }
+
+  /**
+   * In `sys`, only the author may delete an entry, and does so when the entry reaches it. The limit keeps a hostile member from
+   * spending so much of this node's quota that others refuse its deletions.
+   */
+  #mayDelete({ header }: VerifiedBundle): boolean {
+    const { quota, writer } = this.#deps.state;
+    const self = writer.subarray(0, authorBytes);
+    if (header.namespace === "sys" && peerIdOf(header.author) !== peerIdOf(self)) return false;
+    return quota.usage(self).deletions < quota.memberBytes;
+  }
+
+  #refuse(refused: Refused): void {
+    const name = bytesKey(refused.hash);
+    if (this.#refused.has(name) || this.#refusedBytes >= syncLimits.obsoleteBytesMax) return;
+    this.#refused.set(name, refused);
+    this.#refusedBytes += entryBytesUpperBound(refused.entry);
+    this.#workSoon();
+  }
+
+  #workSoon(): void {
+    if (this.#status !== "idle") return;
+    this.#status = "working";
+    this.#deps.clock.after(0, () => void this.#work());
+  }
+
+  async #work(): Promise<void> {
+    while (this.#status === "working") {
+      const [shard] = this.#held.keys();
+      try {
+        if (shard !== undefined) await this.#dropShard(shard);
+        else if (this.#refused.size > 0) await this.#deleteRefused();
+        else this.#status = "idle";
+      } catch (error) {
+        const { code, message: reason } = toCoterieError(error);
+        if (this.#status === "working")
+          this.#deps.log.warn("could not remove values that were deleted", { code, reason });
+      }
+    }
+  }
+
+  async #dropShard(shard: string): Promise<void> {
+    const { clock, state, reconcile } = this.#deps;
+    const { items, peer } = this.#held.get(shard)!;
+    this.#held.delete(shard);
+    for (const part of this.#parts(shard, items)) {
+      await this.#save(part);
+      for (let from = 0; from < part.length; from += entriesPerSlice) {
+        await clock.sleep(0);
+        if (this.#status === "stopped") return;
+        const locators = part.slice(from, from + entriesPerSlice).map(({ locator }) => locator);
+        state.remove(locators, true);
+      }
+    }
+    reconcile(peer);
+  }
+
+  /** Yields the entries that are still here, in parts that are saved with one flush. */
+  *#parts(shard: string, items: readonly SyncItem[]): Generator<HeldEntry[]> {
+    for (let at = 0; at < items.length;) {
+      const batches = new BatchLogReader(this.#deps.store);
+      const part: HeldEntry[] = [];
+      for (let bytes = 0; at < items.length && bytes < syncLimits.obsoletePartBytes; at++) {
+        const held = this.#read(batches, shard, items[at]!);
+        if (held === undefined) continue;
+        part.push(held);
+        bytes += entryBytesUpperBound(held.entry);
+      }
+      yield part;
+    }
+  }
+
+  #read(batches: BatchLogReader, shard: string, item: SyncItem): HeldEntry | undefined {
+    const locator = locate(this.#deps.store, shard, item);
+    const batch = locator && batches.get(locator.batchNumber);
+    const encoded = locator && batch?.entry(locator.index);
+    if (locator === undefined || batch === undefined || encoded === undefined) return undefined;
+    const { namespace, writer } = batch;
+    const stamp = fromDescendingTimestamp(item.ts);
+    return { namespace, writer, stamp, entry: decodeEntry(encoded), hash: item.id, locator };
+  }
+
+  async #deleteRefused(): Promise<void> {
+    const { replication, reconcile } = this.#deps;
+    const all = [...this.#refused.values()];
+    this.#refused.clear();
+    this.#refusedBytes = 0;
+    const refused = all.filter((one) => this.#compare(one) !== "covered");
+    await this.#save(refused.filter(({ verdict }) => verdict === "presumed"));
+    for (const [namespace, entries] of Map.groupBy(refused, (one) => one.namespace))
+      await replication.write(
+        namespace,
+        entries.map((one) => this.#deletionWrite(one)),
+      );
+    for (const peer of new Set(refused.map(({ from }) => from))) reconcile(peer);
+  }
+
+  /** Another witness may have been first. */
+  #deletionWrite(refused: ReceivedEntry): DeferredWrite {
+    const deletion = deletionOf(refused)!;
+    const { class: entryClass, type, key } = deletion;
+    const make: DeferredWrite["make"] = (_, { stamp }) =>
+      stamp > refused.stamp && this.#compare(refused) !== "covered" ? deletion : undefined;
+    return { class: entryClass, type, key, bytes: entryBytesUpperBound(deletion), make };
+  }
+
+  async #save(values: readonly JudgedEntry[]): Promise<void> {
+    if (values.length === 0) return;
+    await this.#deps.saveDropped(values);
+    const fields = { values: values.length };
+    this.#deps.log.info("saved and dropped values that other members had deleted", fields);
+  }
+}
