@@ -83,8 +83,8 @@ export const plants: Readonly<Record<string, Plant>> = {
   /** Deletions are never collected. */
   "deletions-stay": {
     file: "src/state/deletion-collector.ts",
-    from: "if (expired.length === 0) return untilNextMs;",
-    to: "return untilNextMs;",
+    from: "if (expired.length > 0) {",
+    to: "if (expired.splice(0).length < 0) {",
     found: {
       mode: ["--absence"],
       seed: 2,
@@ -92,34 +92,26 @@ export const plants: Readonly<Record<string, Plant>> = {
       violation: /deletions were not collected$/,
     },
   },
-  /** A node that was away for longer than deletions are kept exchanges entries as if it had been there. */
-  "returns-as-before": {
-    file: "src/reconciliation/recency.ts",
-    from: "if (isBehind) this.#metRecentMs = wallMs;",
-    to: "if (isBehind) return false;",
-    found: { mode: ["--absence"], seed: 1, seedsMax: 10, violation: divergence },
+  /** With `--years`: a node does not remember the deletions that it has collected. */
+  "no-archive": {
+    file: "src/state/state.ts",
+    from: "archiveDeletions(tx, gone);",
+    to: "",
+    found: { mode: ["--years"], seed: 1, seedsMax: 40, violation: /^resurrected: / },
   },
-  /** Such a node takes over the state of the others without saving what they never received. */
+  /** A node that returns also drops the entries that it never sent. */
   "unsent-lost": {
-    file: "src/reconciliation/recency.ts",
-    from: "if (stamp <= (theirs.get(bytesKey(writer)) ?? -1n)) obsolete.push(locator);",
-    to: "if (theirs.size > 0) obsolete.push(locator);",
-    found: { mode: ["--absence"], seed: 5, seedsMax: 40, violation: lostWrite },
+    file: "src/reconciliation/verdict.ts",
+    from: 'if (version < judged.stamp) return "keep";',
+    to: "",
+    found: { mode: ["--years"], seed: 1, seedsMax: 40, violation: /^erased: / },
   },
-  /** It sends its old deletions as they are, and the others do not accept them any more. */
-  "old-deletions-sent": {
+  /** A node keeps the deletions that its neighbours have collected, and refuse. */
+  "horizon-ignored": {
     file: "src/reconciliation/recency.ts",
-    from: "else if (!isOldDeletion) unsent.push(item);",
-    to: "else unsent.push(item); if (1 > 0) continue;",
-    found: { mode: ["--absence"], seed: 8, seedsMax: 50, violation: divergence },
-  },
-  /** It writes them again at once and at a new place in the order, over what the others have written since. */
-  "old-deletions-at-once": {
-    file: "src/reconciliation/recency.ts",
-    from: "else if (this.#unsentDeletions.has(bytesKey(item.id))) {",
-    to: `else if (stamp > 0n) {
-      if (entry.class === mergeClasses.lastWriterWins) entry.epoch = timestampAt(wallMs - 1);`,
-    found: { mode: ["--absence"], seed: 66, seedsMax: 150, violation: lostWrite },
+    from: "this.#deps.collector.follow(horizon, wallMs);",
+    to: "",
+    found: { mode: ["--years"], seed: 1, seedsMax: 40, violation: /^unequal: / },
   },
   /** A suspected member does not contradict. */
   "no-refutation": {

@@ -48,7 +48,11 @@ export class Agreement {
     const { peer, opened, code, received, unfinished, yielded, complete, sentOlder } = session;
     if (isInSync === true || received > 0 || unfinished || yielded === true) {
       this.#fruitless.delete(peer);
-    } else if (opened && code === undefined && (sentOlder || !complete)) {
+    } else if (
+      opened &&
+      code === undefined &&
+      (sentOlder || !complete || session.refuses === true)
+    ) {
       const { sinceMs = nowMs, count = 0 } = this.#fruitless.get(peer) ?? {};
       this.#fruitless.set(peer, { sinceMs, count: count + 1 });
     }

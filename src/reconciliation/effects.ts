@@ -93,6 +93,8 @@ export type SessionReport = {
   readonly complete: boolean;
   /** True if time ran out while entries were still to be exchanged. */
   readonly unfinished: boolean;
+  /** True if the peer refuses the entries of some author for now. */
+  readonly refuses?: boolean;
   /** True if it left out a shard that another session was transferring. */
   readonly yielded?: boolean;
   /** Why the session ended early; undefined if it completed. */

@@ -20,6 +20,8 @@ export type HelloFrame = Extract<Frame, { kind: "hello" }>;
 
 /** Asks for the whole version vector. Released nodes refuse a hello with a new field, but ignore a refusal of nobody. */
 const vectorRequest: Refusal = { author: new Uint8Array(authorBytes), deletions: false };
+/** Accompanies the flag `outdated` since 0.5.0, and says that the sender judges old entries as verdict.ts does. */
+const judgingMark: Refusal = { author: new Uint8Array(authorBytes), deletions: true };
 
 /**
  * Where the entries of a session begin. Entries with timestamps beyond the slower clock and the tolerance are left out,
@@ -41,7 +43,11 @@ export function sendHello(
   const { wantsVector, ...recency } = described ?? { ...unknownRecency, wantsVector: false };
   if (wantsVector) session.versionPages = [];
   session.lastBatchNumber = context.recency?.lastBatchNumber ?? 0;
-  const refusals = [...(wantsVector ? [vectorRequest] : []), ...context.replica.refusals()];
+  const refusals = [
+    ...(wantsVector ? [vectorRequest] : []),
+    ...(recency.outdated ? [judgingMark] : []),
+    ...context.replica.refusals(),
+  ];
   session.send({
     kind: "hello",
     wallMs,
@@ -59,14 +65,25 @@ export function sendVersions(
   theirs: HelloFrame,
   wallMs: number,
 ): boolean {
-  if (recency === undefined || !theirs.refusals.some(isVectorRequest)) return false;
+  if (recency === undefined || !lists(theirs, vectorRequest)) return false;
   for (const versions of recency.versionPages(session.peer, wallMs))
     session.send({ kind: "versions", versions });
   return true;
 }
 
-function isVectorRequest(refusal: Refusal): boolean {
-  return refusalName(refusal) === refusalName(vectorRequest);
+function lists({ refusals }: HelloFrame, mark: Refusal): boolean {
+  return refusals.some((refusal) => refusalName(refusal) === refusalName(mark));
+}
+
+/** Call this first with the peer's hello, even if the session is refused then. */
+export function noteRecency(
+  { recency }: SessionContext,
+  { peer }: Session,
+  theirs: HelloFrame,
+  wallMs: number,
+): void {
+  const outdated = theirs.recency.outdated && !lists(theirs, judgingMark);
+  recency?.onHello(peer, { ...theirs.recency, outdated }, wallMs);
 }
 
 export function receiveVersions(
@@ -114,9 +131,9 @@ export function applyHello(
   { wallMs, mayBeLate }: { readonly wallMs: number; readonly mayBeLate: boolean },
 ): void {
   const { peer } = session;
-  session.refusals = new Set(
-    frame.refusals.filter((one) => !isVectorRequest(one)).map(refusalName),
-  );
+  const refusals = new Set(frame.refusals.map(refusalName));
+  for (const mark of [vectorRequest, judgingMark]) refusals.delete(refusalName(mark));
+  session.refusals = refusals;
   session.receivedEntries.sieve = recency?.sieve(peer, frame.recency);
   emit({ kind: "clockOffset", peer, offsetMs: Math.round(frame.wallMs - wallMs), mayBeLate });
   for (const { key, ageSeconds } of frame.heard) {

@@ -26,6 +26,7 @@ import type { Frame } from "./frames.ts";
 import {
   applyHello,
   type HelloFrame,
+  noteRecency,
   onStatesEqual,
   peerRecency,
   receiveVersions,
@@ -127,7 +128,7 @@ export class Initiator implements SessionHandler {
     this.#hello = frame;
     const { recency } = this.#context;
     const { peer } = this.#session;
-    recency?.onHello(peer, frame.recency, now.wallMs);
+    noteRecency(this.#context, this.#session, frame, now.wallMs);
     this.#session.catchUp = recency?.catchUp(peer, peerRecency(this.#session, frame), now.wallMs);
     const travelMs = (now.monotonicMs - sent.monotonicMs) / 2;
     applyHello(this.#context, this.#session, frame, {

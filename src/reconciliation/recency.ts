@@ -73,8 +73,10 @@ export class Recency {
   readonly #exchange: VersionExchange;
   readonly #obsolete: ObsoleteEntries;
   #own: SavedRecency;
-  /** The horizons of the neighbours whose last hello had the flag `outdated`. */
-  readonly #flagged = new QuickLRU<PeerId, bigint>({ maxSize: syncLimits.syncPeersRemembered });
+  /** What neighbours said in their last hellos. */
+  readonly #heard = new QuickLRU<PeerId, Omit<StateRecency, "versions">>({
+    maxSize: syncLimits.syncPeersRemembered,
+  });
 
   constructor(deps: RecencyDeps) {
     this.#deps = deps;
@@ -103,15 +105,15 @@ export class Recency {
     return equalMs > 0 && wallMs - equalMs > this.#deps.gracePeriodMs() / 2;
   }
 
-  /** Call this with each hello of a peer, before the states are compared. */
+  /** Call this with each hello of a peer, before the states are compared. `outdated` must be set only for an earlier release. */
   onHello(peer: PeerId, theirs: StateRecency, wallMs: number): void {
-    if (theirs.outdated) this.#flagged.set(peer, theirs.horizon);
-    else this.#flagged.delete(peer);
+    const { equalMs, outdated, horizon } = theirs;
+    this.#heard.set(peer, { equalMs, outdated, horizon });
     this.#tryWrite(() => {
-      this.#deps.collector.follow(theirs.horizon, wallMs);
+      this.#deps.collector.follow(horizon, wallMs);
       // What a new node gets from an outdated one is as old.
-      if (this.#own.equalMs === 0 && this.#isOld(theirs.equalMs, wallMs))
-        this.#save({ equalMs: theirs.equalMs, aloneSinceMs: 0 });
+      if (this.#own.equalMs === 0 && this.#isOld(equalMs, wallMs))
+        this.#save({ equalMs, aloneSinceMs: 0 });
     });
   }
 
@@ -120,7 +122,7 @@ export class Recency {
    *
    * An outdated node of a release up to 0.4.0 flags its hello, and keeps its horizon until it has caught up with a peer without the flag.
    * It then drops whatever that peer's vector covers, removals of members too. So it gets no vector: it sends all, and this node judges.
-   * This node sets the flag only for such a peer that has nothing to catch up with, since that one would otherwise refuse the session.
+   * This node flags its own hello unless it knows that the peer is recent, since a recent one would ignore the old entries that it sends.
    */
   describe(
     peer: PeerId,
@@ -128,18 +130,16 @@ export class Recency {
     answered?: StateRecency,
   ): StateRecency & { readonly wantsVector: boolean } {
     const { equalMs } = this.#own;
-    const isCurrent = (one: Pick<StateRecency, "equalMs">): boolean =>
-      one.equalMs > 0 && !this.#isOld(one.equalMs, wallMs);
-    const needs = {
-      own: !isCurrent(this.#own),
-      peer: answered !== undefined && !isCurrent(answered),
-    };
+    const isRecent = (ms: number): boolean => ms > 0 && !this.#isOld(ms, wallMs);
+    const needs = { own: !isRecent(equalMs), peer: !!answered && !isRecent(answered.equalMs) };
+    const catchesUpHere = this.#catchesUpHere(peer, wallMs);
+    const isPeerRecent = isRecent(this.#heard.get(peer)?.equalMs ?? 0);
     const { versions, wantsVector } = this.#exchange.forHello(wallMs, needs);
     return {
       equalMs,
-      outdated: this.#flagged.has(peer) && !this.#catchesUpHere(peer, wallMs),
+      outdated: this.isOutdated(wallMs) && !catchesUpHere && !isPeerRecent,
       horizon: readHorizon(this.#deps.store),
-      versions: this.#catchesUpHere(peer, wallMs) ? [] : versions,
+      versions: catchesUpHere ? [] : versions,
       wantsVector,
     };
   }
@@ -151,9 +151,9 @@ export class Recency {
 
   /** True for an outdated peer of an earlier release, unless this node is outdated too and has collected no more. */
   #catchesUpHere(peer: PeerId, wallMs: number): boolean {
-    const horizon = this.#flagged.get(peer);
-    if (horizon === undefined) return false;
-    return !this.isOutdated(wallMs) || horizon < readHorizon(this.#deps.store);
+    const heard = this.#heard.get(peer);
+    if (heard?.outdated !== true) return false;
+    return !this.isOutdated(wallMs) || heard.horizon < readHorizon(this.#deps.store);
   }
 
   /** True if this node has to open the session itself, since only that side can hold back entries. It is never true on both sides. */

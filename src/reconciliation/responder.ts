@@ -13,6 +13,7 @@ import { type Frame, negentropyBytesMax } from "./frames.ts";
 import {
   applyHello,
   type HelloFrame,
+  noteRecency,
   onStatesEqual,
   receiveVersions,
   sendHello,
@@ -81,7 +82,7 @@ export class Responder implements SessionHandler {
     this.#hello = frame;
     const { replica, recency } = this.#context;
     const { peer } = this.#session;
-    recency?.onHello(peer, frame.recency, now.wallMs);
+    noteRecency(this.#context, this.#session, frame, now.wallMs);
     const mustOpen = recency?.mustOpen(peer, frame.recency, now.wallMs) === true;
     if (mustOpen || !this.#admit()) return this.#refuse();
     const wallMs = Math.floor(now.wallMs);

@@ -58,3 +58,18 @@ test("nothing is known of a neighbour that disconnected", () => {
   expect(agreement.outOfSyncForMs("lena", 2_000)).toBeUndefined();
   expect(agreement.inSyncAgoMs(2_000)).toBe(1_000);
 });
+
+test.each<[string, Partial<SessionReport>, number]>([
+  ["refuse what they fetch", {}, 70_000],
+  ["send the same old entries", { complete: true, sent: 1, sentOlder: true }, 70_000],
+  ["hold back what it refuses", { complete: true, refuses: true }, 70_000],
+  ["run out of time", { sent: 900, sentOlder: true, unfinished: true }, 0],
+  ["leave the transfer to another session", { yielded: true }, 0],
+  ["fetch only what gossip has brought meanwhile", { complete: true }, 0],
+])("sessions that %s show whether a neighbour is stuck", (_, given, stuckMs) => {
+  const agreement = new Agreement();
+  for (const atMs of [0, 1_000, 3_000]) agreement.record({ ...session, ...given }, atMs);
+  expect(agreement.stuckForMs("lena", 70_000)).toBe(stuckMs);
+  agreement.record(equal, 70_000);
+  expect(agreement.stuckForMs("lena", 71_000)).toBe(0);
+});

@@ -17,8 +17,8 @@ vi.setConfig({ testTimeout: 600_000 });
 const released = { firstPort: 17_521, build: buildRelease("2b4864b") };
 const three = ["ann", "bob", "old"] as const;
 
-test.for([["ann"], ["bob"], ["ann", "bob"]])(
-  "two nodes that 0.4.0 left unequal converge after an upgrade of %s %s",
+test.for(["ann", "bob", "ann and bob"])(
+  "two nodes that 0.4.0 left unequal converge after an upgrade of %s",
   async (upgraded, context) => {
     const [ann, bob] = await foundGroup(context, ["ann", "bob"], released);
     for (const line of ["kv put gone v", "kv put kept v", "kv del gone"]) await ann.run(line);

@@ -82,7 +82,7 @@ export class Laptop {
     }
     expect(await this.attempt("repair")).toMatchObject({
       code: 0,
-      out: expect.stringContaining("repaired"),
+      out: expect.stringContaining("could not be read"),
     });
   }
 

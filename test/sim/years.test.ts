@@ -1,0 +1,14 @@
+import { expect, test } from "vitest";
+import { simulateYears } from "../../sim/years/simulation.ts";
+import { bySuite } from "../support/suite.ts";
+
+// In 52 a backup has a write from before its timestamp was corrected. In 97 and 112 a repair loses the batch of a grant.
+test.each(bySuite([97], [34, 52, 69, 97, 112]))(
+  "laptops erase nothing, bring nothing back and converge for two years: seed %i",
+  async (seed) => {
+    const { violations, acknowledged, happened } = await simulateYears(seed, {});
+    expect(violations).toEqual([]);
+    expect(acknowledged).toBeGreaterThan(20);
+    expect(happened?.["off for over 30 days"]).toBeGreaterThan(0);
+  },
+);
