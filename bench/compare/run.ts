@@ -14,6 +14,7 @@ import { idle, spread, testnet } from "./groups.ts";
 import { growth } from "./growth.ts";
 import { largeStore } from "./large-store.ts";
 import { memory } from "./memory.ts";
+import { replication } from "./replication.ts";
 import { serveDirectory } from "./serve-directory.ts";
 import { serve } from "./serve.ts";
 import { status } from "./status.ts";
@@ -30,6 +31,7 @@ const all = [
   largeStore("keys", 100_000),
   largeStore("million", 1_000_000),
   memory,
+  replication,
   encryptedBackup,
   serve,
   serveDirectory,
@@ -93,7 +95,7 @@ if (chosen.length < positionals.length || !(Number(values.runs) >= 1)) {
   process.exit(2);
 }
 // while the registry is in reach
-for (const release of ["94175fe", lastRelease] as const)
+for (const release of ["94175fe", lastRelease, replication.peer])
   if (chosen.some(({ peer }) => peer === release)) buildRelease(release);
 const code = withOwnLoopback();
 if (code !== undefined) process.exit(code);
