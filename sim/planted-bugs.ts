@@ -99,6 +99,13 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: { mode: ["--years"], seed: 1, seedsMax: 40, violation: /^resurrected: / },
   },
+  /** Deletions do not wait for absent members. */
+  "nobody-awaited": {
+    file: "src/state/deletion-collector.ts",
+    from: "confirmedByAll(store, awaitedMembers())",
+    to: "confirmedByAll(store, [])",
+    found: { mode: ["--years"], seed: 6, seedsMax: 100, violation: /^collected early: / },
+  },
   /** A node that returns also drops the entries that it never sent. */
   "unsent-lost": {
     file: "src/reconciliation/verdict.ts",

@@ -238,9 +238,9 @@ export class Node implements Replication {
     });
     this.subscribe(membersTopic(network), (data, from) => this.membership.receive(data, from));
     this.#sync.start();
-    this.#collector.start();
     this.#gossip.start();
     this.membership.start();
+    this.#collector.start(); // It must know the members that deletions wait for.
     this.scopes.start();
     this.#deps.admission?.start({ store: this.#deps.store, state, net, replication: this });
     net.onPeer((peer, up, isAgreed) => this.#onPeer(peer, up, isAgreed));

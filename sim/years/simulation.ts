@@ -20,7 +20,7 @@ import { namespaceOf, requestsOf } from "../workload.ts";
 import { World } from "../world.ts";
 import { Laptop } from "./laptop.ts";
 import { DiskOracle } from "./oracle.ts";
-import { type Act, dayMs, drawStory, type Meeting, owner, type Visit } from "./story.ts";
+import { type Act, dayMs, drawStory, isCalm, type Meeting, owner, type Visit } from "./story.ts";
 
 /** Connected members must be equal within this time. */
 const equalMsMax = 60_000;
@@ -87,8 +87,16 @@ class YearsSimulation extends World<Outcome> {
     }
     await this.#reunite();
     for (const { node } of this.#laptops) this.#count("values saved and dropped", node.saved.size);
+    if (isCalm(this.#story)) this.#checkOnlyMerged();
     const facts = { acknowledged: this.#acknowledged, happened: this.#happened };
     return { ...this.finish(), ...facts, agreedMs: this.#slowestMs };
+  }
+
+  /** The later defences must not hide that deletions were collected too early. */
+  #checkOnlyMerged(): void {
+    this.#count("calm stories");
+    for (const event of ["values saved and dropped", "deletions signed again"])
+      if ((this.#happened[event] ?? 0) > 0) this.#report(`collected early: ${event}`);
   }
 
   async #meet({ visits, cutShortMs, lingerMs }: Meeting): Promise<void> {

@@ -52,6 +52,7 @@ export type Story = {
 /** Laptop 0 admits the others. */
 export const owner = 0;
 const bulkKeys = 40;
+const defaultQuotaBytes = 2 ** 30;
 
 /** The kinds whose deletions are collected come up more often. */
 const writeKinds: readonly OperationKind[] = [
@@ -69,6 +70,21 @@ const mishaps: readonly Mishap["kind"][] = [
 
 export function drawStory(prng: Prng): Story {
   return new StoryTeller(prng).story();
+}
+
+/** True if nothing keeps deletions from waiting for every laptop, so that each return must be an ordinary merge. */
+export function isCalm({ quotaBytes, meetings }: Story): boolean {
+  const joined = new Set<number>();
+  for (const { visits, cutShortMs } of meetings) {
+    for (const { laptop, mishap, clockSetAfterMs, early, late } of visits) {
+      if (mishap !== undefined || clockSetAfterMs !== undefined) return false;
+      if ([...early, ...late].some(({ kind }) => kind === "remove member")) return false;
+      // The others may not have heard of a laptop whose first meeting was cut short.
+      if (cutShortMs !== undefined && !joined.has(laptop)) return false;
+      joined.add(laptop);
+    }
+  }
+  return quotaBytes === defaultQuotaBytes;
 }
 
 class StoryTeller {
@@ -94,7 +110,7 @@ class StoryTeller {
     for (let atMs = this.#gapMs(); atMs < storyMs; atMs += this.#gapMs())
       meetings.push(this.#meeting(atMs, this.#present(atMs)));
     // The small quota leaves room for some dozen deletions that members have not seen.
-    const quotaBytes = this.#prng.chance(0.25) ? 2 ** 18 : 2 ** 30;
+    const quotaBytes = this.#prng.chance(0.25) ? 2 ** 18 : defaultQuotaBytes;
     return { laptops: this.#laptops, quotaBytes, meetings };
   }
 

@@ -55,8 +55,8 @@ export function rebuildStore(
     bundles = [];
   };
   scanRows((key, value, isStray) => {
-    if (!isStray && key.subarray(0, rosterRows.length).equals(rosterRows))
-      statements.push(...statementIn(key, new Uint8Array(value), network));
+    const statement = isStray ? undefined : statementIn(key, value, network);
+    if (statement !== undefined) statements.push(statement);
     if (key[0] !== tables.batches) return;
     bundles.push(liveBundle(new Uint8Array(value), live.get(batchNumberOf(key))));
     if (bundles.length === bundlesAtOnce) ingest();
@@ -94,17 +94,18 @@ function readSmallRows(scanRows: RowScanner): SmallRows {
 }
 
 /** Returns the copy of a statement in a row of the keys table, if it has a valid one. */
-function statementIn(key: Uint8Array, value: Uint8Array, network: Uint8Array): Statement[] {
+function statementIn(key: Buffer, value: Buffer, network: Uint8Array): Statement | undefined {
+  if (!key.subarray(0, rosterRows.length).equals(rosterRows)) return undefined;
   const keyRef = {
     namespace: rosterNamespace,
     class: mergeClasses.lastWriterWins,
     type: "",
     key: "",
   };
-  const { copy } = decodeKeyRow(keyRef, key.length, key, value);
+  const { copy } = decodeKeyRow(keyRef, key.length, key, new Uint8Array(value));
   const entry = copy && decodeEntry(copy.encoded);
   const isValid = entry !== undefined && statementProblem(network, entry) === undefined;
-  return isValid ? [acceptedStatement(network, entry)] : [];
+  return isValid ? acceptedStatement(network, entry) : undefined;
 }
 
 function isStateTable(table: number): boolean {
