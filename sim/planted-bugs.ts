@@ -97,7 +97,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/state/state.ts",
     from: "archiveDeletions(tx, gone);",
     to: "",
-    found: { mode: ["--years"], seed: 1, seedsMax: 40, violation: /^resurrected: / },
+    found: { mode: ["--years"], seed: 13, seedsMax: 40, violation: /^resurrected: / },
   },
   /** Deletions do not wait for absent members. */
   "nobody-awaited": {
@@ -111,14 +111,14 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/reconciliation/verdict.ts",
     from: 'if (version < judged.stamp) return "keep";',
     to: "",
-    found: { mode: ["--years"], seed: 1, seedsMax: 40, violation: /^erased: / },
+    found: { mode: ["--years"], seed: 2, seedsMax: 40, violation: /^erased: / },
   },
   /** A node keeps the deletions that its neighbours have collected, and refuse. */
   "horizon-ignored": {
     file: "src/reconciliation/recency.ts",
     from: "this.#deps.collector.follow(horizon, wallMs);",
     to: "",
-    found: { mode: ["--years"], seed: 1, seedsMax: 40, violation: /^unequal: / },
+    found: { mode: ["--years"], seed: 2, seedsMax: 40, violation: /^unequal: / },
   },
   /** A suspected member does not contradict. */
   "no-refutation": {
