@@ -592,7 +592,7 @@ export class State {
   }
 
   /**
-   * Removes entries that nothing overwrites, see deletions.ts. Returns how many. `notify`: some have values. Cursors of
+   * Removes entries that nothing overwrites, see deletions.ts. Returns how many. `notify`: they have values; else they are archived. Cursors of
    * `watch` that miss a removed entry become invalid.
    */
   remove(entries: readonly EntryLocator[], notify = false): number {
