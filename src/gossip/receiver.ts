@@ -83,10 +83,13 @@ export class GossipReceiver {
     if (accepted !== undefined && !admit(accepted)) return this.#ignore("author_over_rate");
     const isFresh =
       accepted !== undefined && wallMs - timestampMs(accepted.header.stamp) <= gossipLimits.freshMs;
-    // Its deletion may have been collected. Only reconciliation can tell that from an entry that never arrived.
-    const isBeforeHorizon =
-      accepted !== undefined && !isFresh && accepted.header.stamp < readHorizon(state.signed);
-    if (isBeforeHorizon && !result.invalid) return this.#ignore("stale");
+    // Its deletion may have been collected, here or elsewhere. Only reconciliation can tell that from an entry that never arrived.
+    const isOld =
+      accepted !== undefined &&
+      !isFresh &&
+      (accepted.header.stamp < readHorizon(state.signed) ||
+        wallMs - timestampMs(accepted.header.stamp) > limits.gracePeriodMs);
+    if (isOld && !result.invalid) return this.#ignore("stale");
     const bytes = bundle.length;
     const isQueued =
       accepted === undefined || this.#enqueue({ accepted, bytes, from, receivedMs: wallMs });

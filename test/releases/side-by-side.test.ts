@@ -69,8 +69,13 @@ test.each(compatibleReleases)("nodes of %s and this build are one network", asyn
     canConfirm ? { code: 0 } : { code: 4, out: expect.stringMatching(/ann.*too old/) },
   );
   const put = ["kv", "put", "copied", "v", "--copies", "1"];
-  expect((await coterie(put, daemons[0]!.info)).err).toContain('too old for the option "copies"');
-  expect((await coterie(["kv", "get", "copied"], daemons[0]!.info)).code).toBe(1);
+  const hasCopies = surfaceOf(release).some(
+    (fact) => fact.includes("query.copies: integer") && fact.includes("/v1/kv/"),
+  );
+  expect(await coterie(put, daemons[0]!.info)).toMatchObject(
+    hasCopies ? { code: 0 } : { err: expect.stringContaining('too old for the option "copies"') },
+  );
+  expect((await coterie(["kv", "get", "copied"], daemons[0]!.info)).code).toBe(hasCopies ? 0 : 1);
   expect(await coterie(put, daemons[1]!.info)).toMatchObject(
     canConfirm ? { code: 0 } : { code: 4, err: expect.stringContaining("ann is too old") },
   );
