@@ -40,7 +40,9 @@ slowTest(
       const { violations } = await simulate(plan, { flushesEarly: true });
       return violations.some((violation) => violation.startsWith("lost"));
     };
-    const plan = drawPlan(47, options);
+    // Any change to the core shifts the schedules, and about one seed in six finds this bug.
+    let plan = drawPlan(1, options);
+    for (let seed = 2; seed <= 60 && !(await breaks(plan)); seed++) plan = drawPlan(seed, options);
     expect(await breaks(plan)).toBe(true);
     expect((await simulate(plan)).violations).toEqual([]);
     const small = await shrink(plan, breaks, 12);

@@ -52,8 +52,17 @@ describe.each([
       const store = memoryStore();
       const state = openState(store);
       const all: (Placed & { readonly index: number })[] = [];
-      for (const { writer, stamp, entries } of plans) {
-        const bundle = makeBatch({ writer: hostileWriters[writer]!, stamp, entries }).bundle();
+      for (const [at, { writer, stamp, entries }] of plans.entries()) {
+        // The header index keeps eight forks of one place, so no place gets a ninth.
+        const place = plans.slice(0, at).filter((y) => y.writer === writer && y.stamp === stamp);
+        if (place.length >= 8) continue;
+        const seq = BigInt(1 + Math.floor(at / 8));
+        const position = { stamp, seq, prev: new Uint8Array(32).fill(Number(seq - 1n)) };
+        const bundle = makeBatch({
+          writer: hostileWriters[writer]!,
+          ...position,
+          entries,
+        }).bundle();
         const accepted = verifyBundle(bundle, network);
         const offered = accepted.entries.map(({ entry, hash, index }) => {
           return { namespace: "default", entry, writer: accepted.writer, stamp, hash, index };
