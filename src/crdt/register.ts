@@ -1,16 +1,17 @@
 /** Type `register` (class `lastWriterWins`): the latest write is the value of the key; an entry without a body deletes it. */
 import { compareBytes, concatBytes, decodeUtf8, encodeUtf8 } from "../core/codec.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
-import type { PeerId } from "../core/ports.ts";
+import type { PeerId, StoreReader } from "../core/ports.ts";
 import { decodeValue, encodeValue, type Value, valueProperty } from "../core/value.ts";
 import type { Change } from "../state/change-feed.ts";
 import { mergeClasses, decodeEntry, type Entry } from "../state/entry.ts";
 import { timestampMs, timestampText } from "../state/hybrid-clock.ts";
 import { deadlineOf } from "../state/lifetimes.ts";
-import { liveEntriesBetween } from "../state/live-entries.ts";
+import { liveEntriesBetween, type LiveEntry } from "../state/live-entries.ts";
 import { liveKeys, type Page, type PageOptions } from "../state/list-keys.ts";
 import type { State } from "../state/state.ts";
 import { type KeyRef, keyTextOf, prefixEnd, typePrefix } from "../state/tables.ts";
+import { hasValueIndex } from "../state/value-index.ts";
 
 export const registerType = "register";
 
@@ -52,6 +53,8 @@ export function getRegister(
 
 /** Rows read for one page at most, including those of deleted keys. */
 const rowsPerPageMax = 5_000;
+/** Reading on is cheaper than a seek, up to so many deleted keys in a row. */
+const deletionsBeforeSeek = 4;
 
 /** Records in key order. */
 export function listRegisters(
@@ -59,23 +62,10 @@ export function listRegisters(
   namespace: string,
   options: PageOptions,
 ): Page<RegisterRecord> {
-  const base = typePrefix(namespace, mergeClasses.lastWriterWins, registerType);
-  const within = concatBytes(base, encodeUtf8(options.prefix));
-  const after =
-    options.after === undefined
-      ? within
-      : concatBytes(base, encodeUtf8(options.after), Uint8Array.of(1));
-  const from = compareBytes(after, within) > 0 ? after : within;
   const items: RegisterRecord[] = [];
   let rows = 0;
   let key: string | undefined;
-  const keyRefOf = (rowKey: Uint8Array): KeyRef =>
-    registerKeyRef(namespace, decodeUtf8(keyTextOf(rowKey, base.length)));
-  for (const row of liveEntriesBetween(
-    state.reader(namespace),
-    { from, to: prefixEnd(within) },
-    keyRefOf,
-  )) {
+  for (const row of registerRows(state.reader(namespace), namespace, options)) {
     if (items.length >= options.limit || rows >= rowsPerPageMax) return { items, next: key };
     rows++;
     ({ key } = row.keyRef);
@@ -83,6 +73,36 @@ export function listRegisters(
     if (record !== undefined) items.push(record);
   }
   return { items, next: undefined };
+}
+
+/** Yields the live entries in key order. Where the store has an index of values, it skips runs of deletions. */
+function* registerRows(
+  store: StoreReader,
+  namespace: string,
+  { prefix, after }: PageOptions,
+): Generator<LiveEntry> {
+  const space = { namespace, class: mergeClasses.lastWriterWins, type: registerType };
+  const base = typePrefix(namespace, space.class, space.type);
+  const within = concatBytes(base, encodeUtf8(prefix));
+  const next = after === undefined ? within : concatBytes(base, encodeUtf8(`${after}\u0001`));
+  const range = { from: compareBytes(next, within) > 0 ? next : within, to: prefixEnd(within) };
+  const keyRefOf = (rowKey: Uint8Array): KeyRef =>
+    registerKeyRef(namespace, decodeUtf8(keyTextOf(rowKey, base.length)));
+  for (;;) {
+    let deletions = 0;
+    let skipsAfter: string | undefined;
+    for (const row of liveEntriesBetween(store, range, keyRefOf)) {
+      yield row;
+      deletions = row.isDeletion ? deletions + 1 : 0;
+      if (deletions !== deletionsBeforeSeek || !hasValueIndex(store)) continue;
+      skipsAfter = row.keyRef.key;
+      break;
+    }
+    if (skipsAfter === undefined) return;
+    const [key] = liveKeys(store, space, { prefix, after: skipsAfter });
+    if (key === undefined) return;
+    range.from = concatBytes(base, encodeUtf8(key));
+  }
 }
 
 /** Returns the value of a register's live entry, unless it is deleted or its lifetime has ended. */

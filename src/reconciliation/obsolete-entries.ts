@@ -145,7 +145,7 @@ export class ObsoleteEntries {
     const { quota, writer } = this.#deps.state;
     const self = writer.subarray(0, authorBytes);
     if (header.namespace === "sys" && peerIdOf(header.author) !== peerIdOf(self)) return false;
-    return quota.usage(self).deletions < quota.memberBytes;
+    return quota.usage(self).deletions < 2 * quota.memberBytes;
   }
 
   #refuse(refused: Refused): void {
@@ -239,7 +239,8 @@ export class ObsoleteEntries {
     const { class: entryClass, type, key } = deletion;
     const make: DeferredWrite["make"] = (_, { stamp }) =>
       stamp > refused.stamp && this.#compare(refused) !== "covered" ? deletion : undefined;
-    return { class: entryClass, type, key, bytes: entryBytesUpperBound(deletion), make };
+    const bytes = entryBytesUpperBound(deletion);
+    return { class: entryClass, type, key, bytes, make, onlyRemoves: true };
   }
 
   async #save(values: readonly JudgedEntry[]): Promise<void> {

@@ -30,6 +30,8 @@ export const stateLimits = {
   // deletions
   /** Old deletions wait for absent members while all deletions take less than the quota of the state, divided by this. */
   waitingDeletionsQuotaDivisor: 32,
+  /** With about a thousand deletions, a store starts to index its values. */
+  indexedDeletionBytes: 256 * KiB,
   /** An outdated node may have collected deletions that it never sent, and needs them until it has caught up. */
   archivedDeletions: { usually: 5_000, whileOutdated: 1_000_000 },
 

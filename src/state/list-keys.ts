@@ -6,16 +6,21 @@ import { mergeClasses, type MergeClass } from "./entry.ts";
 import type { LiveEntry } from "./live-entries.ts";
 import type { State } from "./state.ts";
 import { entryKeyPrefix, type KeyRef, prefixEnd } from "./tables.ts";
+import { hasValueIndex, inValueIndex } from "./value-index.ts";
 
 /** The namespace, class and type of the listed keys. */
 type KeySpace = Omit<KeyRef, "key">;
 
-/** Yields the keys with live entries that start with `prefix` and are after `after`, in bytewise order. */
+/** Yields the keys that start with `prefix` and are after `after`, in bytewise order. Deleted ones may be left out. */
 export function* liveKeys(
   store: StoreReader,
   space: KeySpace,
   options: { readonly prefix: string; readonly after?: string | undefined },
 ): Generator<string> {
+  if (hasValueIndex(store)) {
+    yield* decodeKeys(distinctKeys(store, inValueIndex(basePrefix(space, "items")), options));
+    return;
+  }
   const items = distinctKeys(store, basePrefix(space, "items"), options);
   if (space.class === mergeClasses.appendOnly) {
     yield* decodeKeys(

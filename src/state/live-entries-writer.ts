@@ -19,6 +19,7 @@ import {
   entryKey,
   keyRefOf,
 } from "./tables.ts";
+import { ValueIndexWriter } from "./value-index.ts";
 import type { LocalWriter } from "./writer.ts";
 
 export type ApplyResult = {
@@ -45,6 +46,7 @@ export class LiveEntriesWriter {
   readonly #tx: StoreWriter;
   readonly #index: RangeIndexWriter;
   readonly #values: ValueCounter;
+  readonly #valueIndex: ValueIndexWriter;
   readonly #batches: BatchLogWriter;
   readonly #horizon: bigint;
   readonly #onOverwrite: OverwriteHandler;
@@ -60,6 +62,7 @@ export class LiveEntriesWriter {
     this.#tx = tx;
     this.#index = index;
     this.#values = new ValueCounter(tx);
+    this.#valueIndex = new ValueIndexWriter(tx);
     this.#batches = new BatchLogWriter(tx, (header, writer) => own.keeps(tx, header, writer));
     this.#horizon = readHorizon(tx);
   }
@@ -92,6 +95,7 @@ export class LiveEntriesWriter {
     if (isDeletion) this.#tx.remove(deletionKey(stamp, { batchNumber, index }));
     else this.#values.add(keyRef.namespace, -1);
     this.#tx.remove(entryKey(entry));
+    this.#valueIndex.onChanged(keyRef, isDeletion ? 0 : -1);
     this.#batches.markDead(batchNumber, index, isDeletion);
   }
 
@@ -100,6 +104,7 @@ export class LiveEntriesWriter {
     this.#index.flush();
     this.#values.finish();
     this.#batches.finish();
+    this.#valueIndex.finish();
   }
 
   #applyEntry(incoming: BundleProgress, { entry, encoded, hash, index }: VerifiedEntry): boolean {
@@ -131,6 +136,8 @@ export class LiveEntriesWriter {
       key,
       encodeKeyRow(locator, metadata, isDeletion, isCopied ? { writer, encoded } : undefined),
     );
+    const overwrittenValues = overwritten.filter((row) => !row.isDeletion).length;
+    this.#valueIndex.onChanged(keyRef, Number(!isDeletion) - overwrittenValues);
     if (isCollected) this.#tx.put(deletionKey(stamp, locator), deletionRow);
     incoming.live.add(index);
     incoming.lastApplied = entry;

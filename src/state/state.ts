@@ -26,7 +26,7 @@ import {
   sift,
   validateBundle,
 } from "./acceptance.ts";
-import { skipBatchNumbers, type SkippedNumbers } from "./batch-log.ts";
+import { lastBatchNumber, skipBatchNumbers, type SkippedNumbers } from "./batch-log.ts";
 import type { VerifiedBundle } from "./bundle.ts";
 import {
   batchRecordsAfter,
@@ -69,6 +69,7 @@ import type { Roster } from "../trust/roster.ts";
 import { acceptedStatement, rosterNamespace } from "./statements.ts";
 import { storedStatements } from "./stored-statements.ts";
 import { UnsharedWrites } from "./unshared-writes.ts";
+import { completeValueIndex, ValueIndexWriter } from "./value-index.ts";
 import { vouchForFormerWriter } from "./version-vector.ts";
 import { resolveWrites, type WriteBatch, type WriteConditions } from "./write.ts";
 import { forgetFormerWriters, LocalWriter, signAndApply, type Signer } from "./writer.ts";
@@ -180,7 +181,8 @@ export class State {
       changed: (keys) => this.#events?.changed(keys),
     });
     unlessReadOnly(() => {
-      this.#store.transaction((tx) => skipBatchNumbers(tx, this.#skipped));
+      if (!options.keepsSchema) completeValueIndex(this.#store);
+      this.#store.transaction((tx) => this.#skipBatchNumbers(tx));
       if (meta.formerNonce !== undefined)
         vouchForFormerWriter(this.#store, concatBytes(this.#own.author, meta.formerNonce));
       if (!this.unshared.exist) forgetFormerWriters(this.#store, this.#own);
@@ -320,12 +322,12 @@ export class State {
    */
   write(batches: readonly WriteBatch[], wallMs: number, isShared = true): LocalBatch[] {
     this.seal();
-    const overQuota = this.quota.writeProblem(this.#own.author);
+    const budget = this.quota.budget(this.#own.author);
     const { written, signed, outcomes } = this.#transact((tx, live) => {
       let stamp = this.clock.last;
       const parts = batches.map((batch) => {
         stamp = nextTimestamp(stamp, wallMs);
-        return this.#writeBatch(tx, live, batch, { writer: this.writer, stamp, overQuota });
+        return this.#writeBatch(tx, live, batch, { writer: this.writer, stamp, budget });
       });
       const made = parts.flatMap((part) => part.made ?? []);
       this.unshared.record(tx, made, isShared);
@@ -363,7 +365,7 @@ export class State {
   /** Signs the open batch, if there is one. Throws errors of the store. */
   seal(): void {
     const sealed = this.#open.close((open, rows) => {
-      const at = { writer: this.writer, stamp: open.stamp, overQuota: undefined };
+      const at = { writer: this.writer, stamp: open.stamp, budget: undefined };
       const commit = (tx: StoreWriter, live: LiveEntriesWriter) => {
         for (const row of rows) tx.remove(row);
         const { batch, made } = this.#writeBatch(tx, live, open, at);
@@ -547,11 +549,18 @@ export class State {
     index = new RangeIndexWriter(tx, this.#boundaries),
   ): LiveEntriesWriter {
     this.#index = undefined;
-    skipBatchNumbers(tx, this.#skipped); // the disk may have been full at the start
+    this.#skipBatchNumbers(tx); // the disk may have been full at the start
     return new LiveEntriesWriter(tx, index, this.#own, (entry, stamp) => {
       this.history.record(tx, entry, stamp);
       for (const listener of this.#overwriteListeners) listener(entry);
     });
+  }
+
+  #skipBatchNumbers(tx: StoreWriter): void {
+    if (lastBatchNumber(tx) >= this.#skipped.to) return;
+    const valueIndex = new ValueIndexWriter(tx);
+    skipBatchNumbers(tx, this.#skipped);
+    if (!this.#options.keepsSchema) valueIndex.finish();
   }
 
   /** Updates the fields after a commit, and calls the listener. */

@@ -2,9 +2,9 @@
  * Keys of the rows in the store. The first byte is the table. Names of variable length end with a zero byte, which they
  * cannot contain, so rows are sorted by their parts. docs/reference/formats/storage.md, "Storage", lists all tables with their values.
  */
-import { BinaryReader, BinaryWriter, concatBytes, copyRange } from "../core/codec.ts";
+import { BinaryReader, BinaryWriter, concatBytes, copyRange, decodeUtf8 } from "../core/codec.ts";
 import { hashBytes, writerBytes } from "../core/ids.ts";
-import type { Bound } from "../core/ports.ts";
+import type { Bound, Row } from "../core/ports.ts";
 import { mergeClasses, type MergeClass, type TimestampRange } from "./entry.ts";
 
 export const tables = {
@@ -22,6 +22,7 @@ export const tables = {
   usage: 19,
   history: 20,
   historyQueue: 21,
+  values: 22,
 } as const;
 
 export const schemaVersion = 6;
@@ -188,6 +189,25 @@ export function decodeKeyRow(
   const stamp = rest.u64();
   rest.u16();
   return { ...locator, stamp, hash: rest.bytes(hashBytes), isDeletion, writer, range };
+}
+
+/** Returns the key that a row of the keys table belongs to. */
+export function keyRefOfRow(key: Uint8Array): KeyRef {
+  const classAt = key.indexOf(0) + 1;
+  const keyAt = key.indexOf(0, classAt) + 1;
+  const rowClass = key[classAt]!;
+  return {
+    namespace: decodeUtf8(key.subarray(1, classAt - 1)),
+    class: rowClass === checkpointRows ? mergeClasses.appendOnly : (rowClass as MergeClass),
+    type: decodeUtf8(key.subarray(classAt + 1, keyAt - 1)),
+    key: decodeUtf8(keyTextOf(key, keyAt)),
+  };
+}
+
+/** True if the entry in a row of the keys table has a body. */
+export function isValueRow({ key, value }: Row): boolean {
+  const isRegister = key[key.indexOf(0) + 1] === mergeClasses.lastWriterWins;
+  return value[locatorBytes + (isRegister ? 8 + hashBytes : 0)] !== 1;
 }
 
 /** Returns the prefix of all rows of a namespace in the keys table. */

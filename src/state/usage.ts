@@ -1,7 +1,6 @@
 /**
  * Counts how many bytes the live entries of each author have. There are few authors and many entries, so each author has one
- * row, which is written once per transaction. Deletions are counted separately: a member that deletes its values must not
- * stay over its quota because of the deletions.
+ * row, which is written once per transaction. Deletions are counted separately, since quota.ts has other limits for them.
  */
 import { bytesKey, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { authorBytes } from "../core/ids.ts";
@@ -16,6 +15,10 @@ export const bytesPerEntry = 256;
 
 export function addToUsage(usage: Usage, encodedBytes: number, isDeletion: boolean): void {
   usage[isDeletion ? "deletions" : "values"] += encodedBytes + bytesPerEntry;
+}
+
+export function footprintOf({ values, deletions }: Usage): number {
+  return values + deletions;
 }
 
 /** Returns the usage of an author, or of all. */

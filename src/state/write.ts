@@ -9,7 +9,7 @@ import { limits } from "../core/limits.ts";
 import type { StoreReader } from "../core/ports.ts";
 import { decodeEntry, encodeEntry, type Entry, entryBytesUpperBound } from "./entry.ts";
 import { type EntryFilter, liveEntries, type LiveEntry } from "./live-entries.ts";
-import { isAllowedOverQuota } from "./quota.ts";
+import type { Budget } from "./quota.ts";
 import { type KeyRef, keyRefOf } from "./tables.ts";
 
 /** The writer (40 bytes) and timestamp of the new entry. */
@@ -51,8 +51,8 @@ export type WriteBatch = {
   readonly atomic?: boolean;
 };
 
-/** `overQuota` is the error for values while this node's quota is used up. */
-export type WriteConditions = WriterStamp & { readonly overQuota: CoterieError | undefined };
+/** Without a `budget`, no quota applies. */
+export type WriteConditions = WriterStamp & { readonly budget: Budget | undefined };
 
 export type ResolvedWrites = {
   readonly entries: readonly Entry[];
@@ -66,7 +66,7 @@ export function resolveWrites(
   { namespace, entries: writes, atomic = false }: WriteBatch,
   at: WriteConditions,
 ): ResolvedWrites {
-  const overQuota = systemNamespaces.includes(namespace) ? undefined : at.overQuota;
+  const budget = systemNamespaces.includes(namespace) ? undefined : at.budget;
   const entries: Entry[] = [];
   const accepted: DeferredWrite[] = [];
   const refused = new Map<number, CoterieError>();
@@ -75,8 +75,7 @@ export function resolveWrites(
     try {
       const entry = isDeferred(write) ? makeEntry(store, namespace, write, at) : write;
       if (entry === undefined) continue;
-      const frees = (isDeferred(write) && write.onlyRemoves) || isAllowedOverQuota(entry);
-      if (overQuota !== undefined && !frees) throw overQuota;
+      budget?.(entry, () => removesContent(store, namespace, write, entry));
       if (isDeferred(write)) bytes += encodeEntry(entry).length;
       if (bytes > deferredBytesMax && entries.length > 0) throw contentionError();
       entries.push(entry);
@@ -89,6 +88,17 @@ export function resolveWrites(
   if (atomic && refused.size > 0) return { entries: [], refused };
   for (const write of accepted) write.onAccepted?.();
   return { entries, refused };
+}
+
+/** A deletion of a key without a value only takes space. */
+function removesContent(
+  store: StoreReader,
+  namespace: string,
+  write: Write,
+  entry: Entry,
+): boolean {
+  if (isDeferred(write) && write.onlyRemoves === true) return true;
+  return entry.body === undefined && anyBody(liveEntries(store, keyRefOf(namespace, entry)));
 }
 
 /** Causal contexts can grow after a write was queued with an estimated size. This keeps the batch within its limit. */

@@ -5,7 +5,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { limits } from "../../src/core/limits.ts";
-import type { Store, StoreReader } from "../../src/core/ports.ts";
 import { startFeatures } from "../../src/daemon/start-features.ts";
 import { feature as files } from "../../src/features/files/index.ts";
 import { LogCompactor } from "../../src/features/logs/compactor.ts";
@@ -19,30 +18,9 @@ import { registerEntry } from "../../src/crdt/register.ts";
 import { watchKeys } from "../../src/crdt/watch.ts";
 import { makeBatch, somePeer, stampOf, testWriter, type TestWriter } from "../state/fixture.ts";
 import { until } from "../support/api-server.ts";
+import { countingStore } from "../support/counting-store.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../support/feature-context.ts";
-import { memoryStore } from "../support/memory-store.ts";
 import { openNamespace } from "../../src/features/namespace-resolver.ts";
-
-/** Counts the rows that are read, inside of transactions and outside. */
-function countingStore(): { readonly store: Store; rows: number } {
-  const inner = memoryStore();
-  const count = <Reader extends StoreReader>(reader: Reader): Reader => ({
-    ...reader,
-    get: (key) => {
-      counter.rows++;
-      return reader.get(key);
-    },
-    *range(options) {
-      for (const row of reader.range(options)) {
-        counter.rows++;
-        yield row;
-      }
-    },
-  });
-  const transaction: Store["transaction"] = (work) => inner.transaction((tx) => work(count(tx)));
-  const counter = { store: { ...count(inner), transaction }, rows: 0 };
-  return counter;
-}
 
 type Scene = {
   readonly context: TestContext;

@@ -362,6 +362,18 @@ function checkDeletions(store: StoreReader, entries: readonly LiveEntry[]): void
   expect(table(store, 17).map(({ key }) => toHex(key))).toEqual(expected.toSorted());
 }
 
+/** A complete index of values has exactly the keys with a value. */
+function checkValueIndex(store: StoreReader, entries: readonly LiveEntry[], mark?: Buffer): void {
+  const rows = table(store, 22).map(({ key }) => key.toString("utf8", 1));
+  if (mark === undefined) expect(rows).toEqual([]);
+  if (mark?.length !== 6) return;
+  const wanted = entries.flatMap(({ namespace, encoded }) => {
+    const { class: entryClass, type, key, body } = decodeEntry(encoded);
+    return body ? `${namespace}\0${String.fromCharCode(entryClass)}${type}\0${key}\0` : [];
+  });
+  expect(new Set(rows)).toEqual(new Set(wanted));
+}
+
 /** Checks the whole store and answers what lives in it. */
 export function checkTables(store: StoreReader, ownWriters: string[]): LiveEntry[] {
   const meta = new Map(table(store, 8).map(({ key, value }) => [key.toString("utf8", 1), value]));
@@ -371,5 +383,6 @@ export function checkTables(store: StoreReader, ownWriters: string[]): LiveEntry
   checkOrder(store, entries);
   checkDeletions(store, entries);
   checkUsage(store, entries);
+  checkValueIndex(store, entries, meta.get("values/1"));
   return entries;
 }

@@ -1,4 +1,5 @@
 /** Quotas of the replicated state: what a node may write, and what others accept from a node that ignores its quota. */
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import { refusalName } from "../../src/state/quota.ts";
@@ -10,8 +11,10 @@ import type { Write } from "../../src/state/write.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { ranks } from "../../src/trust/statement.ts";
 import { logAppend, logCompact } from "../../src/crdt/log.ts";
+import { getRegister, listRegisters } from "../../src/crdt/register.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { seededRandom } from "../support/seeded-random.ts";
+import { scaled } from "../support/suite.ts";
 import { grantTo, root } from "../trust/fixture.ts";
 import { checkTables } from "./check-tables.ts";
 import { network, register, somePeer, testWriter, wallMs } from "./fixture.ts";
@@ -102,15 +105,84 @@ test("a member that ignores its quota is stopped at twice as much, until it has 
   expect(a.quota.exceeded()).toEqual([]);
 });
 
+/** Returns deletions of keys that never had a value, which take 128 KiB. */
+function deletions(round: number): Write[] {
+  return Array.from({ length: 128 }, (_, index) => register(`${round} ${index}`.padEnd(755, ".")));
+}
+
 test("nor can it fill disks with deletions", () => {
-  const [hostile, a] = [open("hostile"), open("a")];
-  for (let count = 0; count < 10; count++) {
-    const entries = Array.from({ length: 100 }, (_, index) => register(`${count} ${index}`));
-    write(hostile, entries);
-  }
+  const [hostile, a] = [open("hostile", 2 ** 40), open("a")];
+  for (let round = 0; round < 140; round++) write(hostile, deletions(round));
   expect(copyAll(hostile, a)).toBeGreaterThan(0);
-  expect(a.quota.usage().deletions).toBeLessThan(quotaBytes / 2 + 40 * KiB);
-  expect(write(hostile, [register("k", "1")])).toEqual([]);
+  expect(a.quota.usage().deletions).toBeLessThan(16 * KiB * KiB + 140 * KiB);
+  expect(a.quota.exceeded()).toMatchObject([{ isRefused: true }]);
+});
+
+test("deletions that an earlier release wrote far beyond a small quota spread, and block nobody else", () => {
+  const [ann, bob] = [open("ann", 2 ** 40), open("bob")];
+  write(ann, [register("k", "1")]);
+  copyAll(ann, bob);
+  for (let round = 0; round < 32; round++) write(ann, deletions(round));
+  write(ann, [register("k")]);
+  expect(copyAll(ann, bob)).toBe(0);
+  expect(stateHash(bob)).toEqual(stateHash(ann));
+  expect(write(bob, [register("k", "2")])).toEqual([]);
+});
+
+test("short-lived keys stop new values first, and the values that are left can still be deleted", () => {
+  const [ann, bob] = [open("ann"), open("bob")];
+  write(ann, [register("kept", "1")]);
+  let keys = 0;
+  for (; keys < 1_000 && write(ann, [register(`${keys}`, "1")]).length === 0; keys++)
+    expect(write(ann, [register(`${keys}`)])).toEqual([]);
+  expect(keys).toBeGreaterThan(500);
+  expect(keys).toBeLessThan(600);
+  const [batch] = ann.write([{ namespace: "default", entries: [large("new")] }], wallMs);
+  expect(batch!.refused.get(0)?.message).toMatch(/the deletions of this member take 0.14\d MiB/);
+  expect(write(ann, deletions(0))).toHaveLength(128);
+  expect(write(ann, [register("kept")])).toEqual([]);
+  expect(copyAll(ann, bob)).toBe(0);
+  expect(getRegister(bob, "default", "kept")).toBeUndefined();
+});
+
+test("peers accept whatever a member has acknowledged, and no deletion of a value is refused", () => {
+  const step = fc.record({
+    member: fc.nat({ max: 2 }),
+    kind: fc.constantFrom("put", "put", "delete all", "delete absent", "sync"),
+    count: fc.integer({ min: 1, max: 60 }),
+    bytes: fc.constantFrom(0, 0, 100, 8 * KiB),
+  });
+  let refusals = 0;
+  const property = fc.property(fc.array(step, { minLength: 30, maxLength: 40 }), (steps) => {
+    const members = ["a", "b", "c"].map((name) => open(name, 64 * KiB));
+    const syncFrom = (from: State): number[] => members.map((to) => copyAll(from, to));
+    for (const [at, { member, kind, count, bytes }] of steps.entries()) {
+      const state = members[member]!;
+      const keys = Array.from({ length: count }, (_, index) => `${at} ${index}`);
+      if (kind === "sync") syncFrom(state);
+      else if (kind === "delete all") {
+        const { items } = listRegisters(state, "default", { prefix: "", limit: 128 });
+        expect(
+          write(
+            state,
+            items.map(({ key }) => register(key)),
+          ),
+        ).toEqual([]);
+      } else {
+        const text = kind === "put" ? "x".repeat(bytes) : undefined;
+        refusals += write(
+          state,
+          keys.map((key) => register(key, text)),
+        ).length;
+      }
+    }
+    // A peer can get new values before the deletions of old ones, and then takes them in the next round.
+    for (const from of members) syncFrom(from);
+    expect(members.flatMap(syncFrom)).toEqual(Array(9).fill(0));
+    expect(new Set(members.map((state) => stateHash(state).digest)).size).toBe(1);
+  });
+  fc.assert(property, { numRuns: scaled(15) });
+  expect(refusals).toBeGreaterThan(0);
 });
 
 test("the usage of every author is exact after entries were refused in part", () => {
