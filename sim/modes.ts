@@ -27,7 +27,7 @@ export function simulateMode(
 ): Promise<Outcome> {
   const { absence = false, nodesMax, sync = false } = mode;
   const options = { ...more, sync };
-  if (mode.years) return simulateYears(seed, options);
+  if (mode.years) return simulateYears(seed, options, mode.private);
   if (mode.folders) return simulateFolder(seed, options);
   if (mode.lifetimes) return simulateLifetimes(seed, options);
   if (mode.copies) return simulateSync(seed, { ...options, copies: true });

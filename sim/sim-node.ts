@@ -144,7 +144,7 @@ export class SimNode {
     });
     const parts = { clock, random, log, metrics, store, net, state, identity, network };
     const { gracePeriodMs } = this.#deps;
-    const scopeStores = this.scopeStores.of(clock);
+    const scopeStores = this.scopeStores.of(clock, this.origin);
     const saveDropped: SaveDropped = async (values) => {
       await clock.sleep(random.between(1, 10));
       for (const { hash } of values) this.saved.add(toHex(hash));

@@ -19,7 +19,7 @@ export class SimScopeStores {
   }
 
   /** As one process sees them. */
-  of(clock: ProcessClock): ScopeStores {
+  of(clock: ProcessClock, origin = "here"): ScopeStores {
     const isOf = (scope: string, generation?: number) => (each: ScopeDisk) =>
       each.scope === scope && each.generation === (generation ?? each.generation);
     return {
@@ -32,7 +32,7 @@ export class SimScopeStores {
         }
         return {
           store: this.disks.find(isOf(scope, generation))!.disk.open(clock),
-          origin: "here",
+          origin,
         };
       },
       remove: async (scope, generation) => {

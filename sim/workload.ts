@@ -74,9 +74,13 @@ type Request = {
  * Requests that follow one another. `stale` is called when the edit of a document is not written after all. Throws what
  * the store throws.
  */
-export function requestsOf(operation: Operation, state: State, stale: () => void): Request[] {
+export function requestsOf(
+  operation: Operation,
+  state: State,
+  stale: () => void,
+  namespace = namespaceOf(operation),
+): Request[] {
   const { kind, key, value } = operation;
-  const namespace = namespaceOf(operation);
   const text = valueOf(textOf(operation));
   const one = (...writes: readonly Write[]): Request[] => [{ writes }];
   switch (kind) {

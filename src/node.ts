@@ -162,12 +162,13 @@ export class Node implements Replication {
       // The collector also runs inside sessions, which must not be fed in the same turn.
       onCollected: () => void clock.after(0, () => this.#sync.feed({ kind: "changed" })),
     });
+    const saveDropped = deps.saveDropped ?? (() => Promise.resolve());
     this.#recency = new Recency({
       ...shared,
       gracePeriodMs,
       collector: this.#collector,
       replication: this,
-      saveDropped: deps.saveDropped ?? (() => Promise.resolve()),
+      saveDropped,
       reconcile: (peer) => this.#sync.feed({ kind: "awaited", peer }),
     });
     const syncIntervalMs = deps.syncIntervalMs ?? (() => limits.syncIntervalMs);
@@ -175,6 +176,7 @@ export class Node implements Replication {
       ...deps,
       syncIntervalMs,
       stores: deps.scopeStores,
+      collection: { members: this.members, gracePeriodMs, saveDropped },
       roster: deps.admission?.roster ?? new Roster(network),
       members: this.members,
       replication: this,

@@ -13,6 +13,8 @@ import { Patterns } from "../../src/features/folders/model/ignore-rules.ts";
 import { parentOf } from "../../src/features/folders/model/paths.ts";
 import { FolderIndex } from "../../src/features/folders/store/folder-index.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
+import type { Access } from "../../src/scopes/policy.ts";
+import { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
 import { LocalWrites } from "../../src/state/local-writes.ts";
 import { State } from "../../src/state/state.ts";
 import type { KeyRef } from "../../src/state/tables.ts";
@@ -25,6 +27,7 @@ import { type Platform, SimFiles } from "./sim-files.ts";
 
 /** Small, so that short files have hash lists of several levels. */
 export const chunkBytes = 64;
+export const gracePeriodMs = 3_600_000;
 const beginMs = Date.UTC(2026, 0, 1);
 
 export type MachineOptions = {
@@ -42,12 +45,17 @@ export type Surroundings = {
   readonly calls: SimCalls;
   sourceOf(machine: Machine): BlockSource;
   hasCaughtUp(machine: Machine): boolean;
+  onCollected(machine: Machine): void;
   hasHeardAll(machine: Machine): boolean;
   /** Called for each batch that is on the machine's disk. */
   share(machine: Machine, bundle: Uint8Array): void;
 };
 
-export type Running = EngineDeps & { readonly clock: ProcessClock; readonly engine: Engine };
+export type Running = EngineDeps & {
+  readonly clock: ProcessClock;
+  readonly engine: Engine;
+  readonly deletions: ScopeDeletions;
+};
 
 export class Machine {
   readonly name: string;
@@ -95,7 +103,7 @@ export class Machine {
   }
 
   /** `before` gets the state before the engine starts. */
-  start(before: (state: State) => void): void {
+  start(before: (state: State, deletions: ScopeDeletions) => void): void {
     const { time, prng: random, share, sourceOf } = this.#world;
     const clock = new ProcessClock(time, () => this.wallMs());
     const store = this.store.open(clock);
@@ -150,9 +158,10 @@ export class Machine {
         if (this.running?.clock === clock) this.onPass(this.running);
       },
     };
-    before(state);
+    const deletions = this.#deletions(deps);
+    before(state, deletions);
     this.onStart(deps);
-    this.running = { ...deps, engine: new Engine(deps, deps.index.meta === undefined) };
+    this.running = { ...deps, deletions, engine: new Engine(deps, deps.index.meta === undefined) };
     if (this.#audits) this.durability = this.#startAudits(this.running);
   }
 
@@ -162,6 +171,31 @@ export class Machine {
     return (
       await Array.fromAsync(this.durability!.sync({ copies: 1, members: [], signal, ...request }))
     ).at(-1)!;
+  }
+
+  #deletions({ clock, index, node, self, state }: EngineDeps): ScopeDeletions {
+    const world = this.#world;
+    const policy = {
+      genesis: { name: "notes", creator: self, nonce: "" },
+      holders: () => world.machines.map(({ peer }) => peer),
+      accessOf: (peer: string): Access =>
+        world.machines.some((each) => each.peer === peer && each.mayWrite) ? "write" : "read",
+      legacyHolders: () => [],
+    };
+    return new ScopeDeletions({
+      clock,
+      self,
+      log: silentLog,
+      copy: { state, store: index.store, isReady: true },
+      members: { list: () => [] },
+      policy: () => policy,
+      gracePeriodMs: () => gracePeriodMs,
+      replication: node,
+      saveDropped: () => Promise.resolve(),
+      onCollected: () => world.onCollected(this),
+      reconcile: () => undefined,
+      onCommitResult: () => undefined,
+    });
   }
 
   #startAudits(running: Running): Durability {

@@ -8,6 +8,7 @@ import { Prng } from "../prng.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { Trace } from "../trace.ts";
 import { planAbsence } from "./absences.ts";
+import { compactDuringAbsence } from "./compaction.ts";
 import { copiesOfWinner } from "./copies.ts";
 import { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
@@ -46,8 +47,10 @@ class FolderSimulation {
   readonly #faulted = new Set<Machine>();
   readonly #unmounted = new Map<Machine, SimInode>();
   readonly #backups = new Map<Machine, SimInode>();
-  readonly #rollsBack: boolean;
-  readonly #hasAbsence: boolean;
+  #rollsBack: boolean;
+  #hasAbsence: boolean;
+  /** Has its own stream of chances, which the first act does not depend on. */
+  readonly #compaction: Prng | undefined;
   readonly #syncs: SyncCheck | undefined;
   #isHealed = false;
   #actions = 0;
@@ -63,6 +66,8 @@ class FolderSimulation {
     this.#workload.ignores = prng.chance(0.15);
     this.#rollsBack = prng.chance(0.1) && !sync; // a rollback undoes what a disk has flushed
     this.#hasAbsence = prng.chance(0.35) && !sync && !this.#rollsBack;
+    const compaction = new Prng(seed).fork("compaction");
+    this.#compaction = compaction.chance(0.4) && !sync ? compaction : undefined;
     const survivorsOf = (lost: Machine): [string, string][] =>
       this.#world.machines.flatMap((each) =>
         each === lost ? [] : each.files.survivors(this.#unmounted.get(each)),
@@ -140,8 +145,27 @@ class FolderSimulation {
       await this.#heal();
       this.#check();
     }
+    const happened = this.#compaction && (await this.#compact(this.#compaction));
     const removals = ledger.removals.check(ledger.violations);
-    return { ...this.#outcome(), removals };
+    return { ...this.#outcome(), removals, ...(happened && { happened }) };
+  }
+
+  async #compact(prng: Prng): Promise<Record<string, number>> {
+    const happened = await compactDuringAbsence({
+      prng,
+      world: this.#world,
+      note: (machine, what) => this.#note(machine, what),
+      act: (machine) => this.#act(machine),
+      remove: (machine) => this.#note(machine, `USER ${this.#workload.remove(machine)}`),
+      onForgotten: (machine, loss) => {
+        this.#rollsBack ||= loss === "directory";
+        this.#hasAbsence = true;
+        this.#ledger.removals.onForgetting(machine, loss);
+      },
+    });
+    await this.#heal();
+    this.#check();
+    return happened;
   }
 
   /** Users act just before and during it, and contents may lag behind entries. */

@@ -49,6 +49,17 @@ export class Workload {
     return `${done} ${path}`;
   }
 
+  /** Deletes one path, if there is any. Returns which. */
+  remove(machine: Machine): string {
+    const existing = Array.from(entriesOf(machine), ([path]) => path).filter(
+      (path) => path !== ignoreFile,
+    );
+    if (existing.length === 0) return "nothing";
+    const path = this.#prng.pick(existing);
+    this.#ledger.record(machine, () => remove(machine, path));
+    return `remove ${path}`;
+  }
+
   /** A path waits for this while a second spelling of its name hides it. */
   renameHidingTwins(machine: Machine): void {
     const names = new Set(Array.from(entriesOf(machine), ([path]) => path));

@@ -2,11 +2,13 @@
 import { hash } from "node:crypto";
 import { readLocalBlocks } from "../../src/features/folders/engine/local-blocks.ts";
 import type { BlockSource } from "../../src/features/folders/engine/parts.ts";
+import type { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
+import { stateHash } from "../../src/state/fingerprints.ts";
 import type { State } from "../../src/state/state.ts";
 import { Prng } from "../prng.ts";
 import { SimCalls } from "../sim-calls.ts";
 import { VirtualTime } from "../virtual-clock.ts";
-import { Machine, type MachineOptions, type Surroundings } from "./machine.ts";
+import { Machine, type MachineOptions, type Running, type Surroundings } from "./machine.ts";
 import { hashOf } from "../../src/features/folders/model/content.ts";
 
 /** Later than any timestamp, so that none is quarantined. */
@@ -25,6 +27,7 @@ export class World implements Surroundings {
   /** The batches that each machine has, by their hash. */
   readonly #has = new Map<Machine, Map<string, Uint8Array>>();
   #isDelivering = false;
+  #isCollecting = false;
 
   constructor(seed: number) {
     this.prng = new Prng(seed);
@@ -42,10 +45,13 @@ export class World implements Surroundings {
     if (machine.running !== undefined) return;
     const isNew = !this.#has.has(machine);
     this.#has.set(machine, new Map());
-    machine.start((state) => {
+    machine.start((state, deletions) => {
       this.shareAll(machine, state);
-      for (const [id, bundle] of isNew ? this.#missing(machine) : [])
-        this.#deliver(machine, state, id, bundle);
+      if (this.#isCollecting) deletions.start();
+      if (!isNew) return;
+      this.#greet(machine, deletions);
+      for (const [id, bundle] of this.#missing(machine))
+        this.#deliver(machine, { state, deletions }, id, bundle);
     });
     this.connectionsChanged();
   }
@@ -58,18 +64,41 @@ export class World implements Surroundings {
     this.#has.delete(machine);
   }
 
+  /** From now on, machines collect deletions without waiting for anybody, and compare their states as sessions would. */
+  startCollecting(): void {
+    this.#isCollecting = true;
+    for (const { running } of this.machines) running?.deletions.start();
+    this.#deliverSoon();
+  }
+
+  /** A machine offers only what it still has. */
+  onCollected(machine: Machine): void {
+    this.time.after(0, () => {
+      if (machine.running === undefined) return;
+      this.#has.set(machine, new Map());
+      this.shareAll(machine, machine.running.state);
+      this.#deliverSoon();
+    });
+  }
+
   reachesWriter(machine: Machine): boolean {
     return this.#peersOf(machine).some(({ mayWrite }) => mayWrite);
   }
 
   hasCaughtUp(machine: Machine): boolean {
-    return this.reachesWriter(machine) && this.#missing(machine).length === 0;
+    return this.reachesWriter(machine) && this.#hasAll(machine);
   }
 
   hasHeardAll(machine: Machine): boolean {
     const present = [machine, ...this.#peersOf(machine)];
     const writers = this.#has.keys().filter(({ mayWrite }) => mayWrite);
-    return writers.every((each) => present.includes(each)) && this.#missing(machine).length === 0;
+    return writers.every((each) => present.includes(each)) && this.#hasAll(machine);
+  }
+
+  #hasAll(machine: Machine): boolean {
+    const isAlone = !this.reachesWriter(machine) || !this.#isCollecting;
+    const knowsCollected = isAlone || machine.running?.deletions.knowsCollected === true;
+    return knowsCollected && this.#missing(machine).length === 0;
   }
 
   shareAll(machine: Machine, state: State): void {
@@ -126,10 +155,40 @@ export class World implements Surroundings {
     return [...offered].filter(([id]) => !this.#has.get(machine)!.has(id));
   }
 
-  #deliver(machine: Machine, state: State, id: string, bundle: Uint8Array): void {
+  #deliver(
+    machine: Machine,
+    to: Pick<Running, "state" | "deletions">,
+    id: string,
+    bundle: Uint8Array,
+  ): void {
     if (machine.store.faults.full) return;
-    state.ingest(bundle, "peer", farFutureMs);
+    to.state.ingestSifted([bundle], "peer", farFutureMs, to.deletions.sieve("peer"));
     this.#has.get(machine)!.set(id, bundle);
+  }
+
+  #greet(machine: Machine, deletions: ScopeDeletions): void {
+    const wallMs = Math.floor(machine.wallMs());
+    for (const { peer, running } of this.#isCollecting ? this.#peersOf(machine) : [])
+      deletions.onHello(peer, running!.deletions.describe(machine.peer, wallMs), wallMs);
+  }
+
+  /** Machines with equal states merge their version vectors. */
+  #compare(machine: Machine): void {
+    const { deletions, engine, state } = machine.running!;
+    const wallMs = Math.floor(machine.wallMs());
+    const knewCollected = deletions.knowsCollected;
+    for (const { peer, running } of this.#peersOf(machine)) {
+      if (stateHash(running!.state).digest !== stateHash(state).digest) continue;
+      const versions = running!.deletions.versionPages().flat();
+      const theirs = {
+        ...running!.deletions.describe(machine.peer, wallMs),
+        versions,
+        isWhole: true,
+      };
+      const compared = { batchNumber: deletions.lastBatchNumber, stamp: state.clock.last };
+      deletions.onEqual(peer, theirs, compared, wallMs);
+    }
+    if (!knewCollected && deletions.knowsCollected) engine.onNewSources();
   }
 
   #deliverSoon(): void {
@@ -138,12 +197,16 @@ export class World implements Surroundings {
     this.time.after(this.prng.between(5, 150), () => {
       this.#isDelivering = false;
       for (const machine of this.machines) {
-        const missing = machine.running === undefined ? [] : this.#missing(machine);
+        const { running } = machine;
+        if (running !== undefined) this.#greet(machine, running.deletions);
+        const missing = running === undefined ? [] : this.#missing(machine);
         for (const [id, bundle] of this.prng.some(missing, 1 + this.prng.below(8))) {
-          this.#deliver(machine, machine.running!.state, id, bundle);
+          this.#deliver(machine, running!, id, bundle);
         }
         if (missing.length > 0) this.#deliverSoon();
       }
+      for (const machine of this.#isCollecting ? this.machines : [])
+        if (machine.running !== undefined) this.#compare(machine);
     });
   }
 }

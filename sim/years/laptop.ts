@@ -1,8 +1,10 @@
 /** A laptop of the story: its node, its backups and copies, and what can happen to its disk while it is off. */
+import { fromHex } from "../../src/core/hex.ts";
 import type { Store } from "../../src/core/ports.ts";
 import { rebuildStore } from "../../src/daemon/rebuild-store.ts";
 import { StateRestorer } from "../../src/features/backup/restore-state.ts";
 import { readRecency } from "../../src/reconciliation/recency.ts";
+import { verifyBundle } from "../../src/state/bundle.ts";
 import { stateHash, type StateHash } from "../../src/state/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { tables } from "../../src/state/tables.ts";
@@ -12,13 +14,17 @@ import type { Process, SimNode } from "../sim-node.ts";
 import { network } from "../trust.ts";
 import { ProcessClock, type VirtualTime } from "../virtual-clock.ts";
 import { DiskOracle, type DiskPast, type Entries } from "./oracle.ts";
+import { heldBy } from "./private-namespace.ts";
 import type { Mishap } from "./story.ts";
 
 type Rows = readonly [string, Uint8Array][];
-type Copy = { readonly rows: Rows; readonly past: DiskPast };
+/** The rows of the public store, and those of the private namespace if the laptop holds one. */
+type Copy = { readonly rows: Rows; readonly scope: Scoped<Rows>; readonly past: DiskPast };
+type Scoped<Content> = { readonly id: string; readonly content: Content } | undefined;
 type Backup = {
   readonly info: ConstructorParameters<typeof StateRestorer>[2];
   readonly bundles: readonly Uint8Array[];
+  readonly scope: Scoped<readonly Uint8Array[]>;
   readonly sum: StateHash;
   readonly heard: Entries;
 };
@@ -49,10 +55,12 @@ export class Laptop {
     this.oracle.onDropped = ({ hash, subject }) => {
       if (!this.node.saved.has(hash)) deps.report(`dropped unsaved: ${subjectName(subject)}`);
     };
-    this.node.onStart = ({ node, state }) => {
-      node.onChange((keys) => this.oracle.onChange(state, keys));
-      this.oracle.watch(state);
-    };
+  }
+
+  /** Lets the oracle follow the public state. Call it at each start. */
+  watchPublicState({ node, state }: Process): void {
+    node.onChange((keys) => this.oracle.onChange(state, keys));
+    this.oracle.watch(state);
   }
 
   async switchOff(isKilled: boolean): Promise<void> {
@@ -66,51 +74,80 @@ export class Laptop {
   }
 
   backUp({ state }: Process): void {
-    const bundles = [...state.batchSlices(2 ** 20)].flat().map(({ bundle }) => bundle);
     const { equalMs } = readRecency(state.signed);
     const info = { createdAt: this.node.wallMs(), equalMs, peerId: this.node.peer };
-    this.#backups.push({ info, bundles, sum: stateHash(state), heard: this.oracle.past.heard });
+    const held = heldBy(this.node);
+    const scope = held && { id: held.id, content: bundlesOf(held.current.state) };
+    const { heard } = this.oracle.past;
+    this.#backups.push({ info, bundles: bundlesOf(state), scope, sum: stateHash(state), heard });
   }
 
   /** Returns false if the mishap cannot happen, such as a restore without a backup. */
   suffer({ kind, pick }: Mishap): boolean {
-    const rows = [...this.node.disk.rows()];
+    const [held] = this.node.scopeStores.disks;
+    const scope = held && { id: held.scope, content: [...held.disk.rows()] };
+    const now = { rows: [...this.node.disk.rows()], scope, past: this.oracle.past };
     const backup = this.#backups[pick % this.#backups.length];
     const copy = this.#copies[pick % this.#copies.length];
-    if (rows.length === 0) return false;
-    if (kind === "copied") this.#copies.push({ rows, past: this.oracle.past });
-    else if (kind === "moved") this.#install({ rows, past: this.oracle.past });
-    else if (kind === "repaired") this.#repair(rows);
+    if (now.rows.length === 0) return false;
+    if (kind === "copied") this.#copies.push(now);
+    else if (kind === "moved") this.#install(now);
+    else if (kind === "repaired") this.#repair(now);
     else if (kind === "restored" && backup !== undefined) this.#restore(backup);
     else if (kind === "put back" && copy !== undefined) this.#install(copy);
     else return false;
     return true;
   }
 
-  #install({ rows, past }: Copy): void {
-    this.node.disk.replaceRows(rows);
+  #install({ rows, scope, past }: Copy): void {
+    const { disk, scopeStores } = this.node;
+    disk.replaceRows(rows);
+    scopeStores.disks = [];
+    if (scope !== undefined) {
+      this.#openScope(scope.id);
+      scopeStores.disks[0]!.disk.replaceRows(scope.content);
+    }
     this.node.origin = `file ${++this.#origins}`;
     this.oracle.replaceDisk(past);
   }
 
-  /** The deletions that such a store has held are those that its next start finds in it. */
-  #newStore(heard: Entries): Store {
-    this.#install({ rows: [], past: { heard, deletions: new Map() } });
-    return this.node.disk.open(new ProcessClock(this.#deps.time, () => this.node.wallMs()));
+  #clock(): ProcessClock {
+    return new ProcessClock(this.#deps.time, () => this.node.wallMs());
   }
 
-  #restore({ info, bundles, sum, heard }: Backup): void {
-    const store = this.#newStore(heard);
+  #openScope(id: string): Store {
+    return this.node.scopeStores.of(this.#clock()).open(id, 1).store;
+  }
+
+  /** The deletions that new stores have held are those that the next start finds in them. */
+  #emptyDisks(heard: Entries, rows: Rows = []): void {
+    this.#install({ rows, scope: undefined, past: { heard, deletions: new Map() } });
+  }
+
+  #restore({ info, bundles, scope, sum, heard }: Backup): void {
+    this.#emptyDisks(heard);
+    const store = this.node.disk.open(this.#clock());
     const { identity, origin } = this.node;
-    const state = new State({ store, identity, network, random: this.#deps.prng, origin });
-    const restorer = new StateRestorer(store, state, info);
+    const parts = { identity, random: this.#deps.prng, origin };
+    const restorer = new StateRestorer(store, new State({ ...parts, store, network }), info);
     restorer.add(bundles);
     const { problem } = restorer.finish(sum);
     if (problem !== undefined) this.#deps.report(`unusable backup: ${problem}`);
+    if (scope === undefined) return;
+    const id = fromHex(scope.id);
+    const state = new State({ ...parts, store: this.#openScope(scope.id), network: id });
+    state.apply(scope.content.map((bundle) => verifyBundle(bundle, id)));
+  }
+
+  /** The damage hits the store that has the users' data. */
+  #repair({ rows, scope, past }: Copy): void {
+    this.#emptyDisks(past.heard, scope && rows);
+    if (scope === undefined) this.#rebuild(rows, this.node.disk.open(this.#clock()), network);
+    else this.#rebuild(scope.content, this.#openScope(scope.id), fromHex(scope.id));
   }
 
   /** Damages some rows, mostly the latest batches, of which other laptops have the fewest copies. */
-  #repair(rows: Rows): void {
+  #rebuild(rows: Rows, store: Store, id: Uint8Array): void {
     const { prng } = this.#deps;
     const tableOf = ([name]: Rows[number]): number => name.charCodeAt(0);
     const batches = rows.filter((row) => tableOf(row) === tables.batches);
@@ -127,14 +164,17 @@ export class Laptop {
       damagedTables: new Set(damaged.map(tableOf)),
       damagedPages: 0,
     };
-    const store = this.#newStore(this.oracle.past.heard);
     rebuildStore(
       (visit) => {
         for (const [name, value] of readable)
           visit(Buffer.from(name, "latin1"), Buffer.from(value), false);
         return scan;
       },
-      { store, identity: this.node.identity, network, random: prng },
+      { store, identity: this.node.identity, network: id, random: prng },
     );
   }
+}
+
+function bundlesOf(state: State): Uint8Array[] {
+  return [...state.batchSlices(2 ** 20)].flat().map(({ bundle }) => bundle);
 }

@@ -6,6 +6,7 @@ import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
+import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import { oldestDeletions } from "../../src/state/deletions.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import { keyRefOf } from "../../src/state/tables.ts";
@@ -20,26 +21,34 @@ import { namespaceOf, requestsOf } from "../workload.ts";
 import { World } from "../world.ts";
 import { Laptop } from "./laptop.ts";
 import { DiskOracle } from "./oracle.ts";
+import { heldBy, PrivateNamespace } from "./private-namespace.ts";
 import { type Act, dayMs, drawStory, isCalm, type Meeting, owner, type Visit } from "./story.ts";
 
 /** Connected members must be equal within this time. */
 const equalMsMax = 60_000;
 const lookEveryMs = 500;
 
-export function simulateYears(seed: number, options: SimulationOptions): Promise<Outcome> {
-  return new YearsSimulation(seed, options).run();
+export function simulateYears(
+  seed: number,
+  options: SimulationOptions,
+  isPrivate = false,
+): Promise<Outcome> {
+  return new YearsSimulation(seed, options, isPrivate).run();
 }
 
 class YearsSimulation extends World<Outcome> {
   readonly #story = drawStory(this.prng.fork("story"));
   readonly #laptops: Laptop[];
   readonly #happened: Record<string, number> = {};
+  readonly #private: PrivateNamespace | undefined;
   #acknowledged = 0;
   #slowestMs = 0;
   #lastValue = 0;
 
-  constructor(seed: number, { print }: SimulationOptions) {
+  constructor(seed: number, { print }: SimulationOptions, isPrivate: boolean) {
     super(seed, print);
+    if (isPrivate)
+      this.#private = new PrivateNamespace(this.#story.quotaBytes, this.#count.bind(this));
     const internet = { wires: this.wires, listening: new Map() };
     const report = (violation: string): void => this.#report(violation);
     // The oracle watches the stores, so this only counts.
@@ -50,7 +59,7 @@ class YearsSimulation extends World<Outcome> {
         const own = entries.filter(({ subject, entry }) => {
           return entry.body === undefined && !userKeys.has(subjectName(subject));
         });
-        this.#count("deletions signed again", own.length);
+        if (!isPrivate) this.#count("deletions signed again", own.length);
       },
       moved: () => {},
       repeatsDeletion: ({ entry }) => entry.body === undefined,
@@ -77,10 +86,16 @@ class YearsSimulation extends World<Outcome> {
       return new Laptop({ node, time: this.time, prng: prng.fork("mishaps"), report, originals });
     });
     const peers = this.#laptops.map(({ node }) => node.peer);
-    for (const { node } of this.#laptops) node.peers = peers.filter((peer) => peer !== node.peer);
+    for (const laptop of this.#laptops) {
+      const { node } = laptop;
+      node.peers = peers.filter((peer) => peer !== node.peer);
+      node.onStart = (process) =>
+        this.#private ? this.#private.watch(laptop) : laptop.watchPublicState(process);
+    }
   }
 
   protected async play(): Promise<Outcome> {
+    if (this.#private) await this.#createPrivate(this.#private);
     for (const meeting of this.#story.meetings) {
       await this.time.runUntil(meeting.atMs);
       await this.#meet(meeting);
@@ -90,6 +105,15 @@ class YearsSimulation extends World<Outcome> {
     if (isCalm(this.#story)) this.#checkOnlyMerged();
     const facts = { acknowledged: this.#acknowledged, happened: this.#happened };
     return { ...this.finish(), ...facts, agreedMs: this.#slowestMs };
+  }
+
+  async #createPrivate(namespace: PrivateNamespace): Promise<void> {
+    const founders = this.#laptops.slice(0, 2);
+    for (const { node } of founders) node.start();
+    await this.pass(3_000);
+    await this.#during(namespace.create(this.#laptops[owner]!));
+    await this.#untilEqual(founders);
+    await this.#part(founders, () => false);
   }
 
   /** The later defences must not hide that deletions were collected too early. */
@@ -164,7 +188,8 @@ class YearsSimulation extends World<Outcome> {
 
   #uncollected(): string | undefined {
     const holders = this.#laptops.filter(({ node }) => {
-      return oldestDeletions(node.process!.store, 1).length > 0;
+      const store = this.#private ? heldBy(node)!.current.store : node.process!.store;
+      return oldestDeletions(store, 1).length > 0;
     });
     return holders[0] && `${holders[0].node.name} keeps deletions that all have seen`;
   }
@@ -173,10 +198,20 @@ class YearsSimulation extends World<Outcome> {
     await this.time.runUntil(this.time.nowMs + equalMsMax, () => {
       return present.every(({ node }) => node.skewMs === 0);
     });
-    const tookMs = await this.#until("unequal", equalMsMax, () => difference(present));
+    const pairs = this.#private ? holdersAmong : membersAmong;
+    let tookMs = await this.#until("unequal", equalMsMax, () => publicDifference(present));
+    if (tookMs !== undefined && this.#private) {
+      for (const laptop of present) {
+        if (laptop.node.index === owner) await this.#during(this.#private.mend(laptop));
+        await this.#during(this.#private.join(laptop));
+      }
+      const difference = (): string | undefined =>
+        publicDifference(present) ?? privateDifference(present);
+      tookMs = await this.#until("unequal", equalMsMax, difference);
+    }
     if (tookMs === undefined) return;
     this.#slowestMs = Math.max(this.#slowestMs, tookMs);
-    for (const [one, other] of membersAmong(present)) {
+    for (const [one, other] of pairs(present)) {
       one.oracle.checkDeleted(one.oracle.live, other.oracle);
       other.oracle.checkDeleted(other.oracle.live, one.oracle);
     }
@@ -220,24 +255,24 @@ class YearsSimulation extends World<Outcome> {
       const text = { kind: "text", bytes: encodeUtf8(`v${value}`) } as const;
       const body = act.kind === "bulk put" ? text : undefined;
       const writes = act.keys.map((key) => registerEntry(`b${key}`, body));
-      await this.#write(laptop, "default", writes);
+      await this.#write(laptop, this.#private ? scopeNamespace : "default", writes);
       this.#count(act.kind);
     } else {
       const operation = { ...act, atMs: 0, node, value };
-      for (const { writes } of requestsOf(operation, process.state, () => {}))
-        await this.#write(laptop, namespaceOf(operation), writes);
+      const namespace = this.#private ? scopeNamespace : namespaceOf(operation);
+      const state = this.#private ? heldBy(laptop.node)?.current.state : process.state;
+      for (const { writes } of state ? requestsOf(operation, state, () => {}, namespace) : [])
+        await this.#write(laptop, namespace, writes);
       this.#count(act.kind);
     }
   }
 
-  async #write(
-    { node, oracle }: Laptop,
-    namespace: string,
-    writes: readonly Write[],
-  ): Promise<void> {
+  async #write(laptop: Laptop, namespace: string, writes: readonly Write[]): Promise<void> {
+    const { node, oracle } = laptop;
     for (const write of writes) oracle.userKeys.add(subjectName(keyRefOf(namespace, write)));
     try {
-      await node.process!.node.write(namespace, writes);
+      if (this.#private === undefined) await node.process!.node.write(namespace, writes);
+      else if (!(await this.#private.write(laptop, writes))) return this.#count("no ready copy");
       this.#acknowledged++;
     } catch (error) {
       if (toCoterieError(error).code !== "STATE_QUOTA") throw error;
@@ -278,7 +313,19 @@ function membersAmong(present: readonly Laptop[]): [Laptop, Laptop][] {
   });
 }
 
-function difference(present: readonly Laptop[]): string | undefined {
+function holdersAmong(present: readonly Laptop[]): [Laptop, Laptop][] {
+  return membersAmong(present).filter((pair) =>
+    pair.every(({ node }) => heldBy(node)?.access === "write"),
+  );
+}
+
+function privateDifference(present: readonly Laptop[]): string | undefined {
+  const digestOf = ({ node }: Laptop): string => stateHash(heldBy(node)!.current.state).digest;
+  const pair = holdersAmong(present).find(([one, other]) => digestOf(one) !== digestOf(other));
+  return pair && `the copies of ${pair.map(({ node }) => node.name).join(" and ")}`;
+}
+
+function publicDifference(present: readonly Laptop[]): string | undefined {
   const digestOf = ({ node }: Laptop): string => stateHash(node.process!.state).digest;
   const pair = membersAmong(present).find(([one, other]) => digestOf(one) !== digestOf(other));
   return pair?.map(({ node }) => node.name).join(" and ");

@@ -8,6 +8,8 @@ import { nameWithId } from "../scopes/genesis.ts";
 import type { HeldScope } from "../scopes/held-scope.ts";
 import type { Policy } from "../scopes/policy.ts";
 import type { FeatureContext } from "./feature.ts";
+import { isCrowdedByDeletions } from "../state/quota.ts";
+import type { State } from "../state/state.ts";
 
 type NodeContext = Pick<FeatureContext, "node">;
 
@@ -49,6 +51,45 @@ export function managersText(context: NodeContext, policy: Policy): string {
 export function quotaHint(context: NodeContext, policy: Policy): string {
   const name = quote(`@${policy.genesis.name}`);
   return `ask ${managersText(context, policy)} to run: coterie namespace quota ${name} SIZE`;
+}
+
+export function checkManager(context: NodeContext, policy: Policy): void {
+  if (policy.isManager(context.node.scopes.self)) return;
+  throw new CoterieError(
+    "REFUSED",
+    `only its creator and the admins can manage @${policy.genesis.name}`,
+    {
+      hint: `ask ${managersText(context, policy)}`,
+    },
+  );
+}
+
+/** Names the holders that keep deletions from being collected, if there are any. */
+export function legacyHoldersText(
+  context: NodeContext,
+  policy: Policy,
+): { readonly message: string; readonly hint: string } | undefined {
+  const others = policy.legacyHolders().filter((peer) => peer !== context.node.scopes.self);
+  if (others.length === 0) return undefined;
+  const names = new Intl.ListFormat("en").format(others.map((peer) => memberName(context, peer)));
+  const deny = `coterie namespace deny ${quote(`@${policy.genesis.name}`)} MEMBER`;
+  return {
+    message: `a version before 0.5.0, which never collects deletions, runs on ${names}`,
+    hint: `upgrade Coterie there and start it; if a member is gone for good, run: ${deny}`,
+  };
+}
+
+/** Says what makes room in a namespace that is full, or nearly so. */
+export function roomHint(context: NodeContext, policy: Policy, { quota }: State): string {
+  const raise = quotaHint(context, policy);
+  const legacy = legacyHoldersText(context, policy);
+  if (!isCrowdedByDeletions(quota.usage(), quota.footprintBytes.state)) {
+    if (!policy.inForce.has("folder")) return `delete something, or ${raise}`;
+    const compact = `coterie folder compact ${quote(policy.genesis.name)}`;
+    return `deleted paths count too, until a manager runs: ${compact}; or ${raise}`;
+  }
+  if (legacy !== undefined) return `${legacy.message}; upgrade it, or ${raise}`;
+  return `deletions of keys and paths are collected after state.gracePeriodDays; to make room now, ${raise}`;
 }
 
 /** Says who can grant the access. */

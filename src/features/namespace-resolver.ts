@@ -10,7 +10,7 @@ import type { Policy } from "../scopes/policy.ts";
 import { checkWritable, type Replication } from "../state/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { FeatureContext } from "./feature.ts";
-import { noSuchCopy, noSuchNamespace, notReady, quotaHint, refusal } from "./namespace-errors.ts";
+import { noSuchCopy, noSuchNamespace, notReady, refusal, roomHint } from "./namespace-errors.ts";
 
 export type ResolverContext = Pick<FeatureContext, "node" | "state" | "clock">;
 
@@ -56,7 +56,7 @@ function openPrivate(context: ResolverContext, name: PrivateName, purpose: Purpo
     node.write(...request).catch((error: unknown) => {
       if (!(error instanceof CoterieError) || error.code !== "STATE_QUOTA") throw error;
       throw new CoterieError("STATE_QUOTA", `${shownAs} has used up its quota`, {
-        hint: `delete something, or ${quotaHint(context, policy)}`,
+        hint: roomHint(context, policy, state),
       });
     });
   const until = (signal: AbortSignal): AbortSignal =>

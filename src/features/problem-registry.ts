@@ -109,7 +109,7 @@ export const problemRegistry = {
   FOLDER_QUOTA: {
     severity: "error",
     meaning: "Changes cannot be sent because the folder's list of files has used up its quota.",
-    fix: "Ignore some files, or have a manager run `coterie namespace quota @NAME SIZE`.",
+    fix: "Deleted paths count too. Have a manager run `coterie folder compact NAME`, or `coterie namespace quota @NAME SIZE`.",
   },
   FOLDER_STOPPED: {
     severity: "error",
@@ -226,8 +226,9 @@ export const problemRegistry = {
   },
   NAMESPACE_NEARLY_FULL: {
     severity: "warning",
-    meaning: "A namespace uses at least 90% of its quota.",
-    fix: "Delete data, or have a manager run `coterie namespace quota @NAME SIZE`.",
+    meaning:
+      "A namespace or folder uses at least 90% of its quota, or its deletions leave little room.",
+    fix: "See what takes the space with `coterie usage`, or have a manager run `coterie namespace quota @NAME SIZE`.",
   },
   NAMESPACE_POLICY_MISSING: {
     severity: "warning",
@@ -346,7 +347,7 @@ export const problemRegistry = {
   STATE_QUOTA: {
     severity: "warning",
     meaning: "The public state, or one member's part of it, is near or over its quota.",
-    fix: "Delete data on the nodes that wrote it, or raise `state.quota` on all nodes.",
+    fix: "See what takes the space with `coterie usage`, or raise `state.quota` on all nodes.",
   },
   STORE_READ_ONLY: {
     severity: "error",

@@ -36,6 +36,8 @@ export type ObsoleteDeps = {
   readonly versions: VersionVector;
   readonly replication: Pick<Replication, "write">;
   readonly saveDropped: SaveDropped;
+  /** A node that may not write takes deleted values in, and passes them on to one that may. */
+  readonly mayWrite?: () => boolean;
   /** Asks for a session with the peer, which may end equal now. */
   readonly reconcile: (peer: PeerId) => void;
 };
@@ -143,6 +145,7 @@ export class ObsoleteEntries {
    */
   #mayDelete({ header }: VerifiedBundle): boolean {
     const { quota, writer } = this.#deps.state;
+    if (this.#deps.mayWrite?.() === false) return false;
     const self = writer.subarray(0, authorBytes);
     if (header.namespace === "sys" && peerIdOf(header.author) !== peerIdOf(self)) return false;
     return quota.usage(self).deletions < 2 * quota.memberBytes;

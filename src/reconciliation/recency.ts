@@ -12,9 +12,9 @@ import { limits } from "../core/limits.ts";
 import type { PeerId, Store, StoreReader, SyncItem } from "../core/ports.ts";
 import type { Sieve } from "../state/acceptance.ts";
 import { lastBatchNumber } from "../state/batch-log.ts";
-import { type Confirmation, putConfirmation, readConfirmation } from "../state/confirmations.ts";
+import { type Confirmation, noteConfirmation } from "../state/confirmations.ts";
 import type { DeletionCollector } from "../state/deletion-collector.ts";
-import { collectIntervalMs, readHorizon } from "../state/deletions.ts";
+import { readHorizon } from "../state/deletions.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
 import { metaKeys } from "../state/metadata.ts";
 import { VersionVector } from "../state/version-vector.ts";
@@ -51,6 +51,9 @@ export type CatchUp = {
   find(shard: string, items: readonly SyncItem[]): SlicedWork<SyncItem[]>;
   drop(shard: string, items: readonly SyncItem[]): void;
 };
+
+/** What a session asks about old entries. Scopes answer in their own way, see scopes/scope-deletions.ts. */
+export type SessionRecency = Omit<Recency, "stop" | "isOutdated" | "outdatedSinceMs">;
 
 type RecencyDeps = Omit<ObsoleteDeps, "versions"> & {
   readonly collector: Pick<DeletionCollector, "follow">;
@@ -194,11 +197,7 @@ export class Recency {
     this.#tryWrite(() => {
       this.#versions.merge(theirs.versions, compared.stamp);
       if (theirs.isWhole) this.#exchange.onWholeVector(wallMs);
-      const before = readConfirmation(store, peer);
-      const isNews =
-        compared.batchNumber > before.batchNumber ||
-        timestampMs(compared.stamp - before.stamp) > collectIntervalMs(gracePeriodMs());
-      if (isNews) store.transaction((tx) => putConfirmation(tx, peer, compared));
+      const isNews = noteConfirmation(store, peer, compared, gracePeriodMs());
       const isDue = own.equalMs - saved.equalMs > gracePeriodMs() / savedPerGracePeriod;
       if (isNews || isDue || own.aloneSinceMs !== saved.aloneSinceMs) this.#save(own);
     });

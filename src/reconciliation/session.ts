@@ -22,7 +22,7 @@ import { startBound } from "../state/tables.ts";
 import type { WriterStamp } from "../state/write.ts";
 import { syncLimits } from "./limits.ts";
 import type { SyncCursors, ShardLeases, UnavailableIds } from "./progress.ts";
-import type { CatchUp, Recency } from "./recency.ts";
+import type { CatchUp, SessionRecency } from "./recency.ts";
 import { ReceivedEntries } from "./transfer.ts";
 
 /** What all sessions of a node share. */
@@ -34,7 +34,7 @@ export type SessionContext = {
   readonly unavailableIds: UnavailableIds;
   readonly cursors: SyncCursors;
   readonly corruptionChecker: CorruptionChecker;
-  readonly recency?: Recency | undefined;
+  readonly recency?: SessionRecency | undefined;
   /** Members, and how long ago this node heard from them. */
   readonly recentlyHeard: () => readonly { readonly peer: PeerId; readonly ageMs: number }[];
   /** False while no entries may be sent or received, see clock-correction.ts. */

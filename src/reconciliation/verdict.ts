@@ -7,7 +7,7 @@
  * |1| No deletion of such an entry is ever collected               | keep     | The ordinary merge decides.                      |
  * |2| It is not older than the witness's horizon                   | keep     | Its deletion is later, and would still be there. |
  * |3| The witness has archived a deletion that supersedes it       | deleted  | That is proof, and rests on nobody's word.       |
- * |4| It is about membership or access, or no export can hold it   | keep     | A mistake could not be undone.                   |
+ * |4| It is about membership or access, or no copy can be saved    | keep     | A mistake could not be undone.                   |
  * |5| The holder was in sync after the horizon, or is new          | keep     | It has missed no collected deletion.             |
  * |6| The witness's version vector does not cover it               | keep     | It never arrived.                                |
  * |7| The witness has an entry that it supersedes                  | keep     | Its deletion would have removed that one too.    |
@@ -74,10 +74,12 @@ export function deletionOf({ entry, writer, stamp }: VersionedEntry): Entry | un
   return { class: entryClass, type, key, context };
 }
 
-const exportedTypes = [
+/** An export can hold the first three, and a folder keeps a deleted file in its history. */
+const recoverableTypes = [
   `${mergeClasses.lastWriterWins} register`,
   `${mergeClasses.multiValue} multi`,
   `${mergeClasses.multiValue} set`,
+  `${mergeClasses.multiValue} path`,
 ];
 /** The keys of `sys` that members delete when they withdraw an offer or a request. */
 const announcementKey = /^members\/[^/]+\/(?:lending$|services\/|requests\/)/;
@@ -85,5 +87,5 @@ const announcementKey = /^members\/[^/]+\/(?:lending$|services\/|requests\/)/;
 function mayBePresumed({ namespace, entry }: JudgedEntry): boolean {
   if (namespace === rosterNamespace) return false;
   if (namespace === "sys" && !announcementKey.test(entry.key)) return false;
-  return exportedTypes.includes(`${entry.class} ${entry.type}`);
+  return recoverableTypes.includes(`${entry.class} ${entry.type}`);
 }

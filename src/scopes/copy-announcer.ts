@@ -3,6 +3,7 @@ import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
 import type { HeldScope } from "./held-scope.ts";
 import type { Policies, PolicyWrite } from "./policies.ts";
+import type { ScopeCopy } from "./scope-copy.ts";
 
 type CopyAnnouncerDeps = {
   readonly clock: Clock;
@@ -14,6 +15,11 @@ type CopyAnnouncerDeps = {
 
 /** Between writes, so that two clones of a node do not correct each other at the speed of gossip. */
 const pauseMs = 500;
+
+/** A release that never collects deletions writes the register again without `collects`. */
+export function copyFields({ record }: ScopeCopy): PolicyWrite["fields"] {
+  return { ...record, collects: true };
+}
 
 export class CopyAnnouncer {
   readonly #deps: CopyAnnouncerDeps;
@@ -54,7 +60,7 @@ export class CopyAnnouncer {
     for (const { scope } of purged) wanted.set(scope, { state: "none" });
     const geneses: PolicyWrite[] = [];
     for (const { id: scope, sync } of held()) {
-      wanted.set(scope, sync.copy.record);
+      wanted.set(scope, copyFields(sync.copy));
       const genesis = policies.get(scope)?.genesis;
       // missing after a crash while the scope was created, or after a repair
       if (genesis?.creator === self) geneses.push({ scope, name: "genesis", fields: genesis });

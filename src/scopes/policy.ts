@@ -56,6 +56,8 @@ export class Policy {
   /** The rules and settings that are in force, by name. */
   readonly inForce = new Map<string, PolicyRegister>();
   readonly #roster: Roster;
+  /** The holders that say that they collect deletions. */
+  readonly #collecting = new Set<PeerId>();
   readonly #ofFormerCreator = new Map<string, PolicyRegister>();
   readonly #everAdmins: ReadonlySet<PeerId>;
   #writersHash: string | undefined;
@@ -115,6 +117,14 @@ export class Policy {
   /** Holders that have access, in the order of their ids. */
   holders(): PeerId[] {
     return [...this.copies.keys()].filter((peer) => this.accessOf(peer) !== "none").toSorted();
+  }
+
+  /**
+   * The holders whose release never collects deletions.
+   * @internal
+   */
+  legacyHolders(): PeerId[] {
+    return this.holders().filter((peer) => !this.#collecting.has(peer));
   }
 
   isReadyWriter(peer: PeerId): boolean {
@@ -198,7 +208,8 @@ export class Policy {
     if (rule !== undefined) this.rules.set(text, { rule, access });
   }
 
-  #setCopy(holder: PeerId, { state, store }: PolicyRegister["fields"]): void {
+  #setCopy(holder: PeerId, { state, store, collects }: PolicyRegister["fields"]): void {
+    if (collects === true) this.#collecting.add(holder);
     if (typeof store === "string") this.copies.set(holder, { isReady: state === "ready", store });
   }
 }

@@ -20,6 +20,7 @@ import type { PushSource } from "./push-queue.ts";
 import { Receipts } from "./receipts.ts";
 import type { ScopeChannel } from "./scope-channel.ts";
 import type { ScopeCopy } from "./scope-copy.ts";
+import { ScopeDeletions, type ScopeDeletionsDeps } from "./scope-deletions.ts";
 import type { ScopeStreams, StreamEndpoint } from "./scope-streams.ts";
 
 export type ScopeSyncDeps = {
@@ -40,6 +41,8 @@ export type ScopeSyncDeps = {
   readonly onCommitResult: (error: CoterieError | undefined) => void;
   /** Called when `isFilled` or `hasOrphans` may have become true. It must not act in the same turn. */
   readonly onProgress: () => void;
+  /** @internal */
+  readonly collection: Pick<ScopeDeletionsDeps, "members" | "gracePeriodMs" | "saveDropped">;
 };
 
 /** After a session that could not cover everything. */
@@ -56,6 +59,8 @@ export class ScopeSync implements StreamEndpoint, PushSource {
   readonly clocks: ClockCorrection;
   readonly runner: SyncRunner;
   readonly receipts: Receipts;
+  /** @internal */
+  readonly deletions: ScopeDeletions;
   /** Undefined if this node keeps no history. */
   readonly history: HistoryTransfer | undefined;
   /** True once it has fetched all that a ready writer had. Readers do not count: they cannot pass on a former writer's entries. */
@@ -102,6 +107,15 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     });
     this.writes = new LocalWrites({ ...shared, writeTime: () => this.clocks.writeTime() });
     this.#replica = new LocalReplica(state, shared.onCommitResult);
+    this.deletions = new ScopeDeletions({
+      ...shared,
+      ...deps.collection,
+      copy,
+      self: net.self,
+      replication: this.writes,
+      onCollected: () => this.neighbours.forEach((peer) => this.syncSoon(peer)),
+      reconcile: (peer) => this.syncSoon(peer, 0),
+    });
     this.runner = new SyncRunner({
       ...shared,
       net: {
@@ -110,7 +124,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
         onSync: (handler) => void (this.#acceptSession = handler),
       },
       replica: this.#replica,
-      recency: undefined, // deletions are never collected
+      recency: this.deletions,
       syncIntervalMs: deps.idleIntervalMs,
       recentlyHeard: () => [],
       onMemberHeard: () => undefined,
@@ -139,6 +153,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
       });
     }
     this.runner.start();
+    this.deletions.start();
     for (const [peer, offsetMs] of deps.clockOffsets()) this.clocks.record(peer, offsetMs);
   }
 
@@ -147,6 +162,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     this.writes.stop();
     this.clocks.stop();
     this.runner.stop();
+    this.deletions.stop();
     this.receipts.stop();
     this.#neighbours.clear();
     for (const cancel of this.#retries.values()) cancel();
@@ -351,6 +367,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     if (hasAll) void this.#onComplete(channel, clock.monotonicMs() - report.durationMs);
     this.#retryIfAwaited(peer);
     if (!isReady || !this.mayWrite(peer)) return;
+    if (this.deletions.needsVectorOf(peer)) this.syncSoon(peer);
     const { orphan } = channel;
     const isAllCovered = isWhole && timestampMs(this.copy.state.clock.last) < coveredMs;
     if (equal && isAllCovered) this.equalToWriterMs = clock.monotonicMs() - report.durationMs;

@@ -9,7 +9,7 @@ import type { MemberList } from "../membership/members.ts";
 import type { Replication } from "../state/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { Roster } from "../trust/roster.ts";
-import { CopyAnnouncer } from "./copy-announcer.ts";
+import { CopyAnnouncer, copyFields } from "./copy-announcer.ts";
 import { genesisOf, type ScopeId, scopeIdOf } from "./genesis.ts";
 import { HeldScope, type HeldScopeDeps } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
@@ -150,7 +150,7 @@ export class Scopes {
       await copy.store.flushed();
       const registers = [
         { name: "genesis", fields: genesis },
-        { name: "copy", fields: copy.record },
+        { name: "copy", fields: copyFields(copy) },
         ...(settings.some((each) => each.name === "copies") ? [joinedRegister(false)] : []),
         ...settings,
       ];

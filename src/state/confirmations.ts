@@ -4,7 +4,9 @@
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";
-import type { PeerId, StoreReader, StoreWriter } from "../core/ports.ts";
+import type { PeerId, Store, StoreReader } from "../core/ports.ts";
+import { collectIntervalMs } from "./deletions.ts";
+import { timestampMs } from "./hybrid-clock.ts";
 import { readStoreId, storeIdBytes } from "./metadata.ts";
 import { metaKey } from "./tables.ts";
 
@@ -24,13 +26,21 @@ export function readConfirmation(store: StoreReader, member: PeerId): Confirmati
   return { batchNumber: reader.u48(), stamp: reader.u64() };
 }
 
-export function putConfirmation(
-  tx: StoreWriter,
+/** Saves a confirmation unless it is hardly news, so that an idle node seldom writes. Returns true if it did. */
+export function noteConfirmation(
+  store: Store,
   member: PeerId,
   { batchNumber, stamp }: Confirmation,
-): void {
-  const row = new BinaryWriter().bytes(readStoreId(tx)).u48(batchNumber).u64(stamp);
-  tx.put(confirmationKey(member), row.finish());
+  gracePeriodMs: number,
+): boolean {
+  const before = readConfirmation(store, member);
+  const isNews =
+    batchNumber > before.batchNumber ||
+    timestampMs(stamp - before.stamp) > collectIntervalMs(gracePeriodMs);
+  if (!isNews) return false;
+  const row = new BinaryWriter().bytes(readStoreId(store)).u48(batchNumber).u64(stamp);
+  store.transaction((tx) => tx.put(confirmationKey(member), row.finish()));
+  return true;
 }
 
 /** Returns what all of these members have confirmed. */

@@ -32,6 +32,8 @@ type CollectorDeps = {
   readonly store: Store;
   readonly state: State;
   readonly gracePeriodMs: () => number;
+  /** While it returns false, the node only follows its neighbours. */
+  readonly mayCollect?: () => boolean;
   /** The members whose confirmations deletions wait for. */
   readonly awaitedMembers: () => readonly PeerId[];
   /** True while this node may have deletions that others have not received. */
@@ -97,9 +99,10 @@ export class DeletionCollector {
     const { store, gracePeriodMs } = this.#deps;
     // members that are upgraded later may lack deletions of any age
     const isUpgrading = wallMs < Number(readNumber(store, metaKeys.migrated)) + gracePeriodMs();
+    const waits = isUpgrading || this.#deps.mayCollect?.() === false;
     const due = horizonAt(wallMs, gracePeriodMs());
     // The archive restores a horizon that moved back with a wrong clock.
-    const last = (isUpgrading ? undefined : this.#lastCollectable(due)) ?? lastArchivedStamp(store);
+    const last = (waits ? undefined : this.#lastCollectable(due)) ?? lastArchivedStamp(store);
     if (last === undefined) return 0n;
     return last < due ? last + 1n : due;
   }

@@ -9,7 +9,7 @@
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter, concatBytes } from "../core/codec.ts";
-import type { Store } from "../core/ports.ts";
+import type { Store, StoreReader } from "../core/ports.ts";
 import { tables } from "./tables.ts";
 import { lastSettledStamp } from "./unshared-writes.ts";
 import type { WriterStamp } from "./write.ts";
@@ -30,6 +30,17 @@ export function vouchForFormerWriter(store: Store, writer: Uint8Array): void {
   store.transaction((tx) => tx.put(versionKey(writer), encodeVersion(lastSettledStamp(tx))));
 }
 
+/** `own` is the current writer of the store. */
+export function versionOfWriter(
+  store: StoreReader,
+  writer: Uint8Array,
+  own: Uint8Array,
+): bigint | undefined {
+  if (equals(writer, own)) return lastSettledStamp(store);
+  const row = store.get(versionKey(writer));
+  return row && decodeVersion(row);
+}
+
 export class VersionVector {
   readonly #store: Store;
   readonly #ownWriter: () => Uint8Array;
@@ -42,9 +53,7 @@ export class VersionVector {
   }
 
   get(writer: Uint8Array): bigint | undefined {
-    if (equals(writer, this.#ownWriter())) return lastSettledStamp(this.#store);
-    const row = this.#store.get(versionKey(writer));
-    return row && decodeVersion(row);
+    return versionOfWriter(this.#store, writer, this.#ownWriter());
   }
 
   /** Returns at most `limit` versions: this node's, then those of the writers after the ones that the last call returned. */

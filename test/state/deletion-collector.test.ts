@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { lastBatchNumber } from "../../src/state/batch-log.ts";
-import { putConfirmation } from "../../src/state/confirmations.ts";
+import { noteConfirmation } from "../../src/state/confirmations.ts";
 import { archivedDeletion } from "../../src/state/deletion-archive.ts";
 import { DeletionCollector } from "../../src/state/deletion-collector.ts";
 import { oldestDeletions, readHorizon } from "../../src/state/deletions.ts";
@@ -31,7 +31,7 @@ function newNode(quotaBytes = 2 ** 30) {
     },
     confirm(day: number) {
       const all = { batchNumber: lastBatchNumber(store), stamp: stampOf(wallMs + day * dayMs) };
-      store.transaction((tx) => putConfirmation(tx, "bob", all));
+      noteConfirmation(store, "bob", all, 0);
     },
     /** Runs the collector until it has nothing more to do. */
     collect(day: number, isOutdated = false) {

@@ -6,6 +6,7 @@ import { appendFile, mkdir, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { systemNamespaces } from "../../core/ids.ts";
 import type { Clock, Log } from "../../core/ports.ts";
+import { Semaphore } from "../../core/semaphore.ts";
 import { decodeValue } from "../../core/value.ts";
 import { setKeyParts, setType } from "../../crdt/set.ts";
 import { fileError } from "../../host/files.ts";
@@ -26,6 +27,7 @@ type DroppedValuesDeps = {
 
 export class DroppedValues {
   readonly #deps: DroppedValuesDeps;
+  readonly #turns = new Semaphore(1);
   /** Undefined until the first save, and after one that failed and may have left half an export. */
   #file: { readonly path: string; readonly bytes: number } | undefined;
 
@@ -33,8 +35,12 @@ export class DroppedValues {
     this.#deps = deps;
   }
 
-  /** Resolves when the values are on disk. Call it for one list at a time. Throws `STORE_FULL`, `STORE_READ_ONLY` or `BAD_DATA_DIR`. */
-  async save(values: readonly JudgedEntry[]): Promise<void> {
+  /** Resolves when the values are on disk. Throws `STORE_FULL`, `STORE_READ_ONLY` or `BAD_DATA_DIR`. */
+  save(values: readonly JudgedEntry[]): Promise<void> {
+    return this.#turns.run(() => this.#append(values));
+  }
+
+  async #append(values: readonly JudgedEntry[]): Promise<void> {
     const { folder, clock, origin, limits = exportLimits.dropped } = this.#deps;
     const atMs = clock.wallMs();
     const lines = linesOf(values.filter((value) => !hasExpired(value, atMs)));

@@ -234,7 +234,14 @@ export class Folder {
 
   #hasCaughtUp({ sync }: HeldScope): boolean {
     const isAlone = this.#otherWriters.length === 0;
-    return isAlone || sync.isFilled || Number.isFinite(sync.equalToWriterMs);
+    const hasEntries = sync.isFilled || Number.isFinite(sync.equalToWriterMs);
+    return isAlone || (hasEntries && sync.deletions.knowsCollected);
+  }
+
+  #hasHeardAll({ sync }: HeldScope): boolean {
+    const writers = this.#otherWriters;
+    const hasEntries = writers.every((peer) => sync.fetchedFrom.has(peer));
+    return writers.length === 0 || (hasEntries && sync.deletions.knowsCollected);
   }
 
   #start(held: HeldScope): Running {
@@ -260,7 +267,7 @@ export class Folder {
       chunkBytes: folderLimits.chunkBytes,
       historyBytes: () => parseByteSize(context.config().folders.history) ?? 0,
       hasCaughtUp: () => this.#hasCaughtUp(held),
-      hasHeardAll: () => this.#otherWriters.every((peer) => held.sync.fetchedFrom.has(peer)),
+      hasHeardAll: () => this.#hasHeardAll(held),
       openWatcher: (listener: Parameters<typeof nodeWatcher>[1]) => nodeWatcher(path, listener),
       onJoined: this.#onJoined,
       onFailure: () => this.retract(),

@@ -40,7 +40,7 @@ export function* pathProblems(
     yield failure(
       "FOLDER_QUOTA",
       `its quota is used up, so ${plural(quota.length, "path")} cannot be sent`,
-      `ignore some files, or have a manager run: coterie namespace quota ${quote(`@${name}`)} SIZE`,
+      `deleted paths count too: have a manager run coterie folder compact ${quote(name)}, or coterie namespace quota ${quote(`@${name}`)} SIZE`,
     );
   }
   if (other !== undefined)

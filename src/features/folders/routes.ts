@@ -5,6 +5,7 @@ import { Ok } from "../../api/schema.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
 import { withLosses } from "../losses/losses.ts";
+import { Compacted, compactFolder } from "./compact.ts";
 import { compare } from "./compare.ts";
 import { checkPath, conflictsOf, explain } from "./explain.ts";
 import type { Folder } from "./folder.ts";
@@ -91,6 +92,12 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
         await folder.requireEngine().confirm(query);
         return details(folder);
       },
+    }),
+    defineRoute("POST /v1/folders/{name}/compact", {
+      summary: "Free the quota that a folder's deleted paths take",
+      response: { as: "json", schema: Compacted },
+      handle: async ({ params, signal }) =>
+        jsonReply(await compactFolder(context, folders.get(params.name), signal)),
     }),
     defineRoute("GET /v1/folders/{name}/conflicts", {
       summary: "List a folder's conflict copies, unresolved versions and merges",

@@ -26,6 +26,7 @@ import { hasModes, othersMayRead } from "../../host/platform/private-files.ts";
 import { isNetworkMount, networkMountWarning } from "../../host/platform/network-mounts.ts";
 import { neededNodeFor } from "../../host/platform/runtime.ts";
 import { quote } from "../../host/platform/shell.ts";
+import { quotaFix } from "./quota.ts";
 
 /** What only the running daemon knows. */
 export type DaemonDiagnostics = {
@@ -371,10 +372,7 @@ function checkState({ writable, clockLeadMs, quotaProblems }: DaemonDiagnostics)
     );
   }
   if (quotaProblems.length > 0) {
-    return warn(
-      quotaProblems.join("; "),
-      "delete what is not needed on the nodes that wrote it, or raise state.quota on all nodes",
-    );
+    return warn(quotaProblems.join("; "), quotaFix);
   }
   return ok("accepts writes");
 }

@@ -16,6 +16,7 @@ import type { MemberStatus } from "../../membership/effects.ts";
 import { failure, type Problem, published, warning, type WarningCode } from "../problem.ts";
 import { namesText } from "../sync/text.ts";
 import type { CopiesSummary, Health, HealthProblem, MemberStanding } from "./schema.ts";
+import { quotaFix } from "./quota.ts";
 
 /** What is known about another member. */
 export type OtherMember = {
@@ -191,9 +192,7 @@ function clockProblems({ clock: { offsetMs, neighbours } }: NodeFacts): Problem[
 }
 
 function otherProblems({ others, quotaProblems }: NodeFacts): Problem[] {
-  const fix =
-    "delete what is not needed on the nodes that wrote it, or raise state.quota on all nodes";
-  const quotas = quotaProblems.map((message) => warning("STATE_QUOTA", message, fix));
+  const quotas = quotaProblems.map((message) => warning("STATE_QUOTA", message, quotaFix));
   const missing = isAlone(others) || isDuplicate(others) ? [] : missingMembers(others);
   return [...missing, ...quotas];
 }

@@ -1,9 +1,13 @@
 import { humanBytes } from "../../cli/format.ts";
 import { peerIdOf } from "../../core/ids.ts";
+import { footprintOf } from "../../state/usage.ts";
 import type { FeatureContext } from "../feature.ts";
 
 /** Usage of a quota is shown above this share. */
 const shownShareMin = 0.8;
+
+export const quotaFix =
+  "see what takes the space, and what frees it, with: coterie usage; or raise state.quota on all nodes";
 
 /** Returns what `status` and `doctor` say about the quotas of the replicated state. */
 export function quotaProblems({
@@ -13,7 +17,7 @@ export function quotaProblems({
   state,
 }: Pick<FeatureContext, "clock" | "identity" | "members" | "state">): string[] {
   const { quota } = state;
-  const { stateBytes, memberBytes } = quota;
+  const { stateBytes, memberBytes, footprintBytes } = quota;
   const problems: string[] = [];
   const compare = (what: string, usedBytes: number, quotaBytes: number): void => {
     if (usedBytes <= quotaBytes * shownShareMin) return;
@@ -27,7 +31,10 @@ export function quotaProblems({
       problems.push(`${member} is far over its quota, so nodes may disagree about its data`);
     else if (peer !== identity.peer) problems.push(`${member} has used up its quota`);
   }
-  compare("this node's values take", quota.usage(identity.publicKey).values, memberBytes);
-  compare("the state takes", quota.usage().values, stateBytes);
+  const [own, all] = [quota.usage(identity.publicKey), quota.usage()];
+  compare("this node's values take", own.values, memberBytes);
+  compare("the state takes", all.values, stateBytes);
+  compare("this node's values and deletions take", footprintOf(own), footprintBytes.member);
+  compare("the state and its deletions take", footprintOf(all), footprintBytes.state);
   return problems;
 }

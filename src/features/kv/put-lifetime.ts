@@ -18,7 +18,7 @@ export function entryLifetime(place: LifetimePlace, ttlMs: number | undefined): 
   if (ttlMs === undefined) return undefined;
   const { clock, shownAs, state } = place;
   if (shownAs.startsWith("@")) {
-    const message = `keys of ${shownAs} cannot expire, since private and sharded namespaces keep every deletion for good`;
+    const message = `keys of ${shownAs} cannot expire: only public namespaces have lifetimes`;
     const hint = "use a public namespace, or write the key without a lifetime";
     throw new CoterieError("BAD_REQUEST", message, { hint });
   }

@@ -316,6 +316,9 @@ async function print({ out }: CommandContext, found: PrivateNamespace): Promise<
   const { name, id, creator, bytes, digest, setAside, placement } = found;
   const absent = placement ? "no copy" : "not joined";
   const list = (items: readonly string[]): string => items.join(", ") || "nobody";
+  const deletions = found.deletionBytes
+    ? `; deletions take ${humanBytes(found.deletionBytes)}`
+    : "";
   const used = bytes === null ? "" : `${humanBytes(bytes)} of `;
   const unplaced = placement ? found.holders.filter(({ access }) => access !== "write") : [];
   const rows = [
@@ -326,7 +329,7 @@ async function print({ out }: CommandContext, found: PrivateNamespace): Promise<
     ["copies", placement ? placementText(placement) : list(found.holders.map(holderText))],
     ...(unplaced.length > 0 ? [["also on", list(unplaced.map(holderText))]] : []),
     ...(placement ? [["moving", movesText(placement)]] : []),
-    ["quota", `${used}${humanBytes(found.quotaBytes)}`],
+    ["quota", `${used}${humanBytes(found.quotaBytes)}${deletions}`],
     ["here", digest === null ? absent : `${found.copy}, digest ${digest.slice(0, 16)}`],
     ...(setAside.length === 0 ? [] : [["set aside", list(setAside)]]),
   ] as const;

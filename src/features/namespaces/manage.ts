@@ -11,7 +11,7 @@ import type { PolicyWrite } from "../../scopes/policies.ts";
 import { accessLevels, type Policy, rulePrefix, type Sharding } from "../../scopes/policy.ts";
 import type { FeatureContext } from "../feature.ts";
 import {
-  managersText,
+  checkManager,
   memberName,
   noSuchCopy,
   noSuchNamespace,
@@ -165,17 +165,6 @@ function ruleText(context: ManageContext, who: string): string {
 function findMember({ node, admission }: ManageContext, nameOrId: string): PeerId {
   const isAmong = (peer: PeerId): boolean => admission.roster.isMember(peer);
   return node.members.find(nameOrId, { isAmong, isPreferred: () => true });
-}
-
-function checkManager(context: ResolverContext, policy: Policy): void {
-  if (policy.isManager(context.node.scopes.self)) return;
-  throw new CoterieError(
-    "REFUSED",
-    `only its creator and the admins can manage @${policy.genesis.name}`,
-    {
-      hint: `ask ${managersText(context, policy)}`,
-    },
-  );
 }
 
 function liveSources({ node }: ResolverContext, policy: Policy): PeerId[] {

@@ -4,7 +4,7 @@ import { quote } from "../../host/platform/shell.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import { latestWritesMs } from "../../reconciliation/agreement.ts";
-import { managersText, memberName, notReady, quotaHint, stranded } from "../namespace-errors.ts";
+import { managersText, memberName, notReady, roomHint, stranded } from "../namespace-errors.ts";
 import { frozenNames, type ResolverContext } from "../namespace-resolver.ts";
 import { failure, type Problem, warning } from "../problem.ts";
 import { placementProblems } from "./placement-views.ts";
@@ -90,9 +90,12 @@ function* problemsOfCopy(
     const message = `${name} has differed from the copy of ${memberName(context, peer)} for ${humanDuration(forMs)}`;
     yield warning("NAMESPACE_DIFFERS", message, "run coterie doctor on both machines");
   }
-  const { values } = held.current.state.quota.usage();
-  if (values >= nearlyFull * policy.quotaBytes) {
-    const message = `${name} uses ${humanBytes(values)} of ${humanBytes(policy.quotaBytes)}`;
-    yield warning("NAMESPACE_NEARLY_FULL", message, quotaHint(context, policy));
+  const { state } = held.current;
+  const { values, deletions } = state.quota.usage();
+  const isCrowded = values + deletions >= nearlyFull * state.quota.footprintBytes.state;
+  if (values >= nearlyFull * policy.quotaBytes || isCrowded) {
+    const more = isCrowded ? `, and its deletions take ${humanBytes(deletions)}` : "";
+    const message = `${name} uses ${humanBytes(values)} of ${humanBytes(policy.quotaBytes)}${more}`;
+    yield warning("NAMESPACE_NEARLY_FULL", message, roomHint(context, policy, state));
   }
 }

@@ -50,6 +50,9 @@ export const PrivateNamespace = Type.Object(
     holders: Type.Array(Type.Object({ ...Member, access: AccessLevel, ready: Type.Boolean() })),
     placement: Type.Union([Placement, Type.Null()], { description: "null unless it is sharded" }),
     quotaBytes: Count,
+    deletionBytes: Type.Optional(
+      Type.Integer({ description: "of the deletions in this node's copy" }),
+    ),
     bytes: Type.Union([Count, Type.Null()], {
       description: "size of the values; null without a copy",
     }),

@@ -82,6 +82,7 @@ export function detailsOf(context: ResolverContext, policy: Policy): PrivateName
     placement: placementOf(context, policy),
     quotaBytes: policy.quotaBytes,
     bytes: held?.current.state.quota.usage().values ?? null,
+    ...(held && { deletionBytes: held.current.state.quota.usage().deletions }),
     digest: held === undefined ? null : stateHash(held.current.state).digest,
     setAside: held === undefined ? [] : frozenNames(held, policy),
   };

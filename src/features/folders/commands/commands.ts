@@ -3,7 +3,7 @@ import type { Command } from "../../../cli/command.ts";
 import { collectList, collectOption, parsePastTime } from "../../../cli/options.ts";
 import { conflicts, explain, history, keep, restore } from "./file-commands.ts";
 import { yesHelp } from "../../losses/farewell.ts";
-import { add, confirm, join, leave, setPaused } from "./membership-commands.ts";
+import { add, compact, confirm, join, leave, setPaused } from "./membership-commands.ts";
 import { ls, status } from "./status-commands.ts";
 
 const whoHelp = "names of members, tag:KEY, tag:KEY=VALUE or all; separated by commas";
@@ -104,6 +104,12 @@ export function folderCommands(folder: Command): void {
     .option("--rejoin", "join again with what the directory has now")
     .examples("coterie folder confirm notes", "coterie folder confirm notes --deletions")
     .run(confirm);
+  ofFolder("compact", "free the quota that deleted paths take")
+    .description(
+      "For the folder's managers. No file changes. Afterwards, an old copy of a deleted file counts as a new file in a directory that has never been part of the folder.",
+    )
+    .examples("coterie folder compact notes")
+    .run(compact);
   ofFolder("pause", "stop sending and receiving until it is resumed")
     .examples("coterie folder pause notes")
     .run((call, name: string | undefined) => setPaused(call, name, true));

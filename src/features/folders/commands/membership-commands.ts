@@ -1,6 +1,7 @@
 /** Adding, joining, pausing and leaving folders. */
 import { basename, resolve } from "node:path";
 import type { CommandContext } from "../../../cli/context.ts";
+import { humanBytes, plural } from "../../../cli/format.ts";
 import { requestNames } from "../../../cli/request-names.ts";
 import { confirm as askToConfirm } from "../../../cli/input.ts";
 import { quote } from "../../../cli/next-steps.ts";
@@ -122,6 +123,16 @@ export async function setPaused(
     call,
     await call.client.request("PATCH /v1/folders/{name}", { name, json: { paused } }),
   );
+}
+
+export async function compact(call: CommandContext, given: string | undefined): Promise<void> {
+  const { name } = await findFolder(call, given);
+  const request = { name, timeoutMs: Infinity };
+  const result = await call.client.request("POST /v1/folders/{name}/compact", request);
+  if (call.out.json) return call.out.printJson(result);
+  const used = `${humanBytes(result.bytes)} of ${humanBytes(result.quotaBytes)}`;
+  const paths = plural(result.paths, "deleted path");
+  return call.out.printLine(`compacted ${paths}; the list of files now takes ${used}`);
 }
 
 async function previewLeave({ client }: CommandContext, name: string): Promise<Loss[]> {

@@ -8,7 +8,7 @@ import { expectsOldCopies } from "../model/phase.ts";
 import { contendersOf, plan, winnerOf } from "../model/planner.ts";
 import { covers, joinVectors } from "../model/vector.ts";
 import type { Base } from "../store/folder-index.ts";
-import { liveOf, liveVersions } from "../store/versions.ts";
+import { liveOf, liveVersions, withCollectedDeletion } from "../store/versions.ts";
 import type { Applier } from "./applier.ts";
 import type { Awaited } from "./awaited.ts";
 import { isDeletion } from "./deletions.ts";
@@ -228,12 +228,12 @@ export class Examiner {
   }
 
   #taskOf(path: string, seen: Seen, before: Base | undefined, isJoining: boolean): Task {
-    const { deletions, downloads, liveCache, mayWrite, restores } = this.#deps;
+    const { deletions, downloads, liveCache, mayWrite, restores, state } = this.#deps;
     const former = before ?? this.#deps.shelf.recall(path, seen, isJoining);
     const base = former && this.#refresh(path, former, seen);
     const entries = liveCache.read(path, base === undefined && seen.content.kind === "deleted");
-    const situation = { disk: seen.content, base, ...entries, mayWrite, isJoining };
-    const { live } = situation;
+    const live = withCollectedDeletion(state, base, entries.live);
+    const situation = { disk: seen.content, base, ...entries, live, mayWrite, isJoining };
     const planned = { path, seen, base, live, step: plan(situation), winner: winnerOf(situation) };
     const task = restores.override(planned);
     if (!deletions.guards(task)) deletions.forget(path);

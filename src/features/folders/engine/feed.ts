@@ -1,12 +1,15 @@
 /** Finds the paths whose live versions the disk may not reflect, by the change feed, and keeps the list of conflicts. */
 import { equals } from "uint8arrays/equals";
+import { createYielder } from "../../../core/concurrency.ts";
+import { scopeNamespace } from "../../../scopes/genesis.ts";
+import { collectedRevision, readHorizon } from "../../../state/deletions.ts";
 import { folderLimits } from "../limits.ts";
 import { hasSameBytes, isSameContent } from "../model/content.ts";
 import { isConflictCopy, parentOf } from "../model/paths.ts";
 import { contendersOf, type Version } from "../model/planner.ts";
 import { covers } from "../model/vector.ts";
 import type { ConflictKind, FolderIndex } from "../store/folder-index.ts";
-import { isPathKey, liveVersions } from "../store/versions.ts";
+import { isPathKey, liveVersions, withCollectedDeletion } from "../store/versions.ts";
 import type { Backlog } from "./backlog.ts";
 import type { LiveCache } from "./live-cache.ts";
 import type { EngineDeps } from "./parts.ts";
@@ -19,6 +22,8 @@ export class Feed {
   #revision = 0n;
   /** This node's writes after this revision are the publisher's, which has dealt with them. */
   #ownAfter = 0n;
+  /** The last collected deletion that `findCollected` has accounted for; undefined before its first call. */
+  #collectedRevision: bigint | undefined;
 
   constructor(deps: FeedDeps, backlog: Backlog) {
     this.#deps = deps;
@@ -48,6 +53,30 @@ export class Feed {
     const { index } = this.#deps;
     const revision = String(this.#revision);
     if (index.meta?.revision !== revision) index.update({ revision });
+  }
+
+  /**
+   * Finds the paths whose deletions were collected before they were read here, as in a folder that was paused. After a start it looks in any
+   * case, since a repair loses that record. Call it before `step`.
+   */
+  async findCollected(): Promise<void> {
+    const { clock, index, state } = this.#deps;
+    const [before, now] = [
+      this.#collectedRevision,
+      collectedRevision(state.signed, scopeNamespace),
+    ];
+    if (readHorizon(state.signed) === 0n) return;
+    if (before === undefined || (now > before && now > this.#revision)) {
+      const breathe = createYielder(clock);
+      for (const parent of index.parents()) {
+        for (const [path, base] of await index.readChildren(parent, breathe)) {
+          const live = liveVersions(state, path);
+          if (live.length === 0) this.#mark(path, withCollectedDeletion(state, base, live));
+          await breathe();
+        }
+      }
+    }
+    this.#collectedRevision = now;
   }
 
   step(): void {

@@ -44,6 +44,7 @@ export class Pass {
   async examineBatch(): Promise<void> {
     const { backlog, deletions, downloads, examiner, feed } = this.#parts;
     const { history, journal, observer, scanner, wake } = this.#parts;
+    await feed.findCollected();
     feed.step();
     await scanner.step();
     const paths = backlog.next(folderLimits.batchPaths).filter((path) => path !== ignoreFile);

@@ -8,9 +8,10 @@ import { folderLimits } from "../limits.ts";
 import { absent } from "../model/content.ts";
 import { childOf, parentOf } from "../model/paths.ts";
 import { expectsOldCopies, lastJoinCause } from "../model/phase.ts";
+import type { Version } from "../model/planner.ts";
 import { countsAsDeleted, hasEntry, type Recall, recall } from "../model/recall.ts";
 import type { Base, NewBase, Shelved } from "../store/folder-index.ts";
-import { liveVersions } from "../store/versions.ts";
+import { liveVersions, withCollectedDeletion } from "../store/versions.ts";
 import type { Journal } from "./journal.ts";
 import type { Marker } from "./marker.ts";
 import type { EngineDeps, Seen } from "./parts.ts";
@@ -163,7 +164,8 @@ export class Shelf {
     const { clock, index, state } = this.#deps;
     const breathe = createYielder(clock);
     for (const [path, { base }] of index.shelf.entries()) {
-      if (!hasEntry(base, liveVersions(state, path))) return true;
+      if (!hasEntry(base, withCollectedDeletion(state, base, liveVersions(state, path))))
+        return true;
       await breathe();
     }
     return false;
@@ -175,12 +177,17 @@ export class Shelf {
     const history = index.history(path);
     // A first sync has nothing to recall, and is spared the queries below.
     if (shelved === undefined && history.length === 0) return { kind: "forget" };
+    const earlier = lastJoinCause(index.meta) === "joined" ? history : [];
+    const live = [...earlier, shelved?.base].reduce<readonly Version[]>(
+      (versions, base) => withCollectedDeletion(state, base, versions),
+      liveVersions(state, path),
+    );
     return recall<Base>({
       path,
       disk,
       shelved,
-      earlier: lastJoinCause(index.meta) === "joined" ? history : [],
-      live: liveVersions(state, path),
+      earlier,
+      live,
       mayWrite,
       awaitsWriters: !this.#isWaitWaived && !hasHeardAll(),
     });

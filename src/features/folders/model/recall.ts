@@ -27,10 +27,10 @@ import { type Content, hasSameBytes } from "./content.ts";
 import { ignoreFile } from "./paths.ts";
 import type { JoinCause } from "./phase.ts";
 import { contendersOf, type Version } from "./planner.ts";
-import { covers, joinVectors } from "./vector.ts";
+import { covers, joinVectors, type Vector } from "./vector.ts";
 
 type OnDisk = { readonly stat?: { readonly mtimeMs: number } | undefined };
-type FormerBase = Version & OnDisk;
+export type FormerBase = Version & OnDisk;
 
 /** How a path lost its base. */
 export type Absence = {
@@ -98,16 +98,20 @@ export function countsAsDeleted(path: string, { cause, within, wasSeen }: Absenc
   return wasSeen === true || cause === "rollback" || within !== undefined;
 }
 
+/** Returns true if the live versions include the base or replace it. */
+export function hasEntry(base: FormerBase, live: readonly Version[]): boolean {
+  return covers(joinVectors(live.map((each) => each.vector)), entryOf(base));
+}
+
 /**
- * Returns true if the live versions include the base or replace it. Its vector can also include
+ * Returns the part of a base's vector that names its own entry. The vector can also include
  * concurrent deletions, whose loss is no reason to publish it again.
  */
-export function hasEntry({ atMs, stat, vector }: FormerBase, live: readonly Version[]): boolean {
+export function entryOf({ atMs, stat, vector }: FormerBase): Vector {
   const own = Object.entries(vector).filter(
     ([, stamp]) => timestampMs(BigInt(`0x${stamp}`)) === atMs,
   );
-  const needed = stat !== undefined && own.length > 0 ? Object.fromEntries(own) : vector;
-  return covers(joinVectors(live.map((each) => each.vector)), needed);
+  return stat !== undefined && own.length > 0 ? Object.fromEntries(own) : vector;
 }
 
 function recallMissing<Base extends FormerBase>(comeback: Comeback<Base>): Recall<Base> {

@@ -2,8 +2,10 @@
 import { compareBytes, encodeUtf8 } from "../../../core/codec.ts";
 import { authorBytes, peerIdOf } from "../../../core/ids.ts";
 import { limits } from "../../../core/limits.ts";
+import { causalWrite } from "../../../crdt/multi-value.ts";
 import { scopeNamespace } from "../../../scopes/genesis.ts";
 import { parseFields } from "../../../scopes/policies.ts";
+import { readHorizon } from "../../../state/deletions.ts";
 import { decodeEntry, mergeClasses } from "../../../state/entry.ts";
 import { timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
 import { liveKeys, liveTypes } from "../../../state/list-keys.ts";
@@ -11,7 +13,9 @@ import type { LiveEntry } from "../../../state/live-entries.ts";
 import { isLater } from "../../../state/merge.ts";
 import type { State } from "../../../state/state.ts";
 import type { KeyRef } from "../../../state/tables.ts";
+import { versionOfWriter } from "../../../state/version-vector.ts";
 import {
+  anyBody,
   type DeferredWrite,
   entryOverheadBytesMax,
   epochField,
@@ -29,6 +33,7 @@ import {
   type Situation,
   type Version,
 } from "../model/planner.ts";
+import { entryOf, type FormerBase, hasEntry } from "../model/recall.ts";
 import { covers, type Vector } from "../model/vector.ts";
 
 const pathType = "path";
@@ -64,6 +69,44 @@ export function liveOf(state: State, path: string): Pick<Situation, "live" | "ha
   });
   const isLive = (child: string): boolean => contendersOf(liveVersions(state, child)).length > 0;
   return { live, hasLiveChild: children.some(isLive) };
+}
+
+/**
+ * Returns the live versions, or a stand-in for the deletion of the base if that was collected. The store has then taken in the base's
+ * entry, and has nothing in its place (cases 2 and 6 in reconciliation/verdict.ts).
+ */
+export function withCollectedDeletion(
+  state: State,
+  base: FormerBase | undefined,
+  live: readonly Version[],
+): readonly Version[] {
+  const horizon = base === undefined ? 0n : readHorizon(state.signed);
+  if (base === undefined || horizon === 0n || hasEntry(base, live)) return live;
+  const isObsolete = ({ writer, stamp }: WriterStamp): boolean =>
+    stamp < horizon && stamp <= (versionOfWriter(state.signed, writer, state.writer) ?? -1n);
+  if (!stampsOf(entryOf(base)).every(isObsolete)) return live;
+  const { author, atMs, mtimeMs, vector } = base;
+  return [...live, { content: absent, vector, author, atMs, mtimeMs, isMerge: false }];
+}
+
+/** Returns a write that replaces the deletions of a path by one without a body. Undefined if there is no need, or the path has content. */
+export function plainDeletion(
+  state: State,
+  path: string,
+  onAccepted: () => void,
+): DeferredWrite | undefined {
+  const isDue = (rows: readonly LiveEntry[]): boolean =>
+    anyBody(rows) &&
+    epochOf(rows) === 0n &&
+    rows.every((row) => versionOf(row).content.kind === "deleted");
+  const before = [...state.live({ ...space, key: path })];
+  if (!isDue(before)) return undefined;
+  const write = causalWrite(pathType, path, undefined, before);
+  return {
+    ...write,
+    make: (live, at) => (isDue([...live]) ? write.make(live, at) : undefined),
+    onAccepted,
+  };
 }
 
 function versionsOf(rows: Iterable<LiveEntry>): Version[] {
@@ -144,6 +187,12 @@ function vectorFrom(stamps: readonly WriterStamp[]): Vector {
   );
 }
 
+function stampsOf(vector: Vector): WriterStamp[] {
+  return Object.entries(vector).map(([writer, text]) => {
+    return { writer: new Uint8Array(Buffer.from(writer, "base64url")), stamp: BigInt(`0x${text}`) };
+  });
+}
+
 /** Without it, a write would have to start a new epoch, which drops concurrent edits. */
 export function fitsContext(base: Ancestor | undefined, live: readonly Version[]): boolean {
   return Object.keys(contextOf(base, live)).length < limits.contextWritersMax;
@@ -187,13 +236,9 @@ export function pathWrite(
     make: (live, at) => {
       const rows = [...live];
       const before = versionsOf(rows);
-      const context = Object.entries(contextOf(base, before))
-        .map(([writer, text]) => {
-          const stamp = BigInt(`0x${text}`);
-          // this node's offline writes may have got earlier timestamps since, see unshared-writes.ts
-          const capped = stamp < at.stamp ? stamp : at.stamp - 1n;
-          return { writer: new Uint8Array(Buffer.from(writer, "base64url")), stamp: capped };
-        })
+      // this node's offline writes may have got earlier timestamps since, see unshared-writes.ts
+      const context = stampsOf(contextOf(base, before))
+        .map(({ writer, stamp }) => ({ writer, stamp: stamp < at.stamp ? stamp : at.stamp - 1n }))
         .toSorted((a, b) => compareBytes(a.writer, b.writer));
       if (context.length > limits.contextWritersMax) return undefined;
       const [vector, author] = [vectorFrom([...context, at]), authorOf(at.writer)];

@@ -1,0 +1,106 @@
+/**
+ * A second act, once the machines are in sync: one of them is absent while the others delete files, compact the folder and collect the
+ * deletions. It then comes back in one of the ways that a holder can.
+ */
+import { createYielder } from "../../src/core/concurrency.ts";
+import { compactDeletions } from "../../src/features/folders/compact.ts";
+import { readHorizon } from "../../src/state/deletions.ts";
+import type { Prng } from "../prng.ts";
+import { gracePeriodMs, type Machine } from "./machine.ts";
+import type { Loss } from "./removals.ts";
+import type { World } from "./world.ts";
+
+type CompactionDeps = {
+  readonly world: World;
+  readonly prng: Prng;
+  /** A user does something, or deletes a path. */
+  act(machine: Machine): void;
+  remove(machine: Machine): void;
+  onForgotten(machine: Machine, loss: Loss): void;
+  note(machine: Machine, what: string): void;
+};
+
+const absences = [
+  "off",
+  "cut off",
+  "paused",
+  "left",
+  "store put back",
+  "directory put back",
+] as const;
+
+/** Returns how often each thing happened. */
+export async function compactDuringAbsence(deps: CompactionDeps): Promise<Record<string, number>> {
+  const { world, prng, note } = deps;
+  const manager = prng.pick(world.machines.filter(({ mayWrite }) => mayWrite));
+  const absent = prng.pick(world.machines.filter((machine) => machine !== manager));
+  const present = world.machines.filter((machine) => machine !== absent);
+  const absence = prng.pick(absences);
+  world.startCollecting();
+  await world.run(1_000);
+  note(absent, `ABSENT ${absence}`);
+  const comeBack = await goAway(deps, absent, absence);
+  for (let left = 2 + prng.below(8); left > 0; left--) {
+    if (prng.chance(0.7)) deps.remove(prng.pick(present));
+    else deps.act(prng.pick(present));
+    await world.run(prng.between(0, 3_000));
+  }
+  if (absence === "cut off" || absence === "off") deps.act(absent);
+  for (let round = 0; round < 2; round++) {
+    await world.run(gracePeriodMs / 2);
+    for (const { running } of present) void running!.engine.confirm();
+  }
+  await world.run(60_000);
+  let paths = 0;
+  const { clock } = manager.running!;
+  void compactDeletions(manager.running!, createYielder(clock)).then((count) => (paths = count));
+  await world.run(1.2 * gracePeriodMs);
+  const isCollected = readHorizon(manager.running!.state.signed) > 0n;
+  if (prng.chance(0.3)) deps.act(manager);
+  note(absent, `RETURN after ${paths} paths were compacted`);
+  await comeBack();
+  return { "paths compacted": paths, [`${absence} during a collection`]: Number(isCollected) };
+}
+
+/** Returns what ends the absence. */
+async function goAway(
+  { world, onForgotten }: CompactionDeps,
+  machine: Machine,
+  absence: (typeof absences)[number],
+): Promise<() => Promise<void>> {
+  const during = async (work: Promise<void>): Promise<void> => {
+    await world.run(5_000);
+    await work;
+  };
+  const start = async (): Promise<void> => world.start(machine);
+  const [rows, files] = [[...machine.store.rows()], machine.files.clone()];
+  switch (absence) {
+    case "off":
+      await during(machine.stop());
+      return start;
+    case "cut off":
+      machine.side = 1;
+      return async () => {
+        machine.side = 0;
+        world.connectionsChanged();
+      };
+    case "paused":
+      await during(machine.running!.engine.stop());
+      return async () => {
+        machine.crash("kill");
+        await start();
+      };
+    case "left":
+      await during(world.leave(machine));
+      onForgotten(machine, "index");
+      return start;
+    default:
+      return async () => {
+        await during(machine.stop());
+        if (absence === "store put back") machine.replaceStore(rows);
+        else machine.files.root = files;
+        onForgotten(machine, absence === "store put back" ? "store" : "directory");
+        await start();
+      };
+  }
+}
