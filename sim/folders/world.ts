@@ -4,6 +4,7 @@ import { readLocalBlocks } from "../../src/features/folders/engine/local-blocks.
 import type { BlockSource } from "../../src/features/folders/engine/parts.ts";
 import type { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
+import { timestampAt } from "../../src/state/hybrid-clock.ts";
 import type { State } from "../../src/state/state.ts";
 import { Prng } from "../prng.ts";
 import { SimCalls } from "../sim-calls.ts";
@@ -185,7 +186,10 @@ export class World implements Surroundings {
         versions,
         isWhole: true,
       };
-      const compared = { batchNumber: deletions.lastBatchNumber, stamp: state.clock.last };
+      const compared = {
+        batchNumber: deletions.lastBatchNumber,
+        stamp: timestampAt(wallMs + 60_000),
+      };
       deletions.onEqual(peer, theirs, compared, wallMs);
     }
     if (!knewCollected && deletions.knowsCollected) engine.onNewSources();

@@ -178,7 +178,11 @@ class YearsSimulation extends World<Outcome> {
         node.start();
       }
       await this.#untilEqual(all);
-      await this.#perform(all[owner]!, readmissions.slice(1));
+      // An owner whose disk was put back learns of its own removals only from the others.
+      for (let round = 0; !isLast && round < 2; round++) {
+        await this.pass(limits.syncIntervalMs);
+        await this.#perform(all[owner]!, readmissions.slice(1));
+      }
       await this.#untilEqual(all);
       if (isLast) await this.#until("uncollected", 3 * equalMsMax, () => this.#uncollected());
       else await this.pass(2 * limits.syncIntervalMs);
