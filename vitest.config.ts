@@ -10,6 +10,7 @@ const slowTests = [
   "test/daemon/backup.test.ts",
   "test/daemon/browser.test.ts",
   "test/daemon/child-processes.test.ts",
+  "test/daemon/churn.test.ts",
   "test/daemon/crash.test.ts",
   "test/daemon/failing-store.test.ts",
   "test/daemon/files.test.ts",

@@ -28,6 +28,7 @@ const measurements: Readonly<Record<string, string>> = {
   power: "what Coterie, Redis, etcd and PostgreSQL lose in power failures",
   files: "copies of shared files after losses and partitions; many small files",
   expiry: "100,000 keys expire together among five daemons",
+  churn: "reads and listings of each type after many deletions, and a tenth as many",
   "share-dials": "connections that 28 daemons open for 34 new shares, beside the last release",
   "files-crash": "shared files of a daemon that is killed with -9",
   "files-quota": "disk use and write latency close to the file quota",

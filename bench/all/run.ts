@@ -50,6 +50,7 @@ const speed: Readonly<Record<string, Step>> = {
   "age-and-http": bench("compare age serve serve-directory --runs 3"),
   memory: bench("compare memory --runs 3"),
   expiry: bench("expiry"),
+  churn: bench("churn"),
   keys: bench("compare keys --runs 3"),
   million: bench("compare million --runs 1"),
   "slow-disk": bench("slow-disk"),

@@ -16,7 +16,7 @@ type CompactionDeps = {
   /** A user does something, or deletes a path. */
   act(machine: Machine): void;
   remove(machine: Machine): void;
-  onForgotten(machine: Machine, loss: Loss): void;
+  onForgotten(loss: Loss): void;
   note(machine: Machine, what: string): void;
 };
 
@@ -92,14 +92,14 @@ async function goAway(
       };
     case "left":
       await during(world.leave(machine));
-      onForgotten(machine, "index");
+      onForgotten("index");
       return start;
     default:
       return async () => {
         await during(machine.stop());
         if (absence === "store put back") machine.replaceStore(rows);
         else machine.files.root = files;
-        onForgotten(machine, absence === "store put back" ? "store" : "directory");
+        onForgotten(absence === "store put back" ? "store" : "directory");
         await start();
       };
   }

@@ -157,10 +157,10 @@ class FolderSimulation {
       note: (machine, what) => this.#note(machine, what),
       act: (machine) => this.#act(machine),
       remove: (machine) => this.#note(machine, `USER ${this.#workload.remove(machine)}`),
-      onForgotten: (machine, loss) => {
+      // All removals were sent before the absence, so none becomes exempt.
+      onForgotten: (loss) => {
         this.#rollsBack ||= loss === "directory";
         this.#hasAbsence = true;
-        this.#ledger.removals.onForgetting(machine, loss);
       },
     });
     await this.#heal();

@@ -118,10 +118,13 @@ export class ScopeDeletions implements SessionRecency {
     this.#isVouching = true;
     try {
       await vouchForFormerWriters(copy.store, this.#versions, confirmed, breathe);
+      await breathe();
     } catch (error) {
-      onCommitResult(toCoterieError(error));
+      return onCommitResult(toCoterieError(error));
+    } finally {
+      this.#isVouching = false;
     }
-    this.#isVouching = false;
+    return this.#collector.start();
   }
 
   #mayWrite(peer: PeerId): boolean {
@@ -182,13 +185,16 @@ export class ScopeDeletions implements SessionRecency {
   onEqual(peer: PeerId, theirs: PeerRecency, compared: Confirmation, wallMs: number): void {
     const { copy, gracePeriodMs } = this.#deps;
     this.#tryWrite(() => {
-      noteConfirmation(copy.store, peer, compared, gracePeriodMs());
-      if (!this.#mayWrite(peer)) return;
-      this.#versions.merge(theirs.versions, compared.stamp);
-      if (!theirs.isWhole) return;
-      this.#exchange.onWholeVector(wallMs);
-      this.#isCurrent = true;
+      if (this.#mayWrite(peer)) this.#takeVersions(theirs, compared, wallMs);
+      if (noteConfirmation(copy.store, peer, compared, gracePeriodMs())) this.#collector.start();
     });
+  }
+
+  #takeVersions(theirs: PeerRecency, compared: Confirmation, wallMs: number): void {
+    this.#versions.merge(theirs.versions, compared.stamp);
+    if (!theirs.isWhole) return;
+    this.#exchange.onWholeVector(wallMs);
+    this.#isCurrent = true;
   }
 
   /** A folder's entries are left out, since the holder that has such a file moves it to its history. */

@@ -502,6 +502,7 @@ export class State {
   renewWriter(): void {
     this.seal();
     const nonce = this.#options.random.bytes(nonceBytes);
+    vouchForFormerWriter(this.#store, this.writer);
     this.#store.transaction((tx) => tx.put(metaKeys.writer, nonce));
     this.#own.changeNonce(nonce);
   }

@@ -25,7 +25,7 @@ export function encodeVersion(stamp: bigint): Uint8Array {
   return new BinaryWriter().u64(stamp).finish();
 }
 
-/** Call this when a store takes a new writer because it was moved or copied, before the new one writes. */
+/** Call this when a store takes a new writer although it has all that the former one wrote, before the new one writes. */
 export function vouchForFormerWriter(store: Store, writer: Uint8Array): void {
   store.transaction((tx) => tx.put(versionKey(writer), encodeVersion(lastSettledStamp(tx))));
 }
