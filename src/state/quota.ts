@@ -179,7 +179,7 @@ function inMiB(bytes: number): string {
   return `${Number((bytes / MiB).toPrecision(3))} MiB`;
 }
 
-const raiseHint = "raise the quota on all nodes: coterie config set state.quota SIZE";
+const raiseHint = "raise the quota on all nodes: coterie config set state.quota SIZE, then coterie config reload";
 
 function valuesError(message: string): CoterieError {
   return new CoterieError("STATE_QUOTA", message, { hint: `delete something, or ${raiseHint}` });

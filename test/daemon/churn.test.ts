@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { root, until } from "../support/daemon-process.ts";
 import { buildRelease } from "../releases/build.ts";
-import { foundGroup, inSync, type Laptop, switchOff, switchOn } from "../support/laptops.ts";
+import { expectKeys, foundGroup, inSync, type Laptop, switchOff, switchOn } from "../support/laptops.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
@@ -24,7 +24,10 @@ async function churn({ daemon: { client } }: Laptop, ns: string, bytes: number):
       () => undefined,
       (error: unknown) => error,
     );
-    if (refusal !== undefined) return refusal;
+    if (refusal !== undefined) {
+      lastKey -= keys.length;
+      return refusal;
+    }
     await client.kvWrite(
       ns,
       keys.map((key) => ({ key, delete: true })),
@@ -58,7 +61,10 @@ async function createPay(ann: Laptop, ...others: Laptop[]): Promise<void> {
 }
 
 async function setQuota(size: string, ...laptops: Laptop[]): Promise<void> {
-  for (const laptop of laptops) await laptop.run(`config set state.quota ${size}`);
+  for (const laptop of laptops) {
+    await laptop.run(`config set state.quota ${size}`);
+    await laptop.run("config reload");
+  }
 }
 
 test("keys that expire warn, then stop new values, and never stop a deletion from spreading", async (context) => {
@@ -96,14 +102,18 @@ test("a quota of 1 MiB sustains ten times its size in public keys", async (conte
   const [ann, bob] = await foundGroup(context, ["ann", "bob"], ports);
   await setQuota("1MiB", ann, bob);
   await ann.run("kv put kept v");
+  const firstKey = lastKey;
   for (let month = 1; month <= 15; month++) {
     for (const laptop of [ann, bob])
-      expect(await churn(laptop, "default", 0.34 * MiB)).toBeUndefined();
+      expect(await churn(laptop, "default", MiB)).toMatchObject({ code: "STATE_QUOTA" });
     await inSync(ann, bob);
     await switchOff(ann, bob);
     await switchOn(32 * month, ann, bob);
+    await until("the deletions are collected", async () => (await ann.daemon.client.status()).state.entries < 100);
   }
-  for (const laptop of [ann, bob]) expect(await laptop.keys()).toEqual(["kept"]);
+  expect((lastKey - firstKey) * deletionBytes).toBeGreaterThan(10 * MiB);
+  await bob.run("kv put next v");
+  await expectKeys(["kept", "next"], ann, bob);
 });
 
 test("a private namespace of 1 MiB sustains ten times its size, and an old backup brings nothing back", async (context) => {
