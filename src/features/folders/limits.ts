@@ -69,7 +69,7 @@ export const folderLimits = {
   followedFilesMax: 64,
   /**
    * Where file times prove nothing, sweeps and audits read all of a folder of up to these sizes. In
-   * a larger one, they read a file until its time is `mappedMsMax` old.
+   * a larger one, they read a file until its time is `mappedMsMax` old; sweeps do so ever more rarely.
    */
   sweptBytesMax: 64 * MiB,
   surveyedBytesMax: 2_048 * MiB,

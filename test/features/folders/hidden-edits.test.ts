@@ -134,14 +134,47 @@ test("a save is not flushed, and a settled file is not read again", async () => 
   expect([...calls]).toEqual(["stat", "read"]);
 });
 
+/** Makes the folder count as too large to be read again as a whole. */
+function enlarge({ running }: Machine): void {
+  const totals = { ...running!.index.totals, bytes: 2 ** 40 };
+  vi.spyOn(running!.index, "totals", "get").mockReturnValue(totals);
+}
+
+test("a new file in a large folder is read ever more rarely, and not after its second day", async () => {
+  const { ann, world } = await mapped("windows");
+  enlarge(ann);
+  const hours: number[] = [];
+  ann.beforeCall = (call, [path]) => {
+    if (call === "read" && path === "x") hours.push(Math.round(world.time.nowMs / 3_600_000));
+  };
+  await world.run(70 * hourMs);
+  expect(hours).toEqual([1, 2, 3, 5, 9, 17, 33]);
+});
+
+test("a hidden edit between rare readings is found by the next, by a scan and by sync", async () => {
+  const { ann, bob, letters, settle, sync, world, write } = await mapped("windows");
+  enlarge(ann);
+  const editLater = async (letter: string): Promise<void> => {
+    await world.run(5 * hourMs);
+    write(letter);
+  };
+  await editLater("B");
+  await world.time.runUntil(world.time.nowMs + 5 * hourMs, () => letters(bob) === "B");
+  expect(letters(bob)).toBe("B");
+  await editLater("C");
+  ann.running!.engine.sweep();
+  await settle();
+  expect(letters(bob)).toBe("C");
+  await editLater("D");
+  expect([await sync(ann), letters(bob)]).toEqual(["synced", "D"]);
+});
+
 test.each<[Platform, string | undefined]>([
   ["linux", undefined],
   ["windows", "writes through memory mappings (touch such files)"],
 ])("on %s, sync of a folder too large to read again leaves out: %s", async (platform, text) => {
   const { ann, sync } = await mapped(platform);
-  const { index } = ann.running!;
-  const totals = { ...index.totals, bytes: 2 ** 40 };
-  vi.spyOn(index, "totals", "get").mockReturnValue(totals);
+  enlarge(ann);
   expect(await sync(ann)).toBe("synced");
   expect(ann.durability!.report()[0]!.uncovered).toBe(text);
 });

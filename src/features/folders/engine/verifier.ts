@@ -28,6 +28,8 @@ export class Verifier {
   /** The keys are where the files are. */
   readonly #followed = new Map<string, Followed>();
   #isSweeping = false;
+  /** When the last complete sweep began, in Unix ms. */
+  #sweptAt: number | undefined;
   #cancelLook: (() => void) | undefined;
   #cancelSweep: (() => void) | undefined;
 
@@ -43,21 +45,29 @@ export class Verifier {
     });
   }
 
-  /** Starts a sweep now, and another each hour. A folder that is joining reads all files anyway. */
-  sweep(): void {
+  /**
+   * Starts a sweep now, and another each hour. Only those that follow leave out files that are not
+   * due since `lastAt`. A folder that is joining reads all files anyway.
+   */
+  sweep(lastAt?: number): void {
     const { clock, index } = this.#deps;
     if (this.#signal.aborted) return;
     this.#cancelSweep?.();
-    this.#cancelSweep = clock.after(folderLimits.scanMs, () => this.sweep());
+    this.#cancelSweep = clock.after(folderLimits.scanMs, () => this.sweep(this.#sweptAt));
     if (this.#isSweeping || needsFirstScan(index.meta)) return;
     this.#isSweeping = true;
-    void this.#sweep()
+    void this.#sweep(lastAt)
       .catch((error: unknown) => this.#onFailure(error))
       .finally(() => (this.#isSweeping = false));
   }
 
-  async #sweep(): Promise<void> {
-    const { clock, index } = this.#deps;
+  async #sweep(lastAt: number | undefined): Promise<void> {
+    const { clock, disk, index } = this.#deps;
+    const beganAt = clock.wallMs();
+    // Where a flush settles a file, it is read only once anyway.
+    const readsAlways = lastAt === undefined || (await disk.showsWritesAfterFlush());
+    const isDue = (row: Base): boolean => readsAlways || hasAgeDoubled(row, lastAt, beganAt);
+    const isSmall = index.totals.bytes <= folderLimits.sweptBytesMax;
     const breathe = createYielder(clock);
     const effort: Effort = {
       folderBytesMax: folderLimits.sweptBytesMax,
@@ -66,7 +76,7 @@ export class Verifier {
     const rows: Row[] = [];
     for (const parent of index.parents()) {
       for (const [path, base] of await index.readChildren(parent, breathe))
-        rows.push({ ...base, path });
+        if (isSmall || isDue(base)) rows.push({ ...base, path });
       while (rows.length >= folderLimits.batchPaths)
         await this.#verify(rows.splice(0, folderLimits.batchPaths), effort);
       await breathe();
@@ -77,9 +87,11 @@ export class Verifier {
     for (const [path, past] of index.allHistory()) {
       if (past.file === undefined || past.stat === undefined) continue;
       bytes += past.stat.size;
-      if (!past.stat.isSettled || bytes <= folderLimits.sweptBytesMax) rows.push({ ...past, path });
+      if (bytes <= folderLimits.sweptBytesMax || (!past.stat.isSettled && isDue(past)))
+        rows.push({ ...past, path });
     }
     while (rows.length > 0) await this.#verify(rows.splice(0, folderLimits.batchPaths), effort);
+    this.#sweptAt = beganAt;
   }
 
   #onBase({ path, before, next, displacedTo, isFlushed }: BaseChange): void {
@@ -142,4 +154,15 @@ export class Verifier {
     const reason = toCoterieError(error).message;
     this.#deps.log.warn("could not check a folder's files for hidden edits", { reason });
   }
+}
+
+/**
+ * True if the version was under an hour old at `lastAt`, or has become 2, 4, 8 … hours old since. An
+ * edit makes a new version, so the pauses grow only while the file is found unchanged.
+ */
+function hasAgeDoubled({ id, stat }: Base, lastAt: number, nowAt: number): boolean {
+  const changedAt = Math.max(id, stat?.ctimeMs ?? 0);
+  const doublings = (at: number): number =>
+    Math.floor(Math.log2((at - changedAt) / folderLimits.scanMs));
+  return lastAt - changedAt < folderLimits.scanMs || doublings(lastAt) !== doublings(nowAt);
 }
