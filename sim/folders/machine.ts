@@ -67,6 +67,8 @@ export class Machine {
   clockOffsetMs = 0;
   /** The share of notifications that get lost. */
   eventLoss = 0;
+  /** How long each read of a chunk keeps the disk busy. */
+  readMs = 0;
   /** False while its writes cannot have reached anyone, see unshared-writes.ts. */
   isShared = true;
   running: Running | undefined;
@@ -246,7 +248,9 @@ export class Machine {
   /** Requests are served in order, as by the daemon's thread. A dead process makes no more calls, and gets no answers. */
   #disk(clock: ProcessClock): Disk {
     const { prng } = this.#world;
+    let busyMs = 0;
     const call = (name: string, words: unknown[]): unknown => {
+      if (name === "read") busyMs += this.readMs;
       if (!clock.hasEnded) this.beforeCall(name, words);
       if (clock.hasEnded) throw new Error("the process is dead");
       return Reflect.apply(this.files[name as "stat"], this.files, words);
@@ -264,10 +268,11 @@ export class Machine {
     });
     const later = async <T>(work: () => T): Promise<T> => {
       await clock.sleep(prng.between(0.1, 3));
+      busyMs = 0;
       try {
         return work();
       } finally {
-        await clock.sleep(0);
+        await clock.sleep(busyMs);
       }
     };
     let last: Promise<unknown> = Promise.resolve();

@@ -60,6 +60,8 @@ export type DataReport = Pick<DataSet, "id" | "kind" | "name"> & {
   readonly incoming: Amount;
   /** @internal See `DataSet.uncovered`. */
   readonly uncovered?: string | undefined;
+  /** @internal See `Snapshot.note`. */
+  readonly note?: string | undefined;
   readonly holders: readonly HolderReport[];
 };
 
@@ -139,10 +141,10 @@ export class Auditor {
   }
 
   /** Takes a snapshot after a scan. */
-  async scan(data: DataSet, signal: AbortSignal): Promise<Snapshot> {
+  async scan(data: DataSet, signal: AbortSignal, withinMs?: number): Promise<Snapshot> {
     const { clock, metrics } = this.#deps;
     const beganMs = clock.monotonicMs();
-    const snapshot = await data.snapshot({ scan: true, signal });
+    const snapshot = await data.snapshot({ scan: true, signal, withinMs });
     metrics.count("durability.scan_seconds", (clock.monotonicMs() - beganMs) / 1_000);
     return snapshot;
   }

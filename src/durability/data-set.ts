@@ -59,7 +59,12 @@ export interface ReportedData {
   /** Before a verdict: takes in changes that are being noticed just now. The verdict waits only a moment for it. */
   catchUp?(): Promise<void>;
   /** With `scan`, it first looks for changes that it has not noticed. Rejects with an `Obstacle`. */
-  snapshot(options: { readonly scan: boolean; readonly signal: AbortSignal }): Promise<Snapshot>;
+  snapshot(options: {
+    readonly scan: boolean;
+    readonly signal: AbortSignal;
+    /** @internal The deadline of the whole audit. The scan may check less to meet it, and then leaves a `note`. */
+    readonly withinMs?: number | undefined;
+  }): Promise<Snapshot>;
   /** A user waits for this member to catch up: skip any back-off. */
   hurry?(peer: PeerId): void;
   /**
@@ -74,6 +79,10 @@ export interface Snapshot {
   /** For `DataSet.changesSince`; it stays valid across restarts. */
   readonly version: string;
   readonly isEmpty: boolean;
+  /** @internal What a scan with a deadline has checked, if not everything. It is no warning. */
+  readonly note?: string | undefined;
+  /** @internal What a scan without a deadline cannot find. It adds to `DataSet.uncovered`. */
+  readonly uncovered?: string | undefined;
   /** What was not on offer. Audits leave that out. */
   withheld?(): Lack;
   /**

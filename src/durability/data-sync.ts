@@ -55,6 +55,8 @@ export type DataProgress = Pick<DataSet, "id" | "kind" | "name"> & {
 export type DataSyncDeps = DurabilityDeps & {
   readonly auditor: Auditor;
   readonly goal: SyncGoal;
+  /** The deadline for which scans here may check less. */
+  readonly withinMs?: number | undefined;
   /** Runs the work when the member has a turn. */
   readonly inTurn: (peer: PeerId, work: () => Promise<void>) => void;
   readonly onProgress: () => void;
@@ -172,10 +174,10 @@ export class DataSync {
   }
 
   async #takeSnapshot(data: DataSet): Promise<void> {
-    const { auditor, clock, onProgress, signal } = this.#deps;
+    const { auditor, clock, onProgress, signal, withinMs } = this.#deps;
     this.#snapshotMs = Infinity;
     try {
-      this.#snapshot = await auditor.scan(data, signal);
+      this.#snapshot = await auditor.scan(data, signal, withinMs);
       [this.#obstacle, this.#snapshotMs] = [undefined, clock.monotonicMs()];
       if (this.#isReleased) this.release();
     } catch (error) {
@@ -209,7 +211,7 @@ export class DataSync {
       copies,
       copiesWanted,
       withheld,
-      uncovered: data.uncovered?.(),
+      uncovered: [data.uncovered?.(), snapshot?.uncovered].filter(Boolean).join("; ") || undefined,
       members,
     };
   }

@@ -116,15 +116,18 @@ export class Durability {
   /**
    * For farewells: scans, and audits the connected holders once, then others until one has everything. One that does not answer in time is
    * `silent`, and is reported by its earlier receipt. If a scan fails or does not end, `onlyHere` has the reason.
+   * A scan that checks less to end in time says so in the report's `note`.
    */
   async check({ select, asksAll, withinMs, signal: given }: CheckRequest): Promise<DataReport[]> {
     const { clock, members } = this.#deps;
     const unscanned = new Map<string, string>();
+    const notes = new Map<string, string | undefined>();
     const [answered, skipped] = [new Set<string>(), new Set<string>()];
     await withDeadline(clock, withinMs, given, async (signal) => {
       const inTurn = memberTurns(signal);
       const checkOne = async (data: DataSet): Promise<void> => {
-        const snapshot = await this.#auditor.scan(data, signal);
+        const snapshot = await this.#auditor.scan(data, signal, withinMs);
+        notes.set(data.id, snapshot.note);
         const isDue = (peer: PeerId): boolean => asksAll === true || members.isConnected(peer);
         let isConfirmed = false;
         const audit = async (peer: PeerId): Promise<void> => {
@@ -156,6 +159,7 @@ export class Durability {
     given.throwIfAborted();
     return this.report(select).map(({ onlyHere, holders, ...data }) => ({
       ...data,
+      note: notes.get(data.id),
       onlyHere: { ...onlyHere, reason: onlyHere.reason ?? unscanned.get(data.id) },
       holders: holders.map((holder) => {
         const key = pairKey(data.id, holder.peer);

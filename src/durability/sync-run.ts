@@ -14,6 +14,8 @@ export type SyncRequest = SyncGoal & {
   readonly select?: ((data: DataSet) => boolean) | undefined;
   /** Without one, it waits as long as it makes progress. */
   readonly timeoutMs?: number | undefined;
+  /** @internal For farewells: scans here may check less to meet the timeout, so `synced` guarantees less. */
+  readonly isHurried?: boolean;
   readonly signal: AbortSignal;
 };
 
@@ -31,7 +33,7 @@ const reportMs = 500;
 export async function* runSync(
   deps: DurabilityDeps,
   auditor: Auditor,
-  { select = () => true, timeoutMs, signal: given, ...goal }: SyncRequest,
+  { select = () => true, timeoutMs, isHurried, signal: given, ...goal }: SyncRequest,
 ): AsyncGenerator<SyncProgress, void> {
   const { clock } = deps;
   const ended = new AbortController();
@@ -40,7 +42,9 @@ export async function* runSync(
   const turns = memberTurns(signal);
   const inTurn = (peer: PeerId, work: () => Promise<void>): void =>
     void turns(peer, work).catch((error: unknown) => ended.abort(error));
-  const shared = { ...deps, auditor, goal, signal, inTurn, onProgress: () => progressed.resolve() };
+  const withinMs = isHurried ? timeoutMs : undefined;
+  const onProgress = (): void => progressed.resolve();
+  const shared = { ...deps, auditor, goal, withinMs, signal, inTurn, onProgress };
   const selected = (): Map<string, DataSet> =>
     new Map(
       auditor

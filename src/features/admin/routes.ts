@@ -10,7 +10,7 @@ import { replaceProxyVariables } from "../health/proxy-variables.ts";
 import { healthRoutes } from "../health/routes.ts";
 import { Losses } from "../losses/loss-schema.ts";
 import { worstFirst } from "../losses/losses.ts";
-import { leavingLosses } from "../losses/own-losses.ts";
+import { leavingLosses, reportNotes } from "../losses/own-losses.ts";
 import { JoinAnswer, JoinProgress, JoinRequest, type Joins } from "./join-schema.ts";
 import { adminLimits } from "./limits.ts";
 import {
@@ -78,7 +78,7 @@ export function adminRoutes(context: FeatureContext) {
         const withinMs = durabilityLimits.checkMs;
         const reports = await context.node.durability.check({ withinMs, signal });
         const losses = await Array.fromAsync(leavingLosses(context, reports, signal));
-        return jsonReply({ losses: worstFirst(losses) });
+        return jsonReply({ losses: worstFirst(losses), ...reportNotes(reports) });
       },
     }),
     defineRoute("POST /v1/sleep", {

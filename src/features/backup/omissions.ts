@@ -26,7 +26,7 @@ export async function omissionsOf(context: LossContext, signal: AbortSignal): Pr
   const omitted = reports.map(
     (report) =>
       lossesOf([copiesView(context, report)], `${contents}; `)[0] ??
-      lossOf(report, "omitted", contents),
+      lossOf(report, "omitted", [contents, report.note].filter(Boolean).join("; ")),
   );
   const named = new Set(omitted.map(dataTitle));
   for await (const holding of holdingsOf(context, signal)) {

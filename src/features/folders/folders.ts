@@ -16,7 +16,7 @@ import {
   joinNamespace,
   purgeNamespace,
 } from "../namespaces/manage.ts";
-import type { Loss } from "../losses/loss-schema.ts";
+import type { Losses } from "../losses/loss-schema.ts";
 import {
   checkDirectory,
   hasFiles,
@@ -177,15 +177,15 @@ export class Folders {
   leave(
     name: string,
     options: { readonly force: boolean; readonly dryRun: boolean; readonly signal: AbortSignal },
-  ): Promise<Loss[]> {
+  ): Promise<Losses> {
     return this.#file.change(async () => {
       const folder = this.get(name);
       const { held, policy } = folder;
       const self = this.#context.identity.peer;
       const others = policy?.holders().filter((peer) => peer !== self) ?? [];
       const force = options.force || held?.access !== "write" || !held.current.isReady;
-      const losses = await checkLeave(this.#context, folder, { ...options, force });
-      if (options.dryRun) return losses;
+      const found = await checkLeave(this.#context, folder, { ...options, force });
+      if (options.dryRun) return found;
       await folder.saveJournal();
       const isSpare =
         held?.access !== "write" || others.some((peer) => policy!.isReadyWriter(peer));
@@ -193,7 +193,7 @@ export class Folders {
         const purged = { name: policy.genesis.name, idStart: held.id };
         await purgeNamespace(this.#context, purged, { ...options, force }).catch(
           (error: unknown) => {
-            throw toCoterieError(error).code === "CONFLICT" ? unsent(folder, losses) : error;
+            throw toCoterieError(error).code === "CONFLICT" ? unsent(folder, found.losses) : error;
           },
         );
       }
@@ -201,7 +201,7 @@ export class Folders {
       this.#folders.delete(folder.name);
       folder.retract();
       await this.#file.write(this.#folders.values());
-      return losses;
+      return found;
     });
   }
 

@@ -5,8 +5,8 @@ import { isNothing, isSettled } from "../../durability/amount.ts";
 import type { DataReport } from "../../durability/auditor.ts";
 import type { DataSet } from "../../durability/data-set.ts";
 import { durabilityLimits } from "../../durability/limits.ts";
-import type { Loss } from "../losses/loss-schema.ts";
-import { reportLosses } from "../losses/own-losses.ts";
+import type { Losses } from "../losses/loss-schema.ts";
+import { reportLosses, reportNotes } from "../losses/own-losses.ts";
 import type { FetchedBlock } from "./engine/parts.ts";
 import type { Folder, FolderContext } from "./folder.ts";
 import { blockSource } from "./transfer.ts";
@@ -20,19 +20,20 @@ export async function checkLeave(
   context: FolderContext,
   folder: Folder,
   { force, signal }: { readonly force: boolean; readonly signal: AbortSignal },
-): Promise<Loss[]> {
+): Promise<Losses> {
   const beganAt = Math.floor(context.clock.wallMs());
   const report = await audit(context, folder, signal);
   const losses = reportLosses(context, [report]);
+  const answer = { losses, ...reportNotes([report]) };
   const isConfirmed = report.holders.some(
     ({ checkedAt = 0, lacks }) => checkedAt >= beganAt && isNothing(lacks),
   );
-  if (force || isConfirmed || report.holders.length === 0) return losses;
+  if (force || isConfirmed || report.holders.length === 0) return answer;
   const isServed = await areOwnFilesServed(context, folder, signal).catch((error: unknown) => {
     throw unsent(folder, [...losses, toCoterieError(error)]);
   });
   if (!isServed) throw unsent(folder, losses);
-  return losses;
+  return answer;
 }
 
 export function unsent(
@@ -64,9 +65,16 @@ async function audit(
   if (!isComing || report.onlyHere.items === 0 || report.onlyHere.reason !== undefined)
     return report;
   await Array.fromAsync(
-    durability.sync({ select, copies: 1, members: [], timeoutMs: inFlightMs, signal }),
+    durability.sync({
+      select,
+      copies: 1,
+      members: [],
+      timeoutMs: inFlightMs,
+      isHurried: true,
+      signal,
+    }),
   );
-  return durability.report(select)[0]!;
+  return { ...durability.report(select)[0]!, note: report.note };
 }
 
 /**

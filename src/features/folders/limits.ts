@@ -74,6 +74,13 @@ export const folderLimits = {
   sweptBytesMax: 64 * MiB,
   surveyedBytesMax: 2_048 * MiB,
   mappedMsMax: dayMs,
+  /** Files are read again in requests this small, so that an audit with a deadline gets its turn on a slow disk. */
+  rereadChunks: 2,
+  rereadPaths: 32,
+  /** The share of an audit's deadline after which it reads no file again. The rest is for publishing and for the members. */
+  rereadShare: 0.25,
+  /** A survey that has read everything stands in for this long, where there is no time to repeat it. */
+  recentSurveyMs: 3_600_000,
 
   /** While an audit waits for them, files and deletions get only this long to rest. */
   awaitedRestMsMax: 500,

@@ -67,8 +67,8 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       query: LeaveQuery,
       response: { as: "json", schema: schema.Left },
       handle: async ({ params, query: { force = false, dryRun = false }, signal }) => {
-        const losses = await folders.leave(params.name, { force, dryRun, signal });
-        return jsonReply(withLosses({ ok: true }, losses));
+        const { losses, ...notes } = await folders.leave(params.name, { force, dryRun, signal });
+        return jsonReply(withLosses({ ok: true, ...notes }, losses));
       },
     }),
     defineRoute("POST /v1/folders/{name}/scan", {

@@ -1,7 +1,7 @@
 import { type Static, Type } from "typebox";
 import { Count, FolderSummary, Ok } from "../../api/schema.ts";
 import { PolicyChange } from "../namespaces/schema.ts";
-import { lossesField } from "../losses/loss-schema.ts";
+import { lossesField, notesField } from "../losses/loss-schema.ts";
 import { DataCopies } from "../sync/schema.ts";
 
 const Text = Type.String({ minLength: 1, maxLength: 4_096 });
@@ -74,7 +74,10 @@ export const ConfirmQuery = Type.Object(
 );
 export type ConfirmQuery = Static<typeof ConfirmQuery>;
 
-export const Left = Type.Object({ ...Ok.properties, ...lossesField }, { title: "FolderLeft" });
+export const Left = Type.Object(
+  { ...Ok.properties, ...lossesField, ...notesField },
+  { title: "FolderLeft" },
+);
 
 const PeerId = Type.Optional(Type.String({ description: "peer id" }));
 const PeerIds = Type.Optional(Type.Array(Type.String(), { description: "peer ids" }));

@@ -36,19 +36,23 @@ const refusals: readonly ErrorCode[] = [
   "REFUSED",
 ];
 
-/** Never rejects: a check that fails must not stop the farewell, and is reported as `unchecked`. */
-export async function findLosses({ io }: CommandContext, check: Promise<Losses>): Promise<Loss[]> {
-  const line = new ProgressLine(io.stderr);
+/** Prints the check's notes. Never rejects: a check that fails must not stop the farewell, and is reported as `unchecked`. */
+export async function findLosses(call: CommandContext, check: Promise<Losses>): Promise<Loss[]> {
+  const line = new ProgressLine(call.io.stderr);
   line.show(() => "checking for last copies");
   try {
-    return (await check).losses;
+    const answer = await check.finally(() => line.clear());
+    printNotes(call, answer);
+    return answer.losses;
   } catch (error) {
     const { code, message } = toCoterieError(error);
     if (refusals.includes(code)) return [];
     return [code === "NO_ROUTE" ? tooOld : unchecked(message)];
-  } finally {
-    line.clear();
   }
+}
+
+export function printNotes({ out }: CommandContext, { notes = [] }: Pick<Losses, "notes">): void {
+  for (const note of notes) out.noteUnlessJson(note);
 }
 
 export function wouldAsk({ io, out }: CommandContext, yes: boolean | undefined): boolean {
@@ -80,7 +84,7 @@ type Revocation<T> = Omit<Farewell, "losses"> & {
 export async function revoke<T extends Partial<Losses>>(
   call: CommandContext,
   revocation: Revocation<T>,
-): Promise<Omit<T, "losses"> & Partial<Losses>> {
+): Promise<Omit<T, "losses"> & { losses?: Loss[] }> {
   const found = wouldAsk(call, revocation.yes)
     ? await findLosses(call, revocation.preview(farewellLimits.previewMs))
     : [];

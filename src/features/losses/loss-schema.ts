@@ -17,7 +17,15 @@ export const Loss = Type.Object(
 );
 export type Loss = Static<typeof Loss>;
 
-export const Losses = Type.Object({ losses: Type.Array(Loss) }, { title: "Losses" });
+export const notesField = {
+  notes: Type.Optional(
+    Type.Array(Type.String(), {
+      description: "how folders were checked, if not every file was read; these are no warnings",
+    }),
+  ),
+};
+
+export const Losses = Type.Object({ losses: Type.Array(Loss), ...notesField }, { title: "Losses" });
 export type Losses = Static<typeof Losses>;
 
 /** For the response of a route that takes copies away. */

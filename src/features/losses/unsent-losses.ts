@@ -89,6 +89,7 @@ async function askLeavers(
     members: peers.slice(0, farewellLimits.unsentMembersMax),
     select: ({ id }: DataSet) => ids.has(id),
     timeoutMs: farewellLimits.unsentMs,
+    isHurried: true,
     signal,
   };
   const events = peers.length === 0 ? [] : await Array.fromAsync(node.durability.sync(request));

@@ -4,18 +4,18 @@ import { durabilityLimits } from "../../durability/limits.ts";
 import { scopeDataId } from "../../durability/scope-data.ts";
 import { findBound, findHeld } from "../namespace-resolver.ts";
 import type { LossContext } from "../losses/holder-losses.ts";
-import type { Loss } from "../losses/loss-schema.ts";
-import { reportLosses, writerLosses } from "../losses/own-losses.ts";
+import type { Losses } from "../losses/loss-schema.ts";
+import { reportLosses, reportNotes, writerLosses } from "../losses/own-losses.ts";
 
 /** What `purgeNamespace` would lose. Without `force` it refuses to lose entries, but knows nothing of a folder's contents. */
 export async function purgeLosses(
   context: LossContext,
   name: PrivateName,
   { force, signal }: { readonly force: boolean; readonly signal: AbortSignal },
-): Promise<Loss[]> {
+): Promise<Losses> {
   const { durability, scopes } = context.node;
   const bound = findBound(context, name);
-  if (bound !== undefined && scopes.get(bound.id) === undefined) return [];
+  if (bound !== undefined && scopes.get(bound.id) === undefined) return { losses: [] };
   const { held, policy } = findHeld(context, name);
   const whole = scopeDataId(held.id);
   const isWhole = name.setAside === undefined;
@@ -24,8 +24,9 @@ export async function purgeLosses(
     return includes === whole || (force && id.startsWith(whole));
   };
   const reports = await durability.check({ select, withinMs: durabilityLimits.checkMs, signal });
-  return [
+  const losses = [
     ...reportLosses(context, reports),
     ...(force && isWhole ? writerLosses(context, policy) : []),
   ];
+  return { losses, ...reportNotes(reports) };
 }

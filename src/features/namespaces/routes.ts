@@ -105,9 +105,7 @@ export function namespaceRoutes(context: LossContext) {
       query: PurgeQuery,
       response: { as: "json", schema: Losses },
       handle: async ({ params, query: { force = false }, signal }) =>
-        jsonReply({
-          losses: await purgeLosses(context, privateName(params.ns), { force, signal }),
-        }),
+        jsonReply(await purgeLosses(context, privateName(params.ns), { force, signal })),
     }),
     defineRoute("PUT /v1/namespaces/{ns}/copy", {
       summary: "Join a private namespace; waits up to 10 s for this node's copy to sync",

@@ -51,6 +51,9 @@ export const DataCopies = Type.Object(
       }),
       { description: "the others that should keep it" },
     ),
+    note: Type.Optional(
+      Type.String({ description: "with `check`: how it was checked, if not every file was read" }),
+    ),
   },
   { title: "DataCopies" },
 );

@@ -18,7 +18,7 @@ export function lackView(lack: Lack): schema.Lack {
 }
 
 export function copiesView(context: ViewContext, report: DataReport): schema.DataCopies {
-  const { kind, name, onlyHere, incoming, holders } = report;
+  const { kind, name, onlyHere, incoming, holders, note } = report;
   const members = holders.map(({ peer, contact, isIndirect, isPresumed, lacks, checkedAt }) => ({
     peerId: peer,
     name: memberName(context, peer),
@@ -28,7 +28,14 @@ export function copiesView(context: ViewContext, report: DataReport): schema.Dat
     ...(isIndirect && { isIndirect }),
     ...(isPresumed && contact === "online" && { isPresumed }),
   }));
-  return { kind, name, onlyHere: lackView(onlyHere), incoming: lackView(incoming), members };
+  return {
+    kind,
+    name,
+    onlyHere: lackView(onlyHere),
+    incoming: lackView(incoming),
+    members,
+    ...(note !== undefined && { note }),
+  };
 }
 
 export function progressView(context: ViewContext, progress: SyncProgress): schema.SyncProgress {

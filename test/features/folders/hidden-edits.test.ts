@@ -173,8 +173,8 @@ test.each<[Platform, string | undefined]>([
   ["linux", undefined],
   ["windows", "writes through memory mappings (touch such files)"],
 ])("on %s, sync of a folder too large to read again leaves out: %s", async (platform, text) => {
-  const { ann, sync } = await mapped(platform);
+  const { ann, settle } = await mapped(platform);
   enlarge(ann);
-  expect(await sync(ann)).toBe("synced");
-  expect(ann.durability!.report()[0]!.uncovered).toBe(text);
+  const [progress] = await Promise.all([ann.sync(), settle()]);
+  expect(progress).toMatchObject({ outcome: "synced", dataSets: [{ uncovered: text }] });
 });

@@ -10,13 +10,16 @@ import { ignoreFile } from "../model/paths.ts";
 import { LeftOut } from "./left-out.ts";
 import { areRulesRefused, reasonOf, whyRefused, whyStopped } from "./obstacles.ts";
 import type { AuditDeps, AuditedEngine } from "./parts.ts";
-import { type Difference, survey } from "./survey.ts";
+import type { Difference } from "./survey.ts";
+import { type Caveats, type Survey, Surveyor } from "./surveyor.ts";
 
 export type Differences = Map<string, Difference>;
+/** What stays unpublished, and what the scan could not rule out. */
+export type Scan = { readonly stuck: Differences; readonly caveats: Caveats };
 type Run = {
   readonly callers: AbortSignal[];
   readonly ended: AbortController;
-  readonly result: Promise<Differences>;
+  readonly result: Promise<Scan>;
 };
 
 const pollMs = 20;
@@ -38,19 +41,25 @@ export class Barrier {
   /** What the last survey found that is never synchronized. */
   uncovered: string | undefined;
   readonly #deps: AuditDeps;
+  readonly #surveyor: Surveyor;
+  /** For runs without a deadline. The others cannot wait while one of those reads the whole folder. */
   readonly #turns = new Semaphore(1);
+  /** The engine keeps only one wait for each path. */
+  readonly #publishing = new Semaphore(1);
   /** The run that has not begun, which all callers share. */
   #next: Run | undefined;
 
   constructor(deps: AuditDeps) {
     this.#deps = deps;
+    this.#surveyor = new Surveyor(deps);
   }
 
-  /** Resolves with what stays unpublished. Rejects with an `Obstacle`. */
-  async pass(signal: AbortSignal): Promise<Differences> {
+  /** It looks for hidden edits only until `endMs`, which is monotonic. Rejects with an `Obstacle`. */
+  async pass(signal: AbortSignal, endMs?: number): Promise<Scan> {
+    if (endMs !== undefined) return raceSignal(this.#run(undefined, signal, endMs), signal);
     if (this.#next === undefined || this.#next.ended.signal.aborted) {
       const ended = new AbortController();
-      const begin = async (): Promise<Differences> => {
+      const begin = async (): Promise<Scan> => {
         await this.#deps.clock.sleep(0, ended.signal);
         this.#next = undefined;
         return this.#run(undefined, ended.signal);
@@ -65,18 +74,29 @@ export class Barrier {
   }
 
   /** As `pass`, for the files with these inodes, wherever they are now. */
-  follow(inodes: ReadonlySet<number>, signal: AbortSignal): Promise<Differences> {
-    return this.#turns.run(() => this.#run(inodes, signal), signal);
+  async follow(
+    inodes: ReadonlySet<number>,
+    signal: AbortSignal,
+    endMs?: number,
+  ): Promise<Differences> {
+    const run = (): Promise<Scan> => this.#run(inodes, signal, endMs);
+    return (await (endMs === undefined ? this.#turns.run(run, signal) : run())).stuck;
   }
 
-  async #run(first: ReadonlySet<number> | undefined, signal: AbortSignal): Promise<Differences> {
+  async #run(
+    first: ReadonlySet<number> | undefined,
+    signal: AbortSignal,
+    endMs?: number,
+  ): Promise<Scan> {
     const deps = this.#deps;
     const stuck: Differences = new Map();
+    let caveats: Caveats = {};
     await deps.engine()?.opened;
     for (let [inodes, round] = [first, 1]; inodes?.size !== 0; round++) {
       const engine = deps.engine();
       const rules = engine?.rules;
-      const found = await this.#survey(signal);
+      const { found, caveats: ofRound } = await this.#survey(signal, endMs);
+      if (round === 1) caveats = ofRound;
       for (const [path, { ino, reason }] of inodes === undefined ? [] : found) {
         // a file may now be where it cannot be seen: behind a Unicode twin, or in an unreadable directory
         if (ino === undefined ? reason === undefined : !inodes!.has(ino)) found.delete(path);
@@ -92,25 +112,26 @@ export class Barrier {
         for (const [path, each] of found) stuck.set(path, { ...each, ...reason });
         break;
       }
-      const moved = await this.#publish(engine, found, stuck, signal);
+      const publish = (): Promise<Set<number>> => this.#publish(engine, found, stuck, signal);
+      const moved = await (found.size === 0 ? publish() : this.#publishing.run(publish, signal));
       inodes = engine.rules === rules ? moved : first;
     }
-    return stuck;
+    return { stuck, caveats };
   }
 
-  async #survey(signal: AbortSignal): Promise<Differences> {
+  async #survey(signal: AbortSignal, endMs: number | undefined): Promise<Survey> {
     const deps = this.#deps;
     await checkDirectory(deps);
     const renames = deps.engine()?.renames;
     const uncovered = new LeftOut();
-    const found = await survey(deps, signal, uncovered);
+    const first = await this.#surveyor.run(signal, endMs, uncovered);
     this.uncovered = uncovered.text;
     await checkDirectory(deps);
     // a file may have moved to a directory that was listed already
-    if (deps.engine()?.renames === renames) return found;
-    for (const [path, each] of await survey(deps, signal))
-      if (found.get(path)?.ino === undefined) found.set(path, each);
-    return found;
+    if (deps.engine()?.renames === renames) return first;
+    for (const [path, each] of (await this.#surveyor.run(signal, endMs)).found)
+      if (first.found.get(path)?.ino === undefined) first.found.set(path, each);
+    return first;
   }
 
   /** Returns the inodes of the files that had left their paths when the engine came to them. */

@@ -8,7 +8,7 @@ import { because, type Reason } from "../../../durability/reasons.ts";
 import { strandedData } from "../../../durability/stranded-data.ts";
 import { folderLimits } from "../limits.ts";
 import { needsFirstScan } from "../model/phase.ts";
-import { Barrier, checkDirectory, type Differences } from "./barrier.ts";
+import { Barrier, checkDirectory, type Differences, type Scan } from "./barrier.ts";
 import { Changes } from "./changes.ts";
 import { FolderAudit } from "./folder-audit.ts";
 import { Gaps } from "./gaps.ts";
@@ -102,11 +102,17 @@ export class FolderData {
     id: string,
     entries: DataSet,
     bases: PastBases,
-    { scan, signal }: Parameters<DataSet["snapshot"]>[0],
+    { scan, signal, withinMs }: Parameters<DataSet["snapshot"]>[0],
   ): Promise<Snapshot> {
     const { clock, state } = this.#deps;
     if (scan) this.#deps.engine()?.onNewSources();
-    const stuck: Differences = scan ? await this.#barrier.pass(signal) : new Map();
+    const endMs =
+      withinMs === undefined
+        ? undefined
+        : clock.monotonicMs() + folderLimits.rereadShare * withinMs;
+    const { stuck, caveats }: Scan = scan
+      ? await this.#barrier.pass(signal, endMs)
+      : { stuck: new Map(), caveats: {} };
     if (scan) this.#scanned = { stuck, atMs: clock.monotonicMs() };
     await this.#gaps.update();
     bases.fix();
@@ -118,6 +124,7 @@ export class FolderData {
     const withheld = withheldOf(stuck, ofEntries.withheld?.());
     let followed = 0;
     return {
+      ...caveats,
       version,
       isEmpty: ofEntries.isEmpty && stuck.size === 0,
       withheld: () => withheld,
@@ -131,7 +138,8 @@ export class FolderData {
         while (isSettled(audit.lack)) {
           const { length } = bases.departures;
           const inodes = new Set(bases.departures.slice(followed));
-          const hidden = inodes.size === 0 ? [] : [...(await this.#barrier.follow(inodes, signal))];
+          const hidden =
+            inodes.size === 0 ? [] : [...(await this.#barrier.follow(inodes, signal, endMs))];
           const lost = lackOf(new Map(hidden.filter(([path]) => !stuck.has(path))));
           if (lost.items > 0) return sumOf([lost, audit.lack]);
           followed = length;

@@ -4,8 +4,6 @@ import { defaultPatterns, Patterns } from "../model/ignore-rules.ts";
 import { isReserved, nameOf } from "../model/paths.ts";
 
 export class LeftOut {
-  /** True if the folder is too large to read again, on a disk whose times can hide a write. */
-  missesMappedWrites = false;
   /** Nobody misses what systems and editors leave behind. */
   readonly #litter = new Patterns("", defaultPatterns);
   readonly #repositories: string[] = [];
@@ -23,7 +21,6 @@ export class LeftOut {
     const parts = [
       ...listOf(this.#repositories, "push your commits"),
       ...listOf(this.#ignored, "ignored"),
-      ...(this.missesMappedWrites ? ["writes through memory mappings (touch such files)"] : []),
     ];
     return parts.join("; ") || undefined;
   }

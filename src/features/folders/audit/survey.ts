@@ -1,15 +1,13 @@
 /** Compares the directory with the index. Unlike the engine's scans it has an end, and works in a paused folder. */
 import { createYielder } from "../../../core/concurrency.ts";
 import type { ReasonCode } from "../../../durability/reasons.ts";
-import { type Belief, type Effort, verify } from "../engine/hidden-edits.ts";
 import { Rules } from "../engine/rules.ts";
 import { directoriesPerRequest, equalsBase, twinReason } from "../engine/scanner.ts";
-import { folderLimits } from "../limits.ts";
 import { childOf, pathProblem } from "../model/paths.ts";
-import type { Base } from "../store/folder-index.ts";
 import type { LeftOut } from "./left-out.ts";
 import { reasonOf } from "./obstacles.ts";
 import type { AuditDeps } from "./parts.ts";
+import type { Rereading, Unchanged } from "./rereading.ts";
 
 export type Difference = {
   readonly bytes: number;
@@ -22,6 +20,7 @@ export type Difference = {
 
 export async function survey(
   deps: AuditDeps,
+  rereading: Rereading,
   signal: AbortSignal,
   uncovered?: LeftOut,
 ): Promise<Map<string, Difference>> {
@@ -29,16 +28,9 @@ export async function survey(
   const rules = deps.engine()?.rules ?? new Rules(deps).current;
   const breathe = createYielder(clock);
   const differences = new Map<string, Difference>();
-  const effort: Effort = {
-    folderBytesMax: folderLimits.surveyedBytesMax,
-    // Reading a small file at each audit costs less than flushing it once.
-    settles: ({ size }) => size > deps.chunkBytes,
-  };
-  if (uncovered !== undefined && index.totals.bytes > effort.folderBytesMax)
-    uncovered.missesMappedWrites = !(await disk.showsWritesAfterFlush());
   for (const queue = [""]; queue.length > 0;) {
     const directories = queue.splice(-directoriesPerRequest);
-    const unchanged: (Base & Belief)[] = [];
+    const unchanged: Unchanged[] = [];
     for (const [at, { children, twins, problem, cause }] of (
       await disk.scan(directories)
     ).entries()) {
@@ -78,10 +70,11 @@ export async function survey(
         if (content.kind === "directory") queue.push(path);
       }
     }
-    for (const [{ path, stat }, finding] of await verify(deps, unchanged, effort, signal)) {
-      if (finding === "same" || finding === "settled" || rules.ignores(path, false)) continue;
-      differences.set(path, { bytes: stat?.size ?? 0, ino: stat?.ino });
-    }
+    await rereading.add(unchanged);
   }
+  await rereading.finish();
+  for (const { path, stat } of rereading.suspects)
+    if (!rules.ignores(path, false))
+      differences.set(path, { bytes: stat?.size ?? 0, ino: stat?.ino });
   return differences;
 }

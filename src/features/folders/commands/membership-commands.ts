@@ -7,7 +7,7 @@ import { confirm as askToConfirm } from "../../../cli/input.ts";
 import { quote } from "../../../cli/next-steps.ts";
 import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
 import { expandHome } from "../../../host/data-dir/data-dir.ts";
-import { warnOrAsk, wouldAsk } from "../../losses/farewell.ts";
+import { printNotes, warnOrAsk, wouldAsk } from "../../losses/farewell.ts";
 import type { Loss } from "../../losses/loss-schema.ts";
 import { unchecked } from "../../losses/losses.ts";
 import type { ConfirmQuery, FolderDetails } from "../schema.ts";
@@ -160,6 +160,7 @@ export async function leave(
   if (call.out.json) return call.out.printJson(answer);
   if (named.length === 0)
     await warnOrAsk(call, { ...farewell, yes: true, losses: answer.losses ?? [] });
+  printNotes(call, answer);
   call.out.note(
     `Left ${name}. The files stay in ${quotePath(path)}, and their history in its .coterie directory.`,
   );

@@ -1,20 +1,24 @@
 /** Hashes files of any size in requests of a bounded size, so that other requests get their turn. */
-import { folderLimits } from "../limits.ts";
 import type { Disk, HashRequest } from "./folder-disk.ts";
 
 type File = Pick<HashRequest, "at" | "stat">;
 type Slice<Each> = { readonly file: Each; readonly request: HashRequest };
 
+/** The size of a request, and whether to stop before the next one. */
+type Pace = { readonly sliceChunks: number; isOver(): boolean };
+
 /** Yields the hashes of each file's chunks. It skips files that change or cannot be read. */
 export async function* hashFiles<Each extends File>(
   { chunkBytes, disk }: { readonly chunkBytes: number; readonly disk: Disk },
   files: readonly Each[],
+  pace: Pace,
   signal?: AbortSignal,
 ): AsyncGenerator<[file: Each, hashes: string[]]> {
   const failed = new Set<Each>();
   let hashes: string[] = [];
-  for (const group of groupsOf(files, folderLimits.sliceChunks * chunkBytes)) {
+  for (const group of groupsOf(files, pace.sliceChunks * chunkBytes)) {
     signal?.throwIfAborted();
+    if (pace.isOver()) return;
     const slices = group.filter(({ file }) => !failed.has(file));
     const requests = slices.map(({ request }) => request);
     const results = requests.length === 0 ? [] : await disk.hash(requests, chunkBytes);

@@ -29,18 +29,45 @@ export type Belief = {
   readonly found?: Found;
 };
 
-/** `settled` is `same`, with no need to read it again. `unknown`: it is gone or unreadable. */
-type Finding = "same" | "settled" | "edited" | "unknown";
+/**
+ * `settled` is `same`, with no need to read it again. `unknown`: it is gone or unreadable. `late`:
+ * the time ran out before it was read.
+ */
+type Finding = "same" | "settled" | "edited" | "unknown" | "late";
 
 export type Effort = {
   /** Where times prove nothing, settled files are read too, in folders of up to this size. */
   readonly folderBytesMax: number;
   /** Whether settling the file is worth a flush. */
   settles(stat: FileStat): boolean;
+  /** When to stop reading, in monotonic ms. */
+  readonly endMs?: number | undefined;
+};
+
+type Doubts = {
+  readonly showsWrites: boolean;
+  /** True if the effort leaves out files that can hide an edit. */
+  readonly missesSome: boolean;
+  readonly isInDoubt: (belief: Belief) => boolean;
 };
 
 /** The effort before a file is replaced or destroyed. */
 export const thorough: Effort = { folderBytesMax: Infinity, settles: () => false };
+
+const isFile = ({ content, stat }: Belief): boolean =>
+  content.kind === "file" && stat !== undefined;
+
+/** Tells which files are read again with this effort. */
+export async function doubtsOf({ disk, index }: ReadingDeps, effort: Effort): Promise<Doubts> {
+  const showsWrites = await disk.showsWritesAfterFlush();
+  const readsAll = !showsWrites && index.totals.bytes <= effort.folderBytesMax;
+  const isUnproven = ({ stat }: Belief): boolean => readsAll || !stat?.isSettled;
+  return {
+    showsWrites,
+    missesSome: !showsWrites && !readsAll,
+    isInDoubt: (belief) => isFile(belief) && isUnproven(belief),
+  };
+}
 
 /** Reads the files whose stat data does not prove their content. The others get no finding. */
 export async function reread<Each extends Belief>(
@@ -49,32 +76,35 @@ export async function reread<Each extends Belief>(
   effort: Effort,
   signal?: AbortSignal,
 ): Promise<Map<Each, Finding>> {
-  const { chunkBytes, disk, index } = deps;
+  const { chunkBytes, clock } = deps;
   const findings = new Map<Each, Finding>();
-  const all = beliefs.filter(({ content, stat }) => content.kind === "file" && stat !== undefined);
-  if (all.length === 0) return findings;
-  const showsWrites = await disk.showsWritesAfterFlush();
-  const readsAll = !showsWrites && index.totals.bytes <= effort.folderBytesMax;
-  const left = all.filter(({ stat }) => readsAll || !stat?.isSettled);
-  while (left.length > 0) {
-    const batch = left.splice(0, folderLimits.batchPaths);
+  if (!beliefs.some(isFile)) return findings;
+  const { showsWrites, isInDoubt } = await doubtsOf(deps, effort);
+  const isOver = (): boolean => clock.monotonicMs() >= (effort.endMs ?? Infinity);
+  const pace = { sliceChunks: folderLimits.rereadChunks, isOver };
+  const all = beliefs.filter(isInDoubt);
+  for (const belief of all) findings.set(belief, "late");
+  for (let from = 0; from < all.length && !isOver(); from += folderLimits.rereadPaths) {
+    const batch = all.slice(from, from + folderLimits.rereadPaths);
     const found = await locate(deps, batch);
     const files: { belief: Each; at: string; stat: FileStat; isSettled: boolean }[] = [];
     for (const [position, belief] of batch.entries()) {
       signal?.throwIfAborted();
-      findings.set(belief, "unknown");
       const file = found[position];
       if (file?.kind !== "file") continue;
       const settles = isSameFile(belief.stat, file.stat) && effort.settles(file.stat);
       const isSettled = settles && (await settle(deps, file, showsWrites));
       files.push({ belief, at: file.at, stat: file.stat, isSettled });
     }
-    for await (const [{ belief, isSettled }, hashes] of hashFiles(deps, files, signal)) {
+    for await (const [{ belief, isSettled }, hashes] of hashFiles(deps, files, pace, signal)) {
       const { root } = buildHashLists(hashes, chunkBytes);
       const isSame = belief.content.kind === "file" && belief.content.hash === root;
       if (isSame) findings.set(belief, isSettled ? "settled" : "same");
       else findings.set(belief, "edited");
     }
+    if (isOver()) break;
+    for (const belief of batch)
+      if (findings.get(belief) === "late") findings.set(belief, "unknown");
   }
   return findings;
 }
