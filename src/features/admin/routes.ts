@@ -8,9 +8,9 @@ import { durabilityLimits } from "../../durability/limits.ts";
 import type { FeatureContext } from "../feature.ts";
 import { replaceProxyVariables } from "../health/proxy-variables.ts";
 import { healthRoutes } from "../health/routes.ts";
-import { Losses } from "../losses/loss-schema.ts";
+import { NotedLosses } from "../losses/loss-schema.ts";
 import { worstFirst } from "../losses/losses.ts";
-import { leavingLosses, reportNotes } from "../losses/own-losses.ts";
+import { leavingLosses, withNotes } from "../losses/own-losses.ts";
 import { JoinAnswer, JoinProgress, JoinRequest, type Joins } from "./join-schema.ts";
 import { adminLimits } from "./limits.ts";
 import {
@@ -73,12 +73,12 @@ export function adminRoutes(context: FeatureContext) {
     defineRoute("GET /v1/losses", {
       summary:
         "List what the network would lose with this node; scans folders, and asks the members",
-      response: { as: "json", schema: Losses },
+      response: { as: "json", schema: NotedLosses },
       handle: async ({ signal }) => {
         const withinMs = durabilityLimits.checkMs;
         const reports = await context.node.durability.check({ withinMs, signal });
         const losses = await Array.fromAsync(leavingLosses(context, reports, signal));
-        return jsonReply({ losses: worstFirst(losses), ...reportNotes(reports) });
+        return jsonReply(withNotes(worstFirst(losses), reports));
       },
     }),
     defineRoute("POST /v1/sleep", {

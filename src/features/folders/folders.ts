@@ -16,7 +16,7 @@ import {
   joinNamespace,
   purgeNamespace,
 } from "../namespaces/manage.ts";
-import type { Losses } from "../losses/loss-schema.ts";
+import type { NotedLosses } from "../losses/loss-schema.ts";
 import {
   checkDirectory,
   hasFiles,
@@ -177,7 +177,7 @@ export class Folders {
   leave(
     name: string,
     options: { readonly force: boolean; readonly dryRun: boolean; readonly signal: AbortSignal },
-  ): Promise<Losses> {
+  ): Promise<NotedLosses> {
     return this.#file.change(async () => {
       const folder = this.get(name);
       const { held, policy } = folder;

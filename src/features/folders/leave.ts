@@ -5,8 +5,8 @@ import { isNothing, isSettled } from "../../durability/amount.ts";
 import type { DataReport } from "../../durability/auditor.ts";
 import type { DataSet } from "../../durability/data-set.ts";
 import { durabilityLimits } from "../../durability/limits.ts";
-import type { Losses } from "../losses/loss-schema.ts";
-import { reportLosses, reportNotes } from "../losses/own-losses.ts";
+import type { NotedLosses } from "../losses/loss-schema.ts";
+import { reportLosses, withNotes } from "../losses/own-losses.ts";
 import type { FetchedBlock } from "./engine/parts.ts";
 import type { Folder, FolderContext } from "./folder.ts";
 import { blockSource } from "./transfer.ts";
@@ -20,11 +20,11 @@ export async function checkLeave(
   context: FolderContext,
   folder: Folder,
   { force, signal }: { readonly force: boolean; readonly signal: AbortSignal },
-): Promise<Losses> {
+): Promise<NotedLosses> {
   const beganAt = Math.floor(context.clock.wallMs());
   const report = await audit(context, folder, signal);
   const losses = reportLosses(context, [report]);
-  const answer = { losses, ...reportNotes([report]) };
+  const answer = withNotes(losses, [report]);
   const isConfirmed = report.holders.some(
     ({ checkedAt = 0, lacks }) => checkedAt >= beganAt && isNothing(lacks),
   );

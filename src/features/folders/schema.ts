@@ -1,8 +1,8 @@
 import { type Static, Type } from "typebox";
 import { Count, FolderSummary, Ok } from "../../api/schema.ts";
 import { PolicyChange } from "../namespaces/schema.ts";
-import { lossesField, notesField } from "../losses/loss-schema.ts";
-import { DataCopies } from "../sync/schema.ts";
+import { lossesField } from "../losses/loss-schema.ts";
+import { DataCopies, notesField } from "../sync/schema.ts";
 
 const Text = Type.String({ minLength: 1, maxLength: 4_096 });
 const Time = Type.Number({ description: "Unix ms" });

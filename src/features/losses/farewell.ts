@@ -5,7 +5,7 @@ import { confirm } from "../../cli/input.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { farewellLimits } from "./limits.ts";
-import type { Loss, Losses } from "./loss-schema.ts";
+import type { Loss, Losses, NotedLosses } from "./loss-schema.ts";
 import { unchecked, withLosses } from "./losses.ts";
 
 export type Farewell = {
@@ -37,7 +37,10 @@ const refusals: readonly ErrorCode[] = [
 ];
 
 /** Prints the check's notes. Never rejects: a check that fails must not stop the farewell, and is reported as `unchecked`. */
-export async function findLosses(call: CommandContext, check: Promise<Losses>): Promise<Loss[]> {
+export async function findLosses(
+  call: CommandContext,
+  check: Promise<NotedLosses>,
+): Promise<Loss[]> {
   const line = new ProgressLine(call.io.stderr);
   line.show(() => "checking for last copies");
   try {
@@ -51,7 +54,10 @@ export async function findLosses(call: CommandContext, check: Promise<Losses>): 
   }
 }
 
-export function printNotes({ out }: CommandContext, { notes = [] }: Pick<Losses, "notes">): void {
+export function printNotes(
+  { out }: CommandContext,
+  { notes = [] }: Pick<NotedLosses, "notes">,
+): void {
   for (const note of notes) out.noteUnlessJson(note);
 }
 
@@ -84,7 +90,7 @@ type Revocation<T> = Omit<Farewell, "losses"> & {
 export async function revoke<T extends Partial<Losses>>(
   call: CommandContext,
   revocation: Revocation<T>,
-): Promise<Omit<T, "losses"> & { losses?: Loss[] }> {
+): Promise<Omit<T, "losses"> & Partial<Losses>> {
   const found = wouldAsk(call, revocation.yes)
     ? await findLosses(call, revocation.preview(farewellLimits.previewMs))
     : [];

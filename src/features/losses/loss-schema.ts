@@ -1,5 +1,5 @@
 import { type Static, Type } from "typebox";
-import { Lack } from "../sync/schema.ts";
+import { Lack, notesField } from "../sync/schema.ts";
 
 export const Loss = Type.Object(
   {
@@ -17,16 +17,14 @@ export const Loss = Type.Object(
 );
 export type Loss = Static<typeof Loss>;
 
-export const notesField = {
-  notes: Type.Optional(
-    Type.Array(Type.String(), {
-      description: "how folders were checked, if not every file was read; these are no warnings",
-    }),
-  ),
-};
-
-export const Losses = Type.Object({ losses: Type.Array(Loss), ...notesField }, { title: "Losses" });
+export const Losses = Type.Object({ losses: Type.Array(Loss) }, { title: "Losses" });
 export type Losses = Static<typeof Losses>;
+
+export const NotedLosses = Type.Object(
+  { ...Losses.properties, ...notesField },
+  { title: "NotedLosses" },
+);
+export type NotedLosses = Static<typeof NotedLosses>;
 
 /** For the response of a route that takes copies away. */
 export const lossesField = {

@@ -3,10 +3,9 @@ import { systemNamespaces } from "../../core/ids.ts";
 import type { DataReport } from "../../durability/auditor.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import { holdingLosses, holdingsOf, type LossContext, scopeLosses } from "./holder-losses.ts";
-import type { Loss, Losses } from "./loss-schema.ts";
+import type { Loss, NotedLosses } from "./loss-schema.ts";
 import { lossesOf, lossOf } from "./losses.ts";
-import { dataTitle } from "../sync/text.ts";
-import { copiesView } from "../sync/views.ts";
+import { copiesView, notesView } from "../sync/views.ts";
 
 export function reportLosses(
   context: Pick<LossContext, "node">,
@@ -20,12 +19,8 @@ export function reportLosses(
   return [...lossesOf(reports.map((report) => copiesView(context, report))), ...uncovered];
 }
 
-/** Says how the data was checked, where a deadline made a difference. Otherwise the field is left out. */
-export function reportNotes(reports: readonly DataReport[]): Pick<Losses, "notes"> {
-  const notes = reports.flatMap((report) =>
-    report.note === undefined ? [] : `${dataTitle(report)}: ${report.note}`,
-  );
-  return notes.length === 0 ? {} : { notes };
+export function withNotes(losses: Loss[], reports: readonly DataReport[]): NotedLosses {
+  return { losses, ...notesView(reports) };
 }
 
 /** Readers confirm that they have a namespace, but no new copy can fill from them. */

@@ -4,15 +4,15 @@ import { durabilityLimits } from "../../durability/limits.ts";
 import { scopeDataId } from "../../durability/scope-data.ts";
 import { findBound, findHeld } from "../namespace-resolver.ts";
 import type { LossContext } from "../losses/holder-losses.ts";
-import type { Losses } from "../losses/loss-schema.ts";
-import { reportLosses, reportNotes, writerLosses } from "../losses/own-losses.ts";
+import type { NotedLosses } from "../losses/loss-schema.ts";
+import { reportLosses, withNotes, writerLosses } from "../losses/own-losses.ts";
 
 /** What `purgeNamespace` would lose. Without `force` it refuses to lose entries, but knows nothing of a folder's contents. */
 export async function purgeLosses(
   context: LossContext,
   name: PrivateName,
   { force, signal }: { readonly force: boolean; readonly signal: AbortSignal },
-): Promise<Losses> {
+): Promise<NotedLosses> {
   const { durability, scopes } = context.node;
   const bound = findBound(context, name);
   if (bound !== undefined && scopes.get(bound.id) === undefined) return { losses: [] };
@@ -28,5 +28,5 @@ export async function purgeLosses(
     ...reportLosses(context, reports),
     ...(force && isWhole ? writerLosses(context, policy) : []),
   ];
-  return { losses, ...reportNotes(reports) };
+  return withNotes(losses, reports);
 }

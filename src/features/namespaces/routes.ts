@@ -6,7 +6,7 @@ import type { Policy } from "../../scopes/policy.ts";
 import { privateName } from "../namespace-resolver.ts";
 import { accessLosses } from "../losses/access-losses.ts";
 import type { LossContext } from "../losses/holder-losses.ts";
-import { Losses } from "../losses/loss-schema.ts";
+import { Losses, NotedLosses } from "../losses/loss-schema.ts";
 import {
   changePolicy,
   createNamespace,
@@ -103,7 +103,7 @@ export function namespaceRoutes(context: LossContext) {
     defineRoute("GET /v1/namespaces/{ns}/losses", {
       summary: "List what would be lost by deleting this node's copy of a private namespace",
       query: PurgeQuery,
-      response: { as: "json", schema: Losses },
+      response: { as: "json", schema: NotedLosses },
       handle: async ({ params, query: { force = false }, signal }) =>
         jsonReply(await purgeLosses(context, privateName(params.ns), { force, signal })),
     }),

@@ -9,7 +9,7 @@ import { scopeDataId } from "../../durability/scope-data.ts";
 import type { FeatureContext } from "../feature.ts";
 import { findBound, findHeld, privateName } from "../namespace-resolver.ts";
 import { Copies, CopiesQuery, SyncProgress, SyncRequest } from "./schema.ts";
-import { copiesView, progressView } from "./views.ts";
+import { copiesView, notesView, progressView } from "./views.ts";
 
 export function syncRoutes(context: FeatureContext) {
   const { durability } = context.node;
@@ -23,7 +23,8 @@ export function syncRoutes(context: FeatureContext) {
         const reports = await (query.check
           ? durability.check({ select, asksAll: true, withinMs: durabilityLimits.checkMs, signal })
           : durability.refresh(select));
-        return jsonReply({ data: reports.map((report) => copiesView(context, report)) });
+        const data = reports.map((report) => copiesView(context, report));
+        return jsonReply({ data, ...notesView(reports) });
       },
     }),
     defineRoute("POST /v1/sync", {

@@ -51,15 +51,24 @@ export const DataCopies = Type.Object(
       }),
       { description: "the others that should keep it" },
     ),
-    note: Type.Optional(
-      Type.String({ description: "with `check`: how it was checked, if not every file was read" }),
-    ),
   },
   { title: "DataCopies" },
 );
 export type DataCopies = Static<typeof DataCopies>;
 
-export const Copies = Type.Object({ data: Type.Array(DataCopies) }, { title: "Copies" });
+/** For the response of a route that scans folders within a deadline. */
+export const notesField = {
+  notes: Type.Optional(
+    Type.Array(Type.String(), {
+      description: "how folders were checked, if not every file was read; these are not warnings",
+    }),
+  ),
+};
+
+export const Copies = Type.Object(
+  { data: Type.Array(DataCopies), ...notesField },
+  { title: "Copies" },
+);
 
 const selection = {
   namespace: Type.Optional(

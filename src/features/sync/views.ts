@@ -7,6 +7,7 @@ import type { FeatureContext } from "../feature.ts";
 import { distinctName, memberName } from "../namespace-errors.ts";
 import { fixesOf } from "./fixes.ts";
 import type * as schema from "./schema.ts";
+import { dataTitle } from "./text.ts";
 
 type ViewContext = Pick<FeatureContext, "node">;
 
@@ -18,7 +19,7 @@ export function lackView(lack: Lack): schema.Lack {
 }
 
 export function copiesView(context: ViewContext, report: DataReport): schema.DataCopies {
-  const { kind, name, onlyHere, incoming, holders, note } = report;
+  const { kind, name, onlyHere, incoming, holders } = report;
   const members = holders.map(({ peer, contact, isIndirect, isPresumed, lacks, checkedAt }) => ({
     peerId: peer,
     name: memberName(context, peer),
@@ -28,14 +29,15 @@ export function copiesView(context: ViewContext, report: DataReport): schema.Dat
     ...(isIndirect && { isIndirect }),
     ...(isPresumed && contact === "online" && { isPresumed }),
   }));
-  return {
-    kind,
-    name,
-    onlyHere: lackView(onlyHere),
-    incoming: lackView(incoming),
-    members,
-    ...(note !== undefined && { note }),
-  };
+  return { kind, name, onlyHere: lackView(onlyHere), incoming: lackView(incoming), members };
+}
+
+/** Says how the data was checked, where a deadline made a difference. Otherwise the field is left out. */
+export function notesView(reports: readonly DataReport[]): { notes?: string[] } {
+  const notes = reports.flatMap((report) =>
+    report.note === undefined ? [] : `${dataTitle(report)}: ${report.note}`,
+  );
+  return notes.length === 0 ? {} : { notes };
 }
 
 export function progressView(context: ViewContext, progress: SyncProgress): schema.SyncProgress {

@@ -35,7 +35,7 @@ test("backup, the list of losses and folder leave go by file times, say so, and 
   ]);
   expect.soft(losses).toEqual({ losses: [], notes: [note] });
   expect.soft(purge).toEqual({ losses: [], notes: [note] });
-  expect.soft(copies.data).toMatchObject([{ note: expect.stringContaining(checked) }]);
+  expect.soft(copies.notes).toEqual([note]);
   expect.soft((await run("namespace", "drain")).err).toContain(`folder ${name}: ${checked}`);
   const left = await run("folder", "leave", name);
   expect(left.err.split("\n")).toEqual([note, expect.stringMatching(/^Left/), ""]);
