@@ -170,7 +170,7 @@ test("members that 0.4.0 left far over their quotas recover on an upgrade", asyn
       return (await ann.attempt(`sync --timeout 2s`)).code !== 0;
     });
     await ann.run(`kv del -n ${ns} gone`);
-    expect(await bob.keys(ns)).toContain("gone");
+    expect(await bob.attempt(`kv get -n ${ns} gone`)).toMatchObject({ code: 0 });
   }
   await switchOff(ann, bob);
   ann.build = root;
