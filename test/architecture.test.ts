@@ -126,7 +126,8 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   schedules: ["council"],
   services: ["files"],
   top: ["health"],
-  ui: ["files", "folders", "health", "losses", "members", "namespaces", "services"],
+  ui: ["files", "folders", "health", "losses", "members", "namespaces", "services", "usage"],
+  usage: ["files", "folders", "jobs"],
 };
 /** Commands that create a node or start its daemon may also import `src/daemon`. */
 const nodeCommands =

@@ -48,6 +48,11 @@ export const commands: CommandList = {
           load: async () => (await import("./sync/commands.ts")).syncCommand,
         },
         {
+          name: "usage",
+          summary: "show what takes disk space, and how to free it",
+          load: async () => (await import("./usage/commands.ts")).usageCommand,
+        },
+        {
           name: "doctor",
           summary: "diagnose problems and suggest fixes",
           load: async () => (await import("./admin/commands.ts")).doctorCommand,
@@ -306,6 +311,8 @@ export const commands: CommandList = {
     daemon: "up",
     del: "kv del",
     diagnose: "doctor",
+    df: "usage",
+    du: "usage",
     folders: "folder ls",
     get: "kv get",
     hook: "on",

@@ -24,6 +24,7 @@ import { feature as sets } from "./sets/index.ts";
 import { feature as sync } from "./sync/index.ts";
 import { feature as trace } from "./trace/index.ts";
 import { feature as ui } from "./ui/index.ts";
+import { feature as usage } from "./usage/index.ts";
 import { feature as webApps } from "./web-apps/index.ts";
 
 export const builtInFeatures: readonly Feature[] = [
@@ -50,6 +51,7 @@ export const builtInFeatures: readonly Feature[] = [
   sync, // after all that have data sets, or it would tell members that this node has none
   trace,
   ui,
+  usage,
   webApps,
   memberHealth, // last, or it would tell members that features which have not started are fine
 ];

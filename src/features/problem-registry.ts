@@ -58,7 +58,7 @@ export const problemRegistry = {
   FILES_QUOTA: {
     severity: "warning",
     meaning: "The setting `files.quota` leaves no room for a share that this node should keep.",
-    fix: "Remove or unpin shares, or raise `files.quota`.",
+    fix: "See what to remove with `coterie usage`, or raise `files.quota`.",
   },
   FOLDERS_UNREADABLE: {
     severity: "error",

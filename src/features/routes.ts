@@ -26,6 +26,7 @@ import type { setRoutes } from "./sets/routes.ts";
 import type { syncRoutes } from "./sync/routes.ts";
 import type { traceRoutes } from "./trace/routes.ts";
 import type { uiRoutes } from "./ui/routes.ts";
+import type { usageRoutes } from "./usage/routes.ts";
 import type { tokenRoutes } from "./web-apps/routes.ts";
 
 declare const route: ReturnType<
@@ -58,6 +59,7 @@ declare const route: ReturnType<
   | typeof traceRoutes
   | typeof tokenRoutes
   | typeof uiRoutes
+  | typeof usageRoutes
 >[number];
 
 /** An inferred type is published in full, so its declaration imports none of the features' classes. */

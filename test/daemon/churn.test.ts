@@ -4,7 +4,14 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { root, until } from "../support/daemon-process.ts";
 import { buildRelease } from "../releases/build.ts";
-import { expectKeys, foundGroup, inSync, type Laptop, switchOff, switchOn } from "../support/laptops.ts";
+import {
+  expectKeys,
+  foundGroup,
+  inSync,
+  type Laptop,
+  switchOff,
+  switchOn,
+} from "../support/laptops.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
@@ -109,7 +116,10 @@ test("a quota of 1 MiB sustains ten times its size in public keys", async (conte
     await inSync(ann, bob);
     await switchOff(ann, bob);
     await switchOn(32 * month, ann, bob);
-    await until("the deletions are collected", async () => (await ann.daemon.client.status()).state.entries < 100);
+    await until(
+      "the deletions are collected",
+      async () => (await ann.daemon.client.status()).state.entries < 100,
+    );
   }
   expect((lastKey - firstKey) * deletionBytes).toBeGreaterThan(10 * MiB);
   await bob.run("kv put next v");
@@ -246,7 +256,7 @@ test("a compacted folder takes new files, and no holder that was away brings a f
     }
     return "never full";
   };
-  expect((await fill()).replaceAll(/\s+/g, " ")).toContain("coterie folder compact notes");
+  expect((await fill()).replaceAll(/\s+/g, " ")).toContain(" folder compact notes");
   rmSync(pathOf(ann, deep[0]!), { recursive: true });
   await settle();
   expect(await paused.attempt("folder compact notes")).toMatchObject({

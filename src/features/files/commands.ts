@@ -124,7 +124,8 @@ export function shareCommands(share: Command): void {
     .command("gc")
     .summary("garbage-collect unreferenced blocks")
     .description("The daemon does this in the background; this command does all of it now.")
-    .examples("coterie share gc")
+    .option("--cache", "also delete cached downloads and delivered results of jobs")
+    .examples("coterie share gc", "coterie share gc --cache")
     .run(gc);
   share
     .command("diag")
@@ -317,9 +318,10 @@ async function unpin({ client, out }: CommandContext, what: string): Promise<voi
   else out.note("unpinned; it stays on this node only while other members need this copy");
 }
 
-async function gc(call: CommandContext): Promise<void> {
+async function gc(call: CommandContext, { cache }: { readonly cache?: boolean }): Promise<void> {
   const { client, out } = call;
-  const usage = await showProgress(call, client.stream("POST /v1/blocks/collect"));
+  const query = cache ? { cache } : {};
+  const usage = await showProgress(call, client.stream("POST /v1/blocks/collect", { query }));
   if (out.json) return out.printJson(usage);
   const used = `${humanBytes(usage.diskBytes)} of ${humanBytes(usage.quotaBytes)} used`;
   return out.printLine(`${humanBytes(usage.freedBytes)} freed; ${used}`);

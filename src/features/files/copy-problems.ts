@@ -2,6 +2,7 @@
 import { failure, type Problem, published, warning } from "../problem.ts";
 import type { DamagedCopy } from "./copy-repair.ts";
 import type { FailedFetch, ShortShare } from "./replicator.ts";
+import { quotaAdvice } from "./limits.ts";
 
 const namesMax = 3;
 const fix =
@@ -55,8 +56,7 @@ export function* fetchProblems(fetches: readonly FailedFetch[]): Generator<Probl
   }
   if (quota !== undefined) {
     const message = `files.quota leaves no room for a copy of ${namesOf(quota)}`;
-    const remedy = "remove shares, unpin, or run: coterie config set files.quota SIZE";
-    yield published(warning("FILES_QUOTA", message, remedy));
+    yield published(warning("FILES_QUOTA", message, quotaAdvice));
   }
   if (other !== undefined) {
     const message = `could not fetch a copy of ${namesOf(other)}`;

@@ -247,9 +247,10 @@ export class Files {
     return this.#deps.blocks.usage();
   }
 
-  /** Collects all garbage now. */
-  collect(signal: AbortSignal) {
+  /** Collects all garbage now, and with `cache` also what is only cached. */
+  collect(signal: AbortSignal, { cache = false }: { readonly cache?: boolean } = {}) {
     return this.#progress(signal, async (_progress, inner) => {
+      if (cache) await this.#deps.blocks.evictAll(inner);
       const freedBytes = await this.#deps.blocks.collect(inner);
       return { freedBytes, ...this.usage() };
     });

@@ -10,6 +10,7 @@ import { failure, messagesOf } from "../problem.ts";
 import { checksOf, underWay } from "../reporting.ts";
 import { Announcer } from "./announcer.ts";
 import { BlockStore } from "./blocks/block-store.ts";
+import { ContentCache } from "./content-cache.ts";
 import { createContentStore, unavailableContent } from "./content.ts";
 import { copyProblems, damageProblems, fetchProblems } from "./copy-problems.ts";
 import { CopyRepair } from "./copy-repair.ts";
@@ -29,7 +30,13 @@ import { HashThread } from "./transfer/verify.ts";
 type TransferTools = { readonly hasher: HashThread; readonly rateLimiters: RateLimiters };
 
 type FilesApi = ContentStore &
-  TransferTools & { readonly sites: ShareSites; readonly listShares: Files["list"] };
+  TransferTools & {
+    readonly sites: ShareSites;
+    readonly listShares: Files["list"];
+    readonly cache: ContentCache;
+    /** Absent while the block store cannot be used. */
+    readonly blocks?: Pick<BlockStore, "roots" | "usage">;
+  };
 
 export const feature: Feature<FilesApi> = {
   name: "files",
@@ -55,6 +62,7 @@ export const feature: Feature<FilesApi> = {
           ...tools,
           sites: shareSites(unavailable, unavailable),
           listShares: unavailable,
+          cache: new ContentCache(),
         },
         dataSets: () => [unavailableData(reason)],
         content,
@@ -150,8 +158,10 @@ async function startFiles(
   replicator.start();
   repair.start();
   const stopPublishing = await publishFreeSpace(context, freeSpace);
+  const cache = new ContentCache(blocks);
   const filesDeps = {
     ...deps,
+    fetcher: cache.explaining(deps.fetcher),
     protection: new ShareProtection({ ...deps, self, nameOf: (peer) => members.name(peer) }),
     repairedAt: (root: string) => replicator.repairedAt.get(root),
   };
@@ -164,7 +174,7 @@ async function startFiles(
   ];
   const sites = shareSites(() => files, sharedAt.bind(undefined, context));
   return {
-    api: { ...content, ...tools, sites, listShares: () => files.list() },
+    api: { ...content, ...tools, sites, listShares: () => files.list(), cache, blocks },
     holdings: () => catalog.all().map(({ name, holders }) => ({ kind: "share", name, holders })),
     dataSets: () => data.dataSets(),
     answerers: () => [data.answerer],

@@ -161,3 +161,7 @@ export const fileLimits = {
   /** An idle channel is closed after this time. */
   blockIdleMs: 60_000,
 } as const;
+
+/** Shares, pins and jobs can each fill the quota, and only `usage` knows which of them does. */
+export const quotaAdvice =
+  "see what to remove with: coterie usage; or raise the quota with: coterie config set files.quota SIZE; then run: coterie config reload";

@@ -7,6 +7,7 @@ import type { BlockStore } from "./blocks/block-store.ts";
 import type { RetentionReason } from "./blocks/index-rows.ts";
 import { OfflineDag } from "./dag.ts";
 import { freeSpaceOf } from "./free-space.ts";
+import { quotaAdvice } from "./limits.ts";
 import type { ShareState } from "./shares.ts";
 import type { DagFetcher } from "./transfer/transfer.ts";
 import type { ReadBlock } from "./unixfs.ts";
@@ -123,8 +124,6 @@ function checkFreeSpace(bytes: number, blocks: Pick<BlockStore, "usage">): void 
   throw new CoterieError(
     "FILES_QUOTA",
     `the share has ${size} MiB, but only ${available} MiB of files.quota are free`,
-    {
-      hint: "raise the quota with: coterie config set files.quota SIZE, or remove shares and unpin",
-    },
+    { hint: quotaAdvice },
   );
 }

@@ -74,6 +74,15 @@ const bytesType = "application/octet-stream";
 const carType = "application/vnd.ipld.car";
 
 /** `files` throws if the block store could not be opened. */
+const CollectQuery = Type.Object(
+  {
+    cache: Type.Optional(
+      Type.Boolean({ description: "also delete cached downloads and delivered results of jobs" }),
+    ),
+  },
+  { additionalProperties: false },
+);
+
 export function filesRoutes(files: () => Files) {
   return [...shareRoutes(files), ...contentRoutes(files), ...storeRoutes(files)];
 }
@@ -182,8 +191,9 @@ function storeRoutes(files: () => Files) {
     }),
     defineRoute("POST /v1/blocks/collect", {
       summary: "Delete all unreferenced blocks",
+      query: CollectQuery,
       response: { as: "events", schema: progressSchema(CollectResult) },
-      handle: ({ signal }) => progressReply(files().collect(signal)),
+      handle: ({ query, signal }) => progressReply(files().collect(signal, query)),
     }),
     defineRoute("POST /v1/blocks/verify", {
       summary: "Read all blocks and compare them with their CIDs",

@@ -16,6 +16,8 @@ export type FoldersApi = {
   list(): FolderSummary[];
   /** Includes the folders that this node has not joined. */
   listAll(): Promise<FolderList>;
+  /** `id` is that of the folder's namespace. */
+  directories(): { readonly id: string; readonly name: string; readonly path: string }[];
 };
 
 export const feature: Feature<FoldersApi> = {
@@ -28,7 +30,12 @@ export const feature: Feature<FoldersApi> = {
     await folders.start();
     const list = (): FolderSummary[] => folders.list().map(summaryOf);
     return {
-      api: { list, listAll: () => listOf(context, folders) },
+      api: {
+        list,
+        listAll: () => listOf(context, folders),
+        directories: () =>
+          folders.list().map(({ name, settings: { id, path } }) => ({ id, name, path })),
+      },
       routes: folderRoutes(context, folders),
       problems: () => problemsOf(folders),
       status: () => ({ list: list(), problems: messagesOf(problemsOf(folders)) }),

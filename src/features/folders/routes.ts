@@ -3,6 +3,7 @@ import { eventStream, jsonReply } from "../../api/reply.ts";
 import { defineRoute, type Reply } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
+import { DiskMeter } from "../../host/disk-meter.ts";
 import type { FeatureContext } from "../feature.ts";
 import { withLosses } from "../losses/losses.ts";
 import { Compacted, compactFolder } from "./compact.ts";
@@ -11,6 +12,7 @@ import { checkPath, conflictsOf, explain } from "./explain.ts";
 import type { Folder } from "./folder.ts";
 import type { Folders } from "./folders.ts";
 import { originalOf } from "./model/paths.ts";
+import { measureOwnSpace } from "./own-space.ts";
 import { resolveConflict } from "./resolve.ts";
 import { historyOf, restore } from "./restore.ts";
 import * as schema from "./schema.ts";
@@ -54,6 +56,14 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       summary: "Get a folder's progress, and the paths that are not in sync",
       response,
       handle: ({ params }) => details(folders.get(params.name)),
+    }),
+    defineRoute("GET /v1/folders/{name}/space", {
+      summary: "Measure the disk space that a folder's directory takes besides its files",
+      response: { as: "json", schema: schema.FolderSpace },
+      handle: async ({ params, signal }) => {
+        const { path } = folders.get(params.name).settings;
+        return jsonReply(await measureOwnSpace(new DiskMeter(signal), path));
+      },
     }),
     defineRoute("PATCH /v1/folders/{name}", {
       summary: "Pause or resume a folder",

@@ -123,6 +123,15 @@ export const FolderDetails = Type.Object(
 );
 export type FolderDetails = Static<typeof FolderDetails>;
 
+export const FolderSpace = Type.Object(
+  {
+    historyBytes: Type.Integer({ minimum: 0, description: "earlier versions of files" }),
+    temporaryBytes: Type.Integer({ minimum: 0, description: "unfinished downloads" }),
+  },
+  { title: "FolderSpace" },
+);
+export type FolderSpace = Static<typeof FolderSpace>;
+
 const version = {
   kind: Type.String({ description: "file, directory, link, deleted, moved aside or unsupported" }),
   size: Type.Union([Count, Type.Null()]),

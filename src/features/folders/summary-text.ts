@@ -3,7 +3,7 @@ import { memberNames } from "../../cli/member-names.ts";
 import { isNothing, isSettled } from "../../durability/amount.ts";
 import type { DataCopies } from "../sync/schema.ts";
 import { amountText, namesText } from "../sync/text.ts";
-import type { JoinedFolder } from "./schema.ts";
+import type { FolderSpace, JoinedFolder } from "./schema.ts";
 
 type Member = DataCopies["members"][number];
 
@@ -66,6 +66,21 @@ export function memberText(folder: JoinedFolder, member: Member): string {
   return contact === "online"
     ? standing
     : `${standing}; ${contact === "silent" ? "no answer" : contact}`;
+}
+
+/** Less than this is not worth a line. */
+const ownBytesShownMin = 2 ** 20;
+
+/** Such as `80 MiB, with 76 MiB of history`; undefined if the files are nearly all of it. */
+export function spaceText(
+  { bytes }: JoinedFolder,
+  { historyBytes, temporaryBytes }: FolderSpace,
+): string | undefined {
+  const shown = Object.entries({ history: historyBytes, "unfinished downloads": temporaryBytes })
+    .filter(([, size]) => size >= ownBytesShownMin)
+    .map(([what, size]) => `${humanBytes(size)} of ${what}`);
+  if (shown.length === 0) return undefined;
+  return `${humanBytes(bytes + historyBytes + temporaryBytes)}, with ${shown.join(" and ")}`;
 }
 
 export function summaryText(folder: JoinedFolder): string {

@@ -11,6 +11,8 @@ export class ContentUses {
   readonly #clock: Clock;
   readonly #content: Pick<ContentStore, "kept" | "release">;
   readonly #counts = new Map<string, number>();
+  /** Those whose release is delayed. */
+  readonly #unused = new Set<string>();
 
   constructor(clock: Clock, content: Pick<ContentStore, "kept" | "release">) {
     this.#clock = clock;
@@ -30,12 +32,20 @@ export class ContentUses {
     for (const { cid } of contents) {
       const count = (this.#counts.get(cid) ?? 1) - 1;
       this.#counts.set(cid, count);
+      if (count > 0) continue;
+      this.#unused.add(cid);
       // later, since another job may just have stored the same content
-      if (count === 0) this.#clock.after(releaseDelayMs, () => this.#releaseUnused(cid));
+      this.#clock.after(releaseDelayMs, () => this.#releaseUnused(cid));
     }
   }
 
+  /** Releases without the delay. No job may be storing its result meanwhile. */
+  releaseNow(): void {
+    for (const cid of this.#unused) this.#releaseUnused(cid);
+  }
+
   #releaseUnused(cid: string): void {
+    this.#unused.delete(cid);
     if (this.#counts.get(cid) !== 0) return;
     this.#counts.delete(cid);
     this.#content.release(cid);

@@ -21,6 +21,7 @@ import { underWay } from "../reporting.ts";
 import { ContentUses } from "./content-uses.ts";
 import { createProcessExecutor } from "./executors/process.ts";
 import { createSlurmExecutor } from "./executors/slurm.ts";
+import { type JobStorage, storageOf } from "./storage.ts";
 import { Jobs } from "./submitter/jobs.ts";
 import { RowWriter } from "./json-rows.ts";
 import { Lenders } from "./lenders.ts";
@@ -28,16 +29,20 @@ import { Lending, type LendingSettings } from "./worker/lending.ts";
 import { lendingRoutes } from "./worker/lending-routes.ts";
 import { LocalWorker } from "./worker/local-worker.ts";
 import { OwnerUse } from "./worker/owner-use.ts";
+import { deliveredBy, evictionError } from "./submitter/results.ts";
 import { jobRoutes } from "./submitter/routes.ts";
 import { WorkerLease } from "./worker/worker-lease.ts";
 import { serveSubmitters } from "./worker/worker-server.ts";
 import { Workplace } from "./worker/workplace.ts";
 
-export const feature: Feature = { name: "jobs", needs: [council, files], start };
+type JobsApi = { storage(): JobStorage };
 
-async function start(context: FeatureContext): Promise<RunningFeature> {
+export const feature: Feature<JobsApi> = { name: "jobs", needs: [council, files], start };
+
+async function start(context: FeatureContext): Promise<RunningFeature<JobsApi>> {
   const { clock, log, machine, paths } = context;
   const content = apiOf(context, files);
+  const { cache } = content;
   const uses = new ContentUses(clock, content);
   const rows = new RowWriter(context);
   const lenders = new Lenders(context);
@@ -66,7 +71,11 @@ async function start(context: FeatureContext): Promise<RunningFeature> {
     await placeOf(lending.settings),
   );
   await localWorker.start();
-  const jobs = new Jobs({ ...context, content, lenders, localWorker, rows, uses });
+  const jobs = new Jobs({ ...context, cache, content, lenders, localWorker, rows, uses });
+  cache.explainEvictions((cid) => {
+    const job = deliveredBy(jobs.list(), cid);
+    return job && evictionError(job);
+  });
   const change = async (settings: LendingSettings | undefined): Promise<void> => {
     const before = lending.settings;
     if (settings === undefined) await lending.end();
@@ -87,8 +96,11 @@ async function start(context: FeatureContext): Promise<RunningFeature> {
     jobs.tick();
   });
   return {
+    api: {
+      storage: () => storageOf(jobs.list(), localWorker, lending.settings?.folder ?? paths.jobs),
+    },
     routes: [
-      ...jobRoutes({ ...context, content, jobs, lenders, localWorker, uses }),
+      ...jobRoutes({ ...context, cache, content, jobs, lenders, localWorker, uses }),
       ...lendingRoutes(context, { change, lending, localWorker }),
     ],
     status: () => ({ unfinished: jobs.unfinished, lent: localWorker.running().length }),

@@ -34,6 +34,7 @@ const allowedRoutes: ReadonlySet<string> = new Set([
   "GET /v1/doctor",
   "GET /v1/jobs",
   "GET /v1/schedules",
+  "GET /v1/usage",
   // none of those that change something runs a program, changes a setting or returns the root key
   "PUT /v1/kv/{ns}/{key}",
   "POST /v1/undo/{ns}/{key}",

@@ -1,5 +1,6 @@
 /** What the page of `coterie ui` says about who has the data. */
-import { renameSync, utimesSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { renameSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import {
@@ -83,6 +84,25 @@ export function testCopies(setup: () => Setup): void {
     await page.getByRole("radio", { name: /by other, .*2021/ }).waitFor();
     const lines = await page.getByRole("region", { name: "Differences" }).innerText();
     expect(lines).toContain("- <b>2021\n+ <b>2019");
+  });
+
+  test("disk space is counted when its view opens, and again only on request", async () => {
+    const { page, one, name, a } = await openFolder({ old: "1" });
+    let counts = 0;
+    page.on("request", (request) => (counts += Number(request.url().includes("/usage"))));
+    await page.clock.install();
+    await page.getByRole("link", { name: "Usage" }).press("Enter");
+    const files = page
+      .getByRole("region", { name: `Folder ${name}:` })
+      .getByRole("listitem")
+      .filter({ hasText: /^files/ });
+    await files.getByText(`coterie folder leave ${name}`).waitFor();
+    writeFileSync(join(a, "large"), randomBytes(3 * 2 ** 20));
+    await page.clock.runFor(10_000);
+    await settled(one, name);
+    await press(page, "Count again");
+    await files.getByText("3.0 MiB").waitFor();
+    expect(counts).toBe(2);
   });
 
   test("another member's problem is shown on request, and this node's own with its fix", async () => {

@@ -129,6 +129,11 @@ describe("a request is refused", () => {
   });
 });
 
+test("a token cannot read the usage, which names other namespaces and folders", async () => {
+  expect(await fixture.client.request("GET /v1/usage")).toHaveProperty("groups");
+  expect((await ask("GET", "/v1/usage")).status).toBe(404);
+});
+
 test("a restored node knows its tokens", async () => {
   const reader = new BackupReader();
   const chunks = await collect(fixture.client.streamBytes("GET /v1/backup"));

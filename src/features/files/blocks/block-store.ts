@@ -6,7 +6,7 @@ import type { CID } from "multiformats/cid";
 import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Hasher } from "../../../core/ports.ts";
-import { fileLimits } from "../limits.ts";
+import { fileLimits, quotaAdvice } from "../limits.ts";
 import type { FilesUsage } from "../schemas.ts";
 import { SizedCache } from "../sized-cache.ts";
 import { AwaitedBlocks } from "./awaited-blocks.ts";
@@ -225,6 +225,14 @@ export class BlockStore implements Blocks {
     return this.#collector.collectAll(signal);
   }
 
+  /**
+   * Turns all that is only cached into garbage.
+   * @internal
+   */
+  evictAll(signal: AbortSignal): Promise<void> {
+    return this.#collector.evictAll(signal);
+  }
+
   /** Reads every block and compares it with its CID. Damaged ones are removed from the index. */
   async *verify(signal: AbortSignal): AsyncGenerator<BlockCheck> {
     for await (const { key } of this.#stored(signal)) {
@@ -378,8 +386,6 @@ function quotaExceeded({ quotaBytes, liveBytes }: FilesUsage): CoterieError {
   return new CoterieError(
     "FILES_QUOTA",
     `the quota for files is full: ${used} of ${quota} MiB are used`,
-    {
-      hint: "remove shares, unpin, or raise the quota with: coterie config set files.quota SIZE",
-    },
+    { hint: quotaAdvice },
   );
 }

@@ -6,6 +6,7 @@
  * writers seldom wait for space; a writer that does collects without pauses.
  */
 import PQueue from "p-queue";
+import { createYielder } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
@@ -89,6 +90,15 @@ export class GarbageCollector {
     await this.#deps.packs.sealIfGarbage(garbageShareMinWhenShort);
     while (await this.#compact(garbageShareMinWhenShort, pause));
     return Math.max(0, before - this.#deps.packs.diskBytes);
+  }
+
+  /** Releases all roots that are only cached. */
+  async evictAll(signal: AbortSignal): Promise<void> {
+    const breathe = createYielder(this.#deps.clock);
+    while (this.#evict()) {
+      await breathe();
+      signal.throwIfAborted();
+    }
   }
 
   /** Frees space for a write. Returns false if it does not fit into the quota. */

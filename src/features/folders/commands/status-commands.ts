@@ -4,15 +4,17 @@ import { listNames, withNames } from "../../../cli/member-names.ts";
 import { requestNames } from "../../../cli/request-names.ts";
 import { ProgressLine } from "../../../cli/output.ts";
 import { type Column, truncate } from "../../../cli/table.ts";
-import { CoterieError, exitCodes } from "../../../core/errors.ts";
+import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts";
 import { lackText } from "../../sync/text.ts";
-import type { FolderDetails } from "../schema.ts";
-import { activityText, isUnasked, memberText, summaryText } from "../summary-text.ts";
+import type { FolderDetails, FolderSpace } from "../schema.ts";
+import { activityText, isUnasked, memberText, spaceText, summaryText } from "../summary-text.ts";
 import { findFolders } from "./find-folder.ts";
 
 const pollMs = 100;
 const problemsShownMax = 20;
 const membersShownMax = 10;
+
+type MeasuredFolder = FolderDetails & { readonly space?: FolderSpace };
 
 type Row = Readonly<Record<"name" | "state" | "files" | "size" | "path", string>>;
 const columns: readonly Column<Row>[] = [
@@ -47,12 +49,12 @@ export async function status(
   { wait = false }: { readonly wait?: boolean },
 ): Promise<number> {
   const { client, out } = call;
-  const folders: FolderDetails[] = [];
+  const folders: MeasuredFolder[] = [];
   for (const { name, state } of await findFolders(call, given)) {
     const route =
       wait || state === "paused" ? "POST /v1/folders/{name}/scan" : "GET /v1/folders/{name}";
     const folder = await client.request(route, { name });
-    folders.push(wait ? await untilSettled(call, folder) : folder);
+    folders.push(await withSpace(call, wait ? await untilSettled(call, folder) : folder));
   }
   if (out.json) await out.printJson({ folders });
   else for (const folder of folders) await printFolder(call, folder);
@@ -60,6 +62,17 @@ export async function status(
     out.noteUnlessJson(`No folders. Add one with: ${call.commandLine("folder add DIRECTORY")}`);
   const isAmiss = folders.some(({ warnings, state }) => warnings.length > 0 || state === "paused");
   return wait && isAmiss ? exitCodes.partial : exitCodes.ok;
+}
+
+/** An older daemon does not measure it. */
+async function withSpace(call: CommandContext, folder: FolderDetails): Promise<MeasuredFolder> {
+  try {
+    const space = await call.client.request("GET /v1/folders/{name}/space", { name: folder.name });
+    return { ...folder, space };
+  } catch (error) {
+    if (toCoterieError(error).code === "NO_ROUTE") return folder;
+    throw error;
+  }
 }
 
 /** Shows progress meanwhile. */
@@ -106,7 +119,7 @@ function* copiesRows(folder: FolderDetails, membersMax: number): Generator<[stri
   if (shown.length < members.length) yield ["", `and ${members.length - shown.length} more`];
 }
 
-export async function printFolder(call: CommandContext, folder: FolderDetails): Promise<void> {
+export async function printFolder(call: CommandContext, folder: MeasuredFolder): Promise<void> {
   const { out } = call;
   if (out.json) return out.printJson(folder);
   const nameOf = await requestNames(call);
@@ -116,6 +129,8 @@ export async function printFolder(call: CommandContext, folder: FolderDetails): 
     out.printWrapped(`  ${title.padEnd(11)}${escapeText(text)}`);
   await out.printWrapped(escapeText(`${name}: ${summaryText(named)}`));
   await row("directory", path);
+  const space = folder.space && spaceText(folder, folder.space);
+  if (space !== undefined) await row("on disk", `${space}; see: ${call.commandLine("usage")}`);
   await row("writers", listNames(nameOf, writers, folder.writerIds) || "nobody");
   if (readers.length > 0) await row("readers", listNames(nameOf, readers, folder.readerIds));
   for (const [title, text] of copiesRows(named, out.tty ? membersShownMax : Infinity))

@@ -1,19 +1,20 @@
 /** `coterie jobs`: the jobs that this node submitted. */
 import type { Command } from "../../../cli/command.ts";
 import type { CommandContext } from "../../../cli/context.ts";
-import { escapeText, humanBytes, humanDuration, isoTime } from "../../../cli/format.ts";
+import { escapeText, humanBytes, humanDuration, isoTime, plural } from "../../../cli/format.ts";
 import type { NameOf } from "../../../cli/member-names.ts";
 import { requestNames } from "../../../cli/request-names.ts";
 import { limitOption } from "../../../cli/options.ts";
 import { type Column, timeColumn } from "../../../cli/table.ts";
 import { printStreams } from "./print-job.ts";
+import type { ResultPart } from "../submitter/job.ts";
 import type { JobView } from "../submitter/routes.ts";
 
 const idShown = 8;
 const idArgument = ["<job>", "job id, or a prefix of it"] as const;
 
 export function jobsCommands(jobs: Command): void {
-  jobs.synonyms({ explain: "why", kill: "cancel", output: "logs", rm: "cancel" });
+  jobs.synonyms({ explain: "why", kill: "cancel", output: "logs", remove: "rm", prune: "rm" });
   jobs
     .command("ls")
     .summary("list the latest jobs of this node")
@@ -39,6 +40,14 @@ export function jobsCommands(jobs: Command): void {
     .argument(...idArgument)
     .examples("coterie jobs cancel 3f2a")
     .run(cancel);
+  jobs
+    .command("rm")
+    .summary("remove jobs that have ended, with their results")
+    .description("Results that you have not received are lost. Files that --out has written stay.")
+    .argument("[job...]", "job ids, or prefixes of them")
+    .option("--ended", "remove all jobs that have ended")
+    .examples("coterie jobs rm 3f2a", "coterie jobs rm --ended")
+    .run(rm);
   jobs
     .command("why")
     .summary("show for each member why a job does not run there, or how it failed")
@@ -87,11 +96,6 @@ async function show(call: CommandContext, id: string): Promise<void> {
   if (out.json) return out.printJson(job);
   const nameOf = await requestNames(call);
   const { cpus, command, inputs, memoryBytes, timeoutMs } = job.spec;
-  const { files, stderr, stdout } = job.outcome ?? {};
-  const content = (found: typeof files | typeof stdout): string => {
-    if (!found) return "-";
-    return "cid" in found ? `${found.cid}  ${humanBytes(found.bytes)}` : humanBytes(found.bytes);
-  };
   const lines = [
     ["job", job.id],
     ["state", job.problem === null ? job.state : `${job.state}: ${job.problem}`],
@@ -100,9 +104,9 @@ async function show(call: CommandContext, id: string): Promise<void> {
     ["submitted", isoTime(job.submittedAt)],
     ["ended", job.endedAt === null ? "-" : isoTime(job.endedAt)],
     ...inputs.map(({ cid, name }) => ["input", `${cid}  ${name}`]),
-    ["files", content(files)],
-    ["stdout", content(stdout)],
-    ["stderr", content(stderr)],
+    ["files", partText(job, "files")],
+    ["stdout", partText(job, "stdout")],
+    ["stderr", partText(job, "stderr")],
     ...job.attempts.map(({ name, peerId, problem, startedAt, state }) => {
       const text = `${isoTime(startedAt)}  ${nameOf(peerId, name ?? peerId)}  ${state}`;
       return ["attempt", problem === null ? text : `${text}: ${problem}`];
@@ -111,6 +115,15 @@ async function show(call: CommandContext, id: string): Promise<void> {
   for (const [label = "", text = ""] of lines) {
     await out.printWrapped(`${label.padEnd(11)}${escapeText(text)}`);
   }
+}
+
+function partText({ delivered, evicted, outcome }: JobView, part: ResultPart): string {
+  const found = outcome?.[part];
+  if (!found) return "-";
+  if (!("cid" in found)) return humanBytes(found.bytes);
+  const text = `${found.cid}  ${humanBytes(found.bytes)}`;
+  if (evicted?.includes(part)) return `${text}, delivered and then evicted`;
+  return delivered?.includes(part) ? `${text}, delivered` : text;
 }
 
 async function logs(
@@ -128,6 +141,16 @@ async function cancel({ client, out }: CommandContext, id: string): Promise<void
     out.note(
       job.state === "cancelled" ? "the job was cancelled" : `the job had already ${job.state}`,
     );
+}
+
+async function rm(
+  { client, out }: CommandContext,
+  ids: string[],
+  { ended = false }: { readonly ended?: boolean },
+): Promise<void> {
+  const answer = await client.request("POST /v1/jobs/remove", { json: { ids, ended } });
+  if (out.json) await out.printJson(answer);
+  else out.note(`removed ${plural(answer.removed.length, "job")}`);
 }
 
 async function why(call: CommandContext, id: string): Promise<void> {

@@ -20,6 +20,7 @@ import { jobLimits } from "../limits.ts";
 import { placeFiles } from "./place-files.ts";
 import { type RequestOptions, requestsOf, saveStdin } from "./job-requests.ts";
 import { printOutput, printStreams, waitingText } from "./print-job.ts";
+import { type ResultPart, storedParts } from "../submitter/job.ts";
 import type { JobView } from "../submitter/routes.ts";
 import type { JobRequest } from "../submitter/submit.ts";
 
@@ -119,6 +120,11 @@ async function* submit(
   }
 }
 
+/** Resolves with false if what was written has not left this process, as when the reader of a pipe has gone. */
+function isFlushed(stream: NodeJS.WriteStream): Promise<boolean> {
+  return new Promise((done) => stream.write("", (error) => done(!error)));
+}
+
 const reasonsEveryMs = 2_000;
 
 /** Waits for the jobs of one command. Prints the output of each, and places its files, once it has ended. */
@@ -207,12 +213,31 @@ class Waiter {
         });
       }
     }
+    await this.#confirmDelivery(job);
     if (job.state === "succeeded") return;
     const accepted = job.attempts.findLast(({ state }) => state === "accepted");
     // the program's own last words are above
     const problem = accepted?.problem?.replace(/^(exit code \d+): .*/s, "$1") ?? job.state;
     const where = accepted === undefined ? "" : ` on ${await this.#workerOf(accepted)}`;
     out.note(`error: ${what}${escapeText(problem + where)}`);
+  }
+
+  /** Tells the daemon which parts of the result have reached the user, so that it may evict them. */
+  async #confirmDelivery(job: JobView): Promise<void> {
+    const { client, io, out } = this.#call;
+    const isPrinted = this.#live !== undefined || !out.json;
+    const hasArrived = {
+      files: async () => this.#options.out !== undefined && !this.#unplaced.has(job.id),
+      stdout: async () => isPrinted && isFlushed(io.stdout),
+      stderr: async () => isPrinted && isFlushed(io.stderr),
+    };
+    const parts: ResultPart[] = [];
+    for (const { part } of storedParts(job)) if (await hasArrived[part]()) parts.push(part);
+    if (parts.length === 0) return;
+    // If this fails, as with an older daemon, the result is merely kept for longer.
+    await client
+      .request("POST /v1/jobs/{id}/delivered", { id: job.id, json: { parts } })
+      .catch(() => undefined);
   }
 
   #showProgress(): void {

@@ -33,6 +33,10 @@ export const Retries = Type.Integer({
   description: "retries of a failed job, each on another member",
 });
 
+export const resultParts = ["files", "stdout", "stderr"] as const;
+export type ResultPart = (typeof resultParts)[number];
+export const ResultParts = Type.Array(Type.Enum(resultParts), { maxItems: resultParts.length });
+
 export const Job = Type.Object(
   {
     id: Id,
@@ -51,10 +55,24 @@ export const Job = Type.Object(
     problem: Type.Union([Type.String(), Type.Null()], {
       description: "why its result could not be fetched yet",
     }),
+    delivered: Type.Optional({
+      ...ResultParts,
+      description:
+        "parts of the result that the user has, which make room when files.quota is full",
+    }),
   },
   { title: "Job" },
 );
 export type Job = Static<typeof Job>;
+
+/** The parts of the result that take space in the block store. Small output is in the job itself. */
+export function storedParts({ delivered = [], outcome }: Job) {
+  return resultParts.flatMap((part) => {
+    const content = outcome?.[part];
+    if (!content || !("cid" in content)) return [];
+    return { part, cid: content.cid, isDelivered: delivered.includes(part) };
+  });
+}
 
 /** Why the program failed; undefined if it did not. */
 export function failureOf({ exitCode, reason }: Outcome): string | undefined {

@@ -7,13 +7,15 @@ import { Semaphore } from "../../../core/semaphore.ts";
 import { matchesRule, parseAllowRule } from "../../../membership/access.ts";
 import type { FeatureContext } from "../../feature.ts";
 import type { Content, ContentStore } from "../../content-store.ts";
+import type { ContentCache } from "../../files/content-cache.ts";
 import { contentOf, type ContentUses } from "../content-uses.ts";
-import { type Attempt, isLive, type Job } from "./job.ts";
+import { type Attempt, isLive, type Job, type ResultPart } from "./job.ts";
 import { JsonRows, type RowWriter } from "../json-rows.ts";
 import type { Lenders } from "../lenders.ts";
 import { jobLimits } from "../limits.ts";
 import type { LocalWorker } from "../worker/local-worker.ts";
 import type { Outcome, WorkerLine } from "../protocol.ts";
+import { Results } from "./results.ts";
 import { Scheduler } from "./scheduler.ts";
 import { WorkerLinks } from "./worker-links.ts";
 import { whyMayStillRun } from "../worker/worker-lease.ts";
@@ -21,6 +23,7 @@ import { whyMayStillRun } from "../worker/worker-lease.ts";
 export type JobsDeps = FeatureContext & {
   readonly rows: RowWriter;
   readonly content: ContentStore;
+  readonly cache: ContentCache;
   readonly uses: ContentUses;
   readonly lenders: Lenders;
   readonly localWorker: LocalWorker;
@@ -38,6 +41,7 @@ export class Jobs {
   readonly #rows: JsonRows<Job>;
   /** By age. */
   readonly #jobs = new Map<string, Job>();
+  readonly #results: Results;
   readonly #scheduler: Scheduler;
   readonly #links: WorkerLinks;
   readonly #collecting = new Semaphore(jobLimits.collectedAtOnce);
@@ -59,6 +63,7 @@ export class Jobs {
     this.#startedMs = deps.clock.monotonicMs();
     const { clock, net, random, rows } = deps;
     this.#rows = new JsonRows(rows, "job");
+    this.#results = new Results(deps);
     this.#scheduler = new Scheduler({
       clock,
       newId: () => toHex(random.bytes(16)),
@@ -85,7 +90,7 @@ export class Jobs {
     const { lenders, uses } = this.#deps;
     for (const job of this.#rows.all().toSorted((a, b) => a.submittedAt - b.submittedAt)) {
       this.#jobs.set(job.id, job);
-      uses.add(contentOf(job.outcome));
+      this.#results.add(job);
       if (job.endedAt !== null) continue;
       uses.add(job.spec.inputs);
       this.#scheduler.add(job);
@@ -167,6 +172,27 @@ export class Jobs {
     return cancelled.length;
   }
 
+  /** Records that the user has these parts of the result. Throws `NOT_FOUND`, or `CONFLICT` if the job has not ended. */
+  async markDelivered(id: string, parts: readonly ResultPart[]): Promise<Job> {
+    const job = this.#ended(id);
+    await this.#results.cache(job, parts);
+    this.get(job.id); // it may have been removed meanwhile
+    this.#results.markDelivered(job, parts);
+    this.#rows.put(job.id, job);
+    await this.#deps.rows.saved();
+    this.#results.releaseNow();
+    return job;
+  }
+
+  /** Removes jobs with their results, and returns their ids. Throws as `markDelivered`, and then removes none. */
+  async remove(ids: readonly string[]): Promise<string[]> {
+    const jobs = [...new Set(ids.map((id) => this.#ended(id)))];
+    for (const job of jobs) this.#remove(job);
+    await this.#deps.rows.saved();
+    this.#results.releaseNow();
+    return jobs.map(({ id }) => id);
+  }
+
   /** Yields each job of the group, and again whenever one has changed, until all have ended. Throws `NOT_FOUND`. */
   async *follow(group: string, signal: AbortSignal): AsyncGenerator<Job, void> {
     const all = this.list().filter((job) => job.group === group);
@@ -221,6 +247,15 @@ export class Jobs {
     }
     this.#scheduler.tick();
     this.#removeOld();
+  }
+
+  #ended(id: string): Job {
+    const job = this.get(id);
+    if (job.endedAt !== null) return job;
+    const shown = job.id.slice(0, 8);
+    throw new CoterieError("CONFLICT", `job ${shown} has not ended`, {
+      hint: `wait for it, or cancel it with: coterie jobs cancel ${shown}`,
+    });
   }
 
   #connect(): void {
@@ -338,6 +373,6 @@ export class Jobs {
   #remove(job: Job): void {
     this.#jobs.delete(job.id);
     this.#rows.remove(job.id);
-    this.#deps.uses.remove(contentOf(job.outcome));
+    this.#results.remove(job);
   }
 }

@@ -1,11 +1,13 @@
 import { type Static, Type } from "typebox";
 import { eventStream, jsonReply } from "../../../api/reply.ts";
 import { defineRoute } from "../../../api/route.ts";
+import { CoterieError } from "../../../core/errors.ts";
 import { LeftOut } from "../../files/schemas.ts";
-import { Attempt, Job } from "./job.ts";
+import { Attempt, Job, ResultParts } from "./job.ts";
 import { readJobOutput } from "./job-output.ts";
 import type { Jobs, JobsDeps } from "./jobs.ts";
 import { jobLimits } from "../limits.ts";
+import { evictedParts, evictionError } from "./results.ts";
 import { submitJobs, SubmitRequest } from "./submit.ts";
 import { whyNotRunning } from "./why.ts";
 
@@ -15,6 +17,10 @@ export const JobView = Type.Object(
   {
     ...Job.properties,
     attempts: Type.Array(Type.Object({ ...Attempt.properties, name: MemberName })),
+    evicted: Type.Optional({
+      ...ResultParts,
+      description: "delivered parts of the result that this node no longer has",
+    }),
   },
   { title: "Job" },
 );
@@ -63,16 +69,40 @@ const OutputQuery = Type.Object(
   { additionalProperties: false },
 );
 
+const Delivery = Type.Object(
+  { parts: ResultParts },
+  { title: "JobDelivery", additionalProperties: false },
+);
+const Removal = Type.Object(
+  {
+    ids: Type.Optional(
+      Type.Array(Type.String(), { maxItems: jobLimits.submittedMax, description: "or prefixes" }),
+    ),
+    ended: Type.Optional(Type.Boolean({ description: "all jobs that have ended" })),
+  },
+  { title: "JobRemoval", additionalProperties: false },
+);
+
+function idsToRemove(jobs: Jobs, { ids = [], ended = false }: Static<typeof Removal>): string[] {
+  if (ended === ids.length > 0) {
+    throw new CoterieError("BAD_REQUEST", "name either some jobs, or all that have ended", {
+      hint: "run: coterie jobs rm JOB; or run: coterie jobs rm --ended",
+    });
+  }
+  return ended ? jobs.list().flatMap(({ id, endedAt }) => (endedAt === null ? [] : id)) : ids;
+}
+
 export type JobRoutesDeps = Omit<JobsDeps, "rows"> & { readonly jobs: Jobs };
 
 export function jobRoutes(deps: JobRoutesDeps) {
-  const { jobs, members } = deps;
+  const { cache, jobs, members } = deps;
   const view = (job: Job): JobView => {
     const attempts = job.attempts.map((one) => ({
       ...one,
       name: members.name(one.peerId) ?? null,
     }));
-    return { ...job, attempts };
+    const evicted = evictedParts(job, cache);
+    return { ...job, attempts, ...(evicted.length > 0 && { evicted }) };
   };
   return [
     defineRoute("GET /v1/jobs", {
@@ -105,15 +135,34 @@ export function jobRoutes(deps: JobRoutesDeps) {
       response: { as: "json", schema: JobView },
       handle: async ({ params: { id } }) => jsonReply(view(await jobs.cancel(id))),
     }),
+    defineRoute("POST /v1/jobs/remove", {
+      summary: "Remove jobs that have ended, with their results",
+      body: { as: "json", schema: Removal },
+      response: { as: "json", schema: Type.Object({ removed: Type.Array(Type.String()) }) },
+      handle: async ({ body }) =>
+        jsonReply({ removed: await jobs.remove(idsToRemove(jobs, body.value)) }),
+    }),
+    defineRoute("POST /v1/jobs/{id}/delivered", {
+      summary: "Confirm that parts of a job's result were received, so that they may be evicted",
+      body: { as: "json", schema: Delivery },
+      response: { as: "json", schema: JobView },
+      handle: async ({ params: { id }, body }) =>
+        jsonReply(view(await jobs.markDelivered(id, body.value.parts))),
+    }),
     defineRoute("GET /v1/jobs/{id}/output", {
       summary: "Get a job's output",
       query: OutputQuery,
       response: { as: "bytes" },
-      handle: ({ params: { id }, query: { follow = false, stream = "stdout" }, signal }) => ({
-        kind: "stream",
-        type: "application/octet-stream",
-        chunks: readJobOutput(deps, jobs.get(id).id, { stream, follows: follow }, signal),
-      }),
+      handle: ({ params: { id }, query: { follow = false, stream = "stdout" }, signal }) => {
+        const job = jobs.get(id);
+        // A stream of bytes cannot carry the reason.
+        if (evictedParts(job, cache).includes(stream)) throw evictionError(job);
+        return {
+          kind: "stream",
+          type: "application/octet-stream",
+          chunks: readJobOutput(deps, job.id, { stream, follows: follow }, signal),
+        };
+      },
     }),
     defineRoute("GET /v1/jobs/{id}/why", {
       summary: "Find out for each member why a job does not run there, or how it failed",

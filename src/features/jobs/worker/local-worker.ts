@@ -17,6 +17,7 @@ import type {
   JobSpec,
   LogRequest,
   Offer,
+  Outcome,
   SubmitterLine,
   WorkerLine,
 } from "../protocol.ts";
@@ -136,6 +137,11 @@ export class LocalWorker {
 
   running(): readonly LocalAttempt[] {
     return [...this.#running.keys()];
+  }
+
+  /** The results that wait for their submitters. */
+  outcomes(): Outcome[] {
+    return [...this.#attempts.values()].flatMap(({ report }) => report.outcome ?? []);
   }
 
   /** Serves a submitter, until the returned function is called. */

@@ -31,6 +31,8 @@ type WorkplaceDeps = {
   readonly log: Log;
 };
 
+export const inputsFolder = "inputs";
+
 export class Workplace {
   readonly #deps: WorkplaceDeps;
   readonly #inputs: InputCache;
@@ -40,7 +42,7 @@ export class Workplace {
     this.#deps = deps;
     this.#inputs = new InputCache({
       content: deps.content,
-      folder: join(deps.folder, "inputs"),
+      folder: join(deps.folder, inputsFolder),
       bytesMax: jobLimits.inputCacheBytesMax,
       signal: this.#stopping.signal,
     });

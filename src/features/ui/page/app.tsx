@@ -16,6 +16,7 @@ import { applyUpdate, emptyNetwork } from "./network.ts";
 import { Overview } from "./overview.tsx";
 import { Button } from "./parts.tsx";
 import { SharesView } from "./shares-view.tsx";
+import { UsageView } from "./usage-view.tsx";
 import { Verdict } from "./verdict.tsx";
 
 type View = readonly [name: string, title: string, view: (props: ViewProps) => JSX.Element];
@@ -28,6 +29,7 @@ const views: readonly View[] = [
   ["folders", "Folders", FoldersView],
   ["access", "Access", AccessView],
   ["jobs", "Jobs", JobsView],
+  ["usage", "Usage", UsageView],
   ["health", "Health", HealthView],
 ];
 

@@ -1,0 +1,47 @@
+/** How to free each part of the report. test/features/usage tries the commands. */
+import { plural } from "../../cli/format.ts";
+import { quote } from "../../host/platform/shell.ts";
+
+const thenCollect = "then run: coterie share gc";
+const lowerSetting = (key: string): string =>
+  `lower its limit with: coterie config set ${key} SIZE; then run: coterie restart`;
+
+/** Names of private namespaces begin with `@`. */
+export const advice = {
+  liveData: (namespace: string) =>
+    `delete what you do not need, as with: coterie kv del -n ${quote(namespace)} KEY`,
+  readOnlyData: (namespace: string) =>
+    `delete this node's copy with: coterie namespace purge ${quote(namespace)}`,
+  shardedData: "move this node's copies to other members with: coterie namespace drain",
+  deletions: (graceDays: number) =>
+    `collected after ${plural(graceDays, "day")}, once all holders have seen them`,
+  markers: "deleted counters, records, logs and documents leave these for good",
+  stateHistory: lowerSetting("state.historySize"),
+  storeOverhead: "free pages are released automatically",
+  setAside: (copy: string) =>
+    `export what you need, then run: coterie namespace purge ${quote(copy)} --force`,
+
+  folderFiles: (folder: string) =>
+    `to delete them on this machine only, first run: coterie folder leave ${quote(folder)}`,
+  deletedPaths: (namespace: string) =>
+    `a manager turns them into deletions, which are collected, with: coterie folder compact ${quote(namespace.slice(1))}`,
+  folderHistory: `each file's first and last version of the past day stay; ${lowerSetting("folders.history")}`,
+  folderDownloads: "removed when the folder is up to date",
+
+  ownShares: `remove one with: coterie share rm NAME; ${thenCollect}`,
+  replicas: `remove one for all members with: coterie share rm NAME --force; ${thenCollect}`,
+  pins: (largest: string) =>
+    `unpin the largest with: coterie share unpin ${largest}; ${thenCollect}`,
+  cache: "evicted when files.quota is full, or now with: coterie share gc --cache",
+  garbage: "collected over time, or now with: coterie share gc",
+
+  jobResults: `kept for a week, or removed with: coterie jobs rm --ended; ${thenCollect}`,
+  jobInputs: `kept until their job ends, or until you run: coterie jobs cancel JOB; ${thenCollect}`,
+  lentResults: "removed once their submitters have fetched them, or after a week",
+  inputCache: "the oldest make room for new ones; empty it with: coterie restart",
+  workplaces: "removed when their jobs end; end them and stop lending with: coterie lend --off",
+
+  log: "truncated when it reaches 64 MiB",
+  leftovers: (condition: string, paths: readonly string[]) =>
+    `${condition}, run: rm -r ${paths.map((path) => quote(path)).join(" ")}`,
+} as const;

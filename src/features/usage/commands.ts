@@ -1,0 +1,42 @@
+import type { Command } from "../../cli/command.ts";
+import type { CommandContext } from "../../cli/context.ts";
+import { escapeText, humanBytes } from "../../cli/format.ts";
+import { usageLimits } from "./limits.ts";
+import type { Group } from "./schema.ts";
+import { groupTitle, placeNames, quotaText, totalText } from "./text.ts";
+
+const nameColumns = 40;
+const sizeColumns = 10;
+
+export function usageCommand(command: Command): void {
+  command
+    .description(
+      "Lists live data, deletions, history and caches for each namespace and folder, the shares and the jobs, with their quotas and how to free them. The total is that of du for the data directory and the synchronized folders. It reads all stores and lists all folders, which takes a while on a large node.",
+    )
+    .examples("coterie usage", "coterie usage --json")
+    .run(usage);
+}
+
+async function usage(call: CommandContext): Promise<void> {
+  const { client, out } = call;
+  const timeoutMs = call.timeoutMs(usageLimits.timeoutMs);
+  const report = await client.request("GET /v1/usage", { timeoutMs });
+  if (out.json) return out.printJson(report);
+  for (const group of report.groups) await printGroup(call, group);
+  await out.printWrapped(totalText(report));
+  for (const problem of report.uncounted) out.note(`warning: could not count ${problem}`);
+}
+
+async function printGroup(call: CommandContext, group: Group): Promise<void> {
+  const { out } = call;
+  await out.printWrapped(out.paint("bold", escapeText(groupTitle(group))));
+  for (const { name, bytes, place, advice } of group.parts) {
+    const size = humanBytes(bytes).padStart(sizeColumns);
+    await out.printWrapped(`  ${name.padEnd(nameColumns)}${size}  ${placeNames[place]}`);
+    if (advice !== null) await out.printWrapped(`    ${escapeText(call.runnable(advice))}`);
+  }
+  for (const quota of group.quotas) {
+    await out.printWrapped(`  ${quota.name.padEnd(nameColumns)}${quotaText(quota)}`);
+  }
+  await out.printLine("");
+}

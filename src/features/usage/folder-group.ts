@@ -1,0 +1,32 @@
+import { join } from "node:path";
+import { parseByteSize } from "../../core/units.ts";
+import { ownDirectory } from "../folders/model/paths.ts";
+import { measureOwnSpace } from "../folders/own-space.ts";
+import { advice } from "./advice.ts";
+import { group, part } from "./parts.ts";
+import type { Group } from "./schema.ts";
+import type { Survey } from "./survey.ts";
+
+/** A folder's directory, with all that is in it, and its store. */
+export async function folderGroup(
+  survey: Survey,
+  { name, path }: { readonly name: string; readonly path: string },
+  store: Pick<Group, "parts" | "quotas">,
+): Promise<Group> {
+  const { meter } = survey;
+  const { historyBytes, temporaryBytes } = await measureOwnSpace(meter, path);
+  const journalBytes = await meter.measure(join(path, ownDirectory));
+  const parts = [
+    part("files", await meter.measure(path), advice.folderFiles(name), "folder"),
+    part("history", historyBytes, advice.folderHistory, "folder"),
+    part("unfinished downloads", temporaryBytes, advice.folderDownloads, "folder"),
+    part("journal", journalBytes, null, "folder"),
+  ];
+  const limitBytes = parseByteSize(survey.config().folders.history) ?? 0;
+  const history = {
+    name: "quota for history (folders.history)",
+    usedBytes: historyBytes,
+    limitBytes,
+  };
+  return group("folder", name, [...parts, ...store.parts], [...store.quotas, history]);
+}

@@ -1,0 +1,152 @@
+/** The stores: that of the public namespaces, and those of the private namespaces and folders. */
+import { join } from "node:path";
+import { toCoterieError } from "../../core/errors.ts";
+import { systemNamespaces } from "../../core/ids.ts";
+import { parseByteSize } from "../../core/units.ts";
+import { scopePaths } from "../../host/store/scope-stores.ts";
+import { scopeNamespace } from "../../scopes/genesis.ts";
+import type { HeldScope } from "../../scopes/held-scope.ts";
+import type { Policy } from "../../scopes/policy.ts";
+import type { State } from "../../state/state.ts";
+import type { Usage } from "../../state/usage.ts";
+import { advice } from "./advice.ts";
+import { countEntries, emptyTally, type Tally } from "./count-entries.ts";
+import { usageLimits } from "./limits.ts";
+import { group, part, scaleToFit, sumOf } from "./parts.ts";
+import type { Group, Part, Quota } from "./schema.ts";
+import type { Survey } from "./survey.ts";
+
+export async function publicGroups(survey: Survey): Promise<Group[]> {
+  const { identity, meter, paths, state } = survey;
+  const tallies = [...(await talliesOf(survey, state, "the public namespaces"))];
+  const bytesOf = (tally: Tally): number => Object.values(tally).reduce((a, b) => a + b);
+  const sum = (some: typeof tallies): number =>
+    some.reduce((all, [, one]) => all + bytesOf(one), 0);
+  const system = tallies.filter(([name]) => systemNamespaces.includes(name));
+  const others = tallies
+    .filter(([name]) => !systemNamespaces.includes(name))
+    .toSorted(([, a], [, b]) => bytesOf(b) - bytesOf(a));
+  const listed = others.slice(0, usageLimits.namespacesMax).map(([name, tally]) => {
+    return { name, parts: entryParts(survey, name, tally, advice.liveData(name)) };
+  });
+  const own = [
+    part("members, shares and access rules", sum(system)),
+    part("smaller namespaces", sum(others.slice(usageLimits.namespacesMax))),
+  ];
+  const all = [...own, ...listed.flatMap(({ parts }) => parts)];
+  const diskBytes = await meter.measure(paths.store);
+  const fit = scaleToFit(all, diskBytes);
+  const { quota } = state;
+  const quotas = [
+    ...entryQuotas(
+      "quota for this member",
+      quota.usage(identity.publicKey),
+      quota.memberBytes,
+      quota.footprintBytes.member,
+    ),
+    ...entryQuotas(
+      "quota for all members",
+      quota.usage(),
+      quota.stateBytes,
+      quota.footprintBytes.state,
+    ),
+    historyQuota(
+      survey,
+      tallies.reduce((bytes, [, { history }]) => bytes + history, 0),
+    ),
+  ];
+  return [
+    group("state", null, [...own.map(fit), overhead(all.map(fit), diskBytes)], quotas),
+    ...listed.map(({ name, parts }) => group("namespace", name, parts.map(fit))),
+  ];
+}
+
+/** Measure them before `scopeStore`, which counts all other stores of the namespace. */
+export async function setAsideGroups(survey: Survey, held: HeldScope, policy: Policy) {
+  const groups: Group[] = [];
+  const frozen = held.access === "none" ? [held.current.generation] : [];
+  for (const generation of [...held.setAside, ...frozen]) {
+    const name = `@${policy.genesis.name}.old-${generation}`;
+    const bytes = await survey.meter.measure(scopePaths(survey.paths, held.id, generation).root);
+    groups.push(group("setAside", name, [part("store", bytes, advice.setAside(name))]));
+  }
+  return groups;
+}
+
+/** The store of a private namespace or folder. `liveAdvice` says how to free its live entries. */
+export async function scopeStore(
+  survey: Survey,
+  held: HeldScope,
+  policy: Policy,
+  liveAdvice: string | null,
+): Promise<{ parts: Part[]; quotas: Quota[]; historyBytes: number }> {
+  const name = `@${policy.genesis.name}`;
+  const { state } = held.current;
+  const { quota } = state;
+  const quotas = entryQuotas("quota", quota.usage(), quota.stateBytes, quota.footprintBytes.state);
+  const tally = (await talliesOf(survey, state, name)).get(scopeNamespace) ?? emptyTally();
+  const estimates = entryParts(survey, name, tally, liveAdvice);
+  const diskBytes = await survey.meter.measure(join(survey.paths.scopes, held.id));
+  const parts = estimates.map(scaleToFit(estimates, diskBytes));
+  return { parts: [...parts, overhead(parts, diskBytes)], quotas, historyBytes: tally.history };
+}
+
+export async function privateGroup(survey: Survey, held: HeldScope, policy: Policy) {
+  const name = `@${policy.genesis.name}`;
+  const kind = policy.sharding === undefined ? "private" : "sharded";
+  const remedies = held.access === "write" ? [advice.liveData(name)] : [advice.readOnlyData(name)];
+  if (kind === "sharded") remedies.push(`or ${advice.shardedData}`);
+  const { parts, quotas, historyBytes } = await scopeStore(
+    survey,
+    held,
+    policy,
+    remedies.join("; "),
+  );
+  return group(kind, name, parts, [...quotas, historyQuota(survey, historyBytes)]);
+}
+
+/** A store that is damaged, or is purged meanwhile, still counts with its size. */
+async function talliesOf({ clock, meter, signal }: Survey, state: State, name: string) {
+  try {
+    return await countEntries(state, clock, signal);
+  } catch (error) {
+    signal.throwIfAborted();
+    meter.problems.push(`the entries of ${name}: ${toCoterieError(error).message}`);
+    return new Map<string, Tally>();
+  }
+}
+
+function entryParts(survey: Survey, name: string, tally: Tally, liveAdvice: string | null): Part[] {
+  return [
+    part("live data", tally.live, liveAdvice),
+    part("deletions", tally.deletions, advice.deletions(survey.config().state.gracePeriodDays)),
+    part("deletion markers", tally.markers, advice.markers),
+    part("deleted paths", tally.deletedPaths, advice.deletedPaths(name)),
+    part("history", tally.history, advice.stateHistory),
+  ];
+}
+
+function overhead(parts: readonly Part[], diskBytes: number): Part {
+  return part("indexes, journals and free pages", diskBytes - sumOf(parts), advice.storeOverhead);
+}
+
+function entryQuotas(
+  name: string,
+  { values, deletions }: Usage,
+  limitBytes: number,
+  footprintBytes: number,
+): Quota[] {
+  return [
+    { name, usedBytes: values, limitBytes },
+    {
+      name: `${name}, with deletions`,
+      usedBytes: values + deletions,
+      limitBytes: Math.floor(footprintBytes),
+    },
+  ];
+}
+
+function historyQuota(survey: Survey, usedBytes: number): Quota {
+  const limitBytes = parseByteSize(survey.config().state.historySize) ?? 0;
+  return { name: "quota for history (state.historySize)", usedBytes, limitBytes };
+}

@@ -1,0 +1,39 @@
+/** The wording of the report, for the command line and the web page. */
+import { humanBytes } from "../../cli/format.ts";
+import type { Group, Part, Quota, Usage } from "./schema.ts";
+
+const kindTitles: Readonly<Record<Group["kind"], string>> = {
+  state: "Public state",
+  namespace: "Namespace",
+  private: "Private namespace",
+  sharded: "Sharded namespace",
+  setAside: "Set-aside copy",
+  folder: "Folder",
+  shares: "Shares",
+  jobs: "Jobs",
+  other: "Other",
+};
+
+export const placeNames: Readonly<Record<Part["place"], string>> = {
+  data: "data directory",
+  folder: "folder",
+  lending: "folder for jobs",
+};
+
+export function groupTitle({ kind, name, bytes }: Group): string {
+  return `${kindTitles[kind]}${name === null ? "" : ` ${name}`}: ${humanBytes(bytes)}`;
+}
+
+export function totalText({ totalBytes, places }: Usage): string {
+  const shown = [
+    `${humanBytes(places.data)} in the data directory`,
+    ...(places.folder > 0 ? [`${humanBytes(places.folder)} in folders`] : []),
+    ...(places.lending > 0 ? [`${humanBytes(places.lending)} in the folder for jobs`] : []),
+  ];
+  return `${humanBytes(totalBytes)} in total: ${shown.join(", ")}`;
+}
+
+export function quotaText({ usedBytes, limitBytes }: Quota): string {
+  const share = limitBytes === 0 ? "" : ` (${Math.floor((100 * usedBytes) / limitBytes)}%)`;
+  return `${humanBytes(usedBytes)} of ${humanBytes(limitBytes)}${share}`;
+}

@@ -1,0 +1,44 @@
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { linkSync, mkdirSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { DiskMeter } from "../../src/host/disk-meter.ts";
+import { needsUnix } from "../support/skipping.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+
+const { signal } = new AbortController();
+
+test("a part and the rest add up to what du says, with links and sparse files", async () => {
+  needsUnix("sh");
+  const [top, outside] = [temporaryFolder(), temporaryFolder()];
+  const part = join(top, "pärt");
+  mkdirSync(part);
+  mkdirSync(join(top, "empty"));
+  for (let count = 0; count < 70; count++) writeFileSync(join(part, `é${count}`), "x");
+  writeFileSync(join(top, "large"), randomBytes(300_000));
+  linkSync(join(top, "large"), join(top, "second name"));
+  writeFileSync(join(top, "sparse"), "");
+  truncateSync(join(top, "sparse"), 2 ** 24);
+  writeFileSync(join(outside, "file"), randomBytes(300_000));
+  symlinkSync(outside, join(top, "link"));
+  const du = (path: string): number =>
+    1_024 * Number.parseInt(execFileSync("du", ["-sk", path], { encoding: "utf8" }));
+
+  const meter = new DiskMeter(signal);
+  expect(await meter.measure(part, join(top, "missing"), join(top, "empty"))).toBe(du(part));
+  expect(await meter.measure(top)).toBe(du(top) - du(part));
+  expect(meter.problems).toEqual([]);
+});
+
+test("a path that cannot be read is reported, and an abort ends the count", async () => {
+  needsUnix("special files");
+  const top = temporaryFolder();
+  writeFileSync(join(top, "file"), "x");
+  const meter = new DiskMeter(signal);
+  expect(await meter.measure(join(top, "file", "below"))).toBe(0);
+  expect(meter.problems).toEqual([expect.stringContaining("below")]);
+  await expect(new DiskMeter(AbortSignal.abort(new Error("gone"))).measure(top)).rejects.toThrow(
+    "gone",
+  );
+});
