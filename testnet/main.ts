@@ -13,6 +13,7 @@ import { nodesMax } from "./processes/launch.ts";
 import { runDriver } from "./library/driver.ts";
 import { runReaper } from "./processes/reaper.ts";
 import { runForwarder } from "./loopback/forwarder.ts";
+import { runMaelstromNode } from "./maelstrom/node.ts";
 import { parseNat } from "./netns/nat.ts";
 import { netKinds } from "./netns/namespaces.ts";
 import { runSwitch } from "./netns/switch.ts";
@@ -108,6 +109,11 @@ export function testnetCommands(testnet: Command): void {
     .run(run);
   testnet.command("driver", { hidden: true }).run(runDriver);
   testnet.command("reaper", { hidden: true }).run(runReaper);
+  testnet
+    .command("maelstrom-node", { hidden: true })
+    .argument("<workload>")
+    .argument("<command>")
+    .run(runMaelstromNode);
   testnet.command("switch", { hidden: true }).run(runSwitch);
   testnet
     .command("forwarder", { hidden: true })

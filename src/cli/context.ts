@@ -84,8 +84,16 @@ function withTimeout(client: Client, timeoutMs: number): Client {
 }
 
 /** A context whose output is dropped, for commands that run others. */
-export function silent({ io }: Pick<CommandContext, "io">): CommandContext {
-  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
+export function silent(
+  { io }: Pick<CommandContext, "io">,
+  onJson?: (text: string) => unknown,
+): CommandContext {
+  const nowhere = new Writable({
+    write: (chunk: Buffer, _encoding, done) => {
+      onJson?.(chunk.toString());
+      done();
+    },
+  });
   const stdout = nowhere as unknown as NodeJS.WriteStream;
   return new CommandContext({ ...io, stdout }, { json: true });
 }

@@ -1,6 +1,7 @@
 /** Checks a history against a model of what was tested. */
 import { escapeText } from "../../src/cli/format.ts";
 import { CoterieError } from "../../src/core/errors.ts";
+import { clientsOf } from "./clients.ts";
 import { checkCounter } from "./counter.ts";
 import {
   historyError,
@@ -14,6 +15,7 @@ import { checkLeader } from "./leader.ts";
 import { checkLog } from "./log.ts";
 import { type Order, putInOrder } from "./order.ts";
 import { checkRegister } from "./register.ts";
+import { checkEcho, checkUniqueIds } from "./replies.ts";
 import { checkSet } from "./set.ts";
 
 type Shape = "anything" | "number" | "pair" | "list";
@@ -41,6 +43,8 @@ const models = {
   },
   log: { check: checkLog, empty: "[]", operations: { read: "list", append: "anything" } },
   leader: { check: checkLeader, empty: "null", operations: { lead: "anything" } },
+  echo: { check: checkEcho, empty: "null", operations: { echo: "anything" } },
+  "unique-ids": { check: checkUniqueIds, empty: "null", operations: { generate: "anything" } },
 } as const satisfies Record<string, Model>;
 
 export type ModelName = keyof typeof models;
@@ -76,7 +80,6 @@ export function checkHistory(
   name: ModelName,
   { lastReads = false, independent = false, order = "lines" }: CheckOptions = {},
 ): HistoryVerdict {
-  const model: Model = models[name];
   const parsed = parseHistory(text);
   const operations = independent ? parsed.map(withIndependentKey) : parsed;
   if (operations.length === 0) {
@@ -84,28 +87,50 @@ export function checkHistory(
       hint: "clients append their operations to the file in COTERIE_HISTORY",
     });
   }
-  for (const operation of operations) checkShape(operation, name, model);
-  checkValuesPresent(operations);
+  checkShapes(operations, name);
   const looksIndependent = operations.some((one) => one.name === "read" && isPair(one.input));
   const advice = looksIndependent ? "; if each value is [key, value], use --independent" : "";
   const ordering = putInOrder(operations, order);
   const considered = lastReads ? withoutEarlierReads(ordering.operations) : ordering.operations;
-  const problems = [...Map.groupBy(considered, ({ key }) => key)].flatMap(([key, ofKey]) => {
-    const problem = model.check(ofKey);
-    if (problem === undefined) return [];
-    return [
-      key === "" ? problem.replace("\n", `${advice}\n`) : `key ${escapeText(key)}: ${problem}`,
-    ];
-  });
+  const problems = problemsIn(considered, name, advice);
   const hasProblems = problems.length > 0;
   const note = ordering.note ?? (hasProblems ? ordering.doubt : undefined);
   return {
     operations: operations.length,
     counts: countOperations(operations),
     problems,
-    inconclusive: hasProblems ? null : (ordering.doubt ?? whyInconclusive(considered, model.empty)),
+    inconclusive: hasProblems ? null : (ordering.doubt ?? whyInconclusiveAs(considered, name)),
     ...(note !== undefined && { note }),
   };
+}
+
+/** Returns one text for each key with a contradiction. `advice` follows the headline of a history without keys. Throws `TOO_LARGE`. */
+export function problemsIn(
+  operations: readonly Operation[],
+  name: ModelName,
+  advice = "",
+): string[] {
+  const model: Model = models[name];
+  return [...Map.groupBy(operations, ({ key }) => key)].flatMap(([key, ofKey]) => {
+    const problem = model.check(ofKey);
+    if (problem === undefined) return [];
+    return [
+      key === "" ? problem.replace("\n", `${advice}\n`) : `key ${escapeText(key)}: ${problem}`,
+    ];
+  });
+}
+
+export function whyInconclusiveAs(
+  operations: readonly Operation[],
+  name: ModelName,
+): string | null {
+  return whyInconclusive(operations, models[name].empty);
+}
+
+/** Throws `BAD_REQUEST` for operations that the model does not describe. */
+export function checkShapes(operations: readonly Operation[], name: ModelName): void {
+  for (const operation of operations) checkShape(operation, name, models[name]);
+  checkValuesPresent(operations);
 }
 
 function checkShape(operation: Operation, name: ModelName, { operations }: Model): void {
@@ -134,7 +159,7 @@ function checkShape(operation: Operation, name: ModelName, { operations }: Model
 /** A missing value is null, so a history that has none at all could not fail. */
 function checkValuesPresent(operations: readonly Operation[]): void {
   if (operations.some(({ input, output }) => input !== undefined || output !== undefined)) return;
-  const change = operations.find(({ name }) => name !== "read" && name !== "lead");
+  const change = operations.find(({ name }) => !["read", "lead", "generate"].includes(name));
   if (change === undefined) return;
   throw historyError(
     change.unit,
@@ -150,10 +175,11 @@ function hasShape(value: unknown, shape: Shape): boolean {
 }
 
 function withoutEarlierReads(operations: readonly Operation[]): Operation[] {
+  const clients = clientsOf(operations, 0);
   const last = new Map<string, Operation>();
   for (const operation of operations) {
     if (operation.name === "read" && operation.outcome === "ok") {
-      last.set(`${operation.process} ${operation.key}`, operation);
+      last.set(`${clients.get(operation.process)} ${operation.key}`, operation);
     }
   }
   const kept = new Set(last.values());

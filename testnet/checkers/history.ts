@@ -34,6 +34,8 @@ export type Operation = {
   /** Positions of its events, from 1. Without an outcome, the end is Infinity, unless the client was killed. */
   readonly startedAt: number;
   endedAt: number;
+  /** The position of its `info`. */
+  gaveUpAt?: number;
   /** The `time` of its events, in the client's unit. */
   readonly startTime?: number | undefined;
   endTime?: number | undefined;
@@ -82,7 +84,10 @@ export function parseHistory(text: string): Operation[] {
       throw historyError(unit, at, `process ${client} ends "${name}", which it has not begun`);
     }
     open.delete(client);
-    if (type === "info") continue;
+    if (type === "info") {
+      operation.gaveUpAt = at;
+      continue;
+    }
     operation.outcome = type;
     operation.output = value;
     endAt(operation, at, time);

@@ -13,6 +13,11 @@ export function hasSucceeded({ name, outcome }: Operation): boolean {
   return name === "lead" ? outcome !== "fail" : outcome === "ok";
 }
 
+/** True for an answer that shows something of the program's state. */
+export function isObservation({ name, outcome }: Operation): boolean {
+  return outcome === "ok" && ["read", "echo", "generate"].includes(name);
+}
+
 export function countOperations(operations: readonly Operation[]): OperationCounts {
   const ok = operations.filter(hasSucceeded).length;
   const failed = operations.filter(({ outcome }) => outcome === "fail").length;
@@ -25,11 +30,15 @@ export function countsText({ ok, failed, unknown }: OperationCounts): string {
   return `${plural(ok + failed + unknown, "operation")} (${outcomes})`;
 }
 
+export function outcomesText(operations: readonly Operation[]): string {
+  return countsText(countOperations(operations));
+}
+
 /** Says why the operations prove nothing, or returns null. `empty` is the initial value as JSON. */
 export function whyInconclusive(operations: readonly Operation[], empty: string): string | null {
   const succeeded = operations.filter(hasSucceeded);
   if (succeeded.length === 0) return "no operation succeeded";
-  if (succeeded.some(({ name }) => name === "lead" || name === "cas")) return null;
+  if (succeeded.some(({ name }) => ["lead", "cas", "echo", "generate"].includes(name))) return null;
   if (!succeeded.some(({ name }) => name === "read")) {
     return "no read succeeded, so nothing shows that the writes were kept";
   }

@@ -14,6 +14,7 @@ import {
   headline,
   inconclusiveError,
   operationsText,
+  printIdleFaults,
   printLogEnds,
   printText,
   printUntried,
@@ -117,6 +118,7 @@ async function reportResult(
   // chaos draws its own faults, which the steps do not show
   if (!report.steps.some(({ text }) => text.startsWith("chaos")))
     await printUntried(call, untriedIn(report));
+  await printIdleFaults(call, report.steps);
   const doubt = inconclusive === undefined ? "" : `; inconclusive: ${headline(inconclusive)}`;
   await printText(
     call,

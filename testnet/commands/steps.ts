@@ -151,14 +151,15 @@ export function parseStep(words: readonly string[], declare = stepCommands): Inv
   return root.invocation;
 }
 
-/** Runs the command in the testnet of `dir` without its output; resolves with the exit code. */
+/** Runs the command in the testnet of `dir` without printing, and resolves with the exit code. */
 export async function runStep(
   call: CommandContext,
   dir: string,
   words: readonly string[],
   declare = stepCommands,
+  onJson?: (text: string) => unknown,
 ): Promise<number> {
   const invocation = parseStep([...words, "--dir", dir], declare);
   for (const line of unitWarnings(["testnet", ...words])) call.out.noteUnlessJson(line);
-  return (await invocation.run(silent(call))) ?? exitCodes.ok;
+  return (await invocation.run(silent(call, onJson))) ?? exitCodes.ok;
 }

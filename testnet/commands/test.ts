@@ -14,7 +14,13 @@ import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
 import { type ModelName, modelNames } from "../checkers/check.ts";
 import { findInBatches } from "../faults/batches.ts";
-import { leftOutText } from "../faults/fault-kinds.ts";
+import { leftOutText, possibleFaultKinds } from "../faults/fault-kinds.ts";
+import {
+  parseWorkload,
+  type WorkloadName,
+  workloadNames,
+  workloads,
+} from "../maelstrom/workloads.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { nodesMax } from "../processes/launch.ts";
 import { type NetKind, netKinds } from "../netns/namespaces.ts";
@@ -29,12 +35,14 @@ import {
   seedMax,
 } from "../faults/random-faults.ts";
 import type { ProgramTest } from "../scenario/random-scenario.ts";
+import type { StepResult } from "../scenario/recorder.ts";
 import { replaysNeeded } from "../faults/reduce-faults.ts";
 import {
   allowInconclusiveHelp,
   headline,
   inconclusiveError,
   operationsText,
+  printIdleFaults,
   printLogEnds,
   printText,
   printUntried,
@@ -60,6 +68,11 @@ export function testCommand(testnet: Command): void {
       "--program <command>",
       "required: what runs on each node; {index}, {port} and {peers} are replaced, among others",
     )
+    .option(
+      "--maelstrom <workload>",
+      `the program speaks Maelstrom's protocol, and the tester is its client: ${workloadNames.join(", ")}`,
+      parseWorkload,
+    )
     .option("-n <n>", "how many nodes (3)", countTo(nodesMax))
     .option(
       "--always <command>",
@@ -74,7 +87,10 @@ export function testCommand(testnet: Command): void {
     .addOption(
       choiceOption("--model <model>", "consistency model to check the history against", modelNames),
     )
-    .option("--last-reads", "only the last read of each process must be right")
+    .option(
+      "--last-reads",
+      "for eventually consistent programs: only the last read of each client must be right",
+    )
     .option("--allow-inconclusive", allowInconclusiveHelp)
     .option("--seed <n>", "the same seed gives the same faults (random)", countTo(seedMax))
     .option(
@@ -97,6 +113,7 @@ export function testCommand(testnet: Command): void {
     )
     .option("--report <dir>", "folder of the reports and scenario files", "./coterie-report")
     .examples(
+      "coterie testnet test --maelstrom broadcast --program ./node",
       "coterie testnet test --program './server {port} {peers}' --always ./check",
       "coterie testnet test --program ./server --model register --seed 7 --for 60s",
       "coterie testnet test --program ./server --model register --seed 1 --runs 20",
@@ -107,6 +124,7 @@ export function testCommand(testnet: Command): void {
 
 type TestOptions = {
   readonly program?: string;
+  readonly maelstrom?: WorkloadName;
   readonly n?: number;
   readonly always?: readonly string[];
   readonly eventually?: readonly string[];
@@ -126,7 +144,22 @@ type TestOptions = {
   readonly timeout?: number;
 };
 
-async function test(call: CommandContext, options: TestOptions): Promise<number> {
+/** Maelstrom's programs keep nothing on disk, so by default none is killed. */
+function withWorkload(options: TestOptions): TestOptions {
+  const { maelstrom } = options;
+  if (maelstrom === undefined) return options;
+  if (options.model !== undefined || options.lastReads === true) {
+    throw new CoterieError("USAGE", "--maelstrom chooses the model itself", {
+      hint: "omit --model and --last-reads",
+    });
+  }
+  const { model, isEventual: lastReads } = workloads[maelstrom];
+  const usual = possibleFaultKinds.filter((kind) => kind !== "kill");
+  return { ...options, model, lastReads, faults: options.faults ?? usual };
+}
+
+async function test(call: CommandContext, given: TestOptions): Promise<number> {
+  const options = withWorkload(given);
   refuseDataDir("write", options.report);
   const program = programTest(options);
   const { runs = 1, jobs = jobsUsual, report } = options;
@@ -204,6 +237,7 @@ function programTest(options: TestOptions): ProgramTest {
   return {
     nodes,
     program,
+    maelstrom: options.maelstrom,
     daemon,
     net,
     always,
@@ -227,6 +261,7 @@ type TestedSeed = {
   readonly file: string;
   readonly page: string;
   readonly untried: readonly string[];
+  readonly steps: readonly StepResult[];
   readonly ok: boolean;
   readonly inconclusive: string | undefined;
   readonly failed: FailedTest | undefined;
@@ -273,6 +308,7 @@ async function testSeed(
     ok,
     inconclusive,
     untried: untriedIn(report),
+    steps: report.steps,
     failed,
   };
 }
@@ -288,6 +324,10 @@ async function reportResult(
     tested.every((each) => each.untried.includes(kind)),
   );
   await printUntried(call, untried);
+  await printIdleFaults(
+    call,
+    tested.flatMap(({ steps }) => steps),
+  );
   const wrong = tested.find(({ failed }) => failed !== undefined);
   if (wrong?.failed !== undefined) return reportFailure(call, wrong, wrong.failed, signal);
   const only = tested.length === 1 ? tested[0] : undefined;

@@ -54,11 +54,12 @@ export async function dropUnflushed(files: readonly MappedFile[]): Promise<Power
   return losses;
 }
 
+export const noLossText = "the power failure found no unflushed data";
 const shownFilesMax = 10;
 
 /** A summary, and the files that lost the most. */
 export function lossLines(dir: string, losses: readonly PowerLoss[]): string[] {
-  if (losses.length === 0) return ["the power failure found no unflushed data"];
+  if (losses.length === 0) return [noLossText];
   const total = losses.reduce((sum, { bytes }) => sum + bytes, 0);
   const shown = losses.toSorted((a, b) => b.bytes - a.bytes).slice(0, shownFilesMax);
   return [

@@ -14,7 +14,7 @@ import { parseScenario } from "../scenario/parse.ts";
 import { randomScenario } from "../scenario/random-scenario.ts";
 import { findFailure } from "../scenario/recorder.ts";
 import { runInTestnet } from "../scenario/run-scenario.ts";
-import { operationsText, untriedIn } from "../scenario/summary.ts";
+import { idleFaultsText, operationsText, untriedIn } from "../scenario/summary.ts";
 import type { ChaosOptions } from "./options.ts";
 
 const eventuallyMs = 30_000;
@@ -48,6 +48,8 @@ export async function runChaos(
   const untried = untriedIn(report).join(", ") || "none";
   call.out.note(`seed ${seed}: ${operationsText(report)}; faults not tried: ${untried}`);
   const { steps } = report;
+  const idle = idleFaultsText(steps);
+  if (idle !== undefined) call.out.note(idle);
   const failed = findFailure(steps);
   if (failed === undefined) return;
   const injected = steps.filter(({ kind }) => kind === "testnet").map(({ text }) => text);

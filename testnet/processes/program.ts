@@ -18,7 +18,7 @@ import { signalOf, startRecorded } from "../../src/host/process/supervisor.ts";
 import { preloadClock, prepareClock } from "../faults/clock.ts";
 import { waitUntil } from "../../src/host/wait.ts";
 import { hostNameWords } from "../netns/host-names.ts";
-import { historyPath } from "../record/history-file.ts";
+import { historyPath, stopWritesPath } from "../record/history-file.ts";
 import { logPath, nodeEnvironment, sharedAddress } from "./launch.ts";
 import { addressOf, enterNamespaceWords, type Env, withoutRoot } from "../netns/namespaces.ts";
 import { lastLogLine, limitedLogScript } from "./log-end.ts";
@@ -76,6 +76,7 @@ function valuesFor(dir: string, record: TestnetRecord, node: NodeRecord | undefi
   return {
     peers: peersOf(record, node?.index).join(","),
     history: historyPath(dir),
+    stop_writes: stopWritesPath(dir),
     ...(forwarder === undefined && { addresses: nodes.map(addressOf).join(",") }),
     ...(node !== undefined && {
       index: String(node.index),

@@ -7,11 +7,17 @@ import { renameSync } from "../../src/host/platform/rename.ts";
 import { testnetLimits } from "../limits.ts";
 
 export const historyFileName = "history.jsonl";
+export const stopWritesFileName = "stop-writes";
 /** Histories of testnets that were in the folder before. */
 export const keptHistory = /^history-.*\.jsonl$/;
 
 export function historyPath(dir: string): string {
   return join(dir, historyFileName);
+}
+
+/** While this file exists, the clients of an eventually consistent program should only read. */
+export function stopWritesPath(dir: string): string {
+  return join(dir, stopWritesFileName);
 }
 
 export function hasHistory(dir: string): boolean {

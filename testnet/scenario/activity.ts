@@ -1,4 +1,5 @@
 /** Sums up what the clients of each node achieved. */
+import { nodeOf } from "../checkers/clients.ts";
 import type { OperationSpan } from "./operations.ts";
 
 export type Activity = {
@@ -19,12 +20,11 @@ export function groupByNode(
   operations: readonly OperationSpan[],
   nodes: number,
 ): { readonly name: string; readonly operations: readonly OperationSpan[] }[] {
-  const nodeOf = (process: string): number => Number(/^(\d+)(?:-|$)/.exec(process)?.[1] ?? nodes);
-  const processes = new Set(operations.map(({ process }) => process));
-  const others = [...processes].filter((process) => nodeOf(process) >= nodes);
-  const groups = Map.groupBy(operations, ({ process }) => {
-    if (nodeOf(process) < nodes) return `node ${nodeOf(process)}`;
-    return others.length <= namedClientsMax ? `client ${process}` : "other clients";
+  const clients = new Set(operations.map(({ client }) => client));
+  const others = [...clients].filter((client) => nodeOf(client, nodes) === undefined);
+  const groups = Map.groupBy(operations, ({ client }) => {
+    if (nodeOf(client, nodes) !== undefined) return `node ${nodeOf(client, nodes)}`;
+    return others.length <= namedClientsMax ? `client ${client}` : "other clients";
   });
   return [...groups]
     .map(([name, ofGroup]) => ({ name, operations: ofGroup }))

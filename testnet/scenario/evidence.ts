@@ -1,22 +1,22 @@
 /** Decides whether the clients' operations prove anything: a history without answers fits every model. */
-import { statSync } from "node:fs";
+import { rmSync, statSync, writeFileSync } from "node:fs";
 import { plural } from "../../src/cli/format.ts";
 import { checkHistory } from "../checkers/check.ts";
 import { type Operation, parseHistory } from "../checkers/history.ts";
-import { countOperations, countsText, hasSucceeded } from "../checkers/inconclusive.ts";
-import { hasHistory, historyPath, readHistory } from "../record/history-file.ts";
+import { hasSucceeded, outcomesText } from "../checkers/inconclusive.ts";
+import { hasHistory, historyPath, readHistory, stopWritesPath } from "../record/history-file.ts";
+import type { EventualOptions } from "./eventually.ts";
 import { type CheckResult, inconclusive } from "./expect.ts";
+import { type Stage, untilSettled } from "./judge.ts";
+import { LastReads } from "./last-reads.ts";
 import type { ModelAction, Scenario } from "./parse.ts";
-import { effectOf, lastModel } from "./recovery-step.ts";
+import { drivesClients, effectOf, lastModel } from "./recovery-step.ts";
+import { whyUnproven } from "./unproven.ts";
 
 const noHistory = "no client has written to the file COTERIE_HISTORY";
 
 /** A moment of the run, on the clock of `performance.now` and as the size of the history. */
 export type Moment = { readonly at: number; readonly historyBytes: number };
-
-export function outcomesText(operations: readonly Operation[]): string {
-  return countsText(countOperations(operations));
-}
 
 export class Evidence {
   readonly dir: string;
@@ -26,12 +26,14 @@ export class Evidence {
   /** When a fault last began or ended. */
   lastChange: Moment;
   readonly #lastModel: ModelAction | undefined;
+  readonly #scenario: Pick<Stage, "nodes" | "drivesClients">;
 
-  constructor(dir: string, scenario: Pick<Scenario, "steps" | "allowInconclusive">) {
+  constructor(dir: string, scenario: Pick<Scenario, "nodes" | "steps" | "allowInconclusive">) {
     this.dir = dir;
     this.isOptional = scenario.allowInconclusive;
     this.lastChange = this.#now();
     this.#lastModel = lastModel(scenario.steps);
+    this.#scenario = { nodes: scenario.nodes, drivesClients: drivesClients(scenario.steps) };
   }
 
   /** Records that a `coterie testnet` command has finished. */
@@ -46,8 +48,18 @@ export class Evidence {
     return parseHistory(this.#history());
   }
 
+  stage(withinMs: number): Stage {
+    const countAtFault = this.firstFault && this.#countAt(this.firstFault);
+    return {
+      ...this.#scenario,
+      countAtFault,
+      countAtHeal: this.#countAt(this.lastChange),
+      withinMs,
+    };
+  }
+
   /** How many operations had begun at that moment. */
-  countAt({ historyBytes }: Moment): number {
+  #countAt({ historyBytes }: Moment): number {
     const text = Buffer.from(this.#history()).toString("utf8", 0, historyBytes);
     return parseHistory(text.slice(0, text.lastIndexOf("\n") + 1)).length;
   }
@@ -69,10 +81,29 @@ export class Evidence {
     if (verdict.problems.length > 0) return { ok: false, seen: verdict.problems.join("\n") };
     const held = { ok: true, seen: plural(operations.length, "operation") };
     if (action !== this.#lastModel) return held;
-    if (verdict.inconclusive !== null) return inconclusive(verdict.inconclusive);
-    if (this.firstFault === undefined || action.model === "leader") return held;
-    if (operations.slice(this.countAt(this.firstFault)).some(hasSucceeded)) return held;
-    return inconclusive("no operation succeeded after the first fault");
+    const doubt = verdict.inconclusive ?? whyUnproven(operations, action.model, this.stage(0));
+    return doubt === undefined ? held : inconclusive(doubt);
+  }
+
+  /** True for the check that waits for an eventually consistent program at the end. */
+  awaitsLastReads(action: ModelAction): boolean {
+    return (
+      action === this.#lastModel &&
+      action.lastReads &&
+      action.eventually &&
+      action.model !== "leader"
+    );
+  }
+
+  /** Clients are asked not to write meanwhile. A program of the library may go on afterwards. */
+  async waitForLastReads({ model }: ModelAction, options: EventualOptions): Promise<CheckResult> {
+    const judge = new LastReads(model, this.stage(options.withinMs));
+    writeFileSync(stopWritesPath(this.dir), "");
+    try {
+      return await untilSettled(judge, () => this.operations(), options);
+    } finally {
+      rmSync(stopWritesPath(this.dir), { force: true });
+    }
   }
 
   #history(): string {

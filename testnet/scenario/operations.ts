@@ -1,4 +1,5 @@
 /** Finds out when the operations of a history took place, for the picture. Histories have an order, and no times. */
+import { clientsOf } from "../checkers/clients.ts";
 import { citedLines } from "../checkers/contradiction.ts";
 import {
   type Operation,
@@ -13,6 +14,8 @@ export type HistorySize = { readonly atMs: number; readonly bytes: number };
 
 export type OperationSpan = {
   readonly process: string;
+  /** See `clientsOf`. */
+  readonly client: string;
   readonly name: string;
   /** Such as `write 3`. */
   readonly label: string;
@@ -30,29 +33,31 @@ export function operationSpans(
   history: string,
   sizes: readonly HistorySize[],
   problems: readonly string[],
+  nodes = 0,
 ): OperationSpan[] {
   const times = lineTimes(history, sizes);
   const endMs = sizes.at(-1)?.atMs ?? 0;
   const wrong = new Set(problems.flatMap(citedLines));
   const goesOnAtMs = new Map<string, number>();
-  const spans = parseHistory(history)
-    .toReversed()
-    .map((operation): OperationSpan => {
-      const { process, name, outcome, startedAt, endedAt } = operation;
-      const fromMs = times[startedAt - 1] ?? endMs;
-      const toMs = times[endedAt - 1] ?? goesOnAtMs.get(process) ?? endMs;
-      goesOnAtMs.set(process, fromMs);
-      return {
-        process,
-        name,
-        label: operationLabel(operation),
-        text: operationText(operation),
-        outcome: hasSucceeded(operation) ? "ok" : outcome,
-        isWrong: wrong.has(startedAt),
-        fromMs,
-        toMs,
-      };
-    });
+  const operations = parseHistory(history);
+  const clients = clientsOf(operations, nodes);
+  const spans = operations.toReversed().map((operation): OperationSpan => {
+    const { process, name, outcome, startedAt, endedAt } = operation;
+    const fromMs = times[startedAt - 1] ?? endMs;
+    const toMs = times[(operation.gaveUpAt ?? endedAt) - 1] ?? goesOnAtMs.get(process) ?? endMs;
+    goesOnAtMs.set(process, fromMs);
+    return {
+      process,
+      client: clients.get(process)!,
+      name,
+      label: operationLabel(operation),
+      text: operationText(operation),
+      outcome: hasSucceeded(operation) ? "ok" : outcome,
+      isWrong: wrong.has(startedAt),
+      fromMs,
+      toMs,
+    };
+  });
   return spans.toReversed();
 }
 

@@ -8,6 +8,7 @@ import { type ModelName, modelNames } from "../checkers/check.ts";
 import { chaosCommand } from "../commands/chaos.ts";
 import { parseDirections } from "../faults/faults.ts";
 import { parsePartition } from "../faults/partition.ts";
+import { type WorkloadName, workloadNames } from "../maelstrom/workloads.ts";
 import { formatNodeSet, parseNodeSet } from "../record/node-set.ts";
 import { nodesMax } from "../processes/launch.ts";
 import { type DataType, dataTypes } from "../model/snapshot.ts";
@@ -99,6 +100,8 @@ export type Scenario = {
   readonly net: NetKind | undefined;
   /** Runs on each node. */
   readonly program: string | undefined;
+  /** If set, the program speaks Maelstrom's protocol, and the tester is its client. */
+  readonly maelstrom?: WorkloadName | undefined;
   /** False if the nodes have no daemons, only the program. */
   readonly daemon: boolean;
   /** Whether a step changes clocks. */
@@ -200,6 +203,7 @@ const fileKeys = [
   "nodes",
   "net",
   "program",
+  "maelstrom",
   "daemon",
   "timeout",
   "recovery",
@@ -243,6 +247,9 @@ export function parseScenario(file: string, text: string): Scenario {
   if (nodes === undefined)
     return table.fail("nodes is missing: the number of nodes in the testnet");
   const program = table.text("program");
+  const maelstrom = table.choice("maelstrom", workloadNames);
+  if (maelstrom !== undefined && program === undefined)
+    table.fail("maelstrom needs a program", "maelstrom");
   const daemon = table.flag("daemon") || program === undefined;
   const context = { nodes, daemon, hasProgram: program !== undefined };
   const steps = table.tables("step").map((step) => parseStep(step, context, true));
@@ -255,6 +262,7 @@ export function parseScenario(file: string, text: string): Scenario {
     nodes,
     net: table.choice("net", netKinds),
     program,
+    maelstrom,
     daemon,
     timeoutMs: readDuration(table, "timeout") ?? timeoutDefaultMs,
     clocks: steps.some(({ action }) => changesClock(action)),

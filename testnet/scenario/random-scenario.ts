@@ -1,12 +1,14 @@
 /** Writes a scenario that tests a program under random faults. The same text is run, reported and kept for later. */
 import { stringify } from "smol-toml";
 import type { ModelName } from "../checkers/check.ts";
+import type { WorkloadName } from "../maelstrom/workloads.ts";
 import type { NetKind } from "../netns/namespaces.ts";
 import { faultCommandText, type ScheduledFault } from "../faults/random-faults.ts";
 
 export type ProgramTest = {
   readonly nodes: number;
   readonly program: string | undefined;
+  readonly maelstrom?: WorkloadName | undefined;
   readonly daemon: boolean;
   /** If undefined, `testnet up` chooses. */
   readonly net?: NetKind | undefined;
@@ -37,6 +39,7 @@ export function randomScenario(
     nodes,
     ...(net !== undefined && { net }),
     ...(program !== undefined && { program, daemon }),
+    ...(test.maelstrom !== undefined && { maelstrom: test.maelstrom }),
     timeout: durationText(
       forMs + (2 * healthy.length + always.length + 1) * test.eventuallyMs + marginMs,
     ),

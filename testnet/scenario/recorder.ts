@@ -8,6 +8,7 @@ import { type ActiveFault, activeFaults, type FaultKind } from "../faults/active
 import { blockedSenders, partitionedFrom } from "../faults/partition.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { historyPath } from "../record/history-file.ts";
+import type { GossipFigures } from "../maelstrom/figures.ts";
 import type { DataType } from "../model/snapshot.ts";
 import type { NetKind } from "../netns/namespaces.ts";
 import { readRecord } from "../record/testnet.ts";
@@ -90,6 +91,8 @@ export type ScenarioReport = Omit<Recording, "historySizes"> & {
   /** What the clients of the program under test wrote; null if nothing. */
   readonly history: string | null;
   readonly operations: readonly OperationSpan[];
+  /** Only for a Maelstrom program. */
+  readonly gossip?: GossipFigures;
   /** The end of each node's log. */
   readonly logs: readonly string[];
   /** Acknowledged writes of `write` and `load`. */

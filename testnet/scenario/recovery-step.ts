@@ -9,11 +9,8 @@ export type RecoveryAction = {
   readonly kind: "recovery";
   /** How long after the last fault the program is watched, even if all looks well. */
   readonly watchMs: number;
-  /**
-   * What the clients must do. `optional`: they may all have finished, since commands of the
-   * scenario drive or check the program. `ignored`: no model checks what they do now.
-   */
-  readonly clients: "required" | "optional" | "ignored";
+  /** `ignored` if no model checks what the clients do now. */
+  readonly clients: "judged" | "ignored";
 };
 
 /** What the `coterie testnet` command with these words does to the faults. */
@@ -41,6 +38,14 @@ function changesFaults(step: Step): boolean {
   return commandsOf(step).some((words) => effectOf(words) !== "none");
 }
 
+/** True if commands of the scenario drive or check the program after its first fault. */
+export function drivesClients(steps: readonly Step[]): boolean {
+  return steps
+    .slice(steps.findIndex(injectsFault) + 1)
+    .flatMap(actionsOf)
+    .some((action) => action.kind === "run" && !action.always);
+}
+
 /** The check of a model that sees the most of the history. */
 export function lastModel(steps: readonly Step[]): ModelAction | undefined {
   const models = steps.flatMap(actionsOf).filter((action) => action.kind === "model");
@@ -53,16 +58,11 @@ export function withRecoveryStep(steps: readonly Step[], withinMs: number): Step
   const model = lastModel(steps);
   const modelAt = steps.findIndex((step) => actionsOf(step).some((action) => action === model));
   const isModelLater = model?.always === false && modelAt > healedAt;
-  const hasOwnCommands = steps
-    .slice(steps.findIndex(injectsFault) + 1)
-    .flatMap(actionsOf)
-    .some((action) => action.kind === "run" && !action.always);
-  const clients = hasOwnCommands ? "optional" : "required";
   const kills = steps.flatMap(commandsOf).some(([verb]) => verb === "kill");
   const action: RecoveryAction = {
     kind: "recovery",
     watchMs: Math.min(withinMs, kills ? watchAfterKillMs : watchUsualMs),
-    clients: isModelLater || model?.always === true ? clients : "ignored",
+    clients: isModelLater || model?.always === true ? "judged" : "ignored",
   };
   const line = steps.at(healedAt)?.line ?? 1;
   const step = { line, text: "recovery", action, on: null, withinMs };

@@ -21,9 +21,6 @@ type Criterion = {
   readonly metAt: (fault: FaultSpan) => number;
 };
 
-/** Clients that were silent for this long before a fault, and ever since, had finished. */
-const finishedMs = 1_000;
-
 /** What counts as recovered; undefined for a program that has neither a history nor daemons. */
 export function recoveryCriterion({ operations, lanes }: Run): Criterion | undefined {
   if (operations.some(({ name }) => name === "lead")) {
@@ -59,13 +56,20 @@ export function recoveryTimes(run: Run): RecoveryTime[] {
 
 function allSucceededAt(groups: readonly (readonly OperationSpan[])[], fault: FaultSpan): number {
   const firstSuccesses = groups
-    .filter((group) => group.some(({ toMs }) => toMs > fault.fromMs - finishedMs))
+    .filter((group) => isAwaited(group, fault))
     .map((group) =>
       group
         .filter(({ outcome, toMs }) => outcome === "ok" && toMs > fault.toMs)
         .reduce((first, { toMs }) => Math.min(first, toMs), Infinity),
     );
   return firstSuccesses.length === 0 ? Infinity : Math.max(...firstSuccesses);
+}
+
+/** As in recovery.ts, nobody waits for a client that has finished with a success, or that is only ever refused. */
+function isAwaited(group: readonly OperationSpan[], fault: FaultSpan): boolean {
+  const last = group.at(-1)!;
+  if (last.outcome === "ok") return last.toMs > fault.toMs;
+  return last.outcome === "unknown" || group.some(({ outcome }) => outcome === "ok");
 }
 
 function allAgreedAt(lanes: readonly Lane[], fault: FaultSpan): number {

@@ -1,146 +1,197 @@
 /**
- * Watches a program after its last fault. It has recovered when:
+ * Judges whether a program serves again after its last fault. It has recovered when:
  *
- * 1. Each client and each kind of operation that once succeeded succeeds again, or has finished.
- *    One that keeps trying in vain is a failure.
- * 2. A read has succeeded, since only a read shows what was lost; or some process leads.
- *    Otherwise the run is inconclusive.
+ * 1. Each client, and each kind of operation that is still tried, has succeeded again. The clients of one node count as one.
+ * 2. No request from before is still open.
+ * 3. A read has succeeded, since only a read shows what was lost; or some process leads.
+ *
+ * What keeps trying in vain until the deadline is a failure. Anything else that is missing makes the run inconclusive.
  */
-import { setTimeout as sleep } from "node:timers/promises";
+import { clientsOf, isOpen, nodeOf } from "../checkers/clients.ts";
 import type { Operation } from "../checkers/history.ts";
-import { hasSucceeded } from "../checkers/inconclusive.ts";
-import { injectedFaultTexts, pauseAfter } from "./always.ts";
-import { type Evidence, outcomesText } from "./evidence.ts";
-import type { EventualOptions } from "./eventually.ts";
+import { hasSucceeded, isObservation, outcomesText } from "../checkers/inconclusive.ts";
 import { type CheckResult, inconclusive } from "./expect.ts";
-import type { RecoveryAction } from "./recovery-step.ts";
+import type { Judge, Judgement, Stage } from "./judge.ts";
 
 /** A client has finished when it begins nothing for a third of the deadline, and at least this. */
 const quietMsMin = 3_000;
-const stuckShownMax = 8;
+const shownMax = 8;
 
-export async function watchRecovery(
-  { watchMs, clients }: RecoveryAction,
-  evidence: Evidence,
-  options: EventualOptions,
-): Promise<CheckResult> {
-  const leftMs = evidence.lastChange.at + watchMs - performance.now();
-  await sleep(Math.max(0, leftMs), undefined, { signal: options.signal });
-  const faults = injectedFaultTexts(evidence.dir);
-  if (faults.length > 0) return { ok: true, seen: `not expected during ${faults.join(", ")}` };
-  const result =
-    clients === "ignored"
-      ? { ok: true, seen: `watched for ${watchMs / 1_000} s, without a model` }
-      : await waitForClients(clients, evidence, options);
-  if (!result.ok || evidence.firstFault !== undefined) return result;
-  return inconclusive("no fault was injected");
-}
+/** A client, a kind of operation, or one kind by one client; `attempts` are those since the last fault. */
+type Group = {
+  readonly name: string;
+  readonly of: "client" | "kind" | "pair";
+  readonly earlier: readonly Operation[];
+  readonly attempts: readonly Operation[];
+};
 
-async function waitForClients(
-  clients: RecoveryAction["clients"],
-  evidence: Evidence,
-  { withinMs, signal, onNotYet }: EventualOptions,
-): Promise<CheckResult> {
-  const startedAt = performance.now();
-  const recovery = new Recovery(evidence.countAt(evidence.lastChange), clients, withinMs);
-  for (let round = 0; ; round++) {
-    const now = performance.now();
-    const { result, isSettled } = recovery.judge(evidence.operations(), now - startedAt);
-    if (evidence.isOptional) return result.ok ? result : inconclusive(result.seen);
-    if (isSettled) return result;
-    if (round === 0 && !result.ok) await onNotYet(result.seen);
-    await sleep(pauseAfter(now), undefined, { signal });
-  }
-}
-
-/** Applies the rules above to a growing history. */
-export class Recovery {
-  readonly #countBefore: number;
-  readonly #clients: RecoveryAction["clients"];
-  readonly #withinMs: number;
-  /** For each group, its number of attempts, and when that last changed. */
+export class Recovery implements Judge {
+  readonly #stage: Stage;
+  /** For each group, its number of attempts, and when that last changed or one was open. */
   readonly #activity = new Map<string, { readonly count: number; readonly atMs: number }>();
+  /** The operations before this index must not stay open. */
+  #awaitedCount: number | undefined;
 
-  /** `countBefore` operations had begun when the last fault ended. */
-  constructor(countBefore: number, clients: RecoveryAction["clients"], withinMs: number) {
-    this.#countBefore = countBefore;
-    this.#clients = clients;
-    this.#withinMs = withinMs;
+  constructor(stage: Stage) {
+    this.#stage = stage;
   }
 
-  /** Returns the result so far, which is settled if there is no reason to wait any longer. */
-  judge(all: readonly Operation[], nowMs: number): { result: CheckResult; isSettled: boolean } {
-    const since = all.slice(this.#countBefore);
-    const waiting = unservedGroups(all.slice(0, this.#countBefore), since).filter((group) =>
-      this.#isActive(group, nowMs),
-    );
-    const stuck = waiting.filter(({ attempts }) => attempts.length > 0);
-    const result = stuck.length > 0 ? stuckResult(stuck) : this.#checkProgress(all, since);
-    return { result, isSettled: nowMs >= this.#withinMs || (result.ok && waiting.length === 0) };
+  judge(all: readonly Operation[], nowMs: number): Judgement {
+    const { countAtHeal, drivesClients, nodes, withinMs } = this.#stage;
+    const clients = clientsOf(all, nodes);
+    const clientOf = ({ process }: Operation): string => clients.get(process)!;
+    const quietMs = Math.max(quietMsMin, withinMs / 3);
+    const groups = groupsOf(all, countAtHeal, clientOf);
+    const unserved = groups.filter(isUnserved);
+    const active = unserved.filter((group) => this.#restedMs(group, nowMs) < quietMs);
+    const stuck = active.filter(({ attempts }) => attempts.length > 1);
+    const stopped = drivesClients
+      ? []
+      : unserved.filter((group) => group.of !== "kind" && !hasFinished(group));
+    this.#awaitedCount ??= all.length;
+    const hanging = hangingRequests(all, this.#awaitedCount, clientOf);
+    const progress = this.#checkProgress(all, unserved.filter(hasFinished));
+    let result = progress;
+    if (stuck.length > 0) result = stuckResult(stuck);
+    else if (hanging.length > 0) result = hangingResult(hanging.map(clientOf));
+    else if (!drivesClients && hasFleetingNames(groups, nodes)) result = fleetingResult;
+    else if (progress.ok && stopped.length > 0) result = stoppedResult(stopped);
+    const awaited = active.filter((group) => !(drivesClients && hasFinished(group)));
+    return { result, isSettled: nowMs >= withinMs || (result.ok && awaited.length === 0) };
   }
 
-  #isActive({ name, attempts }: Group, nowMs: number): boolean {
-    const last = this.#activity.get(name);
-    if (last?.count === attempts.length) {
-      return nowMs - last.atMs < Math.max(quietMsMin, this.#withinMs / 3);
-    }
-    this.#activity.set(name, { count: attempts.length, atMs: nowMs });
-    return true;
+  #restedMs({ name, earlier, attempts }: Group, nowMs: number): number {
+    const last = attempts.at(-1) ?? earlier.at(-1);
+    const isResting =
+      this.#activity.get(name)?.count === attempts.length && !(last && isOpen(last));
+    if (!isResting) this.#activity.set(name, { count: attempts.length, atMs: nowMs });
+    return nowMs - this.#activity.get(name)!.atMs;
   }
 
-  #checkProgress(all: readonly Operation[], since: readonly Operation[]): CheckResult {
+  #checkProgress(all: readonly Operation[], finished: readonly Group[]): CheckResult {
+    const { countAtHeal, drivesClients, nodes } = this.#stage;
+    const since = all.slice(countAtHeal);
     const leader =
       all.findLast(({ name, endedAt }) => name === "lead" && endedAt === Infinity) ??
       since.findLast((each) => each.name === "lead" && hasSucceeded(each));
     if (leader !== undefined) return { ok: true, seen: `process ${leader.process} led` };
-    if (since.length === 0 && this.#clients === "optional") {
-      return { ok: true, seen: "the clients have finished" };
-    }
+    if (since.length === 0 && drivesClients) return { ok: true, seen: "the clients have finished" };
     if (all[0]?.name === "lead") return inconclusive("no process led after the faults");
     if (since.length === 0) {
       return inconclusive(
-        "no operation began after the faults: all clients have finished, crashed or hung",
+        "no operation began after the faults: all clients have finished, crashed or hung; let them go on until the test ends",
       );
     }
     const seen = outcomesText(since);
-    if (since.some((each) => each.name === "read" && hasSucceeded(each))) return { ok: true, seen };
-    return inconclusive(`no read succeeded after the faults, so a loss would not show: ${seen}`);
+    if (!since.some(isObservation))
+      return inconclusive(
+        `no read succeeded after the faults, so a loss would not show: ${seen}; let clients read until the test ends`,
+      );
+    const untested = finished.filter(({ earlier }) => nodeOf(earlier[0]!.process, nodes));
+    const note = untested.length === 0 ? "" : `; ${namesOf(untested)} had finished before`;
+    return { ok: true, seen: seen + note };
   }
 }
 
-/** A client or a kind of operation, with its attempts since the last fault. */
-type Group = { readonly name: string; readonly attempts: readonly Operation[] };
-
-/** Clients such as `2-a` count as their node, since their names may change when it restarts. */
-function clientOf({ process }: Operation): string {
-  return `process ${/^(\d+)-/.exec(process)?.[1] ?? process}`;
+/** A healthy program also refuses a `cas` whose comparison fails. */
+function isAnswered(operation: Operation): boolean {
+  return operation.outcome === "ok" || (operation.name === "cas" && operation.outcome === "fail");
 }
 
-/** A healthy program also refuses a `lead`, or a `cas` whose comparison fails. */
-function shouldSucceed({ name, outcome }: Operation): boolean {
-  return name !== "lead" && !(name === "cas" && outcome === "fail");
-}
-
-/** The groups that succeeded before but not since, unless they ended with a success. */
-function unservedGroups(before: readonly Operation[], since: readonly Operation[]): Group[] {
-  return [({ name }: Operation): string => name, clientOf].flatMap((nameOf) => {
-    const later = Map.groupBy(since, nameOf);
-    return [...Map.groupBy(before.filter(shouldSucceed), nameOf)].flatMap(([name, earlier]) => {
-      const attempts = later.get(name) ?? [];
-      if (!earlier.some(hasSucceeded)) return [];
-      if (attempts.some(hasSucceeded)) return [];
-      const isRefusedRightly = attempts.some((each) => !shouldSucceed(each));
-      if (isRefusedRightly && attempts.every((each) => each.name === "cas")) return [];
-      return attempts.length === 0 && earlier.at(-1)?.outcome === "ok" ? [] : [{ name, attempts }];
+function groupsOf(
+  all: readonly Operation[],
+  countAtHeal: number,
+  clientOf: (operation: Operation) => string,
+): Group[] {
+  const healedAt = all[countAtHeal]?.startedAt ?? Infinity;
+  const requests = all.filter(({ name }) => name !== "lead");
+  const groupBy = (of: Group["of"], nameOf: (operation: Operation) => string): Group[] =>
+    Array.from(Map.groupBy(requests, nameOf), ([name, own]) => {
+      const earlier = own.filter(({ startedAt }) => startedAt < healedAt);
+      return { name, of, earlier, attempts: own.slice(earlier.length) };
     });
+  const ofClients = groupBy("client", (each) => `process ${clientOf(each)}`);
+  const served = new Set(ofClients.filter((group) => !isUnserved(group)).map(({ name }) => name));
+  // A replica may rightly refuse one kind, such as writes, but it must answer.
+  const ofPairs = groupBy("pair", (each) => `${each.name} by process ${clientOf(each)}`).filter(
+    (group) => {
+      const latest = latestOf(group);
+      return (
+        latest.every(({ outcome }) => outcome === "unknown") &&
+        served.has(`process ${clientOf(latest[0]!)}`)
+      );
+    },
+  );
+  return [...groupBy("kind", ({ name }) => name), ...ofClients, ...ofPairs];
+}
+
+function latestOf({ earlier, attempts }: Group): readonly Operation[] {
+  return attempts.length > 0 ? attempts : earlier.slice(-1);
+}
+
+/** What has only ever been refused is taken not to be on offer, as at a node that leaves all requests to its leader. */
+function isUnserved(group: Group): boolean {
+  const { of, earlier, attempts } = group;
+  if (attempts.some(hasSucceeded) || (attempts.length === 0 && of === "kind")) return false;
+  if (attempts.some(isAnswered) && attempts.every(({ name }) => name === "cas")) return false;
+  return earlier.some(hasSucceeded) || latestOf(group).some(({ outcome }) => outcome === "unknown");
+}
+
+/** True if most clients make only an operation or two, as when each has a new name. A node that fails them cannot be told then. */
+function hasFleetingNames(groups: readonly Group[], nodes: number): boolean {
+  const clients = groups.filter(({ of }) => of === "client");
+  const fleeting = clients.filter(({ earlier, attempts }) => earlier.length + attempts.length <= 2);
+  return fleeting.length > Math.max(nodes, clients.length / 2);
+}
+
+/** True for a client that ended with an answer before the last fault did. */
+function hasFinished({ earlier, attempts }: Group): boolean {
+  return attempts.length === 0 && isAnswered(earlier.at(-1)!);
+}
+
+/** Returns the open requests among the first `count`, unless their client has had a later success. */
+function hangingRequests(
+  all: readonly Operation[],
+  count: number,
+  clientOf: (operation: Operation) => string,
+): Operation[] {
+  const servedAt = new Map(
+    all.filter(hasSucceeded).map((each) => [clientOf(each), each.startedAt]),
+  );
+  return all.slice(0, count).filter((each) => {
+    return (
+      each.name !== "lead" && isOpen(each) && each.startedAt > (servedAt.get(clientOf(each)) ?? 0)
+    );
   });
 }
 
+function namesOf(groups: readonly Pick<Group, "name">[]): string {
+  const names = [...new Set(groups.map(({ name }) => name))];
+  const more = names.length > shownMax ? ` and ${names.length - shownMax} more` : "";
+  return names.slice(0, shownMax).join(", ") + more;
+}
+
 function stuckResult(stuck: readonly Group[]): CheckResult {
-  const shown = stuck.slice(0, stuckShownMax);
-  const names = shown.map(({ name }) => name).join(", ");
-  const more = stuck.length > shown.length ? ` and ${stuck.length - shown.length} more` : "";
-  const lines = shown.map(({ name, attempts }) => `  ${name}: ${outcomesText(attempts)}`);
-  const summary = `no success since the faults ended for ${names}${more}`;
+  const lines = stuck
+    .slice(0, shownMax)
+    .map(({ name, attempts }) => `  ${name}: ${outcomesText(attempts)}`);
+  const summary = `no success since the faults ended for ${namesOf(stuck)}`;
   return { ok: false, seen: [summary, ...lines].join("\n") };
 }
+
+function hangingResult(clients: readonly string[]): CheckResult {
+  const who = namesOf(clients.map((client) => ({ name: `process ${client}` })));
+  return inconclusive(
+    `a request of ${who} got no answer, so its node hangs or the answer was lost; give requests a timeout of a few seconds, and try again after one`,
+  );
+}
+
+function stoppedResult(stopped: readonly Group[]): CheckResult {
+  return inconclusive(
+    `${namesOf(stopped)} stopped after an error, so nothing shows that it works again; let clients try again after an error`,
+  );
+}
+
+const fleetingResult = inconclusive(
+  "the clients change their names all the time, so a node that fails them would not show; name each process after its node, as in 2 or 2-a",
+);

@@ -1,11 +1,13 @@
 /** The report of a scenario as a page for people. */
 import { basename } from "node:path";
 import { plural } from "../../src/cli/format.ts";
+import { gossipText } from "../maelstrom/figures.ts";
 import { activityOf } from "./activity.ts";
 import { marksOf, markText } from "./picture/marks.ts";
 import { element, escapeXml, seconds, type Span } from "./picture/svg.ts";
 import { findFailure, historyMs, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { recoveryCriterion, type RecoveryTime, recoveryTimes } from "./recovery-times.ts";
+import { idleFaultsText } from "./summary.ts";
 import { timelineSvg } from "./timeline.ts";
 
 const style = `
@@ -23,7 +25,7 @@ const style = `
   td:not(:first-child, :last-child) { white-space: nowrap; }`;
 
 export function reportPage(report: ScenarioReport): string {
-  const { title, file, nodes, tookMs, steps, logs } = report;
+  const { title, file, nodes, tookMs, steps, logs, gossip } = report;
   const moment = failureSpan(report);
   const checks = marksOf(steps).map((mark) => {
     const attributes = mark.ok ? {} : { class: "failed" };
@@ -33,6 +35,9 @@ export function reportPage(report: ScenarioReport): string {
     element("h1", {}, escapeXml(title)),
     facts(`${basename(file)}, ${plural(nodes, "node")}, ${seconds(tookMs)}`),
     verdict(report),
+    ...[idleFaultsText(steps), gossip && gossipText(gossip)].flatMap((text) =>
+      text ? facts(text) : [],
+    ),
     timelineSvg(report),
     ...(moment === undefined
       ? []

@@ -5,6 +5,8 @@ import { down } from "../commands/start-stop.ts";
 import { up } from "../commands/up.ts";
 import { fullMembershipMs, waitForFullMembership } from "../checkers/convergence.ts";
 import { hasHistory, readHistory } from "../record/history-file.ts";
+import { gossipFigures } from "../maelstrom/figures.ts";
+import { maelstromCommand } from "../maelstrom/node.ts";
 import { countByType } from "../model/key-load.ts";
 import { logEnd } from "../processes/log-end.ts";
 import type { NetKind } from "../netns/namespaces.ts";
@@ -34,7 +36,10 @@ export async function runScenario(
   options: ScenarioOptions,
 ): Promise<ScenarioReport> {
   const { dir, signal, keep = false } = options;
-  const { nodes: n, net, program, daemon, clocks } = scenario;
+  const { nodes: n, net, daemon, clocks, maelstrom } = scenario;
+  const program = maelstrom
+    ? maelstromCommand(call.io.script, maelstrom, scenario.program!)
+    : scenario.program;
   const startedAt = performance.now();
   const parts = { ...(net !== undefined && { net }), ...(program !== undefined && { program }) };
   const wanted = { dir, n, daemon, clocks, wait: false, isTemporary: !keep, ...parts };
@@ -103,7 +108,8 @@ export async function runInTestnet(
   const { historySizes, ...recording } = await recorder.stop();
   const problems = results.filter(({ kind }) => kind === "model").map(({ seen }) => seen);
   const history = hasHistory(dir) ? readHistory(dir) : null;
-  const operations = operationsOf(history ?? "", historySizes, problems);
+  const operations = operationsOf(history ?? "", historySizes, problems, nodes);
+  const gossip = scenario.maelstrom && operations.length > 0 ? gossipFigures(history!) : undefined;
   const logs = readRecord(dir).record.nodes.map(logEnd);
   const ok = results.every((each) => each.ok);
   const tookMs = Math.round(performance.now() - startedAt);
@@ -112,7 +118,7 @@ export async function runInTestnet(
   const run = { title, file, ok, nodes, net, tookMs, upMs, steps: results, writes };
   const decisive = findFailure(results) ?? results.find((each) => each.inconclusive);
   const verdict = decisive?.inconclusive && { inconclusive: decisive.seen };
-  return { ...run, ...verdict, history, operations, logs, ...recording };
+  return { ...run, ...verdict, ...(gossip && { gossip }), history, operations, logs, ...recording };
 }
 
 /** None if the history is invalid, which the checks of models report. */
@@ -120,9 +126,10 @@ function operationsOf(
   history: string,
   sizes: readonly HistorySize[],
   problems: readonly string[],
+  nodes: number,
 ): OperationSpan[] {
   try {
-    return operationSpans(history, sizes, problems);
+    return operationSpans(history, sizes, problems, nodes);
   } catch (error) {
     if (["BAD_REQUEST", "TOO_LARGE"].includes(toCoterieError(error).code)) return [];
     throw error;

@@ -10,6 +10,8 @@ import { nodeEnvironment } from "../processes/launch.ts";
 import type { KeyLoad } from "../model/key-load.ts";
 import { publicSpace } from "../model/spaces.ts";
 import { Workload } from "../model/workload.ts";
+import { isPowerFailure } from "../faults/fault-kinds.ts";
+import { lossLines, type PowerLoss } from "../faults/power.ts";
 import { seededRandom } from "../faults/random-faults.ts";
 import { runStep as runTestnetWords } from "../commands/steps.ts";
 import { type LiveNode, LiveTestnet } from "../processes/nodes.ts";
@@ -19,8 +21,8 @@ import { Evidence } from "./evidence.ts";
 import { checkExpectation, type CheckResult, inconclusive } from "./expect.ts";
 import { type Scenario, scenarioCommands, type Step, type StepAction } from "./parse.ts";
 import type { StepResult } from "./recorder.ts";
-import { watchRecovery } from "./recovery.ts";
 import { runUserCheck } from "./user-check.ts";
+import { watchRecovery } from "./watch-recovery.ts";
 
 /** The same writes in every run. */
 const seed = 1;
@@ -101,7 +103,9 @@ const actionRunners: {
   model: (action, doing) => {
     // the repeated check that follows finds what is wrong in the history
     if (action.always) return waitUntilReady(doing);
-    const check = async (): Promise<CheckResult> => doing.context.evidence.checkModel(action);
+    const { evidence } = doing.context;
+    if (evidence.awaitsLastReads(action)) return evidence.waitForLastReads(action, doing);
+    const check = async (): Promise<CheckResult> => evidence.checkModel(action);
     return action.eventually ? runEventually(check, doing) : check();
   },
   ready: (_action, doing) => waitUntilReady(doing),
@@ -127,10 +131,20 @@ async function runTestnetCommand(
 ): Promise<CheckResult> {
   const kills = words[0] === "kill" ? 1 : 0;
   context.killsUnderWay += kills;
-  const work = runTestnetWords(context.call, context.dir, words, scenarioCommands);
+  let printed = "";
+  const work = runTestnetWords(
+    context.call,
+    context.dir,
+    words,
+    scenarioCommands,
+    (text) => (printed += text),
+  );
   const code = await work.finally(() => (context.killsUnderWay -= kills));
   context.evidence.noteCommand(words);
-  return { ok: code === 0, seen: code === 0 ? "" : `exit code ${code}` };
+  if (code !== 0) return { ok: false, seen: `exit code ${code}` };
+  if (!isPowerFailure(words)) return { ok: true, seen: "" };
+  const { lost } = JSON.parse(printed) as { readonly lost: readonly PowerLoss[] };
+  return { ok: true, seen: lossLines(context.dir, lost)[0]! };
 }
 
 type ProcessResult = {

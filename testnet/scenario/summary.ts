@@ -3,11 +3,13 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { escapeBlock } from "../../src/cli/format.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { parseHistory } from "../checkers/history.ts";
-import { type SingleFaultKind, untriedKinds } from "../faults/fault-kinds.ts";
+import { outcomesText } from "../checkers/inconclusive.ts";
+import { isPowerFailure, type SingleFaultKind, untriedKinds } from "../faults/fault-kinds.ts";
+import { noLossText } from "../faults/power.ts";
+import { gossipText } from "../maelstrom/figures.ts";
 import { formatNodeSet } from "../record/node-set.ts";
-import { outcomesText } from "./evidence.ts";
 import { shellWords } from "./parse.ts";
-import { findFailure, type ScenarioReport } from "./recorder.ts";
+import { findFailure, type ScenarioReport, type StepResult } from "./recorder.ts";
 
 const logsMax = 5;
 const logLinesMax = 6;
@@ -19,10 +21,11 @@ export async function printText({ out }: CommandContext, text: string): Promise<
   if (!out.json) await out.printWrapped(escapeBlock(text));
 }
 
-export function operationsText({ history }: ScenarioReport): string {
+export function operationsText({ history, gossip }: ScenarioReport): string {
   try {
     const operations = parseHistory(history ?? "");
-    return operations.length === 0 ? "no operations recorded" : outcomesText(operations);
+    if (operations.length === 0) return "no operations recorded";
+    return outcomesText(operations) + (gossip === undefined ? "" : `; ${gossipText(gossip)}`);
   } catch (error) {
     return `operations not counted: ${toCoterieError(error).message}`;
   }
@@ -34,6 +37,23 @@ export function untriedIn({ steps, nodes }: ScenarioReport): SingleFaultKind[] {
     commands.map(({ text }) => shellWords(text)),
     nodes,
   );
+}
+
+/** Names the faults that were injected, but had no effect in any of these steps. */
+export function idleFaultsText(steps: readonly StepResult[]): string | undefined {
+  const failures = steps.filter(({ kind, ok, text }) => {
+    return kind === "testnet" && ok && isPowerFailure(shellWords(text));
+  });
+  if (failures.length === 0 || failures.some(({ seen }) => seen !== noLossText)) return undefined;
+  return "faults without effect: power, which found no unflushed data; appends within a flushed block always survive it, so a short test can miss a missing fsync";
+}
+
+export async function printIdleFaults(
+  call: CommandContext,
+  steps: readonly StepResult[],
+): Promise<void> {
+  const text = idleFaultsText(steps);
+  if (text !== undefined) await printText(call, text);
 }
 
 export async function printUntried(call: CommandContext, kinds: readonly string[]): Promise<void> {

@@ -18,11 +18,17 @@ function operationsOf(text: string): Operation[] {
 /** The clients do `once` when the faults end, and `again` every second. */
 function verdictOf(before: string, once: string, again: string): string {
   const all = operationsOf(before);
-  const recovery = new Recovery(all.length, "required", 30_000);
-  all.push(...operationsOf(once));
+  const recovery = new Recovery({
+    nodes: 3,
+    countAtFault: 0,
+    countAtHeal: all.length,
+    drivesClients: false,
+    withinMs: 30_000,
+  });
+  const texts = [before, once];
   for (let nowMs = 0; nowMs <= 30_000; nowMs += 1_000) {
-    all.push(...operationsOf(again));
-    const { result, isSettled } = recovery.judge(all, nowMs);
+    texts.push(again);
+    const { result, isSettled } = recovery.judge(operationsOf(texts.join(", ")), nowMs);
     if (isSettled && result.ok) return "passed";
     if (isSettled) return result.inconclusive ? "inconclusive" : "failed";
   }
@@ -34,7 +40,16 @@ const healthy = "0 write ok, 0 read ok, 1-a read ok";
 test.each([
   ["all clients succeed", "passed", healthy, "", healthy],
   ["one client has finished", "passed", healthy, "", "0 read ok"],
-  ["one client ends with a timeout", "passed", healthy, "1-a read info", "0 read ok"],
+  ["one client ends with a timeout", "inconclusive", healthy, "1-a read info", "0 read ok"],
+  ["one request stays open", "inconclusive", healthy, "1-a read", "0 read ok"],
+  [
+    "a follower has always refused",
+    "passed",
+    `${healthy}, 2 read fail`,
+    "",
+    `${healthy}, 2 read fail`,
+  ],
+  ["one node answers only reads", "failed", healthy, "", `${healthy}, 1-a write info`],
   ["comparisons fail", "passed", "0 read ok, 1 cas ok", "", "0 read ok, 1 cas fail"],
   ["the leader stays", "passed", "1 lead ok, 0 lead", "", "1 lead fail"],
   ["nothing is answered", "failed", healthy, "", "0 write info, 0 read info"],

@@ -1,0 +1,26 @@
+/** Says why a history that fits its model still shows too little for a test of several nodes under faults. */
+import type { ModelName } from "../checkers/check.ts";
+import { clientsOf } from "../checkers/clients.ts";
+import { exchangesIn } from "../checkers/exchanges.ts";
+import type { Operation } from "../checkers/history.ts";
+import { hasSucceeded } from "../checkers/inconclusive.ts";
+import type { Stage } from "./judge.ts";
+
+const replicatedModels: readonly ModelName[] = ["register", "counter", "set", "log"];
+
+export function whyUnproven(
+  operations: readonly Operation[],
+  model: ModelName,
+  { nodes, countAtFault, drivesClients }: Omit<Stage, "countAtHeal" | "withinMs">,
+): string | undefined {
+  if (model === "leader") return undefined;
+  if (countAtFault !== undefined && !operations.slice(countAtFault).some(hasSucceeded))
+    return "no operation succeeded after the first fault";
+  if (nodes < 2 || !replicatedModels.includes(model)) return undefined;
+  const clients = clientsOf(operations, nodes);
+  // The commands of a scenario can send one client to any node.
+  if (drivesClients && new Set(clients.values()).size === 1) return undefined;
+  const [exchange] = exchangesIn(operations, ({ process }) => clients.get(process)!);
+  if (exchange !== undefined) return undefined;
+  return "nobody read another's write, so nodes that share nothing would pass; name each process after the node that it asks, and let it write values of its own and read at random";
+}
