@@ -19,6 +19,7 @@ const { values } = parseArgs({
 
 type Place = {
   readonly daemon: DaemonProcess;
+  readonly dataDir: string;
   readonly directory: string;
   readonly send: (route: string, body?: unknown) => Promise<string>;
 };
@@ -98,7 +99,7 @@ const kinds: Readonly<Record<string, Kind>> = {
   lifetimes: { ...keysIn("default"), churn: expire },
   private: {
     ...keysIn("@pay"),
-    prepare: ({ daemon }) => coterieJson(["namespace", "create", "@pay"], daemon),
+    prepare: ({ dataDir }) => coterieJson(["namespace", "create", "@pay"], { dataDir }),
   },
   sets: {
     deletions: 10_000,
@@ -115,8 +116,8 @@ const kinds: Readonly<Record<string, Kind>> = {
   documents: oneByOne("doc", "POST", { edits: [[0, 0, "v"]] }, "/edit"),
   folder: {
     deletions: 1_000,
-    prepare: ({ daemon, directory }) =>
-      coterieJson(["folder", "add", directory, "--name", "notes"], daemon),
+    prepare: ({ dataDir, directory }) =>
+      coterieJson(["folder", "add", directory, "--name", "notes"], { dataDir }),
     put: (place, names) => (writeFiles(place, names), untilFiles(place, live.length)),
     churn: async (place, names) => {
       writeFiles(place, names);
@@ -137,11 +138,12 @@ async function medianMs(work: () => Promise<unknown>): Promise<number> {
 
 async function* measureKind(name: string, kind: Kind, folder: string): AsyncGenerator<Measurement> {
   await using stack = new AsyncDisposableStack();
-  const daemon = await launchDaemon({ dataDir: join(folder, name) });
+  const dataDir = join(folder, name);
+  const daemon = await launchDaemon({ dataDir });
   stack.defer(daemon.kill);
   const { socketPath } = daemon.info;
   const send: Place["send"] = (route, body) => call({ socketPath }, route, JSON.stringify(body));
-  const place = { daemon, send, directory: join(folder, `${name} files`) };
+  const place = { daemon, dataDir, send, directory: join(folder, `${name} files`) };
   mkdirSync(place.directory);
   await kind.prepare?.(place);
   await kind.put(place, live);
@@ -149,11 +151,13 @@ async function* measureKind(name: string, kind: Kind, folder: string): AsyncGene
   const costs: Record<"read" | "list", number>[] = [];
   let deleted = 0;
   for (const deletions of [kind.deletions, 10 * kind.deletions]) {
-    while (deleted < deletions)
+    for (; deleted < deletions; deleted += step) {
+      const first = deleted;
       await kind.churn(
         place,
-        Array.from({ length: step }, () => `k${deleted++}`),
+        Array.from({ length: step }, (_, index) => `k${first + index}`),
       );
+    }
     const page = await send(kind.list);
     requireThat(
       (kind.listed ?? live).every((text) => page.includes(text)),

@@ -179,7 +179,7 @@ class YearsSimulation extends World<Outcome> {
       }
       await this.#untilEqual(all);
       // An owner whose disk was put back learns of its own removals only from the others.
-      for (let round = 0; !isLast && round < 2; round++) {
+      for (let round = 0; round < (isLast ? 0 : 2); round++) {
         await this.pass(limits.syncIntervalMs);
         await this.#perform(all[owner]!, readmissions.slice(1));
       }

@@ -130,7 +130,7 @@ describe("a listing", () => {
     fc.assert(property, { numRuns: 150 });
   });
 
-  test("gets past thousands of deleted keys in pages that may be empty", () => {
+  test("gets past thousands of deleted keys in its first page", () => {
     const state = open();
     const count = 5_200;
     for (let at = 0; at < count; at += 104) {
@@ -147,10 +147,7 @@ describe("a listing", () => {
       state.write(batches, wallMs);
     }
     const first = listRegisters(state, "n", { prefix: "", limit: 10 });
-    expect(first.items).toEqual([]);
-    expect(first.next).toBe("04999");
-    const second = listRegisters(state, "n", { prefix: "", after: first.next, limit: 10 });
-    expect(second.items.map((item) => item.key)).toEqual(["05199"]);
-    expect(second.next).toBeUndefined();
+    expect(first.items.map((item) => item.key)).toEqual(["05199"]);
+    expect(first.next).toBeUndefined();
   });
 });

@@ -61,6 +61,11 @@ function untilCollected(name: string, ...laptops: Laptop[]): Promise<unknown> {
   return until(`the deletions of ${name} are collected`, isCollected);
 }
 
+function untilPublicCollected({ daemon: { client } }: Laptop): Promise<unknown> {
+  const isCollected = async (): Promise<boolean> => (await client.status()).state.entries < 100;
+  return until("the public deletions are collected", isCollected);
+}
+
 async function createPay(ann: Laptop, ...others: Laptop[]): Promise<void> {
   await ann.run("namespace create @pay --write all --quota 1MiB");
   await inSync(ann, ...others);
@@ -81,14 +86,18 @@ test("keys that expire warn, then stop new values, and never stop a deletion fro
   const { client } = ann.daemon;
   let hasWarned = false;
   let refusal: unknown;
-  for (let round = 0; round < 40 && refusal === undefined; round++) {
+  for (let round = 0; round < 40; round++) {
     hasWarned = (await ann.attempt("status")).out.includes("values and deletions take");
     const puts = Array.from({ length: 40 }, () => ({
       key: keyOf(++lastKey),
       value: "v",
       ttlMs: 1,
     }));
-    await client.kvWrite("cache", puts).catch((error: unknown) => (refusal = error));
+    refusal = await client.kvWrite("cache", puts).then(
+      () => undefined,
+      (error: unknown) => error,
+    );
+    if (refusal !== undefined) break;
     await until("they have expired", async () => {
       return !(await client.status()).state.namespaces.some(({ name }) => name === "cache");
     });
@@ -116,10 +125,7 @@ test("a quota of 1 MiB sustains ten times its size in public keys", async (conte
     await inSync(ann, bob);
     await switchOff(ann, bob);
     await switchOn(32 * month, ann, bob);
-    await until(
-      "the deletions are collected",
-      async () => (await ann.daemon.client.status()).state.entries < 100,
-    );
+    await untilPublicCollected(ann);
   }
   expect((lastKey - firstKey) * deletionBytes).toBeGreaterThan(10 * MiB);
   await bob.run("kv put next v");
@@ -185,7 +191,7 @@ test("members that 0.4.0 left far over their quotas recover on an upgrade", asyn
   await switchOff(ann, bob);
   ann.build = root;
   await Promise.all([ann.start(32), bob.start(32)]);
-  expect((await ann.attempt("status")).out).toContain("never collects deletions");
+  expect((await ann.attempt("doctor")).out).toMatch(/never\s+collects\s+deletions/);
   await bob.stop();
   bob.build = root;
   await bob.start(32);
@@ -193,6 +199,7 @@ test("members that 0.4.0 left far over their quotas recover on an upgrade", asyn
   await untilCopiesEqual("@pay", ann, bob);
   for (const ns of ["default", "@pay"]) expect(await bob.keys(ns)).toEqual([]);
   await untilCollected("@pay", ann, bob);
+  await untilPublicCollected(ann);
   for (const ns of ["default", "@pay"]) await ann.run(`kv put -n ${ns} next v --copies 1`);
 });
 

@@ -71,7 +71,7 @@ test("a winner does not stand in for the version that it beat", async () => {
 
 test("a path whose entry is missing too counts once, with its size", async () => {
   const { ann, bob, sync } = await auditing({});
-  bob.running!.state.ingest = (() => undefined) as never;
+  bob.running!.state.ingestSifted = (() => undefined) as never;
   save(ann, "x", "first");
   expect(await sync(ann)).toMatchObject(lacking({ items: 1, bytes: 5, examples: ["x"] }));
 });

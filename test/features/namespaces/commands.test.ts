@@ -67,7 +67,7 @@ test("explain, import and export use the name", async () => {
 
 test("what cannot be done says why", async () => {
   await here("namespace", "create", "@small", "--quota", "1KiB");
-  await here("kv", "put", "-n", "@small", "k", "v".repeat(2_000));
+  await here("kv", "put", "-n", "@small", "k", "v".repeat(1_100));
   expect(await errorOf("kv put -n @small k v")).toMatch(
     /@small has used up its quota.*namespace quota/,
   );
