@@ -29,10 +29,7 @@ import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 export async function findClockLibrary(env: Env): Promise<string> {
   if (clocksRefusal !== undefined) throw new CoterieError("REFUSED", clocksRefusal);
   try {
-    // -m is for programs with several threads
-    const words = ["-m", "-f", "+0", "cat", "/proc/self/maps"];
-    const { stdout } = await promisify(execFile)("faketime", words, { env });
-    const [path] = /\/.*libfaketime.*$/m.exec(stdout) ?? [];
+    const [path] = /\/.*libfaketime.*$/m.exec(await mapsUnderFaketime(env)) ?? [];
     if (path !== undefined) return path;
     throw new Error("the command faketime does not load it");
   } catch (error) {
@@ -40,6 +37,18 @@ export async function findClockLibrary(env: Env): Promise<string> {
       hint: "install the Debian package faketime",
       cause: error,
     });
+  }
+}
+
+/** The command fails if a killed process with the same id has left its semaphore in /dev/shm, so it is tried under further ids. */
+async function mapsUnderFaketime(env: Env, triesLeft = 20): Promise<string> {
+  // -m is for programs with several threads
+  const words = ["-m", "-f", "+0", "cat", "/proc/self/maps"];
+  try {
+    return (await promisify(execFile)("faketime", words, { env })).stdout;
+  } catch (error) {
+    if (triesLeft === 1 || !String(error).includes("File exists")) throw error;
+    return mapsUnderFaketime(env, triesLeft - 1);
   }
 }
 
