@@ -114,7 +114,7 @@ export class ObsoleteEntries {
         const judged = { ...received, entry, hash, index };
         const verdict = this.#judge(judged, horizon, holderEqualMs);
         if (verdict === "keep" || !this.#mayDelete(bundle)) return true;
-        this.#refuse({ ...judged, verdict, from });
+        if (this.#hasRoom()) this.#refuse({ ...judged, verdict, from });
         return false;
       });
     };
@@ -139,16 +139,23 @@ export class ObsoleteEntries {
     return compareWithLive(this.#deps.store, keyRef, { ...received, key });
   }
 
-  /**
-   * In `sys`, only the author may delete an entry, and does so when the entry reaches it. The limit keeps a hostile member from
-   * spending so much of this node's quota that others refuse its deletions.
-   */
+  /** In `sys`, only the author may delete an entry, and does so when the entry reaches it. */
   #mayDelete({ header }: VerifiedBundle): boolean {
-    const { quota, writer } = this.#deps.state;
     if (this.#deps.mayWrite?.() === false) return false;
-    const self = writer.subarray(0, authorBytes);
-    if (header.namespace === "sys" && peerIdOf(header.author) !== peerIdOf(self)) return false;
-    return quota.usage(self).deletions < 2 * quota.memberBytes;
+    return header.namespace !== "sys" || peerIdOf(header.author) === peerIdOf(this.#self);
+  }
+
+  /**
+   * The limit keeps a hostile member from spending so much of this node's quota that others refuse its deletions. Beyond it, deleted
+   * values are still left out, and the difference lasts until the holder drops them or a witness has room.
+   */
+  #hasRoom(): boolean {
+    const { quota } = this.#deps.state;
+    return quota.usage(this.#self).deletions < 2 * quota.memberBytes;
+  }
+
+  get #self(): Uint8Array {
+    return this.#deps.state.writer.subarray(0, authorBytes);
   }
 
   #refuse(refused: Refused): void {

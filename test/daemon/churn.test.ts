@@ -199,6 +199,9 @@ test("members that 0.4.0 left far over their quotas recover on an upgrade", asyn
   await untilCopiesEqual("@pay", ann, bob);
   for (const ns of ["default", "@pay"]) expect(await bob.keys(ns)).toEqual([]);
   await untilCollected("@pay", ann, bob);
+  // The values that only the peer still had were deleted again, and those deletions are new.
+  await switchOff(ann, bob);
+  await switchOn(64, ann, bob);
   await untilPublicCollected(ann);
   for (const ns of ["default", "@pay"]) await ann.run(`kv put -n ${ns} next v --copies 1`);
 });

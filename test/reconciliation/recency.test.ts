@@ -1,5 +1,5 @@
 /** Sessions after deletions were collected: with hostile and released peers, and with more writers than a hello can list. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { limits } from "../../src/core/limits.ts";
 import { getRegister } from "../../src/crdt/register.ts";
 import { systemClock } from "../../src/host/system.ts";
@@ -225,14 +225,32 @@ test("a node that is not outdated drops nothing, whatever a member claims", asyn
   expect([recent.state.valueCount("default"), recent.saved]).toEqual([22, []]);
 });
 
-test("a value that returns through a recent node is deleted again by one that archived its deletion", async () => {
+/** The holder of the deleted value was in sync lately, so only the other node's archive shows that it is stale. */
+function afterArchiving(): { stayed: Peer; away: Peer } {
   const { stayed, away } = afterAbsence(2, returnMs);
   moveHorizon(stayed.store, 0n, 0n);
   stayed.state.write([{ namespace: "default", entries: [register("1")] }], wallMs + 5);
   moveHorizon(stayed.store, stampOf(wallMs + 6), stampOf(returnMs));
   stayed.state.remove(oldestDeletions(stayed.store, 1));
+  return { stayed, away };
+}
+
+test("a value that returns through a recent node is deleted again by one that archived its deletion", async () => {
+  const { stayed, away } = afterArchiving();
   await expectReturn(away, stayed);
   expect([...away.saved, ...stayed.saved]).toEqual([]);
+});
+
+test("a node that has no room for more deletions still takes no deleted value back", async () => {
+  const { stayed, away } = afterArchiving();
+  const { quota } = stayed.state;
+  const usage = vi
+    .spyOn(quota, "usage")
+    .mockReturnValue({ values: 0, deletions: 2 * quota.memberBytes });
+  await sessions(3, away, stayed);
+  expect([away, stayed].map(({ state }) => state.valueCount("default"))).toEqual([4, 3]);
+  usage.mockRestore();
+  await expectReturn(away, stayed);
 });
 
 test("a member cannot make a new node believe that it will never miss deletions", () => {
