@@ -27,6 +27,8 @@ type Place = {
 type Kind = {
   /** The smaller number of deletions. */
   readonly deletions: number;
+  /** The keys of one call of `churn`; 1,000 by default. */
+  readonly step?: number;
   readonly prepare?: (place: Place) => Promise<unknown>;
   readonly put: (place: Place, keys: readonly string[]) => Promise<unknown>;
   /** Writes the keys and deletes them. */
@@ -48,6 +50,7 @@ function oneByOne(noun: string, method: string, body: unknown, suffix = ""): Kin
   const remove = each((key) => `DELETE /v1/${noun}/default/${key}`);
   return {
     deletions: 1_000,
+    step: 50,
     put,
     churn: (place, keys) => put(place, keys).then(() => remove(place, keys)),
     read: `GET /v1/${noun}/default/${live[1]}`,
@@ -131,51 +134,60 @@ const kinds: Readonly<Record<string, Kind>> = {
   },
 };
 
-async function medianMs(work: () => Promise<unknown>): Promise<number> {
-  await times(300, work); // warm-up
-  return median(await times(500, work));
-}
-
-async function* measureKind(name: string, kind: Kind, folder: string): AsyncGenerator<Measurement> {
-  await using stack = new AsyncDisposableStack();
-  const dataDir = join(folder, name);
+/** Starts a daemon that has the live items and this many deletions. */
+async function afterChurn(
+  stack: AsyncDisposableStack,
+  dataDir: string,
+  kind: Kind,
+  deletions: number,
+): Promise<Place> {
   const daemon = await launchDaemon({ dataDir });
   stack.defer(daemon.kill);
   const { socketPath } = daemon.info;
   const send: Place["send"] = (route, body) => call({ socketPath }, route, JSON.stringify(body));
-  const place = { daemon, dataDir, send, directory: join(folder, `${name} files`) };
+  const place = { daemon, dataDir, send, directory: `${dataDir} files` };
   mkdirSync(place.directory);
   await kind.prepare?.(place);
   await kind.put(place, live);
-  const step = kind.deletions === 1_000 && name !== "folder" ? 50 : 1_000;
-  const costs: Record<"read" | "list", number>[] = [];
-  let deleted = 0;
-  for (const deletions of [kind.deletions, 10 * kind.deletions]) {
-    for (; deleted < deletions; deleted += step) {
-      const first = deleted;
-      await kind.churn(
-        place,
-        Array.from({ length: step }, (_, index) => `k${first + index}`),
-      );
-    }
-    const page = await send(kind.list);
-    requireThat(
-      (kind.listed ?? live).every((text) => page.includes(text)),
-      `one page lists all ${name}`,
-    );
-    costs.push({
-      read: await medianMs(() => send(kind.read)),
-      list: await medianMs(() => send(kind.list)),
-    });
+  const { step = 1_000 } = kind;
+  for (let first = 0; first < deletions; first += step) {
+    const keys = Array.from({ length: step }, (_, index) => `k${first + index}`);
+    await kind.churn(place, keys);
   }
+  const page = await send(kind.list);
+  const isComplete = (kind.listed ?? live).every((text) => page.includes(text));
+  requireThat(isComplete, `one page of ${kind.list} has all live items`);
+  return place;
+}
+
+/** The daemons take turns, so that a slow moment of the machine hits both. The first half of the turns is a warm-up. */
+async function mediansMs(places: readonly Place[], route: string): Promise<number[]> {
+  const samples = places.map((): number[][] => []);
+  for (let turn = 0; turn < 20; turn++) {
+    for (const [index, { send }] of places.entries())
+      samples[index]!.push(await times(50, () => send(route)));
+  }
+  return samples.map((turns) => median(turns.slice(10).flat()));
+}
+
+async function* measureKind(name: string, kind: Kind, folder: string): AsyncGenerator<Measurement> {
+  await using stack = new AsyncDisposableStack();
+  const places = await Promise.all(
+    [kind.deletions, 10 * kind.deletions].map((deletions) =>
+      afterChurn(stack, join(folder, `${name}-${deletions}`), kind, deletions),
+    ),
+  );
   for (const action of ["read", "list"] as const) {
-    const [small, large] = [costs[0]![action], costs[1]![action]];
+    const [small, large] = (await mediansMs(places, kind[action])) as [number, number];
     yield {
       what: `${name}: a ${action} after ${10 * kind.deletions} deletions, to one after ${kind.deletions}`,
       wanted: 2,
       value: Number((large / small).toFixed(2)),
       unit: "times",
-      details: { "µs before": Math.round(1_000 * small), "µs after": Math.round(1_000 * large) },
+      details: {
+        "µs with few": Math.round(1_000 * small),
+        "µs with many": Math.round(1_000 * large),
+      },
     };
   }
 }
