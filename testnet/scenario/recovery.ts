@@ -54,7 +54,7 @@ export class Recovery implements Judge {
     let result = progress;
     if (stuck.length > 0) result = stuckResult(stuck);
     else if (hanging.length > 0) result = hangingResult(hanging.map(clientOf));
-    else if (!drivesClients && hasFleetingNames(groups, nodes)) result = fleetingResult;
+    else if (!drivesClients && hasFleetingNames(all, nodes)) result = fleetingResult;
     else if (progress.ok && stopped.length > 0) result = stoppedResult(stopped);
     const awaited = active.filter((group) => !(drivesClients && hasFinished(group)));
     return { result, isSettled: nowMs >= withinMs || (result.ok && awaited.length === 0) };
@@ -137,11 +137,15 @@ function isUnserved(group: Group): boolean {
   return earlier.some(hasSucceeded) || latestOf(group).some(({ outcome }) => outcome === "unknown");
 }
 
-/** True if most clients make only an operation or two, as when each has a new name. A node that fails them cannot be told then. */
-function hasFleetingNames(groups: readonly Group[], nodes: number): boolean {
-  const clients = groups.filter(({ of }) => of === "client");
-  const fleeting = clients.filter(({ earlier, attempts }) => earlier.length + attempts.length <= 2);
-  return fleeting.length > Math.max(nodes, clients.length / 2);
+/** True if many processes vanish after their first success, as when each operation has a new name. A node that fails them cannot be told then. */
+function hasFleetingNames(all: readonly Operation[], nodes: number): boolean {
+  const processes = [...Map.groupBy(all, ({ process }) => process).values()];
+  const served = processes.filter((own) => own.some(hasSucceeded));
+  const fleeting = served.filter((own) => {
+    const isNamed = nodeOf(own[0]!.process, nodes) !== undefined;
+    return !isNamed && own.length <= 2 && own.every(hasSucceeded);
+  });
+  return fleeting.length > Math.max(nodes, served.length / 2);
 }
 
 /** True for a client that ended with an answer before the last fault did. */
