@@ -27,8 +27,8 @@ function shellBesideExamples(): (command: string) => { code: number | null; said
   return run;
 }
 
-/** The guide has three randomized tests, one of which is shrunk and repeated. */
-const wholeGuide = { timeout: 3 * patient.timeout };
+/** The guide has five randomized tests, two of which are shrunk and repeated. */
+const wholeGuide = { timeout: 5 * patient.timeout };
 
 test("the commands of the guide work, and find the bug", wholeGuide, async ({ skip }) => {
   const reason = await namespacesRefusal();
@@ -40,11 +40,16 @@ test("the commands of the guide work, and find the bug", wholeGuide, async ({ sk
   expect(commands.length).toBeGreaterThan(10);
   const run = shellBesideExamples();
   const check = "coterie testnet check leader";
+  const bugs = {
+    "'node gossip.js'": "is missing from what",
+    [check]: "two leaders at once",
+    "--faults bridge": "two leaders at once",
+  };
   for (const command of commands) {
     const { code, said } = run(command);
-    const findsBug = command === check || command.includes("--faults bridge");
-    expect(code, `${command}: ${said}`).toBe(findsBug ? 1 : 0);
-    if (findsBug) expect(said).toContain("two leaders at once");
+    const bug = Object.entries(bugs).find(([words]) => command.includes(words))?.[1];
+    expect(code, `${command}: ${said}`).toBe(bug === undefined ? 0 : 1);
+    if (bug !== undefined) expect(said).toContain(bug);
     // people are slower than this test
     if (command.includes("partition 0,2 1,2")) {
       const hasTwo = (): boolean => run(check).said.includes("two leaders at once");
