@@ -101,7 +101,7 @@ export class ObsoleteEntries {
 
   /** As the witness: returns what lets only those entries of a peer through that are not deleted. */
   sieve(from: PeerId, holderEqualMs: number): Sieve {
-    const { store } = this.#deps;
+    const { store, state } = this.#deps;
     return (bundle) => {
       const horizon = readHorizon(store);
       if (bundle.header.stamp >= horizon) return bundle.entries;
@@ -114,7 +114,9 @@ export class ObsoleteEntries {
         const judged = { ...received, entry, hash, index };
         const verdict = this.#judge(judged, horizon, holderEqualMs);
         if (verdict === "keep" || !this.#mayDelete(bundle)) return true;
-        if (this.#hasRoom()) this.#refuse({ ...judged, verdict, from });
+        // Without room, the difference lasts until the holder drops the entry or a witness can sign.
+        if (state.quota.hasRoomToDeleteAgain(this.#self))
+          this.#refuse({ ...judged, verdict, from });
         return false;
       });
     };
@@ -143,15 +145,6 @@ export class ObsoleteEntries {
   #mayDelete({ header }: VerifiedBundle): boolean {
     if (this.#deps.mayWrite?.() === false) return false;
     return header.namespace !== "sys" || peerIdOf(header.author) === peerIdOf(this.#self);
-  }
-
-  /**
-   * The limit keeps a hostile member from spending so much of this node's quota that others refuse its deletions. Beyond it, deleted
-   * values are still left out, and the difference lasts until the holder drops them or a witness has room.
-   */
-  #hasRoom(): boolean {
-    const { quota } = this.#deps.state;
-    return quota.usage(this.#self).deletions < 2 * quota.memberBytes;
   }
 
   get #self(): Uint8Array {

@@ -64,7 +64,21 @@ export class Quota {
    */
   get footprintBytes(): { readonly member: number; readonly state: number } {
     const member = shares.footprint * this.memberBytes;
-    return { member, state: this.#isShared ? member : 0.75 * this.#accepted.deletions };
+    return { member, state: this.#isShared ? member : this.#safeFootprintBytes };
+  }
+
+  /** Peers still accept the deletions of a member that deletes all of this. */
+  get #safeFootprintBytes(): number {
+    return 0.75 * this.#accepted.deletions;
+  }
+
+  /**
+   * True if the author may sign the deletion of a stale value again. The limit keeps a hostile member from spending so much of its quota
+   * that others would refuse its deletions of live values.
+   * @internal
+   */
+  hasRoomToDeleteAgain(author: Uint8Array): boolean {
+    return this.usage(author).deletions + this.usage().values < this.#safeFootprintBytes;
   }
 
   get #accepted(): Usage {
@@ -179,7 +193,8 @@ function inMiB(bytes: number): string {
   return `${Number((bytes / MiB).toPrecision(3))} MiB`;
 }
 
-const raiseHint = "raise the quota on all nodes: coterie config set state.quota SIZE, then coterie config reload";
+const raiseHint =
+  "raise the quota on all nodes: coterie config set state.quota SIZE, then coterie config reload";
 
 function valuesError(message: string): CoterieError {
   return new CoterieError("STATE_QUOTA", message, { hint: `delete something, or ${raiseHint}` });

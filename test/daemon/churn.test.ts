@@ -179,9 +179,12 @@ test("members that 0.4.0 left far over their quotas recover on an upgrade", asyn
   });
   await setQuota("1MiB", ann, bob);
   await createPay(ann, bob);
-  for (const ns of ["default", "@pay"]) {
+  for (const [ns, bytes] of [
+    ["default", 1.5 * MiB],
+    ["@pay", 2.5 * MiB],
+  ] as const) {
     await ann.run(`kv put -n ${ns} gone v --copies 1`);
-    expect(await churn(ann, ns, 4 * MiB)).toBeUndefined();
+    expect(await churn(ann, ns, bytes)).toBeUndefined();
     await until("the peer refuses deletions", async () => {
       return (await ann.attempt(`sync --timeout 2s`)).code !== 0;
     });

@@ -246,7 +246,7 @@ test("a node that has no room for more deletions still takes no deleted value ba
   const { quota } = stayed.state;
   const usage = vi
     .spyOn(quota, "usage")
-    .mockReturnValue({ values: 0, deletions: 2 * quota.memberBytes });
+    .mockReturnValue({ values: 0, deletions: 6 * quota.memberBytes });
   await sessions(3, away, stayed);
   expect([away, stayed].map(({ state }) => state.valueCount("default"))).toEqual([4, 3]);
   usage.mockRestore();
