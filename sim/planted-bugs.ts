@@ -34,14 +34,14 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/state/local-writes.ts",
     from: "?? this.#deps.store.flushed()",
     to: "?? this.#deps.clock.sleep(1)",
-    found: { mode: [], seed: 3, seedsMax: 60, violation: lostWrite, needs: "stream" },
+    found: { mode: [], seed: 4, seedsMax: 60, violation: lostWrite, needs: "stream" },
   },
   /** An open batch is published before its seal is on disk. */
   "publish-before-seal": {
     file: "src/state/put-stream.ts",
     from: "await state.flushSigned();",
     to: "",
-    found: { mode: [], seed: 4, seedsMax: 400, violation: /^fork: /, needs: "stream" },
+    found: { mode: [], seed: 95, seedsMax: 400, violation: /^fork: /, needs: "stream" },
   },
   /** Of two entries of one stamp each node keeps the one it had first. */
   "no-tie-break": {
@@ -182,7 +182,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "isSpare = true;",
     found: {
       mode: ["--sharded"],
-      seed: 4,
+      seed: 5,
       seedsMax: 20,
       violation: /^5: .* deleted the last copy/,
     },
@@ -211,7 +211,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/model/planner.ts",
     from: "hasLost && mayWrite ?",
     to: "false ?",
-    found: { mode: ["--folders"], seed: 2, seedsMax: 20, violation: lostContent },
+    found: { mode: ["--folders"], seed: 3, seedsMax: 20, violation: lostContent },
   },
   /** With `--folders`: downloads are put in place without a flush. */
   "download-unflushed": {
@@ -227,7 +227,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "index.intents.set(path, undefined);",
     found: {
       mode: ["--folders"],
-      seed: 270,
+      seed: 513,
       seedsMax: 600,
       violation: /^3: .* was replaced or deleted/,
     },
@@ -239,7 +239,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "false",
     found: {
       mode: ["--folders"],
-      seed: 31,
+      seed: 74,
       seedsMax: 200,
       violation: /^3: .* was replaced or deleted/,
     },
@@ -277,21 +277,26 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/durability/copy-wait.ts",
     from: 'rest.length === 0 ? "confirmed" : "asking"',
     to: '"confirmed"',
-    found: { mode: ["--copies"], seed: 1, seedsMax: 40, violation: /^lost with/ },
+    found: { mode: ["--copies"], seed: 12, seedsMax: 40, violation: /^lost with/ },
   },
   /** An expiry is an ordinary deletion, as a user's sweeper would write it. */
   "expiry-beats-refresh": {
     file: "src/state/lifetimes.ts",
     from: ", epoch: stamp",
     to: "",
-    found: { mode: ["--lifetimes"], seed: 1, seedsMax: 60, violation: /^an expiry beat a refresh/ },
+    found: {
+      mode: ["--lifetimes"],
+      seed: 11,
+      seedsMax: 60,
+      violation: /^an expiry beat a refresh/,
+    },
   },
   /** A member without neighbours expires keys by its own clock. */
   "unconfirmed-clock": {
     file: "src/features/kv/expiry-clock.ts",
     from: "node.clocks.neighbours > 0",
     to: "true",
-    found: { mode: ["--lifetimes"], seed: 1, seedsMax: 60, violation: /^early: / },
+    found: { mode: ["--lifetimes"], seed: 5, seedsMax: 60, violation: /^early: / },
   },
   /** With `--sync`: an entry that is overwritten during the sync need not arrive. */
   "shrinking-snapshot": {
@@ -300,7 +305,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: {
       mode: ["--sync"],
-      seed: 30,
+      seed: 55,
       seedsMax: 60,
       violation: /^sync of .* could lose entries/,
     },
