@@ -263,7 +263,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/engine/shelf.ts",
     from: "index.shelf.set(path, undefined);",
     to: "",
-    found: { mode: ["--folders"], seed: 2, seedsMax: 40, violation: /^6: .* a shelved base$/ },
+    found: { mode: ["--folders"], seed: 4, seedsMax: 40, violation: /^6: .* a shelved base$/ },
   },
   /** With `--sync`: a member confirms entries before it has flushed them. */
   "unflushed-audits": {

@@ -145,7 +145,9 @@ class FolderSimulation {
       await this.#heal();
       this.#check();
     }
-    const happened = this.#compaction && (await this.#compact(this.#compaction));
+    // An engine that has already broken an invariant may never come to rest again.
+    const compaction = ledger.violations.size === 0 ? this.#compaction : undefined;
+    const happened = compaction && (await this.#compact(compaction));
     const removals = ledger.removals.check(ledger.violations);
     return { ...this.#outcome(), removals, ...(happened && { happened }) };
   }
