@@ -1,6 +1,6 @@
 /**
  * Collects the deletions of one copy of a scope, as the public state does (state/deletion-collector.ts), and keeps stale copies from
- * undoing them. It differs in whom it believes:
+ * undoing them. Its trust rules differ from those of the public state:
  *
  *  - Nothing is collected while a holder runs a release that never collects, since that holder could not become equal again.
  *  - No copy drops an entry on a peer's word. A writer that receives a deleted value signs its deletion again, so a folder sees it too.
@@ -205,7 +205,7 @@ export class ScopeDeletions implements SessionRecency {
     return saveDropped(others.map((value) => ({ ...value, namespace })));
   }
 
-  /** A copy whose disk is full still sends its entries, so a session goes on without these writes. */
+  /** Reports a failed write instead of throwing, so that a node with a full disk can still send its entries. */
   #tryWrite(write: () => void): void {
     try {
       write();
