@@ -73,7 +73,6 @@ const RemoveQuery = Type.Object(
 const bytesType = "application/octet-stream";
 const carType = "application/vnd.ipld.car";
 
-/** `files` throws if the block store could not be opened. */
 const CollectQuery = Type.Object(
   {
     cache: Type.Optional(
@@ -83,6 +82,7 @@ const CollectQuery = Type.Object(
   { additionalProperties: false },
 );
 
+/** `files` throws if the block store could not be opened. */
 export function filesRoutes(files: () => Files) {
   return [...shareRoutes(files), ...contentRoutes(files), ...storeRoutes(files)];
 }
