@@ -33,8 +33,9 @@ const reportMs = 500;
 export async function* runSync(
   deps: DurabilityDeps,
   auditor: Auditor,
-  { select = () => true, timeoutMs, isHurried, signal: given, ...goal }: SyncRequest,
+  request: SyncRequest,
 ): AsyncGenerator<SyncProgress, void> {
+  const { select = () => true, timeoutMs, isHurried, signal: given, ...goal } = request;
   const { clock } = deps;
   const ended = new AbortController();
   const signal = AbortSignal.any([given, ended.signal]);

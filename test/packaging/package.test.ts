@@ -83,7 +83,11 @@ async function checkTypes(home: string): Promise<void> {
   for (const name of ["@types", "yjs"])
     symlinkSync(join(root, "node_modules", name), join(home, "node_modules", name));
   const words = "--strict --noEmit --module nodenext --ignoreConfig program.mts away.mts";
-  await run(join(root, "node_modules/.bin/tsc"), words.split(" "), { cwd: home, env });
+  const tsc = run(join(root, "node_modules/.bin/tsc"), words.split(" "), { cwd: home, env });
+  // The compiler reports on standard output, which the message of a failed command leaves out.
+  await tsc.catch((failure: Failure) => {
+    throw new Error(`${failure.message}${failure.stdout ?? ""}`);
+  });
 }
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
