@@ -72,6 +72,7 @@ class MaelstromNode {
   readonly #logged = new Set<string>();
   /** Messages to other nodes that the history does not count yet. */
   #messages = 0;
+  #turn: number;
 
   constructor(name: WorkloadName, command: string, variable: (name: string) => string) {
     this.#name = name;
@@ -81,12 +82,27 @@ class MaelstromNode {
     this.#nodes = peers.map((_, index) => `n${index}`);
     for (const [index, address] of peers.entries())
       if (index !== this.#index) this.#links.set(`n${index}`, new Link(address));
-    this.program = new MaelstromProgram(command, `n${this.#index}`, this.#nodes, (node, line) => {
-      const link = this.#links.get(node);
-      if (link === undefined) return this.program.deliver(line);
-      this.#messages++;
-      return link.send(line);
+    const history = variable("HISTORY");
+    // Each operation adds lines, so a node that starts again continues above all its earlier numbers.
+    this.#turn = existsSync(history) ? readFileSync(history, "latin1").split("\n").length : 1;
+    this.program = new MaelstromProgram(command, {
+      self: `n${this.#index}`,
+      nodes: this.#nodes,
+      client: `c${this.#nextUnique()}`,
+      toNode: (node, line) => this.#carry(node, line),
     });
+  }
+
+  /** Returns a number that no other turn of any node has. Its remainder is the node's index. */
+  #nextUnique(): number {
+    return this.#turn++ * this.#nodes.length + this.#index;
+  }
+
+  #carry(node: string, line: string): void {
+    const link = this.#links.get(node);
+    if (link === undefined) return this.program.deliver(line);
+    this.#messages++;
+    return link.send(line);
   }
 
   async run(): Promise<never> {
@@ -99,13 +115,9 @@ class MaelstromNode {
     );
     await this.#waitForOthers();
     const workload: Workload = workloads[this.#name];
-    // Each operation adds lines, so a node that starts again continues above all its earlier numbers.
-    const history = existsSync(variable("HISTORY"))
-      ? readFileSync(variable("HISTORY"), "latin1")
-      : "";
-    for (let turn = history.split("\n").length; ; turn++) {
+    for (;;) {
       const writes = Math.random() < 0.5 && !existsSync(variable("STOP_WRITES"));
-      const unique = turn * this.#nodes.length + this.#index;
+      const unique = this.#nextUnique();
       const request =
         (writes ? undefined : workload.read?.()) ?? workload.write({ unique, seen: this.#seen });
       await this.#perform(request);

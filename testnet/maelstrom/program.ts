@@ -15,34 +15,32 @@ const initMs = 10_000;
 const lastWordsMs = 1_000;
 const lineCharsMax = 64 * 1024 * 1024;
 const services = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
-const client = "c1";
+
+/** `client` is this node's own, and `toNode` carries a line to a node. */
+export type Place = {
+  readonly self: string;
+  readonly nodes: readonly string[];
+  readonly client: string;
+  readonly toNode: (node: string, line: string) => void;
+};
 
 export class MaelstromProgram {
   /** Resolves with the reason why the test cannot go on. */
   readonly failure: Promise<string>;
   readonly #fail: (reason: string) => void;
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
-  readonly #self: string;
-  readonly #nodes: readonly string[];
-  readonly #toNode: (node: string, line: string) => void;
+  readonly #place: Place;
   readonly #awaited = new Map<unknown, (reply: Body) => void>();
   #lastId = 0;
   #unfinishedLine = "";
   #hasPrinted = false;
   #isEnding = false;
 
-  constructor(
-    command: string,
-    self: string,
-    nodes: readonly string[],
-    toNode: (node: string, line: string) => void,
-  ) {
+  constructor(command: string, place: Place) {
     const { promise, resolve } = Promise.withResolvers<string>();
     this.failure = promise;
     this.#fail = resolve;
-    this.#self = self;
-    this.#nodes = nodes;
-    this.#toNode = toNode;
+    this.#place = place;
     this.#child = spawn(command, {
       shell: true,
       stdio: ["pipe", "pipe", "inherit"],
@@ -56,16 +54,20 @@ export class MaelstromProgram {
     this.#child.stdout.setEncoding("utf8").on("data", (text: string) => this.#read(text));
   }
 
+  /** Takes a line for this node or its client. An answer to the client of an earlier start is dropped. */
   deliver(line: string): void {
-    this.#child.stdin.write(`${line}\n`);
+    const message = parseMessage(line);
+    if (typeof message === "string") return;
+    const { dest, body } = message;
+    if (dest === this.#place.self) this.#child.stdin.write(`${line}\n`);
+    if (dest === this.#place.client) this.#awaited.get(body["in_reply_to"])?.(body);
   }
 
   /** Resolves with undefined after the timeout. */
   request(body: Body, timeoutMs: number): Promise<Body | undefined> {
     const id = ++this.#lastId;
-    this.deliver(
-      JSON.stringify({ id, src: client, dest: this.#self, body: { ...body, msg_id: id } }),
-    );
+    const { client: src, self: dest } = this.#place;
+    this.deliver(JSON.stringify({ id, src, dest, body: { ...body, msg_id: id } }));
     return new Promise((resolve) => {
       const settle = (reply?: Body): void => {
         clearTimeout(timer);
@@ -93,7 +95,7 @@ export class MaelstromProgram {
 
   async #whySilent(type: string): Promise<string> {
     if (this.#unfinishedLine !== "") return "the program must end each message with a newline";
-    const expected = `reply with the type ${type}_ok, dest ${client} and in_reply_to ${this.#lastId}`;
+    const expected = `reply with the type ${type}_ok, dest ${this.#place.client} and in_reply_to ${this.#lastId}`;
     // A program whose stdin ends usually exits, which flushes what it has held back.
     this.#hasPrinted = false;
     this.#isEnding = true;
@@ -122,13 +124,15 @@ export class MaelstromProgram {
   #route(line: string): void {
     const message = parseMessage(line);
     if (typeof message === "string") return this.#fail(`${message}: ${shown(line)}`);
-    const { dest, body } = message;
-    if (dest === client) return this.#awaited.get(body["in_reply_to"])?.(body);
-    if (this.#nodes.includes(dest)) return this.#toNode(dest, line);
+    const { dest } = message;
+    const { nodes, toNode } = this.#place;
+    // A node may forward a request as it is, so that another node answers the client.
+    const node = /^c\d+$/.test(dest) ? nodes[Number(dest.slice(1)) % nodes.length]! : dest;
+    if (nodes.includes(node)) return toNode(node, line);
     return this.#fail(
       services.includes(dest)
         ? `the program uses Maelstrom's service ${dest}, which is not supported: only nodes can be sent to`
-        : `the program sent a message to ${shown(dest)}, but there are only ${client} and ${this.#nodes.join(", ")}`,
+        : `the program sent a message to ${shown(dest)}, but there are only clients and ${nodes.join(", ")}`,
     );
   }
 }
