@@ -1,13 +1,12 @@
 /** Runs that prove nothing do not pass. The clients are shell loops that make up their answers. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stringify } from "smol-toml";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { launcher, patient } from "../support/testnet.ts";
+import { patient } from "../support/testnet.ts";
+import { start } from "./start-command.ts";
 
 /** Defines `pair OUTCOME [VALUE]`, which records a write of 1 and a read. */
 const client = `
@@ -17,26 +16,6 @@ const client = `
 const restart = [{ testnet: "kill 1" }, { testnet: "start 1" }];
 /** A short run that has faults. */
 const short = "--seed 1 --for 200ms --rate 400 --faults partition";
-
-function start(words: readonly string[]) {
-  const cwd = temporaryFolder();
-  const child = spawn(process.execPath, [launcher, "testnet", ...words], { cwd });
-  let said = "";
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding("utf8").on("data", (text: string) => (said += text));
-  }
-  const ended = once(child, "close").then(() => {
-    const last =
-      said.split("\n").find((line) => line.startsWith("coterie: ")) ??
-      said.trimEnd().split("\n").at(-1);
-    return { code: child.exitCode, said, last, seed: join(cwd, "coterie-report", "seed-1") };
-  });
-  onTestFinished(async () => {
-    child.kill();
-    await ended;
-  });
-  return { child, ended, said: () => said };
-}
 
 function startTest(program: string, options: string) {
   return start(["test", "--net", "loopback", "--program", client + program, ...options.split(" ")]);
@@ -105,7 +84,7 @@ test(
   patient,
   async () => {
     const program =
-      "pair ok 7; pair ok; while [ {index} = 0 ]; do pair ok; sleep 0.2; done; exec sleep 600";
+      "[ {index} = 1 ] && event invoke write 7 && event ok write 7; pair ok 7; pair ok; while [ {index} = 0 ]; do pair ok; sleep 0.2; done; exec sleep 600";
     const { said, last } = await startTest(program, `--model register --last-reads ${short}`).ended;
     expect(last, said).toMatch(/^all checks held; see .*seed-1\.html$/);
     expect(said).toMatch(/^\d+ operations \(\d+ ok, 0 failed, \d unknown\)$/m);

@@ -10,6 +10,7 @@ import { programDir } from "../../testnet/record/testnet.ts";
 import { skipAllFor, skipFor } from "../support/skipping.ts";
 import { slowTest } from "../support/suite.ts";
 import { patient, Testnet } from "../support/testnet.ts";
+import { start } from "./start-command.ts";
 
 skipAllFor(powerObstacle(tmpdirForPower()));
 
@@ -95,6 +96,14 @@ test("a temporary testnet avoids tmpfs if it needs power failures", () => {
   vi.stubEnv("TMPDIR", "/dev/shm");
   onTestFinished(() => void vi.unstubAllEnvs());
   expect(dirname(ownDir())).toBe(fs.realpathSync("/var/tmp"));
+});
+
+slowTest("a test names a power failure that dropped nothing", patient, async () => {
+  const words = "test --net loopback --eventually true --faults power --seed 1 --for 1s --rate 100";
+  const { last, said, seed } = await start([...words.split(" "), "--program", "sleep 600"]).ended;
+  expect(last, said).toMatch(/^all checks held/);
+  for (const text of [said, fs.readFileSync(`${seed}.html`, "utf8")])
+    expect(text).toContain("faults without effect: power");
 });
 
 slowTest("daemons keep all kinds of acknowledged data", { timeout: 300_000 }, async () => {

@@ -8,6 +8,7 @@ type ClientOf = (operation: Operation) => string;
 
 const textOf = (value: unknown): string => JSON.stringify(value ?? null);
 const isChange = ({ name, outcome }: Operation): boolean => name !== "read" && outcome !== "fail";
+const setsRegister = ({ name }: Operation): boolean => name === "write" || name === "cas";
 const isAnswer = ({ name, outcome }: Operation): boolean => name === "read" && outcome === "ok";
 
 export function* exchangesIn(
@@ -15,26 +16,39 @@ export function* exchangesIn(
   clientOf: ClientOf,
 ): Generator<Exchange> {
   for (const ofKey of Map.groupBy(operations, ({ key }) => key).values()) {
-    if (ofKey.some(({ name }) => name === "write" || name === "cas"))
-      yield* ofRegister(ofKey, clientOf);
+    if (ofKey.some(setsRegister)) yield* ofRegister(ofKey, clientOf);
     else if (ofKey.some(({ output }) => Array.isArray(output))) yield* ofList(ofKey, clientOf);
     else yield* ofCounter(ofKey, clientOf);
   }
 }
 
+const written = ({ name, input }: Operation): string =>
+  textOf(name === "cas" ? (input as unknown[])[1] : input);
+const seenBy = ({ name, input, output }: Operation): string =>
+  textOf(name === "cas" ? (input as unknown[])[0] : output);
+
+/** Returns the clients of registers whose acknowledged writes were all overwritten before anybody saw one. */
+export function unseenWriters(operations: readonly Operation[], clientOf: ClientOf): string[] {
+  const succeeded = operations.filter(({ outcome }) => outcome === "ok");
+  const observations = succeeded.filter(({ name }) => name === "read" || name === "cas");
+  if (!succeeded.some(setsRegister)) return [];
+  const seen = new Set(observations.map((each) => `${seenBy(each)} ${each.key}`));
+  return [...Map.groupBy(succeeded.filter(setsRegister), clientOf)]
+    .filter(([, writes]) => !writes.some((each) => seen.has(`${written(each)} ${each.key}`)))
+    .map(([client]) => client);
+}
+
 function* ofRegister(operations: readonly Operation[], clientOf: ClientOf): Generator<Exchange> {
-  const written = ({ name, input }: Operation): string =>
-    textOf(name === "cas" ? (input as unknown[])[1] : input);
   const writes = Map.groupBy(operations.filter(isChange), written);
   /** What each client's own writes can have left: the last that succeeded, and those with an unknown outcome. */
   const own = new Map<string, { last?: string; readonly unknown: Set<string> }>();
   for (const operation of operations) {
-    const { name, input, output, outcome } = operation;
+    const { name, outcome } = operation;
     const reader = clientOf(operation);
     const mine = own.get(reader) ?? { unknown: new Set() };
     own.set(reader, mine);
     if (outcome === "ok" && name !== "write") {
-      const seen = textOf(name === "cas" ? (input as unknown[])[0] : output);
+      const seen = seenBy(operation);
       const other = writes.get(seen)?.findLast((write) => clientOf(write) !== reader);
       if (other && seen !== mine.last && !mine.unknown.has(seen))
         yield { reader, writer: clientOf(other) };

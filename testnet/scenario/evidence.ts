@@ -13,8 +13,6 @@ import type { ModelAction, Scenario } from "./parse.ts";
 import { drivesClients, effectOf, lastModel } from "./recovery-step.ts";
 import { whyUnproven } from "./unproven.ts";
 
-const noHistory = "no client has written to the file COTERIE_HISTORY";
-
 /** A moment of the run, on the clock of `performance.now` and as the size of the history. */
 export type Moment = { readonly at: number; readonly historyBytes: number };
 
@@ -26,13 +24,20 @@ export class Evidence {
   /** When a fault last began or ended. */
   lastChange: Moment;
   readonly #lastModel: ModelAction | undefined;
+  readonly #noHistory: string;
   readonly #scenario: Pick<Stage, "nodes" | "drivesClients">;
 
-  constructor(dir: string, scenario: Pick<Scenario, "nodes" | "steps" | "allowInconclusive">) {
+  constructor(
+    dir: string,
+    scenario: Pick<Scenario, "nodes" | "steps" | "allowInconclusive" | "maelstrom">,
+  ) {
     this.dir = dir;
     this.isOptional = scenario.allowInconclusive;
     this.lastChange = this.#now();
     this.#lastModel = lastModel(scenario.steps);
+    this.#noHistory = scenario.maelstrom
+      ? "the programs have not all answered init"
+      : "no client has written to the file COTERIE_HISTORY";
     this.#scenario = { nodes: scenario.nodes, drivesClients: drivesClients(scenario.steps) };
   }
 
@@ -67,7 +72,7 @@ export class Evidence {
   /** Holds once faults may begin. */
   checkReady(): CheckResult {
     const operations = this.operations();
-    if (operations.length === 0) return inconclusive(noHistory);
+    if (operations.length === 0) return inconclusive(this.#noHistory);
     if (this.isOptional || operations.some(hasSucceeded)) return { ok: true, seen: "" };
     return inconclusive(`no operation succeeded among ${outcomesText(operations)}`);
   }
@@ -76,7 +81,7 @@ export class Evidence {
   checkModel(action: ModelAction): CheckResult {
     const history = this.#history();
     const operations = parseHistory(history);
-    if (operations.length === 0) return inconclusive(noHistory);
+    if (operations.length === 0) return inconclusive(this.#noHistory);
     const verdict = checkHistory(history, action.model, { lastReads: action.lastReads });
     if (verdict.problems.length > 0) return { ok: false, seen: verdict.problems.join("\n") };
     const held = { ok: true, seen: plural(operations.length, "operation") };

@@ -29,6 +29,7 @@ export function randomScenario(
 ): string {
   const { nodes, program, daemon, net, always, model, lastReads = false } = test;
   const eventually = durationText(test.eventuallyMs);
+  const ready = durationText(Math.max(test.eventuallyMs, test.maelstrom ? maelstromStartMs : 0));
   const healthy = test.eventually.map((run) => ({ run, eventually }));
   const times = [0, ...faults.map(({ atMs }) => atMs), forMs];
   // no wait is 0, also if two faults begin at once
@@ -51,7 +52,7 @@ export function randomScenario(
       ...always.map((run) => ({ run, eventually, always: true })),
       ...(model === undefined
         ? []
-        : [lastReads ? { ready: eventually } : { model, eventually, always: true }]),
+        : [lastReads ? { ready } : { model, eventually: ready, always: true }]),
       ...faults.flatMap(({ command }, index) => [
         waits[index]!,
         { testnet: faultCommandText(command) },
@@ -70,3 +71,5 @@ function durationText(ms: number): string {
 
 /** For commands that take longer than planned. */
 const marginMs = 120_000;
+/** A shorter wait would end before a node can say why its program did not answer `init` or `topology`. */
+const maelstromStartMs = 30_000;

@@ -8,6 +8,7 @@
  * What keeps trying in vain until the deadline is a failure. Anything else that is missing makes the run inconclusive.
  */
 import { clientsOf, isOpen, nodeOf } from "../checkers/clients.ts";
+import { unseenWriters } from "../checkers/exchanges.ts";
 import type { Operation } from "../checkers/history.ts";
 import { hasSucceeded, isObservation, outcomesText } from "../checkers/inconclusive.ts";
 import { type CheckResult, inconclusive } from "./expect.ts";
@@ -57,7 +58,15 @@ export class Recovery implements Judge {
     else if (!drivesClients && hasFleetingNames(all, nodes)) result = fleetingResult;
     else if (progress.ok && stopped.length > 0) result = stoppedResult(stopped);
     const awaited = active.filter((group) => !(drivesClients && hasFinished(group)));
-    return { result, isSettled: nowMs >= withinMs || (result.ok && awaited.length === 0) };
+    const isDone = result.ok && awaited.length === 0 && !this.#hasUnseenWriter(all, clientOf);
+    return { result, isSettled: nowMs >= withinMs || isDone };
+  }
+
+  /** The check of the model would be inconclusive (unproven.ts), which a few more operations usually mend. */
+  #hasUnseenWriter(all: readonly Operation[], clientOf: (operation: Operation) => string): boolean {
+    const { countAtFault, drivesClients, nodes } = this.#stage;
+    if (drivesClients || nodes < 2) return false;
+    return unseenWriters(all.slice(countAtFault), clientOf).length > 0;
   }
 
   #restedMs({ name, earlier, attempts }: Group, nowMs: number): number {

@@ -1,12 +1,14 @@
 /** Says why a history that fits its model still shows too little for a test of several nodes under faults. */
 import type { ModelName } from "../checkers/check.ts";
 import { clientsOf } from "../checkers/clients.ts";
-import { exchangesIn } from "../checkers/exchanges.ts";
+import { exchangesIn, unseenWriters } from "../checkers/exchanges.ts";
 import type { Operation } from "../checkers/history.ts";
 import { hasSucceeded } from "../checkers/inconclusive.ts";
 import type { Stage } from "./judge.ts";
 
 const replicatedModels: readonly ModelName[] = ["register", "counter", "set", "log"];
+const noExchange =
+  "nobody read another's write, so nodes that share nothing would pass; name each process after the node that it asks, and let it write values of its own and read at random";
 
 export function whyUnproven(
   operations: readonly Operation[],
@@ -20,7 +22,13 @@ export function whyUnproven(
   const clients = clientsOf(operations, nodes);
   // The commands of a scenario can send one client to any node.
   if (drivesClients && new Set(clients.values()).size === 1) return undefined;
-  const [exchange] = exchangesIn(operations, ({ process }) => clients.get(process)!);
-  if (exchange !== undefined) return undefined;
-  return "nobody read another's write, so nodes that share nothing would pass; name each process after the node that it asks, and let it write values of its own and read at random";
+  const clientOf = ({ process }: Operation): string => clients.get(process)!;
+  const [exchange] = exchangesIn(operations, clientOf);
+  if (exchange === undefined) return noExchange;
+  if (drivesClients) return undefined;
+  const [unseen] = unseenWriters(operations.slice(countAtFault), clientOf);
+  return (
+    unseen &&
+    `nobody read any write of process ${unseen} since the first fault, so a node that drops writes would pass; let clients read more often, or use more keys`
+  );
 }

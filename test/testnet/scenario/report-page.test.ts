@@ -12,6 +12,7 @@ function read(
 ): OperationSpan {
   return {
     process,
+    client: process,
     name: "read",
     label: "",
     text: "",
