@@ -2,16 +2,18 @@
 import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
 
+type Body = Record<string, number | undefined>;
+
 const flaw = process.argv[2];
 const registers = new Map();
-const elements = [];
-let self;
+const elements: unknown[] = [];
+let self: unknown;
 let sum = 0;
 let lastId = 0;
 
-const send = (message) => console.log(JSON.stringify(message));
+const send = (message: object) => console.log(JSON.stringify(message));
 
-const handlers = {
+const handlers: Record<string, (body: Body) => object | undefined> = {
   init: ({ node_id }) => void (self = node_id),
   echo: ({ echo }) => ({ echo: flaw === "wrong" ? "something else" : echo }),
   generate: () => ({ id: flaw === "wrong" ? ++lastId : randomUUID() }),
@@ -31,7 +33,7 @@ createInterface({ input: process.stdin }).on("line", (line) => {
   const isLocal = self === "n0" || flaw === "wrong" || ["init", "echo", "generate"].includes(type);
   // The request keeps its sender, as in Maelstrom's own Raft, so n0 answers this node's client.
   if (!isLocal) return send({ ...message, dest: "n0" });
-  const answer = handlers[type](message.body);
+  const answer = handlers[type]!(message.body);
   const body = { type: `${type}_ok`, in_reply_to: msg_id, ...answer };
   return send({ src: self, dest: message.src, body });
 });

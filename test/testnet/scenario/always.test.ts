@@ -26,7 +26,7 @@ test("a contradiction in a growing history is found while it is written", async 
   const dir = temporaryFolder();
   const check = growingHistoryCheck(
     leader,
-    new Evidence(dir, { steps: [], allowInconclusive: false }),
+    new Evidence(dir, { nodes: 1, steps: [], allowInconclusive: false }),
   );
   expect(await check(false)).toMatchObject({ ok: true }); // nothing is written yet
   writeHistory(dir, "0 invoke", "1 invoke");
@@ -40,7 +40,7 @@ test("an attempt to lead that fails contradicts nothing", async () => {
   const dir = temporaryFolder();
   const check = growingHistoryCheck(
     leader,
-    new Evidence(dir, { steps: [], allowInconclusive: false }),
+    new Evidence(dir, { nodes: 1, steps: [], allowInconclusive: false }),
   );
   writeHistory(dir, "0 invoke", "1 invoke");
   expect(await check(false)).toMatchObject({ ok: true });
