@@ -13,7 +13,7 @@ import { subjectName } from "../recorded-state.ts";
 import type { Process, SimNode } from "../sim-node.ts";
 import { network } from "../trust.ts";
 import { ProcessClock, type VirtualTime } from "../virtual-clock.ts";
-import { DiskOracle, type DiskPast, type Entries } from "./oracle.ts";
+import { type AllWrites, DiskOracle, type DiskPast, type Entries } from "./oracle.ts";
 import { heldBy } from "./private-namespace.ts";
 import type { Mishap } from "./story.ts";
 
@@ -34,8 +34,7 @@ type LaptopDeps = {
   readonly time: VirtualTime;
   readonly prng: Prng;
   readonly report: (violation: string) => void;
-  /** See `DiskOracle`. */
-  readonly originals: Map<string, string>;
+  readonly allWrites: AllWrites;
 };
 
 export class Laptop {
@@ -51,7 +50,7 @@ export class Laptop {
   constructor(deps: LaptopDeps) {
     this.#deps = deps;
     this.node = deps.node;
-    this.oracle = new DiskOracle(deps.node.name, deps.report, deps.originals);
+    this.oracle = new DiskOracle(deps.node.name, deps.report, deps.allWrites);
     this.oracle.onDropped = ({ hash, subject }) => {
       if (!this.node.saved.has(hash)) deps.report(`dropped unsaved: ${subjectName(subject)}`);
     };

@@ -23,6 +23,14 @@ export type DiskPast = {
   readonly deletions: Entries;
 };
 
+/** What the oracles of all disks share. */
+export type AllWrites = {
+  /** The hashes of what users wrote, as opposed to the deletions that nodes signed again. */
+  readonly ofUsers: Set<string>;
+  /** For each write that was signed again with a corrected timestamp, its first hash. */
+  readonly originals: Map<string, string>;
+};
+
 const isValue = ({ entry }: Written): boolean => entry.body !== undefined;
 
 export class DiskOracle {
@@ -35,15 +43,14 @@ export class DiskOracle {
   /** Values that have left the disk since the last `checkVanished`. */
   #vanished: Written[] = [];
   #isMoving = false;
-  readonly #originals: Map<string, string>;
+  readonly #all: AllWrites;
   /** The keys that the user is writing. Any other deletion by this node is one that it thought up itself. */
   readonly userKeys = new Set<string>();
   /** Called with each value that left the disk while nothing on the disk replaced it. */
   onDropped: (value: Written) => void = () => {};
 
-  /** All disks share `originals`: for each write that was signed again with a corrected timestamp, its first hash. */
-  constructor(name: string, report: (violation: string) => void, originals: Map<string, string>) {
-    this.#originals = originals;
+  constructor(name: string, report: (violation: string) => void, all: AllWrites) {
+    this.#all = all;
     this.#name = name;
     this.#report = report;
   }
@@ -96,7 +103,10 @@ export class DiskOracle {
       });
       this.#held.set(name, now);
       const added = now.filter(({ hash }) => !before.some((old) => old.hash === hash));
-      for (const entry of added) if (this.#isUsers(entry)) this.#heard.set(entry.hash, entry);
+      for (const entry of added.filter((each) => this.#isUsers(each))) {
+        this.#heard.set(entry.hash, entry);
+        this.#all.ofUsers.add(entry.hash);
+      }
       if (this.#isMoving) {
         this.#noteMoved(before, added);
         continue;
@@ -114,12 +124,12 @@ export class DiskOracle {
   #noteMoved(before: readonly Written[], added: readonly Written[]): void {
     for (const now of added.filter(isValue)) {
       const old = before.findLast(({ entry }) => entry.body && equals(entry.body, now.entry.body!));
-      if (old !== undefined) this.#originals.set(now.hash, this.#originalOf(old));
+      if (old !== undefined) this.#all.originals.set(now.hash, this.#originalOf(old));
     }
   }
 
   #originalOf({ hash }: Written): string {
-    return this.#originals.get(hash) ?? hash;
+    return this.#all.originals.get(hash) ?? hash;
   }
 
   /** A backup can hold a write as it was before its timestamp was corrected. The write then lives on in its other form. */
@@ -132,12 +142,11 @@ export class DiskOracle {
     for (const entry of entries) if (!isValue(entry)) this.#deletions.set(entry.hash, entry);
   }
 
-  /** Another member's deletion counts once `meet` has brought it from the disk of its writer. */
   #isUsers(written: Written): boolean {
     const { entry, subject } = written;
     const opensEpoch = entry.class !== mergeClasses.lastWriterWins && entry.epoch !== undefined;
     if (isValue(written) || opensEpoch || this.#isMoving) return true;
-    return this.userKeys.has(subjectName(subject));
+    return this.#all.ofUsers.has(written.hash) || this.userKeys.has(subjectName(subject));
   }
 
   /** Reports those of the entries whose deletion the other disk has held. */

@@ -20,7 +20,7 @@ import { foundingGrant, grantTo, nodeIdentity } from "../trust.ts";
 import { namespaceOf, requestsOf } from "../workload.ts";
 import { World } from "../world.ts";
 import { Laptop } from "./laptop.ts";
-import { DiskOracle } from "./oracle.ts";
+import { type AllWrites, DiskOracle } from "./oracle.ts";
 import { heldBy, PrivateNamespace } from "./private-namespace.ts";
 import { type Act, dayMs, drawStory, isCalm, type Meeting, owner, type Visit } from "./story.ts";
 
@@ -65,7 +65,7 @@ class YearsSimulation extends World<Outcome> {
       repeatsDeletion: ({ entry }) => entry.body === undefined,
       violation: report,
     };
-    const originals = new Map<string, string>();
+    const allWrites: AllWrites = { ofUsers: new Set(), originals: new Map() };
     const issuer = { identity: nodeIdentity(owner), proof: foundingGrant(owner) };
     this.#laptops = Array.from({ length: this.#story.laptops }, (_, index) => {
       const prng = this.prng.fork(`laptop ${index}`);
@@ -83,7 +83,7 @@ class YearsSimulation extends World<Outcome> {
         grant: index === owner ? issuer.proof : grantTo(index, ranks.member, issuer),
         quotaBytes: this.#story.quotaBytes,
       });
-      return new Laptop({ node, time: this.time, prng: prng.fork("mishaps"), report, originals });
+      return new Laptop({ node, time: this.time, prng: prng.fork("mishaps"), report, allWrites });
     });
     const peers = this.#laptops.map(({ node }) => node.peer);
     for (const laptop of this.#laptops) {
