@@ -106,17 +106,10 @@ class MaelstromNode {
   }
 
   async run(): Promise<never> {
-    const variable = this.#variable;
-    await this.program.setUp({ type: "init", node_id: `n${this.#index}`, node_ids: this.#nodes });
-    if (this.#name === "broadcast")
-      await this.program.setUp({ type: "topology", topology: gridTopology(this.#nodes) });
-    await listen(variable("ADDRESS"), Number(variable("PORT")), (line) =>
-      this.program.deliver(line),
-    );
-    await this.#waitForOthers();
+    await this.#setUp();
     const workload: Workload = workloads[this.#name];
     for (;;) {
-      const writes = Math.random() < 0.5 && !existsSync(variable("STOP_WRITES"));
+      const writes = Math.random() < 0.5 && !existsSync(this.#variable("STOP_WRITES"));
       const unique = this.#nextUnique();
       const request =
         (writes ? undefined : workload.read?.()) ?? workload.write({ unique, seen: this.#seen });
@@ -125,7 +118,20 @@ class MaelstromNode {
     }
   }
 
-  /** The first messages must not be lost merely because another node is slower to start. */
+  /** No message may be lost merely because a node is slower to start, so the links come first, and early messages wait. */
+  async #setUp(): Promise<void> {
+    const { program } = this;
+    const { promise: isSetUp, resolve } = Promise.withResolvers<void>();
+    const receive = (line: string): void => void isSetUp.then(() => program.deliver(line));
+    await listen(this.#variable("ADDRESS"), Number(this.#variable("PORT")), receive);
+    await this.#waitForOthers();
+    await program.setUp({ type: "init", node_id: `n${this.#index}`, node_ids: this.#nodes });
+    if (this.#name === "broadcast")
+      await program.setUp({ type: "topology", topology: gridTopology(this.#nodes) });
+    resolve();
+  }
+
+  /** After a restart, others may be down or cut off. */
   async #waitForOthers(): Promise<void> {
     const marker = join(this.#variable("FOLDER"), ".maelstrom-started");
     if (existsSync(marker)) return;

@@ -36,7 +36,7 @@ export class Evidence {
     this.lastChange = this.#now();
     this.#lastModel = lastModel(scenario.steps);
     this.#noHistory = scenario.maelstrom
-      ? "the programs have not all answered init"
+      ? "no program has answered init"
       : "no client has written to the file COTERIE_HISTORY";
     this.#scenario = { nodes: scenario.nodes, drivesClients: drivesClients(scenario.steps) };
   }

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { scriptOf } from "../../../src/host/platform/shell.ts";
+import { root } from "../../support/daemon-process.ts";
 import { patient } from "../../support/testnet.ts";
 import { start } from "../start-command.ts";
 
@@ -32,6 +33,14 @@ test.each([
   const { gossip } = JSON.parse(readFileSync(`${seed}.json`, "utf8"));
   expect(gossip.messagesPerOperation > 0).toBe(!["echo", "unique-ids"].includes(workload));
   expect(said).toContain(`${gossip.messagesPerOperation} messages per operation`);
+});
+
+test("no message is lost while the nodes start", patient, async () => {
+  const gossip = scriptOf([process.execPath, join(root, "examples/partition-tests/gossip.js")]);
+  const words = `test --maelstrom broadcast --net loopback -n 5 --for 1ms --allow-inconclusive`;
+  const slowly = `sleep 0.$((COTERIE_INDEX * 2)); exec ${gossip}`;
+  const { code, said } = await start([...words.split(" "), "--program", slowly]).ended;
+  expect([code, said]).toEqual([0, expect.stringMatching(/ok +model set/)]);
 });
 
 test.each([
