@@ -19,6 +19,7 @@ const slowTests = [
   "test/daemon/larger-group.test.ts",
   "test/daemon/long-absences.test.ts",
   "test/daemon/many-fetches.test.ts",
+  "test/daemon/never-met.test.ts",
   "test/daemon/removed-admin.test.ts",
   "test/daemon/services.test.ts",
   "test/daemon/share-sync.test.ts",

@@ -39,7 +39,7 @@ function isAddress(value: unknown): value is string | number {
   return typeof value === "string" || typeof value === "number";
 }
 
-function multiaddrsOf(text: string, isListener: boolean): string[] {
+export function multiaddrsOf(text: string, isListener: boolean): string[] {
   const endpoint = parseHostPort(text);
   if (endpoint === undefined) return [isListener ? text : asWebAddress(text)];
   const { host, port } = endpoint;

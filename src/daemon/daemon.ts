@@ -275,13 +275,14 @@ class RunningNode {
     reportPresence(members, roster, net);
     // writes of one turn share a batch, and every member has to receive and verify each batch
     await Promise.all([
-      membership.join(config.node.name, version, config.labels),
+      membership.join(config.node.name, version, config.labels, net.addressesToPublish()),
       publishFirstFreeSpace(
         { clock: this.#clock, log: this.log, identity, node, state },
         paths.blocks,
         parseByteSize(config.files.quota) ?? 0,
       ),
     ]);
+    net.onOwnAddresses(() => void membership.setAddresses(net.addressesToPublish()));
     this.#membership = membership;
     this.#started.push({
       name: "membership",

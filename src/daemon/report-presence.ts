@@ -3,13 +3,15 @@ import type { RunningNet } from "../host/net/network.ts";
 import type { MemberList } from "../membership/members.ts";
 import type { Roster } from "../trust/roster.ts";
 
-/** Tells the network which members it can choose its neighbours from, now and after each change. */
+/** Tells the network which members it can choose its neighbours from, and where they were last, now and after each change. */
 export function reportPresence(members: MemberList, roster: Roster, net: RunningNet): void {
   const report = (peers: readonly PeerId[]): void => {
     for (const peer of peers) {
-      const isListed = members.metadata(peer) !== undefined && roster.isMember(peer);
+      const metadata = members.metadata(peer);
+      const isListed = metadata !== undefined && roster.isMember(peer);
       const presence = members.isDown(peer) ? "absent" : "live";
       net.setPresence(peer, isListed ? presence : undefined);
+      net.setPublished(peer, isListed ? (metadata.addresses ?? []) : []);
     }
   };
   report(members.all());

@@ -12,6 +12,7 @@ import type { lendingRoutes } from "./jobs/worker/lending-routes.ts";
 import type { jobRoutes } from "./jobs/submitter/routes.ts";
 import type { kvRoutes } from "./kv/index.ts";
 import type { logRoutes } from "./logs/routes.ts";
+import type { dhtRoutes } from "./members/dht-routes.ts";
 import type { faultRoutes } from "./members/faults.ts";
 import type { invitationRoutes } from "./members/invitations.ts";
 import type { rankRoutes } from "./members/ranks.ts";
@@ -37,6 +38,7 @@ declare const route: ReturnType<
   | typeof documentRoutes
   | typeof eventRoutes
   | typeof exportRoutes
+  | typeof dhtRoutes
   | typeof faultRoutes
   | typeof filesRoutes
   | typeof folderRoutes

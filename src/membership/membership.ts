@@ -84,8 +84,8 @@ export class Membership {
   }
 
   /** Publishes this node's metadata, so that others list it as a member. */
-  join(name: string, version: string, labels: Tags): Promise<void> {
-    return this.#metadata.start(name, version, labels);
+  join(name: string, version: string, labels: Tags, addresses?: readonly string[]): Promise<void> {
+    return this.#metadata.start(name, version, labels, addresses);
   }
 
   /** Tells the others that this node goes offline, so that they do not report it as failed. */
@@ -123,6 +123,11 @@ export class Membership {
 
   setLabels(labels: Tags): Promise<void> {
     return this.#metadata.setLabels(labels);
+  }
+
+  /** @internal */
+  setAddresses(addresses: readonly string[]): Promise<void> {
+    return this.#metadata.setAddresses(addresses);
   }
 
   /** Hides a member on this node until it is alive again. Throws the store's errors. */

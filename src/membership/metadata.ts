@@ -1,5 +1,5 @@
 /**
- * Member metadata: name, version and labels, which each member writes about itself as JSON to namespace `sys`, key
+ * Member metadata: name, version, labels and addresses, which each member writes about itself as JSON to namespace `sys`, key
  * `members/<peer id>`. Anyone can write such an entry, so every field is checked and bounded when it is read. Layout:
  * docs/reference/formats/state.md, "Values".
  */
@@ -17,6 +17,8 @@ export type MemberMetadata = {
   readonly offline: boolean;
   /** Absent if there are none. */
   readonly labels?: Tags;
+  /** @internal Where it could last be reached, as unchecked multiaddrs. Absent if there are none, as before 0.5.0. */
+  readonly addresses?: readonly string[];
 };
 
 export type LocalMetadataDeps = {
@@ -43,8 +45,13 @@ export class LocalMetadata {
   }
 
   /** Publishes the metadata unless the network already has it. */
-  async start(name: string, version: string, labels: Tags): Promise<void> {
-    this.#metadata = createMetadata({ name, version, offline: false }, labels);
+  async start(
+    name: string,
+    version: string,
+    labels: Tags,
+    addresses: readonly string[] = [],
+  ): Promise<void> {
+    this.#metadata = createMetadata({ name, version, offline: false }, labels, addresses);
     if (!this.#isPublished) await this.#save();
   }
 
@@ -69,9 +76,18 @@ export class LocalMetadata {
   }
 
   async setLabels(labels: Tags): Promise<void> {
+    await this.#change(labels, this.#metadata?.addresses);
+  }
+
+  async setAddresses(addresses: readonly string[]): Promise<void> {
+    if (addresses.join() !== (this.#metadata?.addresses ?? []).join())
+      await this.#change(this.#metadata?.labels, addresses);
+  }
+
+  async #change(labels: Tags | undefined, addresses: readonly string[] | undefined): Promise<void> {
     const metadata = this.#metadata;
     if (metadata === undefined) return;
-    this.#metadata = createMetadata(metadata, labels);
+    this.#metadata = createMetadata(metadata, labels, addresses);
     if (!metadata.offline) await this.#save();
   }
 
@@ -113,9 +129,18 @@ export class LocalMetadata {
 function createMetadata(
   { name, version, offline }: MemberMetadata,
   labels: unknown,
+  addresses: unknown,
 ): MemberMetadata {
   const valid = validTags(labels);
-  return { name, version, offline, ...(Object.keys(valid).length === 0 ? {} : { labels: valid }) };
+  const given = Array.isArray(addresses) ? addresses.slice(0, addressesMax) : [];
+  const texts = given.filter((each) => typeof each === "string" && each.length <= addressCharsMax);
+  return {
+    name,
+    version,
+    offline,
+    ...(Object.keys(valid).length > 0 && { labels: valid }),
+    ...(texts.length > 0 && { addresses: texts as string[] }),
+  };
 }
 
 const memberKeyPrefix = "members/";
@@ -134,12 +159,21 @@ export function memberFromKey(key: string): PeerId | undefined {
 type JsonFields = Readonly<Record<string, unknown>>;
 
 const textCharsMax = 128;
-const knownFields: ReadonlySet<string> = new Set(["name", "version", "left", "labels"]);
+const addressesMax = 8;
+const addressCharsMax = 300;
+const knownFields: ReadonlySet<string> = new Set([
+  "name",
+  "version",
+  "left",
+  "labels",
+  "addresses",
+]);
 
 /** Keeps fields of `previous`, the stored metadata, that a newer version of the program added. */
 export function encodeMetadata(metadata: MemberMetadata, previous?: Uint8Array): Uint8Array {
-  const { name, version, offline: left, labels } = metadata;
-  return encodeUtf8(JSON.stringify({ name, version, left, labels, ...unknownFields(previous) }));
+  const { name, version, offline: left, labels, addresses } = metadata;
+  const known = { name, version, left, labels, addresses };
+  return encodeUtf8(JSON.stringify({ ...known, ...unknownFields(previous) }));
 }
 
 function unknownFields(metadata: Uint8Array | undefined): JsonFields {
@@ -153,8 +187,8 @@ function unknownFields(metadata: Uint8Array | undefined): JsonFields {
 
 /** Returns undefined if name or version is missing. Drops invalid optional fields and truncates long texts. */
 export function decodeMetadata(bytes: Uint8Array): MemberMetadata | undefined {
-  const { name, version, left, labels } = parseJsonFields(bytes) ?? {};
+  const { name, version, left, labels, addresses } = parseJsonFields(bytes) ?? {};
   if (typeof name !== "string" || typeof version !== "string") return undefined;
   const texts = { name: name.slice(0, textCharsMax), version: version.slice(0, textCharsMax) };
-  return createMetadata({ ...texts, offline: left === true }, labels);
+  return createMetadata({ ...texts, offline: left === true }, labels, addresses);
 }

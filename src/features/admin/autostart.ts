@@ -14,6 +14,7 @@ import type { Job, JobManager } from "../../host/platform/autostart/manager.ts";
 import { lastingPath } from "../../host/platform/autostart/lasting-path.ts";
 import { proxyVariables } from "../health/proxy-variables.ts";
 import type { DoctorCheck } from "../health/schema.ts";
+import { keptVariables } from "./kept-variables.ts";
 import { unlockNode } from "./passphrase.ts";
 
 export function autostartCommands(autostart: Command): void {
@@ -67,7 +68,10 @@ function jobOf(call: CommandContext): Job {
       "--no-create",
       `--data-dir=${dataDir}`,
     ],
-    environment: file === undefined ? {} : { COTERIE_PASSPHRASE_FILE: resolve(file) },
+    environment: {
+      ...keptVariables(io.env),
+      ...(file !== undefined && { COTERIE_PASSPHRASE_FILE: resolve(file) }),
+    },
   };
 }
 

@@ -7,6 +7,7 @@ import { limits } from "../../core/limits.ts";
 import { durabilityLimits } from "../../durability/limits.ts";
 import type { FeatureContext } from "../feature.ts";
 import { replaceProxyVariables } from "../health/proxy-variables.ts";
+import { keptVariables } from "./kept-variables.ts";
 import { healthRoutes } from "../health/routes.ts";
 import { NotedLosses } from "../losses/loss-schema.ts";
 import { worstFirst } from "../losses/losses.ts";
@@ -107,6 +108,16 @@ export function adminRoutes(context: FeatureContext) {
       response: { as: "json", schema: Ok },
       handle: ({ body }) => {
         replaceProxyVariables(body.value);
+        return jsonReply({ ok: true });
+      },
+    }),
+    defineRoute("PUT /v1/variables", {
+      summary:
+        "Set the daemon's NODE_EXTRA_CA_CERTS, SBATCH_ACCOUNT or SBATCH_PARTITION; other names are ignored",
+      body: { as: "json", schema: Type.Record(Type.String(), Type.String({ maxLength: 32_000 })) },
+      response: { as: "json", schema: Ok },
+      handle: ({ body }) => {
+        Object.assign(process.env, keptVariables(body.value));
         return jsonReply({ ok: true });
       },
     }),

@@ -6,6 +6,7 @@ import { cannotRestartError, isMissingRoute, stopsOnlyAtOnce } from "../../compa
 import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { lockHolder } from "../../host/data-dir/lock.ts";
 import { waitForExit } from "../../host/process/process-tree.ts";
+import { keptVariables } from "./kept-variables.ts";
 import { adminLimits } from "./limits.ts";
 import { proxyVariables } from "../health/proxy-variables.ts";
 import type { Health, Status } from "../health/schema.ts";
@@ -150,7 +151,7 @@ async function restart(
   const before = await requestStop(call, { drainMs, restart: true });
   const state = { before, log, startedMs, untilMs: performance.now() + timeoutMs };
   const after = await untilStarted(call, state);
-  await passProxyVariables(call);
+  await passVariables(call);
   const { summary } = waitHealthy ? await untilHealthy(call, after, state) : { summary: null };
   const ms = Math.round(performance.now() - startedMs);
   const { name, version: to } = after;
@@ -162,12 +163,13 @@ async function restart(
 }
 
 /** The daemon keeps its environment, which may date from a network without a proxy. */
-async function passProxyVariables({ client, io }: CommandContext): Promise<void> {
-  const json = proxyVariables(io.env);
+async function passVariables({ client, io }: CommandContext): Promise<void> {
+  const [json, kept] = [proxyVariables(io.env), keptVariables(io.env)];
   try {
     if (json !== undefined) await client.request("PUT /v1/proxy-variables", { json });
+    if (Object.keys(kept).length > 0) await client.request("PUT /v1/variables", { json: kept });
   } catch (error) {
-    if (!isMissingRoute(error)) throw error; // Releases before 0.4.0 use no proxy.
+    if (!isMissingRoute(error)) throw error; // The first route is from 0.4.0, and the second from 0.5.0.
   }
 }
 

@@ -2,7 +2,7 @@
 import { toCoterieError } from "../../core/errors.ts";
 import { isWeb, webUrl } from "../../host/net/addresses.ts";
 import { timeoutSignal } from "../../host/net/timeout-signal.ts";
-import { proxyFor } from "../../host/net/web/proxy-setting.ts";
+import type { WebRoute } from "../../host/net/types.ts";
 import { hasModes, othersMayRead } from "../../host/platform/private-files.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { DoctorCheckResult, FeatureContext } from "../feature.ts";
@@ -18,7 +18,10 @@ export function webChecks(context: FeatureContext): Promise<DoctorCheckResult[]>
     .slice(0, healthLimits.webProbesMax)
     .map(({ peer, address }) => {
       const owner = peer === net.self ? "this node" : (members.name(peer) ?? "a member");
-      return runCheck("websocket", () => probe(owner, address, proxy));
+      const signal = timeoutSignal(healthLimits.webProbeMs);
+      return runCheck("websocket", () =>
+        probe(owner, address, net.probeWeb(address, peer, signal)),
+      );
     });
   if (own.length > 0 || websocket !== "off")
     checks.unshift(runCheck("announce", () => checkAnnounced(own, websocket, net.addresses())));
@@ -28,15 +31,16 @@ export function webChecks(context: FeatureContext): Promise<DoctorCheckResult[]>
   return Promise.all(checks);
 }
 
-async function probe(owner: string, address: string, setting: string): Promise<CheckResult> {
-  const { probeWeb } = await import("../../host/net/web/connect.ts");
+async function probe(
+  owner: string,
+  address: string,
+  route: Promise<WebRoute>,
+): Promise<CheckResult> {
   try {
-    const url = webUrl(address);
-    const { proxy } = await probeWeb(url, setting, timeoutSignal(healthLimits.webProbeMs));
-    const works = `${owner}: ${url.href} accepts WebSockets`;
+    const { proxy, proxyProblem } = await route;
+    const works = `${owner}: ${webUrl(address).href} accepts WebSockets`;
     if (proxy !== undefined) return ok(`${works} through the proxy ${proxy}`);
-    const skipped = proxyFor(url, setting, process.env);
-    return ok(skipped ? `${works} directly; the proxy ${skipped.name} is unreachable` : works);
+    return ok(proxyProblem === undefined ? works : `${works} directly; ${proxyProblem}`);
   } catch (error) {
     const { message, hint = "check network.announce on that machine" } = toCoterieError(error);
     return warn(`${owner}: ${message}`, hint);

@@ -18,6 +18,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { formatTags, parseTag, type Tags } from "../../core/tags.ts";
 import { statusText } from "../../core/status-text.ts";
 import { revoke, yesHelp } from "../losses/farewell.ts";
+import { findMember, showRoutingTable } from "./dht-commands.ts";
 import type { Member, MembersQuery, Peer } from "./routes.ts";
 
 export function idCommand(command: Command): void {
@@ -64,7 +65,11 @@ export function membersCommand(command: Command): void {
 }
 
 export function peersCommand(command: Command): void {
-  command.examples("coterie peers").run(peers);
+  command
+    .option("--dht", "list the DHT's routing table instead")
+    .option("--find <member>", "look a member up in the DHT, and show who was asked")
+    .examples("coterie peers", "coterie peers --dht", "coterie peers --find laptop")
+    .run(peers);
 }
 
 async function id({ client, out }: CommandContext): Promise<void> {
@@ -392,7 +397,12 @@ const peerColumns: readonly Column<Peer>[] = [
 ];
 const proxyColumn: Column<Peer> = { title: "PROXY", plain: ({ proxy }) => proxy ?? "-" };
 
-async function peers(call: CommandContext): Promise<void> {
+async function peers(
+  call: CommandContext,
+  { dht, find }: { readonly dht?: boolean; readonly find?: string },
+): Promise<void> {
+  if (find !== undefined) return findMember(call, find);
+  if (dht) return showRoutingTable(call);
   const { client, out } = call;
   const answer = await client.request("GET /v1/peers");
   if (out.json) return out.printJson(answer);

@@ -1,6 +1,7 @@
 /** Who belongs to the network: members, invitations and ranks, and the peers that this node is connected to. */
 import { ranks } from "../../trust/statement.ts";
 import type { DoctorCheckResult, Feature, FeatureContext } from "../feature.ts";
+import { dhtRoutes } from "./dht-routes.ts";
 import { faultRoutes } from "./faults.ts";
 import { invitationRoutes } from "./invitations.ts";
 import { rankRoutes } from "./ranks.ts";
@@ -12,6 +13,7 @@ export const feature: Feature = {
   start: (context) => ({
     routes: [
       ...memberRoutes(context),
+      ...dhtRoutes(context),
       ...invitationRoutes(context),
       ...rankRoutes(context),
       ...recoveryRoutes(context),

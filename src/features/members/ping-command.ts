@@ -18,7 +18,15 @@ export function pingCommand(command: Command): void {
     )
     .argument("<member>", "its name or peer id")
     .option("-c, --count <n>", "how many pings, one a second (4)", countTo(countMax))
-    .examples("coterie ping laptop", "coterie ping laptop --count 1 --json")
+    .option(
+      "--address <address>",
+      "dial it there first: HOST (its rendezvous port), HOST:PORT or a wss:// URL",
+    )
+    .examples(
+      "coterie ping laptop",
+      "coterie ping nas --address 192.168.1.20",
+      "coterie ping laptop --count 1 --json",
+    )
     .run(ping);
 }
 
@@ -27,13 +35,14 @@ type Ping = Peer | { readonly error: string };
 async function ping(
   call: CommandContext,
   member: string,
-  { count = 4 }: { readonly count?: number },
+  { count = 4, address }: { readonly count?: number; readonly address?: string },
 ): Promise<number> {
   const { out } = call;
   const pings: Ping[] = [];
   while (pings.length < count) {
     if (pings.length > 0) await new Promise((resolve) => setTimeout(resolve, intervalMs));
-    const result = await pingOnce(call, member);
+    const needsAddress = address !== undefined && pings.every((one) => "error" in one);
+    const result = await pingOnce(call, { member, ...(needsAddress && { address }) });
     pings.push(result);
     if (!out.json) await out.printWrapped(escapeText(pingText(result)));
   }
@@ -48,9 +57,12 @@ async function ping(
   });
 }
 
-async function pingOnce({ client }: CommandContext, member: string): Promise<Ping> {
+async function pingOnce(
+  { client }: CommandContext,
+  json: { member: string; address?: string },
+): Promise<Ping> {
   try {
-    return await client.request("POST /v1/ping", { json: { member } });
+    return await client.request("POST /v1/ping", { json });
   } catch (error) {
     const { code, message } = toCoterieError(error);
     if (!lostCodes.includes(code)) throw error;

@@ -8,11 +8,13 @@ import { toHex } from "../../core/hex.ts";
 import { limits } from "../../core/limits.ts";
 import { hasTag } from "../../core/tags.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { rendezvousPortOf } from "../../host/net/discovery/rendezvous-port.ts";
 import type { ConnectedPeer } from "../../host/net/types.ts";
 import type { FeatureContext } from "../feature.ts";
 import { forgetMember, listMembers, watchMembers } from "./members.ts";
 import { findPeer } from "./ranks.ts";
 import { parseTags } from "./tags.ts";
+import { typedAddress } from "./typed-address.ts";
 
 const RttMs = Type.Union([Type.Number(), Type.Null()], {
   description: "round-trip time of the last ping; null when there was none",
@@ -151,8 +153,21 @@ const ForgetRequest = Type.Object(
   { title: "ForgetRequest", additionalProperties: false },
 );
 
-const PingRequest = Type.Object(
+export const MemberRequest = Type.Object(
   { member: Type.String({ minLength: 1, maxLength: 256, description: "peer id or name" }) },
+  { title: "MemberRequest", additionalProperties: false },
+);
+
+const PingRequest = Type.Object(
+  {
+    ...MemberRequest.properties,
+    address: Type.Optional(
+      Type.String({
+        maxLength: 1_024,
+        description: "where to dial it first: HOST, HOST:PORT, a WebSocket URL or a multiaddr",
+      }),
+    ),
+  },
   { title: "PingRequest", additionalProperties: false },
 );
 
@@ -202,6 +217,9 @@ export function memberRoutes(context: FeatureContext) {
       handle: async ({ body, signal }) => {
         const peer = findPeer(context, body.value.member);
         if (peer === net.self) throw new CoterieError("BAD_REQUEST", "a node cannot ping itself");
+        const { address } = body.value;
+        if (address !== undefined)
+          await net.dial([typedAddress(address, rendezvousPortOf(network))], signal);
         const rttMs = await net.ping(peer, signal);
         const connected = net.peers().find(({ peerId }) => peerId === peer);
         if (connected !== undefined) return jsonReply({ ...withNames(connected), rttMs });
@@ -211,7 +229,7 @@ export function memberRoutes(context: FeatureContext) {
     defineRoute("GET /v1/failed-paths", {
       summary:
         "List the paths that failed in the latest attempt to reach a member, or to reach it directly",
-      query: Type.Object(PingRequest.properties),
+      query: Type.Object(MemberRequest.properties),
       response: { as: "json", schema: FailedPaths },
       handle: ({ query }) => {
         const failed = net.failedPaths(findPeer(context, query.member));

@@ -77,6 +77,7 @@ export async function createNetComponents(options: NetDeps) {
 
   const onFlood: { report?: (peer: PeerId) => void } = {};
   const onInterrupted: { report?: (hasSlept: boolean) => void } = {};
+  const onOwnAddresses: { report?: () => void } = {};
   const disconnect = (peer: Connection["remotePeer"], reason: string): void =>
     dropConnections(node.getConnections(peer), reason);
   const onMdns: { found?: (peer: PeerInfo) => void } = {};
@@ -115,6 +116,7 @@ export async function createNetComponents(options: NetDeps) {
     onMdnsPeer: options.mdns ? (peer) => onMdns.found?.(peer) : undefined,
   });
   node.addEventListener("connection:open", ({ detail }) => capacity.onOpened(detail));
+  node.addEventListener("self:peer:update", () => onOwnAddresses.report?.());
   const { gossip: router, inner } = node.services;
   const { book } = file;
   const peers = new ConnectedPeers(node, syncProtocol, log);
@@ -279,6 +281,7 @@ export async function createNetComponents(options: NetDeps) {
       paths.searchAgain();
       node.services.mdns?.onNetworkChanged();
       upkeep.announceAddresses();
+      onOwnAddresses.report?.();
     },
     onInterrupted: (hasSlept) => {
       metrics.count(hasSlept ? "net.wakes" : "net.address_changes");
@@ -356,6 +359,9 @@ export async function createNetComponents(options: NetDeps) {
     upkeep,
     interruptions,
     onInterrupted,
+    onOwnAddresses,
+    capacity,
+    finder,
   };
 }
 

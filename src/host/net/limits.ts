@@ -92,6 +92,9 @@ export const netLimits = {
   /** Timeouts of one address in a dial: until TCP is connected, and with the handshake, which takes three round trips, or four for the legacy one. */
   dialConnectMs: 3_000,
   dialAddressMs: 7_000,
+  /** Timeouts of a DNS lookup, without an earlier answer and with one. glibc asks the second name server after 5 s. */
+  lookupMs: 6_000,
+  lookupAgainMs: 500,
   dialsAtOnceMax: 32,
   dialsQueuedMax: 500,
   /** Addresses in a dial that tries one after the other. */
@@ -208,6 +211,14 @@ export const netLimits = {
   webRequestMs: 5_000,
   /** Time for one IP of a name before the next is tried. Node's default fails on slow links. */
   webConnectPerIpMs: 1_000,
+  /** Time for the route through a proxy before the direct one is tried beside it. */
+  proxyHeadStartMs: 3_000,
+  /** The pause after a proxy has refused a password. Most offices count failed logins for this long, or less. */
+  proxyRefusedMs: 1_800_000,
+  /** How long a dial waits for the system's certificates, and the limits of reading them. */
+  certificatesWaitMs: 2_000,
+  certificatesReadMs: 120_000,
+  certificatesBytesMax: 64 * MiB,
 
   // bulk transport
   /** Timeouts of the response to a request, of the request itself, and of the TLS connection, which adds round trips. */

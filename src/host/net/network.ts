@@ -24,19 +24,24 @@ import {
 } from "./connections/connections.ts";
 import { mostSpecificError } from "./connections/dialer.ts";
 import { ticketAddresses } from "./discovery/known-addresses.ts";
+import { publishedAddresses } from "./discovery/lasting-addresses.ts";
+import { dhtEntries } from "./discovery/routing-table.ts";
 import { netLimits } from "./limits.ts";
 import type { Presence } from "./neighbours/member-ring.ts";
 import { tcpHeadStartMs } from "./paths/race.ts";
 import type {
   ConnectedPeer,
+  DhtEntry,
   FailedPath,
   LinkFaults,
   LinkShape,
   NetDeps,
   RunningNet,
+  SearchObserver,
+  WebRoute,
 } from "./types.ts";
 import { timeoutSignal } from "./timeout-signal.ts";
-import { proxyOf } from "./web/transport.ts";
+import { proxyOf, WebTransport } from "./web/transport.ts";
 
 class Libp2pNet implements RunningNet {
   readonly self: PeerId;
@@ -217,6 +222,22 @@ class Libp2pNet implements RunningNet {
     this.#deps.neighbours.setPresence(peer, presence);
   }
 
+  setPublished(peer: PeerId, addresses: readonly string[]): void {
+    const { capacity, members, peers, redial, routes } = this.#deps;
+    if (peer === this.self || !routes.setPublished(peer, addresses)) return;
+    // Neighbours are chosen among the live members anyway.
+    const isSought = peers.size === 0 || members.presenceOf(peer) === "absent";
+    if (isSought && peers.size < capacity.sought) redial.addSoon(peer);
+  }
+
+  addressesToPublish(): string[] {
+    return publishedAddresses(this.self, this.#ownAddresses());
+  }
+
+  onOwnAddresses(handler: () => void): void {
+    this.#deps.onOwnAddresses.report = handler;
+  }
+
   hangUp(peer: PeerId, reason: string): void {
     this.#deps.bulk.abortPeer(peer, reason);
     const connections = this.libp2p.getConnections();
@@ -259,6 +280,15 @@ class Libp2pNet implements RunningNet {
     const { options, routes, self } = this.#deps;
     const isOther = (peer: PeerId): boolean => peer !== self && !options.gate?.isStranger?.(peer);
     return new Map([...routes.webAddresses()].filter(([peer]) => isOther(peer)));
+  }
+
+  async probeWeb(address: string, peer: PeerId, signal: AbortSignal): Promise<WebRoute> {
+    const transports = this.libp2p.services.inner.transportManager.getTransports();
+    const web = transports.find((transport) => transport instanceof WebTransport)!;
+    const { connection, ...route } = await web.probe(address, peer, signal);
+    // The end of a peer's only connection would look like a failure.
+    if (connection && this.#deps.peers.staysUpWithout(connection)) await connection.close();
+    return route;
   }
 
   bulkChannels(): Readonly<Record<BulkChannel["transport"], number>> {
@@ -316,6 +346,14 @@ class Libp2pNet implements RunningNet {
   dht(): { mode: string; routingTableSize: number } {
     const { dht } = this.libp2p.services;
     return { mode: dht.getMode(), routingTableSize: dht.routingTable.size };
+  }
+
+  dhtEntries(): Promise<DhtEntry[]> {
+    return dhtEntries(this.libp2p, this.#deps.dialer);
+  }
+
+  lookUp(peer: PeerId, observer: SearchObserver): Promise<string[]> {
+    return this.#deps.finder.lookUp(peer, observer);
   }
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<void> {

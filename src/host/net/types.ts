@@ -111,6 +111,37 @@ export type FailedPath = Pick<ConnectedPeer, "path" | "relay"> & {
   readonly hint?: string;
 };
 
+/** How a web address was reached. */
+export type WebRoute = {
+  /** The proxy's URL without credentials; undefined for a direct dial. */
+  readonly proxy?: string | undefined;
+  /** Why the dial was direct although a proxy is set. */
+  readonly proxyProblem?: string | undefined;
+};
+
+/** A peer in the DHT's routing table. `bucket` is the length of the prefix that its key shares with this node's. */
+export type DhtEntry = {
+  readonly peer: PeerId;
+  readonly bucket: number;
+  readonly addresses: readonly string[];
+};
+
+/** One request of a search for a member's addresses. */
+export type SearchStep = {
+  readonly asked: PeerId;
+  /** Of the member that is sought; null if no answer came. */
+  readonly addresses: readonly string[] | null;
+  /** How many other peers the answer named. */
+  readonly otherPeers: number;
+  readonly tookMs: number;
+};
+
+export type SearchObserver = {
+  onStep(step: SearchStep): void;
+  /** Called when a rate limit ends the search. */
+  onLimit(): void;
+};
+
 export type UnreachableMember = {
   readonly peer: PeerId;
   /** True if a path works, but the member rejects the connection. */
@@ -133,6 +164,12 @@ export interface RunningNet extends Net {
   onFlood(handler: (peer: PeerId) => void): void;
   /** Neighbours are chosen among these members. Undefined is for a peer that is no member any more. */
   setPresence(peer: PeerId, presence: Presence | undefined): void;
+  /** @internal The addresses that a member has published in its metadata; none for a peer that is no member any more. */
+  setPublished(peer: PeerId, addresses: readonly string[]): void;
+  /** @internal The addresses that this node should publish. */
+  addressesToPublish(): string[];
+  /** @internal Calls `handler` when those may have changed. */
+  onOwnAddresses(handler: () => void): void;
   /** True while the peer is banned. */
   isBanned(peer: PeerId): boolean;
   readonly bulk: BulkNet;
@@ -145,6 +182,8 @@ export interface RunningNet extends Net {
   ticketAddresses(): string[];
   /** @internal The known web addresses of other members, without peer ids. */
   webAddresses(): Map<PeerId, string[]>;
+  /** @internal Completes a handshake with a member, or this node, at a web address. Throws `UNREACHABLE`. */
+  probeWeb(address: string, peer: PeerId, signal: AbortSignal): Promise<WebRoute>;
   duplicates(): Duplicates;
   peers(): ConnectedPeer[];
   /** Resolves with the round-trip time, after connecting if necessary. Throws `UNREACHABLE`, `TIMEOUT` or `WRONG_NETWORK`. */
@@ -164,6 +203,10 @@ export interface RunningNet extends Net {
     readonly mapped: string | undefined;
   };
   dht(): { mode: string; routingTableSize: number };
+  /** @internal */
+  dhtEntries(): Promise<DhtEntry[]>;
+  /** @internal Asks the DHT for a member's addresses, and connects to it. Resolves with the addresses that are known afterwards. */
+  lookUp(peer: PeerId, observer: SearchObserver): Promise<string[]>;
   /** Resolves when one of the addresses is connected. Throws `UNREACHABLE`, `TIMEOUT`, `WRONG_NETWORK` or `BAD_REQUEST`. */
   dial(addresses: readonly string[], signal: AbortSignal): Promise<void>;
   /** Replaces the blocked peers; an empty list unblocks all. Throws `FAULTS_DISABLED`. */

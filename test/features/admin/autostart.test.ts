@@ -125,12 +125,13 @@ test("a node with a passphrase starts at login only if a file has it", async (co
   expect(refused.code).toBe(6);
   expect(refused.err).toContain("set COTERIE_PASSPHRASE_FILE");
 
-  const withFile = { ...env, COTERIE_PASSPHRASE_FILE: join(home, "secret") };
+  const withFile = { ...env, COTERIE_PASSPHRASE_FILE: join(home, "secret"), SBATCH_ACCOUNT: "lab" };
   const { code, out } = await coterie(["autostart", "on", "--json"], { dataDir, env: withFile });
   expect(code).toBe(0);
   const { file } = JSON.parse(out) as { file: string };
   const variable = `Environment=COTERIE_PASSPHRASE_FILE=${join(home, "secret")}\n`;
   expect(readFileSync(file, "utf8")).toContain(variable);
+  expect(readFileSync(file, "utf8")).toContain("Environment=SBATCH_ACCOUNT=lab\n");
 });
 
 test("a program of Homebrew is started by the path that survives its upgrade", () => {

@@ -115,6 +115,12 @@ export class ReconnectQueue {
     this.#addTarget(peer, target);
   }
 
+  /** As `add`, without a call of `start`. */
+  addSoon(peer: PeerId): void {
+    this.add(peer);
+    this.#tickSoon();
+  }
+
   /** Replaces a list of peers to connect to regardless of the number of connections. */
   setWanted(peers: readonly PeerId[], list = "", delayMs?: (peer: PeerId) => number): void {
     this.#wantedLists.set(list, peers);

@@ -12,6 +12,7 @@ import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
+import type { SearchObserver } from "../types.ts";
 
 type FindNodeDeps = {
   readonly node: Libp2pNode;
@@ -36,22 +37,41 @@ export class AddressSearch {
     this.#deps = deps;
   }
 
-  /** Yields the addresses in each answer, the cheapest source first. Only a live member is worth dialling others for. */
+  /** Yields the addresses in each answer, the cheapest source first. */
   async *find(peer: PeerId, signal: AbortSignal): AsyncGenerator<string[]> {
+    yield await this.#deps.dialer.claimedAddresses(peer);
+    yield* this.askOthers(peer, signal);
+  }
+
+  /** Only a live member is worth dialling others for. */
+  async *askOthers(
+    peer: PeerId,
+    signal: AbortSignal,
+    observer?: SearchObserver,
+  ): AsyncGenerator<string[]> {
     const { self, members, peers, dialer, clock } = this.#deps;
-    yield await dialer.claimedAddresses(peer);
-    if (peers.size === 0 || !this.#searches.take(peer, clock.monotonicMs())) return;
+    const neighbours = peers.names().filter((name) => name !== peer);
+    if (neighbours.length === 0) return;
+    if (!this.#searches.take(peer, clock.monotonicMs())) return observer?.onLimit();
     const closestFirst = (names: readonly PeerId[]): PeerId[] =>
       names.toSorted((a, b) => members.distance(a, peer) - members.distance(b, peer));
     const named = new Map<PeerId, string[]>();
     const asked = new Set([self, peer]);
     const ask = async (name: PeerId): Promise<string[]> => {
       asked.add(name);
+      const askedAtMs = clock.monotonicMs();
       const answer = await this.#request(name, peer, signal);
-      for (const [other, addresses] of answer) named.set(other, addresses);
-      return answer.get(peer) ?? [];
+      for (const [other, addresses] of answer ?? []) named.set(other, addresses);
+      const addresses = answer?.get(peer) ?? [];
+      observer?.onStep({
+        asked: name,
+        addresses: answer === undefined ? null : addresses,
+        otherPeers: [...(answer?.keys() ?? [])].filter((other) => other !== peer).length,
+        tookMs: clock.monotonicMs() - askedAtMs,
+      });
+      return addresses;
     };
-    const [closest, ...others] = closestFirst(peers.names());
+    const [closest, ...others] = closestFirst(neighbours);
     yield await ask(closest!);
     if (members.presenceOf(peer) === "absent") return;
     for (const answer of others.slice(0, netLimits.searchNeighboursMax).map(ask))
@@ -59,33 +79,40 @@ export class AddressSearch {
     const isLive = (name: PeerId): boolean => members.presenceOf(name) === "live";
     for (let hop = 0; hop < netLimits.searchHopsMax && isLive(peer); hop++) {
       const [next] = closestFirst([...named.keys()].filter((it) => isLive(it) && !asked.has(it)));
-      if (next === undefined || !this.#hops.take(clock.monotonicMs())) return;
+      if (next === undefined) return;
+      if (!this.#hops.take(clock.monotonicMs())) return observer?.onLimit();
       // if this fails, the answer is empty
       await dialer.dialClaimed(next, named.get(next)!, signal).catch(() => undefined);
       yield await ask(next);
     }
   }
 
-  async #request(to: PeerId, about: PeerId, signal: AbortSignal): Promise<Map<PeerId, string[]>> {
+  async #request(
+    to: PeerId,
+    about: PeerId,
+    signal: AbortSignal,
+  ): Promise<Map<PeerId, string[]> | undefined> {
     const { peers, metrics } = this.#deps;
     metrics.count("net.address_requests");
     const withinMs = netLimits.searchAnswerMs + 2 * peers.roundTripMs(to);
     const inTime = AbortSignal.any([signal, timeoutSignal(withinMs)]);
     const key = peerIdFromString(about).toMultihash().bytes;
     const found = await findNode(this.#deps, to, key, inTime);
-    return new Map(found.map((one) => [one.id.toString(), dialableAddresses(one.multiaddrs)]));
+    return (
+      found && new Map(found.map((one) => [one.id.toString(), dialableAddresses(one.multiaddrs)]))
+    );
   }
 }
 
-/** Asks a connected peer for the peers closest to a key. Returns none if that fails. */
+/** Asks a connected peer for the peers closest to a key. Returns undefined if that fails. */
 export async function findNode(
   { node, peers, log }: FindNodeDeps,
   peer: PeerId,
   key: Uint8Array,
   signal: AbortSignal,
-): Promise<PeerInfo[]> {
+): Promise<PeerInfo[] | undefined> {
   const to = peers.idOf(peer);
-  if (to === undefined) return [];
+  if (to === undefined) return undefined;
   const request = { type: "FIND_NODE", key } as const;
   for await (const event of node.services.dht.network.sendRequest(to, request, { signal })) {
     if (event.name === "PEER_RESPONSE") return event.closer.slice(0, netLimits.dhtAnswerPeersMax);
@@ -93,5 +120,5 @@ export async function findNode(
       log.debug("a DHT request failed", { peer, reason: event.error.message });
     }
   }
-  return [];
+  return undefined;
 }

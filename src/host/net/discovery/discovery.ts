@@ -127,7 +127,7 @@ export class DhtDiscovery {
     const [name = ""] = randomSample(peers.names(), 1, random);
     const signal = AbortSignal.any([timeoutSignal(requestMsMax), this.#stopping.signal]);
     let foundPeer = false;
-    for (const peer of await findNode(this.#deps, name, this.#key(), signal)) {
+    for (const peer of (await findNode(this.#deps, name, this.#key(), signal)) ?? []) {
       foundPeer = this.#consider(peer) || foundPeer;
     }
     return foundPeer;

@@ -1,6 +1,6 @@
 /**
  * Collects everything that this node knows about reaching a peer: verified addresses from the address book, addresses from
- * tickets, addresses that the peer has signed, and the rendezvous port of its IPs. Also selects the addresses for new tickets.
+ * tickets, addresses that the peer has signed or published, and the rendezvous port of its IPs. Also selects the addresses for new tickets.
  */
 import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, PeerId } from "../../../core/ports.ts";
@@ -13,7 +13,6 @@ import {
   ipOf,
   isLoopback,
   isNamed,
-  isRelayed,
   isWeb,
   parseAddress,
   peerIn,
@@ -24,6 +23,7 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer } from "../connections/dialer.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
 import { probeAddress } from "../paths/tcp-probe.ts";
+import { lastingAddresses, publishedAddresses, webAddressesMax } from "./lasting-addresses.ts";
 import type { RendezvousPort } from "./rendezvous-port.ts";
 
 type KnownAddressesDeps = {
@@ -42,16 +42,13 @@ type KnownAddressesDeps = {
   readonly clock: Clock;
 };
 
-/** A signed record lists announced addresses first, then those of the main interface. */
-const rememberedAddressesMax = 3;
-/** The limit of web addresses from one signed record, and in one ticket. */
-const webAddressesMax = 3;
-
 export class KnownAddresses {
   readonly #deps: KnownAddressesDeps;
   readonly #fromTickets: ReadonlyMap<PeerId, readonly string[]>;
   /** The peers of tickets that have sent their signed record since this node started. */
   readonly #met = new Set<PeerId>();
+  /** From the members' metadata, which also reaches those that were never online at the same time. */
+  readonly #published = new Map<PeerId, { readonly given: string; readonly addresses: string[] }>();
   /** The peer that last answered at a rendezvous or fallback port, by bare address. */
   readonly #holders = new Map<string, PeerId>();
 
@@ -60,10 +57,24 @@ export class KnownAddresses {
     this.#fromTickets = addressesByPeer(deps.bootstrap, deps.log);
   }
 
-  /** Peers from tickets, those with web addresses, then the address book, latest success first. */
+  /** Peers from tickets, those with web addresses, the address book with the latest success first, then all other members. */
   peers(): PeerId[] {
     const withWeb = this.webAddresses().keys();
-    return [...new Set([...this.#fromTickets.keys(), ...withWeb, ...this.#deps.book.peers()])];
+    const met = [...this.#fromTickets.keys(), ...withWeb, ...this.#deps.book.peers()];
+    return [...new Set([...met, ...this.#published.keys()])];
+  }
+
+  /** Returns true if the addresses are new. */
+  setPublished(peer: PeerId, texts: readonly string[]): boolean {
+    const given = texts.join(" ");
+    if (given === (this.#published.get(peer)?.given ?? "")) return false;
+    if (given === "") this.#published.delete(peer);
+    else this.#published.set(peer, { given, addresses: publishedAddresses(peer, texts) });
+    return given !== "";
+  }
+
+  #publishedBy(peer: PeerId): string[] {
+    return this.#published.get(peer)?.addresses ?? [];
   }
 
   /** The web addresses of peers. Those in a ticket count until the peer has named its own. */
@@ -85,7 +96,9 @@ export class KnownAddresses {
   /** The known IPs of the peer. If there are none, it may be on this machine. */
   ipsOf(peer: PeerId): string[] {
     const advertised = withoutWeb(this.#deps.advertised.addressesOf(peer));
-    const known = [...withoutWeb(this.#recorded(peer)), ...advertised.slice(0, 1)];
+    const published = withoutWeb(this.#publishedBy(peer)).filter((each) => !isNamed(each));
+    const claimed = [...advertised.slice(0, 1), ...published.slice(0, 1)];
+    const known = [...withoutWeb(this.#recorded(peer)), ...claimed];
     const ips = new Set(known.flatMap((address) => (isNamed(address) ? [] : ipOf(address))));
     return ips.size > 0 ? [...ips] : this.#deps.ownIps.map(reachableIp);
   }
@@ -96,7 +109,8 @@ export class KnownAddresses {
     const signed = await dialer.signedAddresses(peer);
     const claimed = signed.length > 0 ? signed : advertised.addressesOf(peer);
     const recorded = this.#recorded(peer);
-    return [...recorded.slice(0, 1), ...claimed, ...recorded.slice(1)].filter(
+    const all = [...recorded.slice(0, 1), ...this.#publishedBy(peer), ...claimed, ...recorded];
+    return [...new Set(all)].filter(
       (address) => isNamed(address) || isWeb(address) || portOf(address) !== rendezvous?.port,
     );
   }
@@ -104,13 +118,7 @@ export class KnownAddresses {
   /** Saves a peer's own addresses, so that a laptop that met a server at home finds it from elsewhere. */
   async rememberAdvertised(peer: PeerId): Promise<void> {
     const { advertised, clock, dialer } = this.#deps;
-    const signed = await dialer.signedAddresses(peer);
-    const useful = signed.filter((address) => !isRelayed(address) && !isLoopback(ipOf(address)));
-    const web = signed.filter((each) => isWeb(each) && isTicketAddress(`${each}/p2p/${peer}`));
-    const kept = [
-      ...web.slice(0, webAddressesMax),
-      ...withoutWeb(useful).slice(0, rememberedAddressesMax),
-    ];
+    const kept = lastingAddresses(peer, await dialer.signedAddresses(peer));
     if (this.isInTicket(peer)) this.#met.add(peer);
     // A withdrawn web address must not live on in this node's tickets.
     for (const address of advertised.addressesOf(peer).filter(isWeb)) {

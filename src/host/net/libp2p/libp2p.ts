@@ -114,6 +114,10 @@ type Dht = SingleKadDHT & {
       options: AbortOptions,
     ): AsyncIterable<QueryEvent>;
   };
+  /** `kb` exists while the node runs. */
+  readonly routingTable: {
+    readonly kb?: { toIterable(): Iterable<{ peerId: PeerId; kadId: Uint8Array }> };
+  };
   /** The records that this node serves. */
   readonly providers: { addProvider(key: CID, provider: PeerId): Promise<void> };
 };

@@ -15,6 +15,7 @@ import type { KnownAddresses } from "../discovery/known-addresses.ts";
 import { netLimits } from "../limits.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
+import type { SearchObserver } from "../types.ts";
 import { addressesToTry, type Goal, relaysToTry } from "./choice.ts";
 import type { FailureLog } from "./failure-log.ts";
 import { type PathErrors, racePaths } from "./race.ts";
@@ -75,6 +76,23 @@ export class PathFinder {
     if (!this.#hasSucceeded(attempt)) this.#deps.failures.record(peer, tellingErrors(attempt));
   }
 
+  /** The search of a dial, for people to watch: it asks others first, even if the member is connected or its address is known. */
+  async lookUp(peer: PeerId, observer: SearchObserver): Promise<string[]> {
+    const { failures, routes, search } = this.#deps;
+    const attempt: Attempt = { peer, goal: "any", number: 0, errors: new Map() };
+    const answered: string[] = [];
+    for await (const found of search.askOthers(peer, timeoutSignal(netLimits.dialMs), observer)) {
+      for (const address of found) answered.push(address);
+      await this.#raceFound(attempt, found);
+      if (found.length > 0 && this.#isOver(attempt)) break;
+    }
+    const known = await routes.addressesOf(peer);
+    const untried = known.filter((address) => !attempt.errors.has(address));
+    if (!this.#isOver(attempt)) await this.#race(attempt, untried);
+    if (!this.#hasSucceeded(attempt)) failures.record(peer, tellingErrors(attempt));
+    return [...new Set([...answered, ...known])];
+  }
+
   async #open(peer: PeerId, number: number, policy: SearchPolicy): Promise<void> {
     const { failures, members, routes } = this.#deps;
     if (this.#deps.isBlocked(peer)) throw new CoterieError("UNREACHABLE", "the peer is blocked");
@@ -93,20 +111,26 @@ export class PathFinder {
   }
 
   async #search(attempt: Attempt, policy: SearchPolicy): Promise<void> {
-    const { budget, search } = this.#deps;
+    const { search } = this.#deps;
     if (this.#isOver(attempt)) return;
     const signal = timeoutSignal(netLimits.dialMs);
     for await (const found of search.find(attempt.peer, signal)) {
-      const fresh = found
-        .filter((address) => !attempt.errors.has(address))
-        .slice(0, netLimits.addressesPerPeerMax)
-        .filter((address) => budget.permitUnproven(address));
-      if (fresh.length > 0) await this.#race(attempt, fresh);
+      await this.#raceFound(attempt, found);
       const isSlow = [...attempt.errors.values()].some(({ code }) => code === "TIMEOUT");
       if (this.#isOver(attempt) || signal.aborted || (isSlow && policy !== "always")) break;
     }
     // A relay needs no address, and the search may have connected to the member's neighbours.
     await this.#race(attempt, []);
+  }
+
+  /** Others may name any address, so these are dialled within a budget. */
+  async #raceFound(attempt: Attempt, found: readonly string[]): Promise<void> {
+    if (this.#isOver(attempt)) return;
+    const fresh = found
+      .filter((address) => !attempt.errors.has(address))
+      .slice(0, netLimits.addressesPerPeerMax)
+      .filter((address) => this.#deps.budget.permitUnproven(address));
+    if (fresh.length > 0) await this.#race(attempt, fresh);
   }
 
   async #race(attempt: Attempt, addresses: readonly string[]): Promise<void> {

@@ -3,6 +3,7 @@ import { connect, type Socket } from "node:net";
 import { CoterieError } from "../../../core/errors.ts";
 import { ipOf, needsZone, portOf } from "../addresses.ts";
 import { dialError } from "../connections/dialer.ts";
+import { ipsAt, withIps } from "../discovery/resolve-names.ts";
 import { netLimits } from "../limits.ts";
 
 /** Throws `UNREACHABLE` or `TIMEOUT`. A link-local address passes, since its interface is unknown. */
@@ -11,7 +12,8 @@ export async function probeAddress(
   withinMs: number = netLimits.dialConnectMs,
 ): Promise<void> {
   if (needsZone(ipOf(address))) return;
-  const socket = connect({ host: ipOf(address), port: portOf(address) }).unref();
+  const ips = withIps(await ipsAt(address));
+  const socket = connect({ host: ipOf(address), port: portOf(address), ...ips }).unref();
   await untilConnected(socket, withinMs).finally(() => socket.destroy());
 }
 

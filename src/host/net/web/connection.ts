@@ -9,17 +9,16 @@ import {
 import type { Uint8ArrayList } from "uint8arraylist";
 import type { WebSocket } from "ws";
 import { netLimits } from "../limits.ts";
+import type { WebRoute } from "../types.ts";
 
 export const webSocketOptions = {
   maxPayload: netLimits.webMessageBytesMax,
   perMessageDeflate: false,
 };
 
-export type OpenWebSocket = {
+export type OpenWebSocket = WebRoute & {
   readonly websocket: WebSocket;
   readonly socket: Socket;
-  /** The URL of the proxy in between, without credentials. */
-  readonly proxy?: string | undefined;
 };
 
 /** The binary messages of a WebSocket as a byte stream, with the backpressure of its socket. */

@@ -8,11 +8,15 @@ export const hints = {
   forbidden: "ask the proxy's administrator to allow this host; many proxies allow only port 443",
   server: "check the address, and that the server is running",
   direct: "check the address and the server; if this network requires a proxy, set network.proxy",
+  dns: "check the name, and this machine's DNS servers",
   certificate:
-    "check the server's certificate, and sign in to any captive portal; to trust a private CA, add it to the system or to NODE_EXTRA_CA_CERTS and restart the daemon",
+    "check the server's certificate, and sign in to any captive portal; to trust a private CA, add it to the system or to NODE_EXTRA_CA_CERTS and run in that shell: coterie restart",
   portal: "sign in to this network in a browser, or check the path in the server's reverse proxy",
   upgrade:
     "check that the reverse proxy passes WebSocket upgrades on this path to network.websocket",
+  inspectedUpgrade:
+    "a proxy that inspects TLS may drop WebSocket upgrades: ask its administrator to allow them; otherwise check the server's reverse proxy",
+  otherServer: "check that the reverse proxy passes this path to that member's network.websocket",
   upstream: "check that the daemon behind the reverse proxy is listening on network.websocket",
 } as const;
 
@@ -42,9 +46,6 @@ export function reasonOf(error: unknown): string {
 export function statusFailure(who: string, response: IncomingMessage, hint: string): CoterieError {
   const { statusCode: status = 0, headers } = response;
   const answered = `${who} answered HTTP ${status}`;
-  if (status === 407) {
-    return failure(`${answered}: the proxy's password is missing or wrong`, hints.password);
-  }
   if (status >= 400 && status !== 511) return failure(answered, hint);
   const host = /^https?:\/\/([\w.-]{1,100})(?:$|[/?]|:\d)/.exec(headers.location ?? "")?.[1];
   const redirect = host === undefined ? "" : ` with a redirect to ${host}`;

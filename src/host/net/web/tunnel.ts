@@ -16,8 +16,13 @@ export async function httpTunnel(socket: Socket, proxy: ProxyServer, url: URL): 
   const [response] = (await once(asking.end(), "connect")) as [IncomingMessage];
   const { statusCode: status = 0 } = response;
   if (status >= 200 && status < 300) return;
-  const hint = status >= 500 ? hints.server : hints.forbidden;
-  throw statusFailure(`the proxy ${proxy.name}, asked for ${path},`, response, hint);
+  const who = `the proxy ${proxy.name}, asked for ${path},`;
+  // tinyproxy refuses a wrong password with 401.
+  if (status === 407 || status === 401) {
+    const message = `${who} answered HTTP ${status}: the proxy's password is missing or wrong`;
+    throw failure(message, hints.password);
+  }
+  throw statusFailure(who, response, status >= 500 ? hints.server : hints.forbidden);
 }
 
 export async function socksTunnel(socket: Socket, proxy: ProxyServer, url: URL): Promise<void> {

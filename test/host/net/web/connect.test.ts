@@ -4,13 +4,10 @@ import { createServer } from "node:net";
 import tls from "node:tls";
 import { inspect } from "node:util";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type * as Connect from "../../../../src/host/net/web/connect.ts";
+import { systemClock } from "../../../../src/host/system.ts";
+import { connectWeb } from "../../../../src/host/net/web/connect.ts";
 import { certificate } from "../../../support/certificate.ts";
 import { answering, httpProxy, serve, socksProxy, webSocketServer } from "./mock-servers.ts";
-
-// A private copy of the module, which caches the certificates that it trusts.
-const copy = "../../../../src/host/net/web/connect.ts?with-test-certificate";
-const { probeWeb } = (await import(copy)) as typeof Connect;
 
 type Found = (error: Error | null, addresses?: dns.LookupAddress[]) => void;
 
@@ -24,14 +21,17 @@ function lookup(host: string, _options: unknown, found: Found): void {
 
 beforeEach(() => {
   vi.spyOn(dns, "lookup").mockImplementation(lookup as never);
-  vi.spyOn(tls, "getCACertificates").mockImplementation((kind) =>
-    kind === "system" ? [certificate] : [],
-  );
+  const secureContext = tls.createSecureContext({ ca: certificate });
+  const { connect } = tls;
+  vi.spyOn(tls, "connect").mockImplementation(((options: object) =>
+    connect({ ...options, secureContext })) as never);
 });
 afterEach(() => void vi.restoreAllMocks());
 
-function probe(url: string, setting = "none", signal = new AbortController().signal) {
-  return probeWeb(new URL(url), setting, signal);
+async function probe(url: string, setting = "none", signal = new AbortController().signal) {
+  const { websocket, proxy, proxyProblem } = await connectWeb(new URL(url), setting, signal);
+  websocket.terminate();
+  return { proxy, proxyProblem };
 }
 
 /** Returns the message and the hint, which must hold neither a password nor a server's text. */
@@ -80,13 +80,56 @@ test.each([
   );
 });
 
-test.each(["gone.test:1", "silent.test:1", "ftp://invalid.test"])(
-  "the dial is direct if the proxy is %s",
-  async (setting) => {
-    const { port } = await webSocketServer();
-    expect(await probe(`ws://127.0.0.1:${port}`, setting)).toEqual({ proxy: undefined });
+const refusing = (status: number) => async () =>
+  `127.0.0.1:${await answering(`HTTP/1.1 ${status} -\r\n\r\n`)}`;
+
+test.each([
+  ["unknown", async () => "gone.test:1", /name not found/],
+  ["unresolved", async () => "silent.test:1", /does not answer/],
+  ["invalid", async () => "ftp://invalid.test", /not a valid/],
+  ["without an upstream", refusing(502), /HTTP 502/],
+  ["forbidding", refusing(403), /HTTP 403/],
+  ["hanging", async () => `127.0.0.1:${await serve(createServer())}`, /does not answer/],
+  [
+    "leading elsewhere",
+    async () => `127.0.0.1:${(await httpProxy(await answering(""))).port}`,
+    /upgrade/,
+  ],
+])("the dial is direct if the proxy is %s", async (_, setting, problem) => {
+  const { port } = await webSocketServer();
+  expect(await probe(`ws://127.0.0.1:${port}`, await setting())).toEqual({
+    proxyProblem: expect.stringMatching(problem),
+  });
+});
+
+test.each([407, 401])(
+  "a password that got %i waits for a change or a long pause",
+  async (status) => {
+    let logins = 0;
+    const proxy = createServer((socket) => {
+      socket.once("data", () => socket.end(`HTTP/1.1 ${status} ${++logins}\r\n\r\n`));
+    });
+    const place = `127.0.0.1:${await serve(proxy)}`;
+    const dial = (password: string) =>
+      problemOf(probe("wss://home.test", `ann:${password}@${place}`));
+    const problems = await Promise.all([dial("s3cret"), dial("s3cret"), dial("s3cret")]);
+    for (const problem of [...problems, await dial("s3cret")])
+      expect(problem).toMatch(/password is missing or wrong; unless it is changed/);
+    expect(logins).toBe(1);
+    await dial("s3cret2");
+    expect(logins).toBe(2);
+    vi.spyOn(systemClock, "monotonicMs").mockReturnValue(systemClock.monotonicMs() + 1_800_001);
+    await dial("s3cret");
+    expect(logins).toBe(3);
   },
 );
+
+test("a dropped upgrade names the office's proxy too", async () => {
+  const { port } = await httpProxy(await answering("HTTP/1.1 426 -\r\n\r\n"));
+  expect(await problemOf(probe("ws://home.test", `127.0.0.1:${port}`))).toMatch(
+    /through the proxy .* HTTP 426.*inspects TLS/,
+  );
+});
 
 test("if the direct dial fails too, the error names both steps", async () => {
   expect(await problemOf(probe("wss://home.test", "ann:s3cret@gone.test:1"))).toMatch(
