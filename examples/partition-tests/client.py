@@ -40,6 +40,6 @@ def operate(f, key, value=None):
 while True:
     operate("read", random.choice(KEYS))
     # With --last-reads, this file appears when the last writes should be given time to spread.
-    if not os.path.exists(os.environ["COTERIE_STOP_WRITES"]):
+    if not os.path.exists(os.environ.get("COTERIE_STOP_WRITES", "")):
         operate("write", random.choice(KEYS), random.getrandbits(48))  # a value of its own, so that reads tell which write they saw
     time.sleep(0.1)

@@ -17,7 +17,7 @@ slowTest("a lookup finds a member that is no neighbour, until it is cut off", pa
   const testnet = new Testnet();
   await testnet.json("up", "-n", "20");
   const [first] = testnet.record.nodes;
-  const run = (line: string) => coterieJson<any>(line.split(" "), first!);
+  const run = (line: string) => coterieJson<any>(line.split(" "), first);
   const distant = async (): Promise<string | undefined> => {
     const { members } = await run("members");
     return members.find(({ connected, self }: any) => !connected && !self)?.name;
@@ -34,7 +34,7 @@ slowTest("a lookup finds a member that is no neighbour, until it is cut off", pa
   const index = testnet.record.nodes.findIndex((node) => node.name === name);
   const others = [...testnet.record.nodes.keys()].filter((each) => each !== index);
   await testnet.json("partition", others.join(), `${index}`);
-  const find = () => coterie(["peers", "--find", name], first!);
+  const find = () => coterie(["peers", "--find", name], first);
   await expect.poll(async () => (await find()).err).toMatch(/is known at .*, but unreachable/);
   await expect.poll(async () => (await find()).out).toContain("has reached its rate limit");
 });

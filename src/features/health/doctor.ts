@@ -306,7 +306,7 @@ function checkIdentity({ hasCopy }: DaemonDiagnostics): CheckResult {
 
 const webAdvice = "where only HTTPS is allowed, a member needs a working wss:// address";
 const unreachableRemedy =
-  "check the network and firewalls; if a member has moved, run: coterie ping MEMBER --address HOST";
+  "check the network and firewalls, or join with a new ticket; if a member has moved, run: coterie ping MEMBER --address HOST";
 
 function checkPeers({ connections, othersKnown, refusal }: DaemonDiagnostics): CheckResult {
   if (connections > 0) return ok(`${connections} connected`);

@@ -52,7 +52,10 @@ export class AddressSearch {
     const { self, members, peers, dialer, clock } = this.#deps;
     const neighbours = peers.names().filter((name) => name !== peer);
     if (neighbours.length === 0) return;
-    if (!this.#searches.take(peer, clock.monotonicMs())) return observer?.onLimit();
+    if (!this.#searches.take(peer, clock.monotonicMs())) {
+      observer?.onLimit();
+      return;
+    }
     const closestFirst = (names: readonly PeerId[]): PeerId[] =>
       names.toSorted((a, b) => members.distance(a, peer) - members.distance(b, peer));
     const named = new Map<PeerId, string[]>();
@@ -80,7 +83,10 @@ export class AddressSearch {
     for (let hop = 0; hop < netLimits.searchHopsMax && isLive(peer); hop++) {
       const [next] = closestFirst([...named.keys()].filter((it) => isLive(it) && !asked.has(it)));
       if (next === undefined) return;
-      if (!this.#hops.take(clock.monotonicMs())) return observer?.onLimit();
+      if (!this.#hops.take(clock.monotonicMs())) {
+        observer?.onLimit();
+        return;
+      }
       // if this fails, the answer is empty
       await dialer.dialClaimed(next, named.get(next)!, signal).catch(() => undefined);
       yield await ask(next);
