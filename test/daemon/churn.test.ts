@@ -265,7 +265,7 @@ test("a compacted folder takes new files, and no holder that was away brings a f
       for (const path of paths) rmSync(path);
       await settle();
       await ann.attempt("folder confirm notes --deletions");
-      if (out.includes("quota")) return out;
+      if (out.includes("quota is used up")) return out;
     }
     return "never full";
   };
@@ -275,9 +275,17 @@ test("a compacted folder takes new files, and no holder that was away brings a f
   expect(await paused.attempt("folder compact notes")).toMatchObject({
     err: expect.stringContaining("only its creator"),
   });
-  const { paths, bytes } = await ann.run<{ paths: number; bytes: number }>("folder compact notes");
-  expect(paths).toBeGreaterThan(150);
-  expect(bytes).toBeLessThan(4_096);
+  // The guard against mass deletions may still hold some back.
+  let compacted = 0;
+  await until("all deleted paths are compacted", async () => {
+    await ann.attempt("folder confirm notes --deletions");
+    const { paths, bytes } = await ann.run<{ paths: number; bytes: number }>(
+      "folder compact notes",
+    );
+    compacted += paths;
+    return bytes < 1_024;
+  });
+  expect(compacted).toBeGreaterThan(150);
   writeFileSync(pathOf(ann, "new"), "new");
   expect(await settle()).toMatchObject({ code: 0 });
 
