@@ -112,11 +112,21 @@ const long = { COTERIE_TEST_LONG: "1" };
 const leftToSlow =
   process.env["COTERIE_TEST_LONG"] === "1" ? slowTests : [...slowTests, ...longTests];
 
+/** CI sets this if it also runs the slow suite, which has these files whole. */
+const runLater = process.env["COTERIE_TEST_ONCE"] === "1" ? withLongVariants : [];
+
 const suites = [
   {
     name: "fast",
     include: [allTests],
-    exclude: [...leftToSlow, ...roamingTests, ...installTests, ...wineTests, ...onlyAsRoot],
+    exclude: [
+      ...leftToSlow,
+      ...runLater,
+      ...roamingTests,
+      ...installTests,
+      ...wineTests,
+      ...onlyAsRoot,
+    ],
   },
   { name: "slow", include: [...slowTests, ...longTests, ...withLongVariants], env: long },
   { name: "roaming", include: roamingTests, env: long },

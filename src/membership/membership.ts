@@ -83,7 +83,7 @@ export class Membership {
     this.#detector.stop();
   }
 
-  /** Publishes this node's metadata, so that others list it as a member. */
+  /** Publishes this node's metadata, so that others list it as a member, and know where it can be reached. */
   join(name: string, version: string, labels: Tags, addresses?: readonly string[]): Promise<void> {
     return this.#metadata.start(name, version, labels, addresses);
   }

@@ -1,4 +1,4 @@
-/** Real daemons whose live data stays the same for months, while ten times their quota is written and deleted. */
+/** Real daemons whose live data stays the same for months, while many times their quota is written and deleted. */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
@@ -114,12 +114,16 @@ test("keys that expire warn, then stop new values, and never stop a deletion fro
   await ann.run("kv put next v");
 });
 
-test("a quota of 1 MiB sustains ten times its size in public keys", async (context) => {
+/** Each multiple takes a while, so `COTERIE_TEST_CHURN=10` is left to those who change quotas or collection. */
+const multiple = Number(process.env["COTERIE_TEST_CHURN"] ?? 3);
+
+test(`a quota of 1 MiB sustains ${multiple} times its size in public keys`, async (context) => {
   const [ann, bob] = await foundGroup(context, ["ann", "bob"], ports);
   await setQuota("1MiB", ann, bob);
   await ann.run("kv put kept v");
   const firstKey = lastKey;
-  for (let month = 1; month <= 15; month++) {
+  for (let month = 1; (lastKey - firstKey) * deletionBytes <= multiple * MiB; month++) {
+    expect(month).toBeLessThanOrEqual(1.5 * multiple + 1);
     for (const laptop of [ann, bob])
       expect(await churn(laptop, "default", MiB)).toMatchObject({ code: "STATE_QUOTA" });
     await inSync(ann, bob);
@@ -127,7 +131,6 @@ test("a quota of 1 MiB sustains ten times its size in public keys", async (conte
     await switchOn(32 * month, ann, bob);
     await untilPublicCollected(ann);
   }
-  expect((lastKey - firstKey) * deletionBytes).toBeGreaterThan(10 * MiB);
   await bob.run("kv put next v");
   await expectKeys(["kept", "next"], ann, bob);
 });
