@@ -109,7 +109,7 @@ export class LastReads implements Judge {
     return [...readers.intersection(present).difference(recent)];
   }
 
-  /** A loss shows only in a read of its key, so the wait goes on while a client has not come back to one. */
+  /** Only a read of its key reveals a lost write, so the judge waits until each client has reread all its keys. */
   #hasReadAllKeys(all: readonly Operation[]): boolean {
     const since = all.slice(this.#stage.countAtHeal);
     const present = new Set(since.map(this.#clientOf));

@@ -62,7 +62,7 @@ export class Recovery implements Judge {
     return { result, isSettled: nowMs >= withinMs || isDone };
   }
 
-  /** The check of the model would be inconclusive (unproven.ts), which a few more operations usually mend. */
+  /** Such a writer makes the run inconclusive (unproven.ts), so the judge waits for more operations. */
   #hasUnseenWriter(all: readonly Operation[], clientOf: (operation: Operation) => string): boolean {
     const { countAtFault, drivesClients, nodes } = this.#stage;
     if (drivesClients || nodes < 2) return false;

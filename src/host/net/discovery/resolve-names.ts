@@ -1,4 +1,4 @@
-/** Resolves host names, also when the first name server is dead, so that each lookup takes longer than a dial may. */
+/** Resolves host names. It tolerates a dead first name server, which makes every lookup slower than the dial timeout. */
 import dns, { type LookupAddress } from "node:dns";
 import { isIP, type LookupFunction } from "node:net";
 import { promisify } from "node:util";
