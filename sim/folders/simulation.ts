@@ -139,12 +139,7 @@ class FolderSimulation {
       );
     }
     this.#check();
-    if (this.#workload.ignores) {
-      // an ignored path keeps its old version until then
-      ledger.record(machines[0]!, () => save(machines[0]!, ignoreFile, "# none\n"));
-      await this.#heal();
-      this.#check();
-    }
+    await this.#liftRules("# none\n");
     // An engine that has already broken an invariant may never come to rest again.
     const compaction = ledger.violations.size === 0 ? this.#compaction : undefined;
     const happened = compaction && (await this.#compact(compaction));
@@ -167,7 +162,17 @@ class FolderSimulation {
     });
     await this.#heal();
     this.#check();
+    await this.#liftRules("# none again\n");
     return happened;
+  }
+
+  /** An ignored path keeps its old version until then, so removals can be checked only afterwards. */
+  async #liftRules(comment: string): Promise<void> {
+    if (!this.#workload.ignores) return;
+    const first = this.#world.machines[0]!;
+    this.#ledger.record(first, () => save(first, ignoreFile, comment));
+    await this.#heal();
+    this.#check();
   }
 
   /** Users act just before and during it, and contents may lag behind entries. */

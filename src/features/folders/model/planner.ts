@@ -19,7 +19,7 @@ import { covers, joinVectors, type Vector } from "./vector.ts";
 
 export type Version = {
   readonly content: Content;
-  /** Includes the version itself. */
+  /** Includes the version itself, unless it is a deletion without a body. */
   readonly vector: Vector;
   readonly author: string;
   /** Of a conflict copy that another member made: who wrote the version that lost, according to that member. */

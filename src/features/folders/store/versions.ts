@@ -102,9 +102,11 @@ export function plainDeletion(
   const before = [...state.live({ ...space, key: path })];
   if (!isDue(before)) return undefined;
   const write = causalWrite(pathType, path, undefined, before);
+  // Those without a body are collected as they are, and must not be covered: see `versionOf`.
+  const hasBody = (row: LiveEntry): boolean => anyBody([row]);
   return {
     ...write,
-    make: (live, at) => (isDue([...live]) ? write.make(live, at) : undefined),
+    make: (live, at) => (isDue([...live]) ? write.make([...live].filter(hasBody), at) : undefined),
     onAccepted,
   };
 }
@@ -125,9 +127,11 @@ export function versionOf({
   const fields = body === undefined ? { kind: "deleted" } : (parseFields(body, bodyBytesMax) ?? {});
   const { mtimeMs, isMerge, mergeId, branch, editor, formerPaths } = fields;
   const atMs = timestampMs(stamp);
+  // A deletion that was signed again may be later than a live version by the same writer, which its timestamp would cover too.
+  const stamps = body === undefined ? context : [...context, { writer, stamp }];
   return {
     content: contentOf(fields),
-    vector: vectorFrom([...context, { writer, stamp }]),
+    vector: vectorFrom(stamps),
     author: authorOf(writer),
     atMs,
     mtimeMs: typeof mtimeMs === "number" && Math.abs(mtimeMs) < 2 ** 43 ? mtimeMs : atMs,
