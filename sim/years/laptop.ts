@@ -4,10 +4,13 @@ import type { Store } from "../../src/core/ports.ts";
 import { rebuildStore } from "../../src/daemon/rebuild-store.ts";
 import { StateRestorer } from "../../src/features/backup/restore-state.ts";
 import { readRecency } from "../../src/reconciliation/recency.ts";
+import { BatchRecord } from "../../src/state/batch-log.ts";
 import { verifyBundle } from "../../src/state/bundle.ts";
+import { mergeClasses } from "../../src/state/entry.ts";
 import { stateHash, type StateHash } from "../../src/state/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
-import { tables } from "../../src/state/tables.ts";
+import { registerType, rosterNamespace } from "../../src/state/statements.ts";
+import { tables, typePrefix } from "../../src/state/tables.ts";
 import type { Prng } from "../prng.ts";
 import { subjectName } from "../recorded-state.ts";
 import type { Process, SimNode } from "../sim-node.ts";
@@ -148,13 +151,12 @@ export class Laptop {
   /** Damages some rows, mostly the latest batches, of which other laptops have the fewest copies. */
   #rebuild(rows: Rows, store: Store, id: Uint8Array): void {
     const { prng } = this.#deps;
-    const tableOf = ([name]: Rows[number]): number => name.charCodeAt(0);
     const batches = rows.filter((row) => tableOf(row) === tables.batches);
-    const damaged = [
+    const damaged = withoutSecondCopies([
       ...prng.some(batches.slice(-8), prng.below(4)),
       ...prng.some(batches, prng.below(3)),
       ...prng.some(rows, 1 + prng.below(3)),
-    ];
+    ]);
     const readable = rows.filter((row) => !damaged.includes(row));
     const scan = {
       isTruncated: false,
@@ -172,6 +174,20 @@ export class Laptop {
       { store, identity: this.node.identity, network: id, random: prng },
     );
   }
+}
+
+const tableOf = ([name]: Rows[number]): number => name.charCodeAt(0);
+
+/** A repair cannot keep an admission if both its batch and its row of the keys table are damaged (docs/guarantees.md). */
+function withoutSecondCopies(damaged: Rows): Rows {
+  const losesStatement = damaged.some(
+    (row) =>
+      tableOf(row) === tables.batches && new BatchRecord(row[1]).namespace === rosterNamespace,
+  );
+  const prefix = typePrefix(rosterNamespace, mergeClasses.lastWriterWins, registerType);
+  const isCopy = ([name]: Rows[number]): boolean =>
+    name.startsWith(Buffer.from(prefix).toString("latin1"));
+  return losesStatement ? damaged.filter((row) => !isCopy(row)) : damaged;
 }
 
 function bundlesOf(state: State): Uint8Array[] {

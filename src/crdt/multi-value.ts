@@ -27,7 +27,7 @@ import { recordOf, type RegisterRecord } from "./register.ts";
 /** The causal context of a new entry. All live entries of a key have the same epoch; 0 if there are none. */
 type ReadContext = { readonly epoch: bigint; readonly context: CausalContext };
 
-function readContext(live: Iterable<LiveEntry>): ReadContext {
+export function readContext(live: Iterable<LiveEntry>): ReadContext {
   const seen = new Map<string, { writer: Uint8Array; stamp: bigint }>();
   let epoch = 0n;
   const take = (writer: Uint8Array, stamp: bigint): void => {
@@ -49,7 +49,7 @@ function readContext(live: Iterable<LiveEntry>): ReadContext {
  * Creates an entry that supersedes all live ones; without a body, it deletes the key. If the context has too many writers, the
  * entry starts a new epoch instead, and then also supersedes concurrent writes of other members.
  */
-function causalEntry(
+export function causalEntry(
   type: string,
   key: string,
   body: Uint8Array | undefined,

@@ -42,6 +42,8 @@ export class ShardReconciler implements ShardTask {
   #haveItems: readonly SyncItem[] = [];
   /** Entries that the peer has deleted. They are dropped at the end, since some are only replaced by entries on their way. */
   readonly #obsolete: SyncItem[] = [];
+  /** True if the peer has overwritten an entry after listing it. Its successor may replace obsolete ones, so they wait for the next session. */
+  #wasOvertaken = false;
   /** Ids in the last `want`. */
   #requestedIds: readonly NeededId[] = [];
   /** The peer's digest after the last transfer. */
@@ -150,7 +152,7 @@ export class ShardReconciler implements ShardTask {
   }
 
   #end(kind: "equal" | "fetched" | "different"): void {
-    this.#session.catchUp?.drop(this.#scope.shard, this.#obsolete);
+    if (!this.#wasOvertaken) this.#session.catchUp?.drop(this.#scope.shard, this.#obsolete);
     this.result = { kind };
   }
 
@@ -188,6 +190,7 @@ export class ShardReconciler implements ShardTask {
   #noteUnavailable(counts: IngestCounts, requested: readonly NeededId[], now: Now): void {
     const arrived = counts.applied + counts.known + counts.quarantined;
     if (counts.refused === 0 && arrived >= requested.length) return;
+    if (counts.refused === 0) this.#wasOvertaken = true;
     const { unavailableIds } = this.#context;
     for (const { id } of requested) unavailableIds.add(this.#session.peer, id, now.monotonicMs);
   }

@@ -20,11 +20,10 @@ const keyHashBytes = 12;
 /** The hash of a deletion only breaks ties between equal timestamps. */
 const tieBreakBytes = 4;
 
+type KeyedEntry = VersionedEntry & { readonly keyRef: KeyRef };
+
 /** Call this in the transaction that collects the deletions. */
-export function archiveDeletions(
-  tx: StoreWriter,
-  deletions: readonly (VersionedEntry & { readonly keyRef: KeyRef })[],
-): void {
+export function archiveDeletions(tx: StoreWriter, deletions: readonly KeyedEntry[]): void {
   let serial = serialOf(lastQueued(tx));
   for (const deletion of deletions) {
     const { keyRef } = deletion;
@@ -34,6 +33,19 @@ export function archiveDeletions(
     const queued = new BinaryWriter().bytes(keyHash).u64(deletion.stamp).finish();
     tx.put(queueKey(serial), queued);
   }
+}
+
+/**
+ * Call this in the transaction that drops values on a peer's word. That they were deleted is only presumed, but what they had replaced
+ * is gone for certain, and could come back without them.
+ */
+export function archiveReplaced(tx: StoreWriter, values: readonly KeyedEntry[]): void {
+  const deletions = values.flatMap((value): KeyedEntry[] => {
+    const { entry, stamp } = value;
+    if (entry.class !== mergeClasses.lastWriterWins) return entry.context ? [value] : [];
+    return [{ ...value, entry: { ...entry, epoch: stamp - 1n } }];
+  });
+  archiveDeletions(tx, deletions);
 }
 
 /** Returns an entry that supersedes what the archived deletions of the key did. It has no writer, and only the start of its hash. */

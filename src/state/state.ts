@@ -36,7 +36,7 @@ import {
   lastRevision,
   type RawBatchRecord,
 } from "./change-feed.ts";
-import { archiveDeletions } from "./deletion-archive.ts";
+import { archiveDeletions, archiveReplaced } from "./deletion-archive.ts";
 import { removeEntries, saveCollected } from "./deletions.ts";
 import type { Entry } from "./entry.ts";
 import { detectForks, missingRetirements } from "./fork-detector.ts";
@@ -602,7 +602,7 @@ export class State {
   }
 
   /**
-   * Removes entries that nothing overwrites, see deletions.ts. Returns how many. `notify`: they have values; else they are archived. Cursors of
+   * Removes entries that nothing overwrites, see deletions.ts. Returns how many. `notify`: they have values; else they are deletions. Cursors of
    * `watch` that miss a removed entry become invalid.
    */
   remove(entries: readonly EntryLocator[], notify = false): number {
@@ -614,7 +614,10 @@ export class State {
       if (!notify) {
         saveCollected(tx, gone);
         archiveDeletions(tx, gone);
-      } else if (gone.length > 0) renewStoreId(tx, this.#options.random);
+      } else if (gone.length > 0) {
+        renewStoreId(tx, this.#options.random);
+        archiveReplaced(tx, gone);
+      }
       return gone;
     });
     if (notify && removed.length > 0) this.#events?.changed(removed.map(({ keyRef }) => keyRef));

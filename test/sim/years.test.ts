@@ -3,7 +3,8 @@ import { simulateYears } from "../../sim/years/simulation.ts";
 import { bySuite } from "../support/suite.ts";
 
 // In 52 a backup has a write from before its timestamp was corrected. In 97 and 112 a repair loses the batch of a grant.
-test.each(bySuite([97], [34, 52, 69, 97, 112]))(
+// In 79420085 a peer overwrites an entry that it has listed. In 79420120 a node drops a value that had replaced a deletion.
+test.each(bySuite([97], [34, 52, 69, 97, 112, 79420085, 79420120]))(
   "laptops erase nothing, bring nothing back and converge for two years: seed %i",
   async (seed) => {
     const { violations, acknowledged, happened } = await simulateYears(seed, {});

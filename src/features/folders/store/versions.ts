@@ -2,7 +2,7 @@
 import { compareBytes, encodeUtf8 } from "../../../core/codec.ts";
 import { authorBytes, peerIdOf } from "../../../core/ids.ts";
 import { limits } from "../../../core/limits.ts";
-import { causalWrite } from "../../../crdt/multi-value.ts";
+import { causalEntry, causalWrite, readContext } from "../../../crdt/multi-value.ts";
 import { scopeNamespace } from "../../../scopes/genesis.ts";
 import { parseFields } from "../../../scopes/policies.ts";
 import { readHorizon } from "../../../state/deletions.ts";
@@ -23,7 +23,7 @@ import {
   type WriterStamp,
 } from "../../../state/write.ts";
 import { folderLimits } from "../limits.ts";
-import { absent, type Content } from "../model/content.ts";
+import { absent, bytesId, type Content } from "../model/content.ts";
 import { mergeIdChars } from "../model/merge-id.ts";
 import { pathProblem } from "../model/paths.ts";
 import {
@@ -101,12 +101,16 @@ export function plainDeletion(
     rows.every((row) => versionOf(row).content.kind === "deleted");
   const before = [...state.live({ ...space, key: path })];
   if (!isDue(before)) return undefined;
-  const write = causalWrite(pathType, path, undefined, before);
-  // Those without a body are collected as they are, and must not be covered: see `versionOf`.
-  const hasBody = (row: LiveEntry): boolean => anyBody([row]);
   return {
-    ...write,
-    make: (live, at) => (isDue([...live]) ? write.make([...live].filter(hasBody), at) : undefined),
+    ...causalWrite(pathType, path, undefined, before),
+    make: (live, at) => {
+      const rows = [...live];
+      // Those without a body are collected as they are, and must not be covered: see `versionOf`.
+      const withBody = rows.filter((row) => anyBody([row]));
+      return isDue(rows)
+        ? causalEntry(pathType, path, undefined, readContext(withBody), at)
+        : undefined;
+    },
     onAccepted,
   };
 }
@@ -240,8 +244,12 @@ export function pathWrite(
     make: (live, at) => {
       const rows = [...live];
       const before = versionsOf(rows);
+      // A deletion of a merge's result beats the merge, even if it arrived first.
+      const beatsThis = ({ content: other }: Version): boolean =>
+        isMerge && other.kind === "deleted" && other.removed === bytesId(content);
+      const covered = before.filter((other) => !beatsThis(other));
       // this node's offline writes may have got earlier timestamps since, see unshared-writes.ts
-      const context = stampsOf(contextOf(base, before))
+      const context = stampsOf(contextOf(base, covered))
         .map(({ writer, stamp }) => ({ writer, stamp: stamp < at.stamp ? stamp : at.stamp - 1n }))
         .toSorted((a, b) => compareBytes(a.writer, b.writer));
       if (context.length > limits.contextWritersMax) return undefined;
