@@ -12,7 +12,7 @@ import type { Clock, Log, PeerId, Store, SyncItem } from "../core/ports.ts";
 import type { Sieve } from "../state/acceptance.ts";
 import { BatchLogReader } from "../state/batch-log.ts";
 import type { VerifiedBundle } from "../state/bundle.ts";
-import { archivedDeletion, lastArchivedStamp } from "../state/deletion-archive.ts";
+import { archivedDeletion, joinContexts, lastArchivedStamp } from "../state/deletion-archive.ts";
 import { readHorizon } from "../state/deletions.ts";
 import { decodeEntry, entryBytesUpperBound } from "../state/entry.ts";
 import { compareWithLive } from "../state/live-entries.ts";
@@ -236,12 +236,20 @@ export class ObsoleteEntries {
     for (const peer of new Set(refused.map(({ from }) => from))) reconcile(peer);
   }
 
-  /** Another witness may have been first. */
+  /**
+   * Another witness may have been first. The deletion also covers all that the archived one did, so that the holder never has a mix of
+   * concurrent values that no node had before.
+   */
   #deletionWrite(refused: ReceivedEntry): DeferredWrite {
-    const deletion = deletionOf(refused)!;
+    const archived = archivedDeletion(this.#deps.store, keyRefOf(refused.namespace, refused.entry));
+    const context = joinContexts(refused.entry.context ?? [], archived?.entry.context ?? []);
+    const deletion =
+      deletionOf({ ...refused, entry: { ...refused.entry, context } }) ?? deletionOf(refused)!;
     const { class: entryClass, type, key } = deletion;
+    const isLatest = (stamp: bigint): boolean =>
+      [refused, ...context].every((seen) => stamp > seen.stamp);
     const make: DeferredWrite["make"] = (_, { stamp }) =>
-      stamp > refused.stamp && this.#compare(refused) !== "covered" ? deletion : undefined;
+      isLatest(stamp) && this.#compare(refused) !== "covered" ? deletion : undefined;
     const bytes = entryBytesUpperBound(deletion);
     return { class: entryClass, type, key, bytes, make, onlyRemoves: true };
   }

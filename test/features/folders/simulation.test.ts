@@ -14,9 +14,12 @@ slowTest.each([91229123, 91230367, 88310195, 88320376, 79600740])(
   },
 );
 
-slowTest.each([79510148, 79500355])("seed %i loses nothing in a collection", async (seed) => {
-  expect((await simulateFolder(seed)).violations).toEqual([]);
-});
+slowTest.each([79510148, 79500355, 79610578])(
+  "seed %i loses nothing in a collection",
+  async (seed) => {
+    expect((await simulateFolder(seed)).violations).toEqual([]);
+  },
+);
 
 test("a seed takes the same course twice", async () => {
   expect((await simulateFolder(9)).hash).toBe((await simulateFolder(9)).hash);
