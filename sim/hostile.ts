@@ -20,7 +20,8 @@ import { fingerprintOf } from "../src/reconciliation/negentropy.ts";
 import { makeBatch, register, stampOf, testWriter } from "../test/state/fixture.ts";
 import type { AttackKind } from "./plan.ts";
 import type { Prng } from "./prng.ts";
-import { type Internet, SimNet } from "./sim-net.ts";
+import { DiallingNet } from "./dialling-net.ts";
+import type { Internet, SimNet } from "./sim-net.ts";
 import { epochMs } from "./sim-node.ts";
 import { carelessGate, network } from "./trust.ts";
 import { ProcessClock } from "./virtual-clock.ts";
@@ -44,7 +45,7 @@ export class Hostile {
     const { time } = internet.wires;
     this.#prng = prng;
     this.#clock = new ProcessClock(time, () => epochMs + Math.floor(time.nowMs));
-    this.net = new SimNet({
+    this.net = new DiallingNet({
       internet,
       self: this.writer.identity.peer,
       name: "mallory",

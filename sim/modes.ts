@@ -1,6 +1,7 @@
 /** Chooses the simulation that the flags of `npm run sim` ask for. */
 import { simulateFolder } from "./folders/simulation.ts";
 import { simulateLifetimes } from "./lifetimes.ts";
+import { simulateNetwork } from "./network/simulation.ts";
 import { drawPlan } from "./plan.ts";
 import { drawScopePlan } from "./scopes/plan.ts";
 import { simulateSharded } from "./scopes/sharded.ts";
@@ -17,6 +18,7 @@ export type ModeFlag =
   | "sync"
   | "copies"
   | "lifetimes"
+  | "network"
   | "years";
 type Mode = Partial<Record<ModeFlag, boolean>> & { readonly nodesMax: number };
 
@@ -28,6 +30,7 @@ export function simulateMode(
   const { absence = false, nodesMax, sync = false } = mode;
   const options = { ...more, sync };
   if (mode.years) return simulateYears(seed, options, mode.private);
+  if (mode.network) return simulateNetwork(seed, options);
   if (mode.folders) return simulateFolder(seed, options);
   if (mode.lifetimes) return simulateLifetimes(seed, options);
   if (mode.copies) return simulateSync(seed, { ...options, copies: true });

@@ -334,6 +334,34 @@ export const plants: Readonly<Record<string, Plant>> = {
       violation: /^sync: only .* after a success$/,
     },
   },
+  /** With `--network`: a node knows only the addresses of members that it has met, as in 0.4.0. */
+  "only-met-members": {
+    file: "src/host/net/overlay.ts",
+    from: "!this.routes.setPublished(peer, addresses)",
+    to: "true",
+    found: { mode: ["--network"], seed: 13, seedsMax: 200, violation: /^no path.* after start/ },
+  },
+  /** With `--network`: a node is content with a relayed path. */
+  "stays-relayed": {
+    file: "src/host/net/paths/choice.ts",
+    from: '? "tcp" : "direct";',
+    to: '? "tcp" : undefined;',
+    found: { mode: ["--network"], seed: 2, seedsMax: 100, violation: /^worse path: relayed/ },
+  },
+  /** With `--network`: only the relays that a member advertises are asked, not common neighbours. */
+  "no-guessed-relays": {
+    file: "src/host/net/paths/choice.ts",
+    from: "[...known, ...guessed, ...advertised]",
+    to: "[...known, ...advertised]",
+    found: { mode: ["--network"], seed: 3, seedsMax: 100, violation: /^(no|dead) path/ },
+  },
+  /** With `--network`: a silent path stays in use although a later one answers. */
+  "silent-path-stays": {
+    file: "src/host/net/paths/choice.ts",
+    from: "if (isAnswering(path) && !isSurplus(",
+    to: "if (!isAnswering(path) || !isSurplus(",
+    found: { mode: ["--network"], seed: 1, seedsMax: 100, violation: /^not alive/ },
+  },
   /** Reconciliation takes the last range of a message for equal. */
   "range-short": {
     file: "src/reconciliation/reconcile.ts",

@@ -6,7 +6,7 @@ import { type ChannelKind, SimChannel } from "./sim-channel.ts";
 import type { SimNet } from "./sim-net.ts";
 import { checksum } from "./trace.ts";
 import type { ProcessClock } from "./virtual-clock.ts";
-import type { Pipe, Wires } from "./wires.ts";
+import type { Direction, Pipe, Wires } from "./wires.ts";
 
 const streamsMax: Readonly<Record<ChannelKind, number>> = {
   sync: netLimits.syncStreamsMax,
@@ -20,6 +20,9 @@ export class Connection {
   readonly peer: PeerId;
   other!: Connection;
   isOpen = false;
+  messagesSent = 0;
+  /** Called for each message that arrives at this end. */
+  readonly onArrival: (() => void)[] = [];
   #isBroken = false;
   readonly #wires: Wires;
   readonly #out: Pipe;
@@ -28,21 +31,27 @@ export class Connection {
   readonly #opening = new Set<(reason: Error) => void>();
   #cancelPulse: (() => void) | undefined;
 
-  private constructor(wires: Wires, owner: SimNet, peer: PeerId) {
+  private constructor(owner: SimNet, peer: PeerId, direction: Direction | undefined) {
+    const { wires } = owner.internet;
     this.#wires = wires;
     this.owner = owner;
     this.peer = peer;
-    this.#out = wires.pipe(owner.self, peer);
+    this.#out = wires.pipe(direction ?? wires.direction(owner.self, peer));
   }
 
-  /** Open at the dialer's end at once, at the other when word of it arrives. */
-  static between(wires: Wires, dialer: SimNet, listener: SimNet): void {
-    const here = new Connection(wires, dialer, listener.self);
-    const there = new Connection(wires, listener, dialer.self);
+  /** Returns the dialer's end; neither is open yet. `direction` replaces those of the wires, both ways. */
+  static pair(dialer: SimNet, listener: SimNet, direction?: Direction): Connection {
+    const here = new Connection(dialer, listener.self, direction);
+    const there = new Connection(listener, dialer.self, direction);
     here.other = there;
     there.other = here;
-    here.carry("connected", undefined, () => there.#open());
-    here.#open();
+    return here;
+  }
+
+  /** Opens this end at once, and the other when word of it arrives. */
+  establish(): void {
+    this.carry("connected", undefined, () => this.other.#open());
+    this.#open();
   }
 
   get clock(): ProcessClock {
@@ -59,11 +68,12 @@ export class Connection {
       return;
     }
     const { other } = this;
+    this.messagesSent++;
     this.#out.send(() => {
       other.clock.whenRunning(() => {
         const facts = bytes === undefined ? "" : ` ${bytes.length} ${checksum(bytes)}`;
         trace.note(time.nowMs, `${other.owner.name} < ${this.owner.name} ${what}${facts}`);
-        arrive();
+        other.#arrived(arrive);
       });
     });
   }
@@ -76,6 +86,7 @@ export class Connection {
       this.carry(what, bytes, arrive);
       return;
     }
+    this.messagesSent++;
     const copies =
       (prng.chance(direction.drops) ? 0 : 1) + (prng.chance(direction.duplicates) ? 1 : 0);
     for (let copy = 0; copy < copies; copy++) {
@@ -85,10 +96,15 @@ export class Connection {
           const { trace } = this.#wires;
           const facts = `${what} ${bytes.length} ${checksum(bytes)}`;
           trace.note(time.nowMs, `${this.other.owner.name} < ${this.owner.name} ${facts}`);
-          arrive();
+          this.other.#arrived(arrive);
         });
       });
     }
+  }
+
+  #arrived(arrive: () => void): void {
+    for (const handler of this.onArrival) handler();
+    arrive();
   }
 
   /** Rejects `UNREACHABLE`, `TIMEOUT` or `ABORTED`. */
@@ -143,8 +159,8 @@ export class Connection {
     this.#channels.delete(channel);
   }
 
-  get channels(): number {
-    return this.#channels.size;
+  get channels(): ReadonlySet<SimChannel> {
+    return this.#channels;
   }
 
   #open(): void {
@@ -153,8 +169,7 @@ export class Connection {
       return;
     }
     this.isOpen = true;
-    this.owner.opened(this); // may hang up at once, on a removed member
-    if (this.isOpen) this.#pulse(netLimits.pingIntervalMs);
+    this.owner.opened(this);
   }
 
   /** Ends it here, and there when word of it arrives. */
@@ -185,16 +200,19 @@ export class Connection {
   }
 
   /** As src/host/net/connections/keep-alive.ts: who gives no sign of life for long is dropped. */
-  #pulse(delayMs: number): void {
-    this.#cancelPulse = this.clock.after(delayMs * this.#wires.prng.between(0.9, 1.1), () => {
-      if (this.#answers()) this.#pulse(netLimits.pingIntervalMs);
-      else {
-        this.#cancelPulse = this.clock.after(netLimits.pingTimeoutMs, () => {
-          if (this.#answers()) this.#pulse(netLimits.pingIntervalMs);
-          else this.close("no sign of life");
-        });
-      }
-    });
+  keepAlive(): void {
+    this.#cancelPulse = this.clock.after(
+      netLimits.pingIntervalMs * this.#wires.prng.between(0.9, 1.1),
+      () => {
+        if (this.#answers()) this.keepAlive();
+        else {
+          this.#cancelPulse = this.clock.after(netLimits.pingTimeoutMs, () => {
+            if (this.#answers()) this.keepAlive();
+            else this.close("no sign of life");
+          });
+        }
+      },
+    );
   }
 
   #answers(): boolean {

@@ -1,19 +1,15 @@
 /**
- * The `Net` port of one process over simulated wires. Whom to dial again and when is decided by the daemon's own
- * src/host/net/connections/reconnect.ts, and who is kept out by its connection-gater.ts; the peers that a node may find (in the daemon by the DHT,
- * its book and its ticket) are given.
+ * The `Net` port of one process over simulated wires: channels, gossip and bans on the connections that it has. It dials nobody.
+ * dialling-net.ts adds that for the simulations of replication, and network/routed-net.ts with the daemon's own decisions.
  */
-import { configLimits } from "../src/config/limits.ts";
 import { CoterieError } from "../src/core/errors.ts";
-import type { FrameChannel, Gate, Net, PeerId } from "../src/core/ports.ts";
+import type { FrameChannel, Net, PeerId } from "../src/core/ports.ts";
 import { DenyList } from "../src/host/net/connections/connection-gater.ts";
-import { ReconnectQueue } from "../src/host/net/connections/reconnect.ts";
-import { netLimits } from "../src/host/net/limits.ts";
+import type { PeerHandler } from "../src/host/net/connections/connections.ts";
 import type { Prng } from "./prng.ts";
 import type { ChannelKind, SimChannel } from "./sim-channel.ts";
-import { Connection } from "./sim-connection.ts";
+import type { Connection } from "./sim-connection.ts";
 import { SimGossip } from "./sim-gossip.ts";
-import { passGates } from "./trust.ts";
 import type { ProcessClock } from "./virtual-clock.ts";
 import type { Wires } from "./wires.ts";
 
@@ -27,10 +23,8 @@ export type SimNetParts = {
   readonly name: string;
   readonly clock: ProcessClock;
   readonly prng: Prng;
-  readonly connectionsWanted: number;
   /** Hears of peers that are kept out from now on. */
-  readonly banned: (peer: PeerId) => void;
-  readonly gate: Gate;
+  readonly banned: (peer: PeerId, forMs: number) => void;
 };
 
 type ChannelHandler = (channel: FrameChannel) => void;
@@ -40,58 +34,37 @@ export class SimNet implements Net {
   readonly name: string;
   readonly clock: ProcessClock;
   readonly gossip: SimGossip;
-  readonly gate: Gate;
+  readonly internet: Internet;
   isRunning = true;
   /** Lets checks tap each stream of private namespaces. */
   onScopeStream: ChannelHandler = () => {};
-  readonly #deps: SimNetParts;
+  readonly #banned: SimNetParts["banned"];
   /** Open connections by peer, the youngest last. */
   readonly #connections = new Map<PeerId, Connection[]>();
   readonly #bans: DenyList;
-  readonly #redial: ReconnectQueue;
-  /** Ends every dial when the process stops, as in src/host/net/connections/dialer.ts. */
-  readonly #stopping = new AbortController();
   readonly #handlers = new Map<ChannelKind, ChannelHandler>();
-  #onPeer: (peer: PeerId, up: boolean) => void = () => {};
+  #onPeer: PeerHandler = () => {};
 
-  constructor(deps: SimNetParts) {
-    const { self, name, clock, prng, connectionsWanted, internet, gate } = deps;
-    this.#deps = deps;
-    this.gate = gate;
+  constructor({ self, name, clock, prng, internet, banned }: SimNetParts) {
     this.self = self;
     this.name = name;
     this.clock = clock;
+    this.internet = internet;
+    this.#banned = banned;
     this.#bans = new DenyList(clock);
     this.gossip = new SimGossip(this, prng.fork("mesh"));
-    this.#redial = new ReconnectQueue({
-      clock,
-      random: prng,
-      self,
-      connectionsWanted,
-      connectionsMax: configLimits.connectionsMax,
-      connected: () => this.#connections.size,
-      isUp: (peer) => this.#connections.has(peer),
-      isBlocked: (peer) => this.#bans.has(peer),
-      ipsOf: () => [],
-      dialPeer: (peer) => this.#dial(peer),
-      dialRendezvous: undefined,
-      isRendezvousReached: () => true,
-    });
     internet.listening.set(self, this);
   }
 
-  /** Begins to dial; these are the peers that it may find. */
-  start(peers: readonly PeerId[]): void {
-    for (const peer of peers) this.#redial.add(peer);
-    this.#redial.start();
-  }
+  /** Called once the node runs, with the peers that it may find. */
+  start(_peers: readonly PeerId[]): void {}
 
   connected(): PeerId[] {
     return [...this.#connections.keys()];
   }
 
   roundTripMs(peer: PeerId): number {
-    const { wires } = this.#deps.internet;
+    const { wires } = this.internet;
     const ways = [wires.direction(this.self, peer), wires.direction(peer, this.self)];
     return ways.reduce((sum, { delayMs }) => sum + delayMs, 0);
   }
@@ -110,7 +83,7 @@ export class SimNet implements Net {
   }
 
   netOf(peer: PeerId): SimNet | undefined {
-    return this.#deps.internet.listening.get(peer);
+    return this.internet.listening.get(peer);
   }
 
   openSync(peer: PeerId, signal: AbortSignal): Promise<FrameChannel> {
@@ -156,9 +129,7 @@ export class SimNet implements Net {
     return connection.openChannel(kind, signal);
   }
 
-  keepConnected(peers: readonly PeerId[], list?: string): void {
-    this.#redial.setWanted(peers, list);
-  }
+  keepConnected(_peers: readonly PeerId[], _list?: string): void {}
 
   hangUp(peer: PeerId, reason: string): void {
     for (const connection of this.#connections.get(peer) ?? []) connection.close(reason);
@@ -166,16 +137,16 @@ export class SimNet implements Net {
 
   ban(peer: PeerId, forMs: number): void {
     this.#bans.add(peer, forMs);
-    this.#deps.banned(peer);
+    this.#banned(peer, forMs);
     this.hangUp(peer, "banned");
   }
 
-  onPeer(handler: (peer: PeerId, up: boolean) => void): void {
+  onPeer(handler: PeerHandler): void {
     this.#onPeer = handler;
   }
 
   /** Machines do not sleep here: a paused node is one whose timers are late. */
-  onInterrupted(): void {}
+  onInterrupted(_handler: (hasSlept: boolean) => void): void {}
 
   accept(channel: SimChannel): void {
     const handler = this.#handlers.get(channel.kind);
@@ -191,8 +162,7 @@ export class SimNet implements Net {
       return;
     }
     this.#connections.set(peer, [connection]);
-    this.#redial.peerConnected(peer);
-    this.#onPeer(peer, true);
+    this.reportPeer(peer, true);
   }
 
   closed(connection: Connection): void {
@@ -204,66 +174,37 @@ export class SimNet implements Net {
     }
     this.#connections.delete(peer);
     this.gossip.lost(peer);
-    this.#redial.peerLost(peer);
-    this.#onPeer(peer, false);
-  }
-
-  /** A handshake of three round trips with the gate; no answer is a timeout. */
-  async #dial(peer: PeerId): Promise<void> {
-    if (this.isUp(peer)) return;
-    const { signal } = this.#stopping;
-    const { wires } = this.#deps.internet;
-    const there = wires.direction(this.self, peer);
-    const back = wires.direction(peer, this.self);
-    const roundTripMs = wires.latency(there) + wires.latency(back);
-    const isOpen = (): boolean => there.blocks + back.blocks === 0;
-    const wasOpen = isOpen();
-    await this.clock.sleep(3 * roundTripMs, signal);
-    const other = this.netOf(peer);
-    if (wasOpen && isOpen() && other === undefined) {
-      throw new CoterieError("UNREACHABLE", "nobody listens");
-    }
-    if (!wasOpen || !isOpen() || other === undefined || other.clock.isPaused) {
-      const waitMs =
-        other?.clock.isPaused === true ? netLimits.dialAddressMs : netLimits.dialConnectMs;
-      await this.clock.sleep(Math.max(0, waitMs - 3 * roundTripMs), signal);
-      throw new CoterieError("TIMEOUT", "the peer did not answer in time");
-    }
-    if (other.isBanned(this.self) || this.isBanned(peer) || !this.isRunning) {
-      throw new CoterieError("UNREACHABLE", "kept out");
-    }
-    if (this.isUp(peer)) return;
-    passGates(this, other);
-    Connection.between(wires, this, other);
+    this.reportPeer(peer, false);
   }
 
   /** Hangs up on everybody: the process ends, by itself or by a signal. */
   stop(): void {
-    this.#leave();
+    this.leave();
     for (const connection of this.#all()) connection.close("the process ended");
     this.#connections.clear();
   }
 
   /** The machine is dead; the returned function lets the others hear of it, once it is up again. */
   lose(): () => void {
-    this.#leave();
+    this.leave();
     const lost = this.#all();
-    this.isRunning = false;
     return () => {
       for (const connection of lost) connection.close("the machine was dead");
     };
   }
 
-  #all(): Connection[] {
-    return [...this.#connections.values()].flat();
+  protected reportPeer(peer: PeerId, up: boolean): void {
+    this.#onPeer(peer, up, false);
   }
 
-  #leave(): void {
-    const { listening } = this.#deps.internet;
+  protected leave(): void {
+    const { listening } = this.internet;
     if (listening.get(this.self) === this) listening.delete(this.self);
-    this.#redial.stop();
-    this.#stopping.abort(new CoterieError("SHUTTING_DOWN", "the daemon is stopping"));
     this.#onPeer = () => {};
     this.isRunning = false;
+  }
+
+  #all(): Connection[] {
+    return [...this.#connections.values()].flat();
   }
 }

@@ -11,10 +11,11 @@ import { Node } from "../src/node.ts";
 import type { SaveDropped } from "../src/reconciliation/obsolete-entries.ts";
 import { Roster } from "../src/trust/roster.ts";
 import type { Grant } from "../src/trust/statement.ts";
+import { DiallingNet, type DiallingNetParts } from "./dialling-net.ts";
 import type { Prng } from "./prng.ts";
 import { type History, RecordedState, type Recorder } from "./recorded-state.ts";
 import { SimDisk, type SimStoreOptions } from "./sim-disk.ts";
-import { type Internet, SimNet } from "./sim-net.ts";
+import type { Internet, SimNet } from "./sim-net.ts";
 import { SimScopeStores } from "./sim-scope-stores.ts";
 import { foundingGrant, network } from "./trust.ts";
 import { ProcessClock } from "./virtual-clock.ts";
@@ -30,6 +31,12 @@ export type Process = {
   readonly state: RecordedState;
   readonly admission: Admission;
   readonly node: Node;
+};
+
+export type NetParts = DiallingNetParts & {
+  readonly gate: Admission;
+  readonly log: Log;
+  readonly metrics: Metrics;
 };
 
 export type SimNodeParts = {
@@ -48,6 +55,8 @@ export type SimNodeParts = {
   readonly grant?: Grant;
   /** Of the whole state; there is none by default. */
   readonly quotaBytes?: number;
+  /** A `DiallingNet` by default. */
+  readonly createNet?: (parts: NetParts) => SimNet;
 };
 
 export class SimNode {
@@ -121,7 +130,7 @@ export class SimNode {
     const quotaBytes = (): number => this.#deps.quotaBytes ?? Number.POSITIVE_INFINITY;
     const options = { store, identity, network, random, origin: this.origin, roster, quotaBytes };
     const state = new RecordedState(options, this.index, recorder, this.#history);
-    const { banned } = this.#deps;
+    const { banned, createNet = (net) => new DiallingNet(net) } = this.#deps;
     const log = this.#log();
     const admission = new Admission({
       clock,
@@ -132,7 +141,9 @@ export class SimNode {
       invitation: undefined,
       saveGrant: (grant) => (this.#grant = grant),
     });
-    const net = new SimNet({
+    const net = createNet({
+      log,
+      metrics,
       internet,
       self: this.peer,
       name: this.name,

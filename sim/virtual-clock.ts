@@ -134,6 +134,8 @@ export class ProcessClock implements Clock {
   readonly #waiting: (() => void)[] = [];
   #paused = false;
   #ended = false;
+  #busyUntilMs = 0;
+  #spentMs = 0;
 
   constructor(time: VirtualTime, wallMs: () => number) {
     this.#time = time;
@@ -154,6 +156,17 @@ export class ProcessClock implements Clock {
   /** Timers that are set. */
   get pending(): number {
     return this.#timers.size;
+  }
+
+  /** The sum of all calls of `spend`. */
+  get spentMs(): number {
+    return this.#spentMs;
+  }
+
+  /** Keeps the process busy, so that timers and arrivals wait. */
+  spend(cpuMs: number): void {
+    this.#spentMs += cpuMs;
+    this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#time.nowMs) + cpuMs;
   }
 
   wallMs(): number {
@@ -201,7 +214,11 @@ export class ProcessClock implements Clock {
   whenRunning(run: () => void): void {
     if (this.#ended) return;
     if (this.#paused || this.#waiting.length > 0) this.#waiting.push(run);
-    else run();
+    else if (this.#time.nowMs >= this.#busyUntilMs) run();
+    else {
+      this.#waiting.push(run);
+      this.#makeUp();
+    }
   }
 
   pause(): void {
@@ -215,7 +232,7 @@ export class ProcessClock implements Clock {
   }
 
   #makeUp(): void {
-    this.#time.after(0, () => {
+    this.#time.at(this.#busyUntilMs, () => {
       if (this.#paused || this.#ended) return;
       const run = this.#waiting[0];
       if (run === undefined) return;

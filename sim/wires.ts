@@ -72,8 +72,13 @@ export class Wires {
     return delayMs + this.prng.float() * jitterMs;
   }
 
-  pipe(from: PeerId, to: PeerId): Pipe {
-    const pipe = new Pipe(this, this.direction(from, to));
+  /** Call this when directions that compute their own `blocks` may have opened. */
+  flowAll(): void {
+    for (const pipe of this.#pipes) pipe.flow();
+  }
+
+  pipe(direction: Direction): Pipe {
+    const pipe = new Pipe(this, direction);
     this.#pipes.add(pipe);
     return pipe;
   }

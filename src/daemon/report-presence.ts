@@ -4,7 +4,11 @@ import type { MemberList } from "../membership/members.ts";
 import type { Roster } from "../trust/roster.ts";
 
 /** Tells the network which members it can choose its neighbours from, and where they were last, now and after each change. */
-export function reportPresence(members: MemberList, roster: Roster, net: RunningNet): void {
+export function reportPresence(
+  members: MemberList,
+  roster: Roster,
+  net: Pick<RunningNet, "setPresence" | "setPublished">,
+): void {
   const report = (peers: readonly PeerId[]): void => {
     for (const peer of peers) {
       const metadata = members.metadata(peer);

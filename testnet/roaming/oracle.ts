@@ -4,7 +4,8 @@
  * 1. A member can dial another if packets get through, and it knows the address. An IP is enough, because of the rendezvous port.
  * 2. Two members must have a direct path if one can dial the other. Hole punching may fail, so it is never required.
  * 3. Two members must work together if they have a direct path, or both have one to the same third member.
- * 4. Members that a chain of direct paths connects learn each other's addresses, and remember the latest. There is no mDNS.
+ * 4. Members that a chain of direct paths connects learn the latest address that any of them knows of each member, and remember it.
+ *    There is no mDNS.
  * 5. From the office, only its LAN and the website can be dialled. A pair that can use TCP must.
  */
 import {
@@ -25,24 +26,47 @@ export type Expectation = {
   /** These pairs include the direct ones. */
   readonly working: readonly Pair[];
   /** `known[a][b]` is where member `a` last knew member `b` to be. */
-  readonly known: readonly (readonly Location[])[];
+  readonly known: readonly (readonly (Sighting | undefined)[])[];
 };
+
+/** Of two sightings of a member, the one with the higher count is later. */
+type Sighting = Location & { readonly count: number };
+
+/** What members know before they join: where the first one is. */
+export function ticketKnowledge({ members }: World): Pick<Expectation, "known"> {
+  const founder = { ...members[0]!.at, count: 0 };
+  return {
+    known: members.map(() => members.map((_, other) => (other === 0 ? founder : undefined))),
+  };
+}
 
 /** Without `before`, the group has just formed and all addresses are known. */
 export function expectationOf(world: World, before?: Pick<Expectation, "known">): Expectation {
   const { members } = world;
-  let known = before?.known ?? members.map(() => members.map(({ at }) => at));
-  // What members learn adds paths only among those that are already connected, so one pass is enough.
-  const first = directPairs(world, known);
-  known = known.map((row, member) => {
-    const connected = connectedTo(first, member);
-    return row.map((location, other) => (connected.has(other) ? members[other]!.at : location));
-  });
-  const direct = directPairs(world, known);
+  const formed = members.map(() => members.map(({ at }) => ({ ...at, count: 0 })));
+  let known: Expectation["known"] = (before?.known ?? formed).map((row, member) =>
+    row.with(member, { ...members[member]!.at, count: (row[member]?.count ?? 0) + 1 }),
+  );
+  let direct = directPairs(world, known);
+  // What members learn can connect them to others, who know more.
+  for (let pairs = 0; direct.length > pairs; direct = directPairs(world, known)) {
+    pairs = direct.length;
+    known = afterGossip(known, direct);
+  }
   const working = allPairs(world).filter(({ a, b }) =>
     partnersOf(direct, a).some((next) => next === b || partnersOf(direct, b).includes(next)),
   );
   return { direct, overTcp: directPairs(world, known, ["tcp"]), working, known };
+}
+
+function afterGossip(known: Expectation["known"], direct: readonly Pair[]): Expectation["known"] {
+  return known.map((row, member) => {
+    const rows = Array.from(connectedTo(direct, member), (each) => known[each]!);
+    return row.map((_, other) => {
+      const sightings = rows.flatMap((each) => each[other] ?? []);
+      return sightings.toSorted((a, b) => a.count - b.count).at(-1);
+    });
+  });
 }
 
 type Transport = "tcp" | "websocket";
@@ -55,7 +79,7 @@ function directPairs(
   return allPairs(world).filter(({ a, b }) =>
     transports.some(
       (over) =>
-        canDial(world, a, b, known[a]![b]!, over) || canDial(world, b, a, known[b]![a]!, over),
+        canDial(world, a, b, known[a]![b], over) || canDial(world, b, a, known[b]![a], over),
     ),
   );
 }
@@ -64,7 +88,7 @@ function canDial(
   world: World,
   from: number,
   to: number,
-  knownAt: Location,
+  knownAt: Location | undefined,
   over: Transport,
 ): boolean {
   const dialler = world.members[from]!;
@@ -82,14 +106,15 @@ function canDial(
   const isAnnounced =
     announcedIp(world, target) !== undefined && announcedPort(world) !== undefined;
   if (isAnnounced && !isHairpin) return true;
-  if (knownAt.place !== target.at.place || knownAt.host !== target.at.host) return false;
+  if (knownAt?.place !== target.at.place || knownAt.host !== target.at.host) return false;
   const here = world.places[dialler.at.place]!;
   const there = world.places[target.at.place]!;
   const hasIpv6 = here.ipv6 !== "none" && there.ipv6 === "open" && target.role !== "ipv4-server";
   return isSameLan || there.nat === "none" || hasIpv6;
 }
 
-function connectedTo(direct: readonly Pair[], member: number): Set<number> {
+/** Returns the member and those that a chain of these pairs connects it to. */
+export function connectedTo(direct: readonly Pair[], member: number): Set<number> {
   const found = new Set([member]);
   for (const each of found) for (const next of partnersOf(direct, each)) found.add(next);
   return found;

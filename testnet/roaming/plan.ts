@@ -1,6 +1,6 @@
 /** Turns a seed into a topology and steps. A plan never depends on how daemons react, so a seed can be replayed. */
 import { seededRandom } from "../faults/random-faults.ts";
-import { expectationOf } from "./oracle.ts";
+import { type Expectation, expectationOf } from "./oracle.ts";
 import { afterStep, type Step } from "./steps.ts";
 import {
   allPairs,
@@ -18,10 +18,16 @@ export const stepsMax = 200;
 
 const groupSizes = [2, 3, 5] as const;
 
-type Choose = <T>(choices: readonly T[]) => T;
+export type Choose = <T>(choices: readonly T[]) => T;
+
+type StepOptions = {
+  readonly count: number;
+  readonly choose: Choose;
+  readonly weights: Readonly<Record<Step["kind"], number>>;
+};
 
 /** A step that ends a fault weighs most, so that few faults hold at a time. */
-const weights: Readonly<Record<Step["kind"], number>> = {
+export const usualWeights: StepOptions["weights"] = {
   "new-address": 3,
   move: 5,
   "carrier-loss": 2,
@@ -38,17 +44,25 @@ const weights: Readonly<Record<Step["kind"], number>> = {
   unblock: 16,
 };
 
-/** Consecutive seeds take turns in the group size. Of two consecutive steps, at least one leaves a pair that must work. */
+/** Consecutive seeds take turns in the group size. */
 export function planOf(seed: number, stepCount: number, { allowsOffice = true } = {}): Plan {
   const random = seededRandom(seed);
   const choose: Choose = (choices) => choices[Math.floor(random() * choices.length)]!;
   const plain = randomWorld(groupSizes[seed % groupSizes.length]!, choose);
-  const first = allowsOffice && seed % 2 === 0 ? withOffice(plain, choose) : plain;
+  const world = allowsOffice && seed % 2 === 0 ? withOffice(plain, choose) : plain;
+  const options = { count: stepCount, choose, weights: usualWeights };
+  return { world, steps: randomSteps(world, expectationOf(world), options) };
+}
+
+/** Of two consecutive steps, at least one leaves a pair that must work. */
+export function randomSteps(
+  world: World,
+  expected: Expectation,
+  { count, choose, weights }: StepOptions,
+): Step[] {
   const steps: Step[] = [];
-  let world = first;
-  let expected = expectationOf(world);
-  while (steps.length < stepCount) {
-    const mayIsolate = expected.working.length > 0 && steps.length < stepCount - 1;
+  while (steps.length < count) {
+    const mayIsolate = expected.working.length > 0 && steps.length < count - 1;
     const candidates = possibleSteps(world).filter((step) => {
       const next = afterStep(world, step);
       const then = expectationOf(next, expected);
@@ -64,10 +78,10 @@ export function planOf(seed: number, stepCount: number, { allowsOffice = true } 
     world = afterStep(world, step);
     expected = expectationOf(world, expected);
   }
-  return { world: first, steps };
+  return steps;
 }
 
-function randomWorld(size: number, choose: Choose): World {
+export function randomWorld(size: number, choose: Choose): World {
   const behindNat = (name: string): PlaceLayout => ({
     name,
     nat: choose(["easy", "hard"]),
@@ -99,7 +113,7 @@ function randomWorld(size: number, choose: Choose): World {
 }
 
 /** Adds an office and a website, unless the world has no stable address for the website's name. */
-function withOffice(world: World, choose: Choose): World {
+export function withOffice(world: World, choose: Choose): World {
   const { members, places } = world;
   if (members.every((member) => announcedIp(world, member) === undefined)) return world;
   const office: PlaceLayout = { name: "office", nat: "hard", proxy: "squid" };

@@ -14,14 +14,10 @@ import type {
 import { TokenBuckets } from "../../core/token-bucket.ts";
 import { bareAddress, directAddress, isWeb, parseAddress, portOf, relayIn } from "./addresses.ts";
 import { createNetComponents, dropConnections, type NetComponents } from "./assemble.ts";
-import { pingPeer } from "./connections/keep-alive.ts";
-import { syncProtocol, syncVersionOf, type Libp2pNode } from "./libp2p/libp2p.ts";
-import {
-  bytesArrived,
-  type PeerHandler,
-  socketTraffic,
-  type Traffic,
-} from "./connections/connections.ts";
+import type { PeerHandler } from "./connections/connections.ts";
+import type { Libp2pNode } from "./libp2p/libp2p.ts";
+import { socketTraffic, type Traffic } from "./libp2p/swarm.ts";
+import { syncProtocol, syncVersionOf } from "./protocol-ids.ts";
 import { mostSpecificError } from "./connections/dialer.ts";
 import { ticketAddresses } from "./discovery/known-addresses.ts";
 import { publishedAddresses } from "./discovery/lasting-addresses.ts";
@@ -51,12 +47,14 @@ class Libp2pNet implements RunningNet {
   /** For tests. */
   readonly libp2p: Libp2pNode;
   readonly #deps: NetComponents;
+  readonly #overlay: NetComponents["overlay"];
   /** What the send windows leave of `netLimits.pingsPerSecond`, beyond which the peer hangs up. */
   readonly #pings = new TokenBuckets({ burst: 24, perSecond: 1.5 });
   #stopped: Promise<void> | undefined;
 
   constructor(deps: NetComponents) {
     this.#deps = deps;
+    this.#overlay = deps.overlay;
     this.self = deps.self;
     this.pubsub = deps.gossip;
     this.bulk = deps.bulk;
@@ -73,8 +71,6 @@ class Libp2pNet implements RunningNet {
       node,
       rendezvous,
       upkeep,
-      discovery,
-      reachability,
       relays,
       puncher,
       mapping,
@@ -88,7 +84,9 @@ class Libp2pNet implements RunningNet {
     await relays.register();
     await puncher.register();
     await this.#deps.duplicates.register();
-    await this.#deps.neighbours.register();
+    await this.#deps.swarm.answerPartRequests((...request) =>
+      this.#overlay.neighbours.answerPartRequest(...request),
+    );
     try {
       await node.start();
     } catch (error) {
@@ -98,11 +96,7 @@ class Libp2pNet implements RunningNet {
     await bulk.start();
     this.#deps.gossipRepair.start();
     upkeep.start();
-    this.#deps.pulse.start();
-    this.#deps.paths.start();
-    this.#deps.dialKnownPeers();
-    discovery.start();
-    reachability.start();
+    this.#overlay.start();
     if (options.portMapping === true) mapping.start();
     this.#deps.interruptions.start();
   }
@@ -112,18 +106,13 @@ class Libp2pNet implements RunningNet {
   }
 
   async #stop(): Promise<void> {
-    const { stopping, redial, discovery, upkeep, pulse, prover, file, rendezvous, bulk } =
-      this.#deps;
+    const { upkeep, file, rendezvous, bulk } = this.#deps;
     const { clock, log } = this.#deps.options;
-    stopping.abort(new CoterieError("SHUTTING_DOWN", "the daemon is stopping"));
     this.#deps.interruptions.stop();
-    redial.stop();
-    discovery.stop();
     this.#deps.gossipRepair.stop();
     upkeep.stop();
-    pulse.stop();
     this.#deps.providers.stop();
-    await prover.stop();
+    await this.#overlay.stop();
     const closing = Promise.allSettled([
       this.#deps.mapping.stop(),
       file.close(),
@@ -139,35 +128,24 @@ class Libp2pNet implements RunningNet {
   }
 
   connected(): PeerId[] {
-    return this.#deps.peers.names();
+    return this.#overlay.peers.names();
   }
 
   bytesArrived(peer: PeerId): number {
-    const { bulk, peers } = this.#deps;
-    const { bytesIn } = trafficOf(bulk.directChannels(peer));
-    return peers.connections(peer).reduce((sum, each) => sum + bytesArrived(each), bytesIn);
+    const { bytesIn } = trafficOf(this.#deps.bulk.directChannels(peer));
+    return bytesIn + this.#overlay.bytesArrived(peer);
   }
 
   lastArrivalAt(peer: PeerId): number | undefined {
-    return this.#deps.pulse.lastArrivalAt(peer);
+    return this.#overlay.pulse.lastArrivalAt(peer);
   }
 
   roundTripMs(peer: PeerId): number {
-    return this.#deps.peers.roundTripMs(peer);
+    return this.#overlay.peers.roundTripMs(peer);
   }
 
-  /** Also reports the peers that are already up, so that none is missed between `start` and this call. */
   onPeer(handler: PeerHandler): void {
-    const { peers, stopping } = this.#deps;
-    for (const peer of peers.names()) handler(peer, true, false);
-    peers.onChange((peer, up, isAgreed) => {
-      if (!stopping.signal.aborted) handler(peer, up, isAgreed);
-    });
-    // What was sent on the old path may be lost, so the protocols start over as on a new link.
-    this.#deps.paths.onReplaced((peer) => {
-      handler(peer, false, true);
-      handler(peer, true, false);
-    });
+    this.#overlay.onPeer(handler);
   }
 
   openSync(peer: PeerId, signal: AbortSignal): Promise<FrameChannel> {
@@ -215,19 +193,15 @@ class Libp2pNet implements RunningNet {
   }
 
   keepConnected(peers: readonly PeerId[], list?: string): void {
-    this.#deps.neighbours.keepConnected(peers, list);
+    this.#overlay.neighbours.keepConnected(peers, list);
   }
 
   setPresence(peer: PeerId, presence: Presence | undefined): void {
-    this.#deps.neighbours.setPresence(peer, presence);
+    this.#overlay.neighbours.setPresence(peer, presence);
   }
 
   setPublished(peer: PeerId, addresses: readonly string[]): void {
-    const { capacity, members, peers, redial, routes } = this.#deps;
-    if (peer === this.self || !routes.setPublished(peer, addresses)) return;
-    // Neighbours are chosen among the live members anyway.
-    const isSought = peers.size === 0 || members.presenceOf(peer) === "absent";
-    if (isSought && peers.size < capacity.sought) redial.addSoon(peer);
+    this.#overlay.setPublished(peer, addresses);
   }
 
   addressesToPublish(): string[] {
@@ -258,7 +232,8 @@ class Libp2pNet implements RunningNet {
   }
 
   ticketAddresses(): string[] {
-    const { mapping, members, options, peers, prover, file, rendezvous, self } = this.#deps;
+    const { mapping, options, file, rendezvous, self } = this.#deps;
+    const { members, peers, prover } = this.#overlay;
     const others = prover.verifiedPeers().flatMap((peer) => {
       const [address] = file.book.addressesOf(peer);
       return address === undefined ? [] : [`${address}/p2p/${peer}`];
@@ -277,9 +252,9 @@ class Libp2pNet implements RunningNet {
   }
 
   webAddresses(): Map<PeerId, string[]> {
-    const { options, routes, self } = this.#deps;
+    const { options, self } = this.#deps;
     const isOther = (peer: PeerId): boolean => peer !== self && !options.gate?.isStranger?.(peer);
-    return new Map([...routes.webAddresses()].filter(([peer]) => isOther(peer)));
+    return new Map([...this.#overlay.routes.webAddresses()].filter(([peer]) => isOther(peer)));
   }
 
   async probeWeb(address: string, peer: PeerId, signal: AbortSignal): Promise<WebRoute> {
@@ -287,7 +262,7 @@ class Libp2pNet implements RunningNet {
     const web = transports.find((transport) => transport instanceof WebTransport)!;
     const { connection, ...route } = await web.probe(address, peer, signal);
     // The end of a peer's only connection would look like a failure.
-    if (connection && this.#deps.peers.staysUpWithout(connection)) await connection.close();
+    if (connection && this.#overlay.peers.staysUpWithout(connection)) await connection.close();
     return route;
   }
 
@@ -300,13 +275,14 @@ class Libp2pNet implements RunningNet {
   }
 
   async ping(peer: PeerId, signal: AbortSignal): Promise<number> {
-    const { peers, neighbours, options } = this.#deps;
+    const { options } = this.#deps;
+    const { neighbours, pulse, stopping } = this.#overlay;
     await options.clock.sleep(this.#pings.borrow(peer, options.clock.monotonicMs(), 1), signal);
-    await neighbours.connect(peer, this.#deps.stopping.signal);
+    await neighbours.connect(peer, stopping);
     neighbours.markUsed(peer);
     const deadline = timeoutSignal(netLimits.pingTimeoutMs);
     try {
-      return await pingPeer(peers, peer, AbortSignal.any([signal, deadline]));
+      return await pulse.pingPeer(peer, AbortSignal.any([signal, deadline]));
     } catch (error) {
       if (deadline.aborted) throw new CoterieError("TIMEOUT", "the peer did not answer in time");
       throw new CoterieError("UNREACHABLE", toCoterieError(error).message, { cause: error });
@@ -314,12 +290,12 @@ class Libp2pNet implements RunningNet {
   }
 
   failedPaths(peer: PeerId): FailedPath[] {
-    return this.#deps.failures.failedPaths(peer);
+    return this.#overlay.failures.failedPaths(peer);
   }
 
   linkFaults(): LinkFaults {
-    const { failures, options, peers } = this.#deps;
-    const beforeMs = options.clock.monotonicMs() - netLimits.silentMsMin;
+    const { failures, peers } = this.#overlay;
+    const beforeMs = this.#deps.options.clock.monotonicMs() - netLimits.silentMsMin;
     const isSilent = (peer: PeerId): boolean =>
       peers.connections(peer).every((each) => (peers.silentSinceMs(each) ?? Infinity) < beforeMs);
     return {
@@ -330,13 +306,12 @@ class Libp2pNet implements RunningNet {
   }
 
   protocolVersion(peer: PeerId): string | undefined {
-    return peer === this.self ? syncVersionOf([syncProtocol]) : this.#deps.peers.versionOf(peer);
+    return peer === this.self ? syncVersionOf([syncProtocol]) : this.#overlay.peers.versionOf(peer);
   }
 
   reachability(): ReturnType<RunningNet["reachability"]> {
-    const { reachability, mapping } = this.#deps;
-    const { isReachable, relays } = reachability;
-    return { isReachable, relays, mapped: mapping.addresses[0] };
+    const { isReachable, relays } = this.#overlay.reachability;
+    return { isReachable, relays, mapped: this.#deps.mapping.addresses[0] };
   }
 
   duplicates(): ReturnType<RunningNet["duplicates"]> {
@@ -349,11 +324,11 @@ class Libp2pNet implements RunningNet {
   }
 
   dhtEntries(): Promise<DhtEntry[]> {
-    return dhtEntries(this.libp2p, this.#deps.dialer);
+    return dhtEntries(this.libp2p, this.#deps.swarm);
   }
 
   lookUp(peer: PeerId, observer: SearchObserver): Promise<string[]> {
-    return this.#deps.finder.lookUp(peer, observer);
+    return this.#overlay.finder.lookUp(peer, observer);
   }
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<void> {
@@ -382,7 +357,7 @@ class Libp2pNet implements RunningNet {
       connections.filter(({ remotePeer }) => isCut.has(remotePeer.toString())),
       "blocked by an injected fault",
     );
-    this.#deps.redial.resetBackOff(healed);
+    this.#overlay.redial.resetBackOff(healed);
   }
 
   blocked(): readonly PeerId[] {
@@ -390,10 +365,10 @@ class Libp2pNet implements RunningNet {
   }
 
   setShapes(shapes: ReadonlyMap<PeerId, LinkShape>): void {
-    const { faults, shaper, redial } = this.#deps;
+    const { faults, shaper } = this.#deps;
     const resumed = faults.shape(shapes);
     shaper?.setShapes(faults.shapes());
-    redial.resetBackOff(resumed);
+    this.#overlay.redial.resetBackOff(resumed);
   }
 
   shapes(): ReadonlyMap<PeerId, LinkShape> {
@@ -407,7 +382,7 @@ class Libp2pNet implements RunningNet {
   }
 
   #describe(peerId: PeerId): ConnectedPeer | undefined {
-    const { peers } = this.#deps;
+    const { peers } = this.#overlay;
     const connections = peers.connections(peerId);
     const [connection] = connections;
     if (connection === undefined) return undefined;
@@ -430,7 +405,8 @@ class Libp2pNet implements RunningNet {
 
   /** At the rendezvous port any member of the network is accepted. */
   async #dialText(text: string, signal: AbortSignal): Promise<void> {
-    const { dialer, rendezvous } = this.#deps;
+    const { rendezvous } = this.#deps;
+    const { dialer } = this.#overlay;
     const address = parseAddress(text);
     if (address === undefined)
       throw new CoterieError("BAD_REQUEST", `not a valid address: ${text}`);

@@ -1,11 +1,14 @@
+import type { Clock } from "../../core/ports.ts";
+import { systemClock } from "../system.ts";
+
 /**
  * Use this instead of `AbortSignal.timeout`. If a signal combined from one of those is passed to `AbortSignal.any` again, Node 24 keeps
  * it forever, with its abort reason and all that the reason's stack refers to.
  */
-export function timeoutSignal(delayMs: number): AbortSignal {
+export function timeoutSignal(delayMs: number, clock: Clock = systemClock): AbortSignal {
   const late = new AbortController();
-  setTimeout(() => {
+  clock.after(delayMs, () => {
     late.abort(new DOMException("The operation was aborted due to timeout", "TimeoutError"));
-  }, delayMs).unref();
+  });
   return late.signal;
 }

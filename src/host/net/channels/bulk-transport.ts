@@ -44,7 +44,7 @@ import {
   type SocketByteStream,
 } from "./byte-stream.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
-import type { Dialer } from "../connections/dialer.ts";
+import type { PeerStream, Swarm } from "../swarm.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { setJoining } from "../libp2p/patches/joined-frames.ts";
@@ -53,9 +53,9 @@ import { timeoutSignal } from "../timeout-signal.ts";
 
 type BulkTransportDeps = {
   readonly node: Libp2pNode;
-  readonly peers: ConnectedPeers;
+  readonly peers: ConnectedPeers<Connection>;
   readonly book: AddressBook;
-  readonly dialer: Dialer;
+  readonly swarm: Swarm;
   readonly shaper: TrafficShaper | undefined;
   /** IPs of the listen addresses, and the port to use there; 0 for any free one. */
   readonly hosts: readonly string[];
@@ -91,7 +91,7 @@ export class BulkTransport implements BulkNet {
   readonly #handlers = new Map<string, BulkHandler>();
   /** After a failed connection: when to try a TLS socket with the peer again. */
   readonly #directRetryMs = new Map<PeerId, number>();
-  readonly #tunnels = new WeakSet<Stream>();
+  readonly #tunnels = new WeakSet<PeerStream>();
   readonly #tunnelRates = new TokenBuckets(netLimits.tunnelsOpened);
 
   constructor(deps: BulkTransportDeps) {
@@ -150,7 +150,7 @@ export class BulkTransport implements BulkNet {
     return this.#channels.of(peer).filter(({ transport }) => transport === "direct");
   }
 
-  isTunnel(stream: Stream): boolean {
+  isTunnel(stream: PeerStream): boolean {
     return this.#tunnels.has(stream);
   }
 
@@ -280,14 +280,14 @@ export class BulkTransport implements BulkNet {
 
   /** IPs at which the peer may listen: first the one we dialled, then verified ones, last the one it dialled from. */
   async #hostsOf(peer: PeerId, connection: Connection): Promise<string[]> {
-    const { book, clock, dialer, peers } = this.#deps;
+    const { book, clock, swarm, peers } = this.#deps;
     if ((this.#directRetryMs.get(peer) ?? -Infinity) > clock.monotonicMs()) return [];
     const remote = bareAddress(connection.remoteAddr);
     // relayed, or nothing else gets through the peer's router
     if (remote === undefined || peers.isPunched(connection) || peers.isProxied(connection))
       return [];
     const isInbound = connection.direction === "inbound";
-    if (isInbound && (await dialer.signedAddresses(peer)).some(isRelayed)) return [];
+    if (isInbound && (await swarm.signedAddresses(peer)).some(isRelayed)) return [];
     const proven = book.addressesOf(peer);
     const all = isInbound ? [...proven, remote] : [remote, ...proven];
     return [...new Set(all.map(ipOf))].slice(0, netLimits.bulkHostsMax);

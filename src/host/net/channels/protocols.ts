@@ -1,5 +1,5 @@
 /** Opens and accepts streams of frames with connected peers, for one protocol: sync, body requests, probes or scopes. */
-import type { Stream } from "@libp2p/interface";
+import type { Connection, Stream } from "@libp2p/interface";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { FrameChannel, Metrics, PeerId } from "../../../core/ports.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
@@ -10,7 +10,7 @@ import { timeoutSignal } from "../timeout-signal.ts";
 
 type ProtocolStreamsDeps = StreamChannelDeps & {
   readonly node: Libp2pNode;
-  readonly peers: ConnectedPeers;
+  readonly peers: ConnectedPeers<Connection>;
   readonly metrics: Metrics;
   readonly protocol: string;
   /** The limit for one peer, in each direction. */

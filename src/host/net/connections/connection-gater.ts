@@ -24,7 +24,8 @@ import type { DialLimiter } from "./dialer.ts";
 import { FairPool } from "../channels/fair-pool.ts";
 
 type ConnectionGaterDeps = {
-  readonly budget: DialLimiter;
+  /** The limiter is created after the libp2p node. */
+  budget(): DialLimiter;
   readonly clock: Clock;
   readonly metrics: Metrics;
   isBlocked(peer: PeerId): boolean;
@@ -63,10 +64,10 @@ export function connectionGater(deps: ConnectionGaterDeps): ConnectionGater {
     denyDialMultiaddr: (address) => {
       const web = webAddress(address);
       // A mere claim must not make this node send HTTP requests, so only `Dialer` permits these.
-      if (web !== undefined) return !deps.budget.isPermitted(web);
+      if (web !== undefined) return !deps.budget().isPermitted(web);
       const known = dialableAddress(address);
       if (isNamed(address)) return true; // `Dialer` resolves those from tickets and signed records
-      return known !== undefined && !deps.budget.allows(known, peerOf(address));
+      return known !== undefined && !deps.budget().allows(known, peerOf(address));
     },
     denyInboundConnection: (connection) => {
       connection.addEventListener("close", () => settle(connection), { once: true });

@@ -2,25 +2,19 @@
  * Tracks connected peers. A peer is up once identify has completed on its first connection and has shown that the peer
  * speaks this network's protocols, until its last connection closes.
  */
-import type { Socket } from "node:net";
-import type {
-  Connection,
-  IdentifyResult,
-  MessageStream,
-  PeerId as Libp2pPeerId,
-} from "@libp2p/interface";
 import QuickLRU from "quick-lru";
 import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Log, PeerId } from "../../../core/ports.ts";
 import { bareAddress, ipOf, isLoopback, isWeb } from "../addresses.ts";
-import { type Libp2pNode, type PingableConnection, syncVersionOf } from "../libp2p/libp2p.ts";
 import { type Sighting, unknownIp } from "../nat/reachability.ts";
 import { type PathKind, rankOf } from "../paths/choice.ts";
+import { syncProtocol, syncVersionOf } from "../protocol-ids.ts";
+import type { Identification, PeerConnection, Swarm } from "../swarm.ts";
 
 export type PeerHandler = (peer: PeerId, up: boolean, isAgreed: boolean) => void;
-type IdentifiedHandler = (connection: Connection) => void;
+type IdentifiedHandler = (connection: PeerConnection) => void;
 
 /** The peer completed the handshake and then hung up, as it does when it is full or has banned this node. */
 export class HungUpError extends CoterieError {
@@ -29,29 +23,26 @@ export class HungUpError extends CoterieError {
   }
 }
 
-export class ConnectedPeers {
-  readonly #node: Libp2pNode;
-  readonly #protocol: string;
+export class ConnectedPeers<Connection extends PeerConnection = PeerConnection> {
+  readonly #swarm: Swarm<Connection>;
   readonly #log: Log;
-  readonly #up = new Map<PeerId, Libp2pPeerId>();
+  readonly #up = new Set<PeerId>();
   /** The bare address at which the peer sees this end; undefined unless it is plain TCP. */
-  readonly #identified = new WeakMap<Connection, string | undefined>();
-  readonly #punched = new WeakSet<Connection>();
-  readonly #silentSinceMs = new WeakMap<Connection, number>();
+  readonly #identified = new WeakMap<PeerConnection, string | undefined>();
+  readonly #punched = new WeakSet<PeerConnection>();
+  readonly #silentSinceMs = new WeakMap<PeerConnection, number>();
   readonly #pathHandlers = new Set<(peer: PeerId) => void>();
   readonly #parting = new Set<PeerId>();
   readonly #versions = new QuickLRU<PeerId, string | undefined>({ maxSize: limits.peersKnownMax });
   readonly #handlers = new Set<PeerHandler>();
   readonly #identifiedHandlers = new Set<IdentifiedHandler>();
 
-  /** Ignores peers that do not speak `protocol`. */
-  constructor(node: Libp2pNode, protocol: string, log: Log) {
-    this.#node = node;
-    this.#protocol = protocol;
+  constructor(swarm: Swarm<Connection>, log: Log) {
+    this.#swarm = swarm;
     this.#log = log;
-    node.addEventListener("peer:identify", (event) => this.#onIdentify(event.detail));
-    node.addEventListener("peer:disconnect", (event) => this.#onDisconnect(event.detail));
-    node.addEventListener("connection:close", (event) => this.#notifyPathChange(event.detail));
+    swarm.onIdentify((identification) => this.#onIdentify(identification));
+    swarm.onDisconnect((peer) => this.#onDisconnect(peer));
+    swarm.onClose((connection) => this.#notifyPathChange(connection));
   }
 
   /** Calls back when a peer comes up or goes down. Returns a function that removes the handler. */
@@ -77,23 +68,18 @@ export class ConnectedPeers {
   }
 
   names(): PeerId[] {
-    return [...this.#up.keys()];
+    return [...this.#up];
   }
 
   get size(): number {
     return this.#up.size;
   }
 
-  idOf(peer: PeerId): Libp2pPeerId | undefined {
-    return this.#up.get(peer);
-  }
-
   /** The open connections with a peer that is up, the oldest first. */
   allConnections(peer: PeerId): Connection[] {
-    const id = this.#up.get(peer);
-    if (id === undefined) return [];
-    return this.#node
-      .getConnections(id)
+    if (!this.#up.has(peer)) return [];
+    return this.#swarm
+      .connections(peer)
       .filter((connection) => connection.status === "open")
       .toSorted((a, b) => a.timeline.open - b.timeline.open);
   }
@@ -101,7 +87,7 @@ export class ConnectedPeers {
   /** The connections that traffic should use, the oldest first. */
   connections(peer: PeerId): Connection[] {
     const all = this.allConnections(peer);
-    const rank = (connection: Connection): number =>
+    const rank = (connection: PeerConnection): number =>
       rankOf({ kind: pathKindOf(connection), silentSinceMs: this.silentSinceMs(connection) });
     const best = Math.min(...all.map(rank));
     return all.filter((connection) => rank(connection) === best);
@@ -130,17 +116,17 @@ export class ConnectedPeers {
     return path !== undefined && pathKindOf(path) === "tcp";
   }
 
-  silentSinceMs(connection: Connection): number | undefined {
+  silentSinceMs(connection: PeerConnection): number | undefined {
     return this.#silentSinceMs.get(connection);
   }
 
-  markSilent(connection: Connection, nowMs: number): void {
+  markSilent(connection: PeerConnection, nowMs: number): void {
     if (this.#silentSinceMs.has(connection)) return;
     this.#silentSinceMs.set(connection, nowMs);
     this.#notifyPathChange(connection);
   }
 
-  markHeard(connection: Connection): void {
+  markHeard(connection: PeerConnection): void {
     if (this.#silentSinceMs.delete(connection)) this.#notifyPathChange(connection);
   }
 
@@ -152,19 +138,19 @@ export class ConnectedPeers {
   }
 
   /** True if its peer has another connection that answers, and is not about to close by agreement. */
-  staysUpWithout(connection: Connection): boolean {
+  staysUpWithout(connection: PeerConnection): boolean {
     if (this.#parting.has(connection.remotePeer.toString())) return false;
     const all = this.allConnections(connection.remotePeer.toString());
     return all.some((other) => other !== connection && !this.#silentSinceMs.has(other));
   }
 
   /** Call this for a new connection that hole punching has made. */
-  addPunched(connection: Connection): void {
+  addPunched(connection: PeerConnection): void {
     this.#punched.add(connection);
   }
 
   /** True if nothing else can be dialled at the address of the connection. */
-  isPunched(connection: Connection): boolean {
+  isPunched(connection: PeerConnection): boolean {
     return this.#punched.has(connection);
   }
 
@@ -172,7 +158,7 @@ export class ConnectedPeers {
    * True for a WebSocket, or if just one end sees the other on loopback, as through `ssh -R`. The
    * IPs of such a connection mean nothing.
    */
-  isProxied(connection: Connection): boolean {
+  isProxied(connection: PeerConnection): boolean {
     if (isWeb(connection.remoteAddr)) return true;
     const observed = this.#identified.get(connection);
     const remote = bareAddress(connection.remoteAddr);
@@ -183,7 +169,7 @@ export class ConnectedPeers {
   /** How each directly connected peer sees this node. */
   sightings(): Map<PeerId, Sighting> {
     const sightings = new Map<PeerId, Sighting>();
-    for (const peer of this.#up.keys()) {
+    for (const peer of this.#up) {
       const [connection] = this.connections(peer);
       if (connection === undefined) continue;
       const address = this.#identified.get(connection);
@@ -193,14 +179,14 @@ export class ConnectedPeers {
     return sightings;
   }
 
-  #kindOf(connection: Connection): Sighting["over"] {
+  #kindOf(connection: PeerConnection): Sighting["over"] {
     if (this.isPunched(connection)) return "punched";
     if (connection.direction === "inbound") return "inbound";
     return this.isProxied(connection) ? "proxy" : "outbound";
   }
 
   /** Resolves with the bare address at which the peer sees this end of a new connection; rejects with the signal's reason. */
-  async observedAddress(connection: Connection, signal: AbortSignal): Promise<string> {
+  async observedAddress(connection: PeerConnection, signal: AbortSignal): Promise<string> {
     const identified = Promise.withResolvers<void>();
     const forget = this.onIdentified((one) => {
       if (one === connection) identified.resolve();
@@ -219,12 +205,10 @@ export class ConnectedPeers {
 
   /** As in `Net`. */
   roundTripMs(peer: PeerId): number {
-    // the muxer also knows the pings of `SendWindow`, which show the delay under load
-    const connections = this.connections(peer) as PingableConnection[];
-    return Math.max(0, ...connections.map(({ muxer }) => muxer.getRTT()));
+    return Math.max(0, ...this.connections(peer).map((each) => this.#swarm.roundTripMs(each)));
   }
 
-  isIdentified(connection: Connection): boolean {
+  isIdentified(connection: PeerConnection): boolean {
     return this.#identified.has(connection);
   }
 
@@ -247,7 +231,7 @@ export class ConnectedPeers {
   }
 
   /** Resolves when the connection's peer is up; rejects `UNREACHABLE` if the connection closes before. */
-  async untilIdentified(connection: Connection, signal: AbortSignal): Promise<void> {
+  async untilIdentified(connection: PeerConnection, signal: AbortSignal): Promise<void> {
     const closed = new AbortController();
     const onClose = (): void => closed.abort(new HungUpError());
     connection.addEventListener("close", onClose, { once: true });
@@ -260,27 +244,25 @@ export class ConnectedPeers {
     }
   }
 
-  #onIdentify(result: IdentifyResult): void {
-    const { connection, observedAddr, peerId, protocols } = result;
-    const name = peerId.toString();
+  #onIdentify({ connection, observedAddress, protocols }: Identification<Connection>): void {
+    const name = connection.remotePeer.toString();
     this.#versions.set(name, syncVersionOf(protocols));
-    if (connection.status !== "open" || !protocols.includes(this.#protocol)) return;
+    if (connection.status !== "open" || !protocols.includes(syncProtocol)) return;
     if (this.#identified.has(connection)) return; // the peer has new addresses
     const isNew = !this.#up.has(name);
-    this.#identified.set(connection, observedAddr && bareAddress(observedAddr));
-    this.#up.set(name, peerId);
+    this.#identified.set(connection, observedAddress);
+    this.#up.add(name);
     if (isNew) this.#notify(name, true);
     for (const handler of this.#identifiedHandlers) handler(connection);
     this.#notifyPathChange(connection);
   }
 
-  #notifyPathChange({ remotePeer }: Connection): void {
+  #notifyPathChange({ remotePeer }: PeerConnection): void {
     for (const handler of this.#pathHandlers) handler(remotePeer.toString());
   }
 
-  #onDisconnect(id: Libp2pPeerId): void {
-    const name = id.toString();
-    if (this.#up.delete(name)) this.#notify(name, false);
+  #onDisconnect(peer: PeerId): void {
+    if (this.#up.delete(peer)) this.#notify(peer, false);
   }
 
   /** Catches errors of handlers: inside an event of libp2p they would end the process. */
@@ -298,38 +280,7 @@ export class ConnectedPeers {
   }
 }
 
-export function pathKindOf({ direct, remoteAddr }: Connection): PathKind {
+export function pathKindOf({ direct, remoteAddr }: PeerConnection): PathKind {
   if (!direct) return "relayed";
   return isWeb(remoteAddr) ? "web" : "tcp";
-}
-
-export type Traffic = { readonly bytesIn: number; readonly bytesOut: number };
-
-/** What libp2p's connection does not declare; a test checks it. */
-type SocketConnection = Connection & {
-  readonly maConn: MessageStream & SocketCounters & { readonly socket?: SocketCounters };
-};
-/** A relayed connection has its own. */
-type SocketCounters = Partial<Pick<Socket, "bytesRead" | "bytesWritten">>;
-
-export function socketTraffic(connection: Connection): Traffic {
-  const { maConn } = connection as SocketConnection;
-  const { bytesRead = 0, bytesWritten = 0 } = maConn.socket ?? maConn;
-  return { bytesIn: bytesRead, bytesOut: bytesWritten };
-}
-
-export function onArrival(connection: Connection, handler: (bytes: number) => void): void {
-  const { maConn } = connection as SocketConnection;
-  maConn.addEventListener("message", ({ data }) => handler(data.byteLength));
-}
-
-const arrived = new WeakMap<Connection, number>();
-
-/** Bytes that have arrived since the first call. Unlike the socket's counter, it leaves out what an injected fault holds back. */
-export function bytesArrived(connection: Connection): number {
-  if (!arrived.has(connection)) {
-    arrived.set(connection, 0);
-    onArrival(connection, (bytes) => arrived.set(connection, arrived.get(connection)! + bytes));
-  }
-  return arrived.get(connection)!;
 }

@@ -8,27 +8,18 @@
  * its routing table would connect the node to the twenty closest peers of every bucket, which in a small network are all.
  * Peers that are no members are never dialled at claimed addresses, since a hostile member can invent any number of them.
  */
-import type { Connection, PeerId as Libp2pPeerId } from "@libp2p/interface";
-import { peerIdFromString } from "@libp2p/peer-id";
-import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
+import type { Multiaddr } from "@multiformats/multiaddr";
 import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
 import { TokenBucket } from "../../../core/token-bucket.ts";
-import {
-  bareAddress,
-  dialableAddress,
-  directAddress,
-  namedAddress,
-  peerIn,
-  webAddress,
-} from "../addresses.ts";
+import { bareAddress, namedAddress, peerIn, webAddress } from "../addresses.ts";
 import { resolveNames } from "../discovery/resolve-names.ts";
 import { netLimits } from "../limits.ts";
 import { type ConnectedPeers, HungUpError } from "./connections.ts";
 import { handshakeRefusedMessage } from "../libp2p/encryption.ts";
 import { gateRefusedPrefix } from "../libp2p/gate.ts";
-import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import type { PeerConnection, Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
 /** Long enough for the retries of one dial. */
@@ -208,7 +199,8 @@ function dialErrorMessage(error: unknown): string {
 }
 
 type DialerDeps = {
-  readonly node: Libp2pNode;
+  readonly swarm: Swarm;
+  readonly clock: Clock;
   readonly peers: ConnectedPeers;
   readonly budget: DialLimiter;
   readonly metrics: Metrics;
@@ -220,7 +212,7 @@ type DialerDeps = {
 export class Dialer {
   readonly #deps: DialerDeps;
   /** Dials in progress, by web address with peer id. */
-  readonly #webDials = new Map<string, Promise<Connection>>();
+  readonly #webDials = new Map<string, Promise<PeerConnection>>();
 
   constructor(deps: DialerDeps) {
     this.#deps = deps;
@@ -231,9 +223,9 @@ export class Dialer {
     peer: PeerId,
     addresses: readonly string[],
     options: { readonly signal?: AbortSignal; readonly force?: boolean } = {},
-  ): Promise<Connection> {
+  ): Promise<PeerConnection> {
     const resolved = await resolveNames(addresses);
-    const targets = resolved.map((address) => multiaddr(`${address}/p2p/${peer}`));
+    const targets = resolved.map((address) => `${address}/p2p/${peer}`);
     this.#permit(resolved);
     return this.#dial(targets, options);
   }
@@ -242,25 +234,25 @@ export class Dialer {
    * Dials a web address, unless the peer has a direct path. Callers share one dial. It is forced,
    * since libp2p would queue it behind TCP addresses that do not answer.
    */
-  async dialWeb(address: string, peer: PeerId | undefined): Promise<Connection> {
+  async dialWeb(address: string, peer: PeerId | undefined): Promise<PeerConnection> {
     const target = peer === undefined ? address : `${address}/p2p/${peer}`;
     const open = peer === undefined ? undefined : this.#deps.peers.directPath(peer);
     const existing = open ?? this.#webDials.get(target);
     if (existing !== undefined) return existing;
     this.#permit([address]);
-    const dial = this.#dial([multiaddr(target)], { force: true });
+    const dial = this.#dial([target], { force: true });
     this.#webDials.set(target, dial);
     return dial.finally(() => this.#webDials.delete(target));
   }
 
   /** Dials a bare address and accepts any member of the network there. */
-  async dialAnyone(address: string, signal?: AbortSignal): Promise<Connection> {
+  async dialAnyone(address: string, signal?: AbortSignal): Promise<PeerConnection> {
     this.#permit([address]);
-    return this.#dial([multiaddr(address)], signal === undefined ? {} : { signal });
+    return this.#dial([address], signal === undefined ? {} : { signal });
   }
 
   /** Dials an address that may contain a host name or a peer id. */
-  async dialAddress(address: Multiaddr, signal: AbortSignal): Promise<Connection> {
+  async dialAddress(address: Multiaddr, signal: AbortSignal): Promise<PeerConnection> {
     const web = webAddress(address);
     if (web !== undefined) {
       return raceSignal(this.dialWeb(web, peerIn(address)), signal).catch((error: unknown) => {
@@ -268,11 +260,11 @@ export class Dialer {
       });
     }
     const place = bareAddress(address) ?? namedAddress(address);
-    if (place === undefined) return this.#dial([address], { signal });
+    if (place === undefined) return this.#dial([address.toString()], { signal });
     const resolved = await resolveNames([place]);
     const peer = peerIn(address);
     this.#permit(resolved);
-    const targets = resolved.map((bare) => multiaddr(peer ? `${bare}/p2p/${peer}` : bare));
+    const targets = resolved.map((bare) => (peer ? `${bare}/p2p/${peer}` : bare));
     return this.#dial(targets, { signal });
   }
 
@@ -281,31 +273,12 @@ export class Dialer {
     peer: PeerId,
     addresses: readonly string[],
     signal: AbortSignal,
-  ): Promise<Connection> {
+  ): Promise<PeerConnection> {
     const targets = addresses
       .slice(0, netLimits.addressesPerPeerMax)
       .filter((address) => this.#deps.budget.permitUnproven(address))
-      .map((address) => multiaddr(`${address}/p2p/${peer}`));
+      .map((address) => `${address}/p2p/${peer}`);
     return this.#dial(targets, { signal });
-  }
-
-  /** Returns what the peer itself and earlier answers of the DHT said. */
-  async claimedAddresses(peer: PeerId): Promise<string[]> {
-    const known = await this.#deps.node.peerStore
-      .get(peerIdFromString(peer))
-      .catch(() => undefined);
-    return dialableAddresses(known?.addresses.map((address) => address.multiaddr));
-  }
-
-  /** Returns the bare, named, web and relayed addresses from the record that the peer has signed. */
-  async signedAddresses(peer: PeerId): Promise<string[]> {
-    const id: Libp2pPeerId = peerIdFromString(peer);
-    const known = await this.#deps.node.peerStore.get(id).catch(() => undefined);
-    return (known?.addresses ?? []).flatMap((address) => {
-      return address.isCertified
-        ? (dialableAddress(address.multiaddr) ?? directAddress(address.multiaddr.toString()) ?? [])
-        : [];
-    });
   }
 
   #permit(addresses: readonly string[]): void {
@@ -313,27 +286,23 @@ export class Dialer {
   }
 
   async #dial(
-    targets: Multiaddr[],
+    targets: readonly string[],
     options: { readonly signal?: AbortSignal; readonly force?: boolean },
-  ): Promise<Connection> {
-    const { node, peers, metrics, stopping } = this.#deps;
+  ): Promise<PeerConnection> {
+    const { clock, swarm, peers, metrics, stopping } = this.#deps;
     if (targets.length === 0) {
       metrics.count("net.dials_failed");
       throw new CoterieError("UNREACHABLE", "nothing listens at the addresses of the peer");
     }
-    const signals = [stopping, timeoutSignal(netLimits.dialMs)];
+    const signals = [stopping, timeoutSignal(netLimits.dialMs, clock)];
     if (options.signal !== undefined) signals.push(options.signal);
     const signal = AbortSignal.any(signals);
     try {
-      const connection = await node.dial(targets, { signal, force: options.force ?? false });
+      const connection = await swarm.dial(targets, { signal, force: options.force ?? false });
       await peers.untilIdentified(connection, signal);
       return connection;
     } catch (error) {
       throw dialError(error);
     }
   }
-}
-
-export function dialableAddresses(addresses: readonly Multiaddr[] = []): string[] {
-  return addresses.flatMap((address) => dialableAddress(address) ?? []);
 }

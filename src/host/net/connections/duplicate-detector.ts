@@ -8,7 +8,7 @@ import type { Clock, Log, PeerId } from "../../../core/ports.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
 import type { Duplicates } from "../types.ts";
-import { pingConnection } from "./keep-alive.ts";
+import type { Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
 /** Opening a stream is the whole message. */
@@ -18,6 +18,7 @@ const validMs = 2.5 * repeatMs;
 
 type DuplicateDetectorDeps = {
   readonly node: Libp2pNode;
+  readonly swarm: Swarm<Connection>;
   readonly clock: Clock;
   readonly log: Log;
 };
@@ -62,11 +63,11 @@ export class DuplicateDetector {
 
   /** After a crash or restart, the connection of the earlier process does not answer. */
   async #watch(pair: readonly Connection[]): Promise<void> {
-    const { clock, log } = this.#deps;
+    const { clock, log, swarm } = this.#deps;
     while (pair.every(({ status }) => status === "open")) {
       const signal = timeoutSignal(netLimits.pingTimeoutMs);
       try {
-        await Promise.all(pair.map((each) => pingConnection(each, signal)));
+        await Promise.all(pair.map((each) => swarm.ping(each, signal)));
         for (const each of pair) this.#seenMs.set(each, clock.monotonicMs());
         await Promise.all(
           pair.map((each) =>

@@ -6,20 +6,18 @@
  * either end may have changed networks. These are yamux pings, one small frame each way. libp2p's own
  * monitor is off, since it opens a stream for each ping, which was most of an idle node's CPU time.
  */
-import { setImmediate as afterPoll } from "node:timers/promises";
-import type { Connection } from "@libp2p/interface";
 import QuickLRU from "quick-lru";
 import { settledWithin } from "../../../core/concurrency.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Clock, PeerId, Random } from "../../../core/ports.ts";
 import { nearestTickMs, onTick } from "../../../core/ticks.ts";
-import type { PingableConnection, Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
-import { bytesArrived, type ConnectedPeers, onArrival, socketTraffic } from "./connections.ts";
+import type { PeerConnection, Swarm } from "../swarm.ts";
+import type { ConnectedPeers } from "./connections.ts";
 
 type ConnectionMonitorDeps = {
-  readonly node: Libp2pNode;
-  readonly peers: Pick<ConnectedPeers, "markSilent" | "markHeard">;
+  readonly swarm: Swarm;
+  readonly peers: ConnectedPeers;
   readonly clock: Clock;
   readonly random: Random;
 };
@@ -27,6 +25,8 @@ type ConnectionMonitorDeps = {
 type Activity = {
   readonly openedAtMs: number;
   heardAtMs: number;
+  /** Unlike the socket's counter, this leaves out what an injected fault holds back. */
+  bytesIn: number;
   /** Infinite while a routine ping is unanswered. */
   pingedAtMs: number;
   /** The idle time before a ping. It varies, so that usually only one end pings. */
@@ -39,47 +39,21 @@ type Activity = {
 /** At the second tick, the peer has had at least a second to answer. */
 const unansweredTicksMax = 2;
 
-/** Resolves with the round-trip time, which `connection.rtt` then has. Rejects with the signal's reason, or if the connection closes. */
-export async function pingConnection(
-  connection: Connection,
-  signal?: AbortSignal,
-): Promise<number> {
-  const { muxer } = connection as PingableConnection;
-  return (connection.rtt = await muxer.ping(signal === undefined ? {} : { signal }));
-}
-
-/** Pings the path that traffic uses, and starts over if another takes its place meanwhile. */
-export async function pingPeer(
-  peers: ConnectedPeers,
-  peer: PeerId,
-  signal: AbortSignal,
-): Promise<number> {
-  const connection = peers.pathTo(peer);
-  const replaced = Promise.withResolvers<undefined>();
-  const forget = peers.onPathChange(() => {
-    if (peers.connections(peer)[0] !== connection) replaced.resolve(undefined);
-  });
-  const rttMs = await Promise.race([pingConnection(connection, signal), replaced.promise]).finally(
-    forget,
-  );
-  return rttMs ?? pingPeer(peers, peer, signal);
-}
-
 export class ConnectionMonitor {
   readonly #deps: ConnectionMonitorDeps;
   /** In Unix ms, since monotonic time can stand still while the machine sleeps. */
   readonly #arrivedAt = new QuickLRU<PeerId, number>({ maxSize: limits.peersKnownMax });
-  readonly #activities = new Map<Connection, Activity>();
+  readonly #activities = new Map<PeerConnection, Activity>();
   #cancel: (() => void) | undefined;
 
   constructor(deps: ConnectionMonitorDeps) {
     this.#deps = deps;
-    deps.node.addEventListener("connection:open", ({ detail: opened }) => {
+    deps.swarm.onOpen((opened) => {
       // yamux sets its window sizes by the first round trip.
       void this.#pingRoutinely(opened, netLimits.pingTimeoutMs);
       this.#remeasure(opened).catch(() => undefined); // The connection has closed.
       // The peer may have dialled because its other connections are dead.
-      for (const other of deps.node.getConnections(opened.remotePeer)) {
+      for (const other of deps.swarm.connections(opened.remotePeer.toString())) {
         if (other !== opened) void this.check(other);
       }
     });
@@ -96,7 +70,7 @@ export class ConnectionMonitor {
   /** Call this when this machine has slept or changed networks. */
   checkAll(): void {
     // let the event loop read first: bytes that arrived before a sleep are no sign of life
-    setImmediate(() => {
+    this.#deps.clock.after(0, () => {
       for (const connection of this.#activities.keys())
         void this.check(connection, netLimits.movedTimeoutMs);
     });
@@ -104,10 +78,10 @@ export class ConnectionMonitor {
 
   /** Pings, and marks the connection as silent if nothing arrives in time. False means that it has closed. */
   async check(
-    connection: Connection,
+    connection: PeerConnection,
     withinMs: number = netLimits.checkTimeoutMs,
   ): Promise<boolean> {
-    const answer = pingConnection(connection).then(
+    const answer = this.#ping(connection).then(
       () => true,
       () => {
         // The peer is closing the connection, which must not stay half open.
@@ -118,17 +92,30 @@ export class ConnectionMonitor {
     const { clock, peers } = this.#deps;
     const firstMs = withinMs + 2 * (connection.rtt ?? 0);
     for (let waits = 0; connection.status === "open"; waits++) {
-      const before = bytesArrived(connection);
+      const activity = this.activityOf(connection);
+      const before = activity.bytesIn;
       // While other bytes arrive, the answer may be queued behind a transfer.
       if (await settledWithin(clock, waits === 0 ? firstMs : netLimits.pingTimeoutMs, answer)) {
         // A late answer may have measured an outage, which would stretch every deadline for a minute.
         if (waits > 0 && (await answer)) void this.check(connection);
         return answer;
       }
-      await afterPoll(); // This process may have been too busy to read.
-      if (bytesArrived(connection) === before) peers.markSilent(connection, clock.monotonicMs());
+      await clock.sleep(0); // This process may have been too busy to read.
+      if (activity.bytesIn === before) peers.markSilent(connection, clock.monotonicMs());
     }
     return false;
+  }
+
+  /** Pings the path that traffic uses, and starts over if another takes its place meanwhile. */
+  async pingPeer(peer: PeerId, signal: AbortSignal): Promise<number> {
+    const { peers } = this.#deps;
+    const connection = peers.pathTo(peer);
+    const replaced = Promise.withResolvers<undefined>();
+    const forget = peers.onPathChange(() => {
+      if (peers.connections(peer)[0] !== connection) replaced.resolve(undefined);
+    });
+    const answer = Promise.race([this.#ping(connection, signal), replaced.promise]);
+    return (await answer.finally(forget)) ?? this.pingPeer(peer, signal);
   }
 
   /** As in `Net`. */
@@ -136,17 +123,22 @@ export class ConnectionMonitor {
     return this.#arrivedAt.get(peer);
   }
 
-  activityOf(connection: Connection): Activity {
+  activityOf(connection: PeerConnection): Activity {
     return this.#activities.get(connection) ?? this.#watch(connection);
   }
 
-  #watch(connection: Connection): Activity {
-    const { clock, peers, random } = this.#deps;
+  async #ping(connection: PeerConnection, signal?: AbortSignal): Promise<number> {
+    return (connection.rtt = await this.#deps.swarm.ping(connection, signal));
+  }
+
+  #watch(connection: PeerConnection): Activity {
+    const { clock, peers, random, swarm } = this.#deps;
     const peer = connection.remotePeer.toString();
     const nowMs = clock.monotonicMs();
     const activity: Activity = {
       openedAtMs: nowMs,
       heardAtMs: nowMs,
+      bytesIn: 0,
       pingedAtMs: nowMs,
       idleMs: netLimits.pingIntervalMs * (0.9 + random.float() * 0.2),
       bytesOut: undefined,
@@ -154,7 +146,8 @@ export class ConnectionMonitor {
     };
     this.#activities.set(connection, activity);
     this.#arrivedAt.set(peer, clock.wallMs());
-    onArrival(connection, () => {
+    swarm.onArrival(connection, (bytes) => {
+      activity.bytesIn += bytes;
       activity.heardAtMs = clock.monotonicMs();
       activity.bytesOut = undefined;
       this.#arrivedAt.set(peer, clock.wallMs());
@@ -170,7 +163,7 @@ export class ConnectionMonitor {
         this.#activities.delete(connection);
         continue;
       }
-      const { bytesOut } = socketTraffic(connection);
+      const bytesOut = this.#deps.swarm.bytesSent(connection);
       activity.bytesOut ??= bytesOut;
       activity.unansweredTicks = bytesOut > activity.bytesOut ? activity.unansweredTicks + 1 : 0;
       if (isPingDue(activity, nowMs))
@@ -178,7 +171,7 @@ export class ConnectionMonitor {
     }
   }
 
-  async #pingRoutinely(connection: Connection, withinMs: number): Promise<void> {
+  async #pingRoutinely(connection: PeerConnection, withinMs: number): Promise<void> {
     const activity = this.activityOf(connection);
     activity.pingedAtMs = Infinity;
     await this.check(connection, withinMs);
@@ -186,11 +179,11 @@ export class ConnectionMonitor {
   }
 
   /** The first ping waits behind the work that a new connection causes at both ends. So may the next ones, and the lowest counts. */
-  async #remeasure(connection: Connection): Promise<void> {
+  async #remeasure(connection: PeerConnection): Promise<void> {
     for (const pauseMs of netLimits.remeasurePausesMs) {
       await this.#deps.clock.sleep(pauseMs);
       if (connection.status !== "open") return;
-      const rtt = await (connection as PingableConnection).muxer.ping({});
+      const rtt = await this.#deps.swarm.ping(connection);
       connection.rtt = Math.min(rtt, connection.rtt ?? rtt);
     }
   }

@@ -2,25 +2,20 @@
  * Finds a member's addresses with single FIND_NODE requests. kad-dht's lookup would dial up to twenty peers, and stop at the first
  * address even if it is stale. A member is connected to those beside it in key order, so the search moves towards them.
  */
-import type { PeerInfo } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
-import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
+import type { Clock, Metrics, PeerId } from "../../../core/ports.ts";
 import { TokenBucket, TokenBuckets } from "../../../core/token-bucket.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
-import { dialableAddresses, type Dialer } from "../connections/dialer.ts";
-import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import type { Dialer } from "../connections/dialer.ts";
 import { netLimits } from "../limits.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
+import type { Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 import type { SearchObserver } from "../types.ts";
 
-type FindNodeDeps = {
-  readonly node: Libp2pNode;
+type AddressSearchDeps = {
+  readonly swarm: Swarm;
   readonly peers: ConnectedPeers;
-  readonly log: Log;
-};
-
-type AddressSearchDeps = FindNodeDeps & {
   readonly self: PeerId;
   readonly members: MemberRing;
   readonly dialer: Dialer;
@@ -39,7 +34,7 @@ export class AddressSearch {
 
   /** Yields the addresses in each answer, the cheapest source first. */
   async *find(peer: PeerId, signal: AbortSignal): AsyncGenerator<string[]> {
-    yield await this.#deps.dialer.claimedAddresses(peer);
+    yield await this.#deps.swarm.claimedAddresses(peer);
     yield* this.askOthers(peer, signal);
   }
 
@@ -93,38 +88,19 @@ export class AddressSearch {
     }
   }
 
-  async #request(
+  #request(
     to: PeerId,
     about: PeerId,
     signal: AbortSignal,
   ): Promise<Map<PeerId, string[]> | undefined> {
-    const { peers, metrics } = this.#deps;
+    const { clock, peers, metrics, swarm } = this.#deps;
     metrics.count("net.address_requests");
     const withinMs = netLimits.searchAnswerMs + 2 * peers.roundTripMs(to);
-    const inTime = AbortSignal.any([signal, timeoutSignal(withinMs)]);
-    const key = peerIdFromString(about).toMultihash().bytes;
-    const found = await findNode(this.#deps, to, key, inTime);
-    return (
-      found && new Map(found.map((one) => [one.id.toString(), dialableAddresses(one.multiaddrs)]))
-    );
+    const inTime = AbortSignal.any([signal, timeoutSignal(withinMs, clock)]);
+    return swarm.findNode(to, dhtKeyOf(about), inTime);
   }
 }
 
-/** Asks a connected peer for the peers closest to a key. Returns undefined if that fails. */
-export async function findNode(
-  { node, peers, log }: FindNodeDeps,
-  peer: PeerId,
-  key: Uint8Array,
-  signal: AbortSignal,
-): Promise<PeerInfo[] | undefined> {
-  const to = peers.idOf(peer);
-  if (to === undefined) return undefined;
-  const request = { type: "FIND_NODE", key } as const;
-  for await (const event of node.services.dht.network.sendRequest(to, request, { signal })) {
-    if (event.name === "PEER_RESPONSE") return event.closer.slice(0, netLimits.dhtAnswerPeersMax);
-    if (event.name === "QUERY_ERROR") {
-      log.debug("a DHT request failed", { peer, reason: event.error.message });
-    }
-  }
-  return undefined;
+export function dhtKeyOf(peer: PeerId): Uint8Array {
+  return peerIdFromString(peer).toMultihash().bytes;
 }

@@ -6,7 +6,6 @@
  * The address book is for finding the network again, for which a few peers suffice. A second handshake with every peer
  * took a quarter of the CPU time of a network that forms.
  */
-import type { Connection } from "@libp2p/interface";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
 import { netLimits } from "../limits.ts";
@@ -15,8 +14,10 @@ import { bareAddress, ipOf, isRelayed, isWeb, portOf } from "../addresses.ts";
 import { type ConnectedPeers, pathKindOf } from "../connections/connections.ts";
 import type { Dialer } from "../connections/dialer.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
+import type { PeerConnection, Swarm } from "../swarm.ts";
 
 type AddressVerifierDeps = {
+  readonly swarm: Swarm;
   readonly peers: ConnectedPeers;
   readonly dialer: Dialer;
   readonly book: AddressBook;
@@ -67,16 +68,16 @@ export class AddressVerifier {
 
   /** Returns a signed address of the peer with an IP that it is connected from. */
   async #seenAt(peer: PeerId): Promise<string | undefined> {
-    const { dialer, peers, rendezvousPorts } = this.#deps;
+    const { swarm, peers, rendezvousPorts } = this.#deps;
     const seen = remoteIps(peers.connections(peer));
-    const addresses = await dialer.signedAddresses(peer);
+    const addresses = await swarm.signedAddresses(peer);
     return addresses.find(
       (address) =>
         !isWeb(address) && seen.has(ipOf(address)) && !rendezvousPorts.includes(portOf(address)),
     );
   }
 
-  #onIdentified(connection: Connection): void {
+  #onIdentified(connection: PeerConnection): void {
     if (pathKindOf(connection) !== "tcp" || this.#deps.peers.isPunched(connection)) return;
     const peer = connection.remotePeer.toString();
     const address = this.#verifiedBy(connection);
@@ -93,7 +94,7 @@ export class AddressVerifier {
     if (!this.#stopped) this.#deps.book.recordSuccess(peer, address, this.#deps.clock.wallMs());
   }
 
-  #verifiedBy(connection: Connection): string | undefined {
+  #verifiedBy(connection: PeerConnection): string | undefined {
     if (connection.direction !== "outbound") return undefined;
     const address = bareAddress(connection.remoteAddr);
     return address === undefined || this.#deps.rendezvousPorts.includes(portOf(address))
@@ -114,9 +115,9 @@ export class AddressVerifier {
   }
 
   async #verify(peer: PeerId): Promise<void> {
-    const { peers, dialer, book } = this.#deps;
+    const { peers, dialer, book, swarm } = this.#deps;
     if (this.verifiedPeers().length >= verifiedPeersWanted) return;
-    const signed = await dialer.signedAddresses(peer);
+    const signed = await swarm.signedAddresses(peer);
     const addresses = signed.filter((address) => !isRelayed(address) && !isWeb(address));
     if (this.#stopped || !peers.isUp(peer) || addresses.length === 0) return;
     if (addresses.some((address) => book.has(peer, address))) return;
@@ -134,12 +135,12 @@ export class AddressVerifier {
 /** Addresses with an IP that the peer is connected from come first. */
 function mostLikelyFirst(
   addresses: readonly string[],
-  connections: readonly Connection[],
+  connections: readonly PeerConnection[],
 ): string[] {
   const seen = remoteIps(connections);
   return addresses.toSorted((a, b) => Number(seen.has(ipOf(b))) - Number(seen.has(ipOf(a))));
 }
 
-function remoteIps(connections: readonly Connection[]): Set<string> {
+function remoteIps(connections: readonly PeerConnection[]): Set<string> {
   return new Set(connections.map(({ remoteAddr }) => ipOf(bareAddress(remoteAddr) ?? "")));
 }

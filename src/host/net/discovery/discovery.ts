@@ -15,15 +15,16 @@ import { randomSample } from "../../../core/random-sample.ts";
 import { bareAddress } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer, DialLimiter } from "../connections/dialer.ts";
-import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
 import type { Capacity } from "../neighbours/capacity.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
-import { findNode } from "./address-search.ts";
+import { dhtKeyOf } from "./address-search.ts";
+import type { Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
 type DhtDiscoveryDeps = {
-  readonly node: Libp2pNode;
+  readonly self: PeerId;
+  readonly swarm: Swarm;
   readonly peers: ConnectedPeers;
   readonly clock: Clock;
   readonly random: Random;
@@ -123,12 +124,12 @@ export class DhtDiscovery {
 
   /** Returns true if it found a peer to dial. */
   async #askPeer(): Promise<boolean> {
-    const { peers, random } = this.#deps;
+    const { clock, peers, random, swarm } = this.#deps;
     const [name = ""] = randomSample(peers.names(), 1, random);
-    const signal = AbortSignal.any([timeoutSignal(requestMsMax), this.#stopping.signal]);
+    const signal = AbortSignal.any([timeoutSignal(requestMsMax, clock), this.#stopping.signal]);
     let foundPeer = false;
-    for (const peer of (await findNode(this.#deps, name, this.#key(), signal)) ?? []) {
-      foundPeer = this.#consider(peer) || foundPeer;
+    for (const [peer, addresses] of (await swarm.findNode(name, this.#key(), signal)) ?? []) {
+      foundPeer = this.#consider(peer, addresses) || foundPeer;
     }
     return foundPeer;
   }
@@ -136,39 +137,36 @@ export class DhtDiscovery {
   /** Alternates between the own id, whose neighbours matter most, and random ids. */
   #key(): Uint8Array {
     const isOwn = this.#requests++ % 2 === 0;
-    return isOwn ? this.#deps.node.peerId.toMultihash().bytes : this.#deps.random.bytes(32);
+    return isOwn ? dhtKeyOf(this.#deps.self) : this.#deps.random.bytes(32);
   }
 
   /** Dials a new peer, unless enough are being dialled. Returns true if it does. */
-  #consider(peer: PeerInfo): boolean {
-    const name = peer.id.toString();
-    const { peers, node, clock } = this.#deps;
+  #consider(peer: PeerId, named: readonly string[]): boolean {
+    const { peers, self, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     if (peers.size + this.#dialing >= this.#deps.capacity.sought) return false;
-    if (this.#dialing >= dialsAtOnceMax || peer.multiaddrs.length === 0) return false;
-    if (peers.isUp(name) || this.#deps.isUnwanted(name) || node.peerId.equals(peer.id))
-      return false;
-    const addresses = peer.multiaddrs.join(" ");
-    const tried = this.#tried.get(name);
+    if (this.#dialing >= dialsAtOnceMax || named.length === 0) return false;
+    if (peers.isUp(peer) || this.#deps.isUnwanted(peer) || peer === self) return false;
+    const addresses = named.join(" ");
+    const tried = this.#tried.get(peer);
     const isRecent = tried !== undefined && tried.retryAtMs > nowMs;
     if (isRecent && tried.addresses === addresses) return false;
-    this.#tried.set(name, { retryAtMs: nowMs + (tried ? retryAfterMs : firstRetryMs), addresses });
-    void this.#dial(peer, tried === undefined);
+    this.#tried.set(peer, { retryAtMs: nowMs + (tried ? retryAfterMs : firstRetryMs), addresses });
+    void this.#dial(peer, named, tried === undefined);
     return true;
   }
 
-  async #dial(peer: PeerInfo, isFirst: boolean): Promise<void> {
+  async #dial(peer: PeerId, addresses: readonly string[], isFirst: boolean): Promise<void> {
+    const { clock, log, swarm } = this.#deps;
     this.#dialing++;
-    const signal = AbortSignal.any([timeoutSignal(netLimits.dialMs), this.#stopping.signal]);
+    const signal = AbortSignal.any([timeoutSignal(netLimits.dialMs, clock), this.#stopping.signal]);
     try {
-      const addresses = peer.multiaddrs.map((address) =>
-        address.encapsulate(`/p2p/${peer.id.toString()}`),
-      );
-      await this.#deps.node.dial(addresses, { signal });
+      const targets = addresses.map((address) => `${address}/p2p/${peer}`);
+      await swarm.dial(targets, { signal, force: false });
     } catch (error) {
-      if (isFirst) this.#deps.clock.after(firstRetryMs, () => this.requestSoon());
-      this.#deps.log.trace("cannot reach a peer from the DHT", {
-        peer: peer.id.toString(),
+      if (isFirst) clock.after(firstRetryMs, () => this.requestSoon());
+      log.trace("cannot reach a peer from the DHT", {
+        peer,
         reason: toCoterieError(error).message,
       });
     } finally {

@@ -22,18 +22,21 @@ import {
 import type { ConnectedPeers } from "../connections/connections.ts";
 import type { Dialer } from "../connections/dialer.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
-import { probeAddress } from "../paths/tcp-probe.ts";
+import type { Swarm } from "../swarm.ts";
 import { lastingAddresses, publishedAddresses, webAddressesMax } from "./lasting-addresses.ts";
 import type { RendezvousPort } from "./rendezvous-port.ts";
 
+export type Rendezvous = Pick<RendezvousPort, "port" | "fallbackPort" | "holds">;
+
 type KnownAddressesDeps = {
+  readonly swarm: Swarm;
   readonly book: AddressBook;
   /** Addresses that peers have signed, which no handshake has verified. */
   readonly advertised: AddressBook;
   readonly dialer: Dialer;
   readonly members: MemberRing;
   readonly peers: ConnectedPeers;
-  readonly rendezvous: RendezvousPort | undefined;
+  readonly rendezvous: Rendezvous | undefined;
   /** Addresses of tickets, with peer ids. */
   readonly bootstrap: readonly string[];
   /** IPs of the listen addresses, including `0.0.0.0` and `::`. */
@@ -105,8 +108,8 @@ export class KnownAddresses {
 
   /** The peer's bare, named, web and relayed addresses, the most promising first. */
   async addressesOf(peer: PeerId): Promise<string[]> {
-    const { advertised, dialer, rendezvous } = this.#deps;
-    const signed = await dialer.signedAddresses(peer);
+    const { advertised, swarm, rendezvous } = this.#deps;
+    const signed = await swarm.signedAddresses(peer);
     const claimed = signed.length > 0 ? signed : advertised.addressesOf(peer);
     const recorded = this.#recorded(peer);
     const all = [...recorded.slice(0, 1), ...this.#publishedBy(peer), ...claimed, ...recorded];
@@ -117,8 +120,8 @@ export class KnownAddresses {
 
   /** Saves a peer's own addresses, so that a laptop that met a server at home finds it from elsewhere. */
   async rememberAdvertised(peer: PeerId): Promise<void> {
-    const { advertised, clock, dialer } = this.#deps;
-    const kept = lastingAddresses(peer, await dialer.signedAddresses(peer));
+    const { advertised, clock, swarm } = this.#deps;
+    const kept = lastingAddresses(peer, await swarm.signedAddresses(peer));
     if (this.isInTicket(peer)) this.#met.add(peer);
     // A withdrawn web address must not live on in this node's tickets.
     for (const address of advertised.addressesOf(peer).filter(isWeb)) {
@@ -150,7 +153,7 @@ export class KnownAddresses {
   }
 
   async #dialHolder(address: string): Promise<void> {
-    await probeAddress(address);
+    await this.#deps.swarm.probe(address);
     const connection = await this.#deps.dialer.dialAnyone(address);
     if (this.#holders.size >= netLimits.addressBookPeersMax) this.#holders.clear();
     this.#holders.set(address, connection.remotePeer.toString());

@@ -8,6 +8,7 @@
  *
  * Time is counted in ticks, so an overloaded or sleeping machine, which skips ticks, waits longer.
  */
+import type { Connection } from "@libp2p/interface";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import { onTick } from "../../../core/ticks.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
@@ -19,7 +20,7 @@ import { requestGraft, serveGraftRequests } from "./patches/graft-requests.ts";
 type GossipRepairDeps = {
   readonly self: PeerId;
   readonly node: Libp2pNode;
-  readonly peers: ConnectedPeers;
+  readonly peers: ConnectedPeers<Connection>;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
@@ -130,7 +131,7 @@ export class GossipRepair {
     const ticks = (this.#outages.get(peer)?.ticks ?? 0) + 1;
     this.#outages.set(peer, { ticks, seenMs: clock.monotonicMs() });
     const step = repairStep(ticks);
-    const id = peers.idOf(peer);
+    const id = peers.allConnections(peer)[0]?.remotePeer;
     if (step === "wait" || id === undefined) return;
     log.debug("repairing gossip", { peer, step });
     if (step === "restart") this.#streams.restart(id);

@@ -28,7 +28,7 @@ export const punchProtocol = "/coterie/punch/1.0.0";
 
 type HolePuncherDeps = {
   readonly node: Libp2pNode;
-  readonly peers: ConnectedPeers;
+  readonly peers: ConnectedPeers<Connection>;
   readonly budget: DialLimiter;
   readonly clock: Clock;
   readonly random: Random;

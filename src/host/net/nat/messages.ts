@@ -21,11 +21,14 @@ export const relayProtocol = "/coterie/relay/1.0.0";
 /** From a relay to the other end. A frame names the member that wants to connect; its bytes follow. */
 export const relayedProtocol = "/coterie/relayed/1.0.0";
 
-export type RelayRequest =
+export type RelayQuestion =
   /** Asks to be dialled at one of these ports, at the IP from which it is connected. The answer is whether that worked. */
   | { readonly kind: "dialBack"; readonly ports: readonly number[] }
   /** Asks whether others can reach this member, and so the sender through it. */
-  | { readonly kind: "canRelay" }
+  | { readonly kind: "canRelay" };
+
+export type RelayRequest =
+  | RelayQuestion
   /** From here on, the stream is a connection with this peer. */
   | { readonly kind: "connect"; readonly peer: PeerId };
 

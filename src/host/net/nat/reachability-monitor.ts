@@ -1,18 +1,16 @@
 /** Asks members what `Reachability` wants to know, and announces the relays that it chooses. */
-import type { Connection } from "@libp2p/interface";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
-import { bareAddress, isWeb, portOf } from "../addresses.ts";
+import { isWeb, portOf } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
-import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
-import { encodeRelayRequest, framesOf, relayProtocol, type RelayRequest } from "./messages.ts";
+import type { RelayQuestion } from "./messages.ts";
 import { Reachability, type ReachQuestion } from "./reachability.ts";
-import { RelayTransport } from "./relay-transport.ts";
+import type { Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
 type ReachabilityMonitorDeps = {
-  readonly node: Libp2pNode;
+  readonly swarm: Swarm;
   readonly peers: ConnectedPeers;
   /** IPs of the listen addresses, including `0.0.0.0` and `::`. */
   readonly ownIps: readonly string[];
@@ -97,23 +95,19 @@ export class ReachabilityMonitor {
   }
 
   #update(): void {
-    const { clock, log, node, onRelays } = this.#deps;
+    const { clock, log, swarm, onRelays } = this.#deps;
     this.#refresh();
     const { relays } = this.#reachability;
     const isSame = relays.length === this.#announced.length;
     if (isSame && relays.every((relay) => this.#announced.includes(relay))) return;
     this.#announced = relays;
     log.debug("others reach this node through relays", { relays: relays.join(" ") });
-    for (const transport of node.services.inner.transportManager.getTransports()) {
-      if (transport instanceof RelayTransport) transport.announce(relays);
-    }
-    void node.services.identifyPush.push();
+    swarm.announceRelays(relays);
     clock.after(pushedAfterMs, onRelays);
   }
 
   #ports(): number[] {
-    const listening = this.#deps.node.services.inner.transportManager.getAddrs();
-    const own = listening.flatMap((address) => bareAddress(address) ?? []);
+    const own = this.#deps.swarm.listeningAddresses();
     const announced = this.#deps.announce.filter((address) => !isWeb(address));
     return [...new Set([...announced, ...own].map(portOf))].slice(0, netLimits.dialBackPortsMax);
   }
@@ -131,35 +125,17 @@ export class ReachabilityMonitor {
   }
 
   async #ask({ kind, peer }: ReachQuestion): Promise<boolean> {
-    const { log, peers, stopping } = this.#deps;
-    const request: RelayRequest = kind === "dialBack" ? { kind, ports: this.#ports() } : { kind };
+    const { clock, log, peers, stopping, swarm } = this.#deps;
+    const question: RelayQuestion = kind === "dialBack" ? { kind, ports: this.#ports() } : { kind };
     try {
       const connection = peers.directPath(peer);
       if (connection === undefined) return false;
-      return await send(connection, request, stopping);
+      const signal = AbortSignal.any([stopping, timeoutSignal(netLimits.dialMs, clock)]);
+      return await swarm.askRelay(connection, question, signal);
     } catch (error) {
       const reason = toCoterieError(error).message;
       log.debug("a member did not say whether others reach this node", { peer, kind, reason });
       return false;
     }
-  }
-}
-
-async function send(
-  connection: Connection,
-  request: RelayRequest,
-  stopping: AbortSignal,
-): Promise<boolean> {
-  const signal = AbortSignal.any([stopping, timeoutSignal(netLimits.dialMs)]);
-  const stream = await connection.newStream([relayProtocol], { signal });
-  const frames = framesOf(stream);
-  try {
-    await frames.write(encodeRelayRequest(request), { signal });
-    const answer = await frames.read({ signal });
-    await stream.close({ signal });
-    return answer.get(0) === 1;
-  } catch (error) {
-    stream.abort(error as Error);
-    throw error;
   }
 }

@@ -1,24 +1,18 @@
 /**
- * What this node does for members behind routers: it dials them back, so that they learn whether they can be reached, and relays
- * connections to them. Only members get that far, since every connection has passed the gate.
+ * What this node does for members behind routers: it answers their questions (relay-answers.ts), and relays connections to them. Only
+ * members get that far, since every connection has passed the gate.
  *
- * *Dial back.* The address has the IP from which the member is connected, so a node cannot be made to dial others. The member learns
- * only whether a complete handshake with its own key succeeded.
- *
- * *Relaying* is slowed down instead of cut off: libp2p's relays end a connection after 128 KiB, here `network.relayRate` can limit the
+ * Relaying is slowed down instead of cut off: libp2p's relays end a connection after 128 KiB, here `network.relayRate` can limit the
  * rate. Its places are limited, and shared fairly.
  */
 import type { Connection, Stream } from "@libp2p/interface";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
-import { ByteRateLimiter, type ByteRateLimits, TokenBuckets } from "../../../core/token-bucket.ts";
+import { ByteRateLimiter, type ByteRateLimits } from "../../../core/token-bucket.ts";
 import { parseRateLimit } from "../../../core/units.ts";
-import { addressAt, bareAddress, ipOf } from "../addresses.ts";
 import { Libp2pByteStream } from "../channels/byte-stream.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
-import type { Dialer } from "../connections/dialer.ts";
 import { FairPool } from "../channels/fair-pool.ts";
-import { listeningAddresses } from "../paths/tcp-probe.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
 import {
@@ -29,19 +23,18 @@ import {
   relayProtocol,
   sendFirstFrame,
 } from "./messages.ts";
+import type { RelayAnswers } from "./relay-answers.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 
 type RelayServiceDeps = {
   readonly node: Libp2pNode;
-  readonly peers: ConnectedPeers;
-  readonly dialer: Dialer;
+  readonly peers: ConnectedPeers<Connection>;
+  readonly relayAnswers: RelayAnswers;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
   /** Ends all relayed connections. */
   readonly stopping: AbortSignal;
-  /** Whether others should advertise this node as their relay. It relays on request either way. */
-  isGoodRelay(): boolean;
   rates(): ByteRateLimits;
 };
 
@@ -57,10 +50,6 @@ export function relayRates(setting: string, isMetered: boolean): ByteRateLimits 
 
 export class RelayService {
   readonly #deps: RelayServiceDeps;
-  readonly #dialBacks = new TokenBuckets({
-    burst: netLimits.dialBacksBurst,
-    perSecond: netLimits.dialBacksPerSecond,
-  });
   readonly #rates: ByteRateLimiter;
   /** Streams of relayed connections, by the member that opened them. */
   readonly #relayed: FairPool<Stream>;
@@ -105,41 +94,9 @@ export class RelayService {
       await this.#relay(frames.unwrap(), connection, request.peer, signal);
       return;
     }
-    const isYes =
-      request.kind === "canRelay"
-        ? this.#deps.isGoodRelay()
-        : await this.#dialBack(connection, request.ports, signal);
+    const isYes = await this.#deps.relayAnswers.answer(connection, request, signal);
     await frames.write(Uint8Array.of(Number(isYes)), { signal });
     await stream.close({ signal });
-  }
-
-  async #dialBack(
-    { remoteAddr, remotePeer }: Connection,
-    ports: readonly number[],
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const { clock, dialer, log, peers } = this.#deps;
-    const peer = remotePeer.toString();
-    const seen = bareAddress(remoteAddr);
-    if (seen === undefined || !this.#dialBacks.take(peer, clock.monotonicMs())) {
-      throw new CoterieError("OVERLOADED", "this member asks too often to be dialled back");
-    }
-    const withinMs = netLimits.dialBackMs + 2 * peers.roundTripMs(peer);
-    const addresses = ports.map((port) => addressAt(ipOf(seen), port));
-    const [address] = await listeningAddresses(addresses, withinMs);
-    if (address === undefined) return false;
-    try {
-      const opened = await dialer.dialPeer(peer, [address], { signal, force: true });
-      if (peers.staysUpWithout(opened)) await opened.close();
-      return true;
-    } catch (error) {
-      log.debug("something else answers at the address of a member", {
-        peer,
-        address,
-        reason: toCoterieError(error).message,
-      });
-      return false;
-    }
   }
 
   async #relay(stream: Stream, from: Connection, to: PeerId, signal: AbortSignal): Promise<void> {

@@ -1,7 +1,7 @@
 /** Decides how many connections a node accepts, and how many it seeks among whichever peers discovery finds. */
-import type { Connection } from "@libp2p/interface";
 import type { Clock, PeerId, Random } from "../../../core/ports.ts";
 import { netLimits } from "../limits.ts";
+import type { PeerConnection } from "../swarm.ts";
 import type { RosterView } from "../types.ts";
 import { type Group, isSmall } from "./selection.ts";
 
@@ -49,7 +49,7 @@ export class Capacity {
   }
 
   /** Takes a lent connection back in time, since older releases ignore referrals. */
-  onOpened(connection: Connection): void {
+  onOpened(connection: PeerConnection): void {
     const isOver = (): boolean => this.#deps.connections() > this.#inboundMax;
     if (connection.direction !== "inbound" || !isOver()) return;
     const cancel = this.#deps.clock.after(netLimits.newcomerStayMs, () => {

@@ -1,5 +1,4 @@
 /** Carries out what `selection.ts` chooses, and dials other members on demand. */
-import type { Stream } from "@libp2p/interface";
 import { Alarm } from "../../../core/alarm.ts";
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import { raceSignal, settledWithin } from "../../../core/concurrency.ts";
@@ -9,6 +8,7 @@ import type { ReconnectQueue } from "../connections/reconnect.ts";
 import { netLimits } from "../limits.ts";
 import type { FailureLog } from "../paths/failure-log.ts";
 import type { PathFinder } from "../paths/path-finder.ts";
+import type { PeerConnection, PeerStream } from "../swarm.ts";
 import type { Presence } from "./member-ring.ts";
 import { Parting, type PartingDeps } from "./parting.ts";
 import {
@@ -76,8 +76,10 @@ export class Neighbours {
     deps.stopping.addEventListener("abort", () => this.#evaluation.stop());
   }
 
-  register(): Promise<void> {
-    return this.#parting.register((request) => this.#agrees(request));
+  /** Returns true if the link closes, which the peer then does. */
+  answerPartRequest(connection: PeerConnection, isReferral: boolean): boolean {
+    const request = { peer: connection.remotePeer.toString(), isReferral };
+    return this.#parting.answer(request.peer, () => this.#agrees(request));
   }
 
   setPresence(peer: PeerId, presence: Presence | undefined): void {
@@ -201,12 +203,12 @@ export class Neighbours {
   }
 
   #isBusy(peer: PeerId): boolean {
-    const { node, peers, clock } = this.#deps;
+    const { swarm, clock } = this.#deps;
     // some streams stay open unused, such as the pushes of private namespaces
-    const isWorking = ({ protocol, timeline }: Stream): boolean =>
+    const isWorking = ({ protocol, timeline }: PeerStream): boolean =>
       lastingProtocols.test(protocol) ||
       (!standingProtocols.test(protocol) && clock.wallMs() - timeline.open < netLimits.linkUsedMs);
-    const connections = node.getConnections(peers.idOf(peer));
+    const connections = swarm.connections(peer);
     return this.#deps.hasChannels(peer) || connections.some((one) => one.streams.some(isWorking));
   }
 

@@ -1,22 +1,18 @@
 /**
  * Closes links by agreement, since a plain close makes the peer redial and probe. Layout: docs/reference/formats/wire.md, "Parting".
  */
-import type { Connection, Stream } from "@libp2p/interface";
-import { badFormat } from "../../../core/codec.ts";
 import { settledWithin } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
-import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
-import { framesOf } from "../nat/messages.ts";
+import { partProtocol } from "../protocol-ids.ts";
+import type { PeerConnection, Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 import type { PartRequest } from "./selection.ts";
 
-export const partProtocol = "/coterie/part/1.0.0";
-
 export type PartingDeps = {
-  readonly node: Libp2pNode;
+  readonly swarm: Swarm;
   readonly peers: ConnectedPeers;
   readonly clock: Clock;
   readonly log: Log;
@@ -25,35 +21,22 @@ export type PartingDeps = {
 
 export class Parting {
   readonly #deps: PartingDeps;
-  readonly #supported = new WeakSet<Connection>();
+  readonly #supported = new WeakSet<PeerConnection>();
   readonly #pending = new Map<PeerId, Promise<void>>();
 
   constructor(deps: PartingDeps) {
     this.#deps = deps;
-    deps.node.addEventListener("peer:identify", ({ detail }) => {
-      if (detail.protocols.includes(partProtocol)) this.#supported.add(detail.connection);
+    deps.swarm.onIdentify(({ connection, protocols }) => {
+      if (protocols.includes(partProtocol)) this.#supported.add(connection);
     });
   }
 
-  /** Call this before the node listens: identify sends the list of protocols. */
-  async register(agrees: (request: PartRequest) => boolean): Promise<void> {
-    const answer = async (stream: Stream, connection: Connection): Promise<void> => {
-      const peer = connection.remotePeer.toString();
-      const signal = timeoutSignal(netLimits.partMs);
-      const frames = framesOf(stream);
-      const isReferral = decodeFlag((await frames.read({ signal })).subarray());
-      const isAgreed = this.#pending.has(peer) || agrees({ peer, isReferral });
-      // the peer closes first, so that it has the answer by then
-      if (isAgreed) void this.#track(peer, this.#close(connection, netLimits.partMs));
-      await frames.write(Uint8Array.of(Number(isAgreed)), { signal });
-      await stream.close({ signal });
-    };
-    await this.#deps.node.handle(
-      partProtocol,
-      (stream, connection) =>
-        answer(stream, connection).catch((error: unknown) => stream.abort(toCoterieError(error))),
-      { maxInboundStreams: 2 },
-    );
+  /** Returns true if this node has asked the same, or `agrees`. */
+  answer(peer: PeerId, agrees: () => boolean): boolean {
+    const isAgreed = this.#pending.has(peer) || agrees();
+    // the peer closes first, so that it has the answer by then
+    if (isAgreed) void this.#track(peer, this.#close(peer, netLimits.partMs));
+    return isAgreed;
   }
 
   isSupportedBy(peer: PeerId): boolean {
@@ -77,28 +60,22 @@ export class Parting {
   }
 
   async #ask({ peer, isReferral }: PartRequest): Promise<void> {
-    const { peers, log, metrics } = this.#deps;
+    const { clock, peers, log, metrics, swarm } = this.#deps;
     const [connection] = peers.connections(peer);
     if (connection === undefined) return;
-    const signal = timeoutSignal(netLimits.partMs);
-    let stream: Stream | undefined;
     metrics.count(isReferral ? "net.referrals" : "net.part_requests");
     try {
-      stream = await connection.newStream([partProtocol], { signal });
-      const frames = framesOf(stream);
-      await frames.write(Uint8Array.of(Number(isReferral)), { signal });
-      const isAgreed = decodeFlag((await frames.read({ signal })).subarray());
-      await (isAgreed ? this.#close(connection, 0) : stream.close({ signal }));
+      const signal = timeoutSignal(netLimits.partMs, clock);
+      if (await swarm.askToPart(connection, isReferral, signal)) await this.#close(peer, 0);
     } catch (error) {
-      const failure = toCoterieError(error);
-      stream?.abort(failure);
-      log.debug("a peer did not say whether its link may close", { peer, reason: failure.message });
+      const { message: reason } = toCoterieError(error);
+      log.debug("a peer did not say whether its link may close", { peer, reason });
     }
   }
 
-  async #close({ remotePeer }: Connection, afterMs: number): Promise<void> {
-    const { node, peers, clock } = this.#deps;
-    const closing = node.getConnections(remotePeer).map(async (connection) => {
+  async #close(peer: PeerId, afterMs: number): Promise<void> {
+    const { swarm, peers, clock } = this.#deps;
+    const closing = swarm.connections(peer).map(async (connection) => {
       const cancel = clock.after(afterMs, () => {
         connection.close().catch((error: Error) => connection.abort(error));
       });
@@ -108,19 +85,14 @@ export class Parting {
     const closed = Promise.all(closing);
     // A dial that only verifies an address can arrive after the agreement, and be the last to close.
     const latecomersClosed = closed.then(() => {
-      const latecomers = node.getConnections(remotePeer);
+      const latecomers = swarm.connections(peer);
       return settledWithin(clock, netLimits.partMs, Promise.all(latecomers.map(untilClosed)));
     });
-    void peers.closeByAgreement(remotePeer.toString(), latecomersClosed);
+    void peers.closeByAgreement(peer, latecomersClosed);
     await closed;
   }
 }
 
-function untilClosed(connection: Connection): Promise<unknown> {
+function untilClosed(connection: PeerConnection): Promise<void> {
   return new Promise((resolve) => connection.addEventListener("close", resolve, { once: true }));
-}
-
-function decodeFlag(frame: Uint8Array): boolean {
-  if (frame.length !== 1 || frame[0]! > 1) badFormat("neither 0 nor 1");
-  return frame[0] === 1;
 }

@@ -14,15 +14,16 @@ import type { AddressSearch } from "../discovery/address-search.ts";
 import type { KnownAddresses } from "../discovery/known-addresses.ts";
 import { netLimits } from "../limits.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
+import type { Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 import type { SearchObserver } from "../types.ts";
 import { addressesToTry, type Goal, relaysToTry } from "./choice.ts";
 import type { FailureLog } from "./failure-log.ts";
 import { type PathErrors, racePaths } from "./race.ts";
-import { probeAddress } from "./tcp-probe.ts";
 
 type PathFinderDeps = {
   readonly self: PeerId;
+  readonly swarm: Swarm;
   readonly members: MemberRing;
   readonly peers: ConnectedPeers;
   readonly routes: KnownAddresses;
@@ -78,10 +79,11 @@ export class PathFinder {
 
   /** The search of a dial, for people to watch: it asks others first, even if the member is connected or its address is known. */
   async lookUp(peer: PeerId, observer: SearchObserver): Promise<string[]> {
-    const { failures, routes, search } = this.#deps;
+    const { clock, failures, routes, search } = this.#deps;
     const attempt: Attempt = { peer, goal: "any", number: 0, errors: new Map() };
     const answered: string[] = [];
-    for await (const found of search.askOthers(peer, timeoutSignal(netLimits.dialMs), observer)) {
+    const signal = timeoutSignal(netLimits.dialMs, clock);
+    for await (const found of search.askOthers(peer, signal, observer)) {
       for (const address of found) answered.push(address);
       await this.#raceFound(attempt, found);
       if (found.length > 0 && this.#isOver(attempt)) break;
@@ -111,9 +113,9 @@ export class PathFinder {
   }
 
   async #search(attempt: Attempt, policy: SearchPolicy): Promise<void> {
-    const { search } = this.#deps;
+    const { clock, search } = this.#deps;
     if (this.#isOver(attempt)) return;
-    const signal = timeoutSignal(netLimits.dialMs);
+    const signal = timeoutSignal(netLimits.dialMs, clock);
     for await (const found of search.find(attempt.peer, signal)) {
       await this.#raceFound(attempt, found);
       const isSlow = [...attempt.errors.values()].some(({ code }) => code === "TIMEOUT");
@@ -134,7 +136,7 @@ export class PathFinder {
   }
 
   async #race(attempt: Attempt, addresses: readonly string[]): Promise<void> {
-    const { clock, dialer, metrics, peers } = this.#deps;
+    const { clock, dialer, metrics, peers, swarm } = this.#deps;
     const { peer, goal, number, errors } = attempt;
     const relayed = (): string[] =>
       this.#relayedAddresses(peer, addresses).filter((address) => !errors.has(address));
@@ -147,7 +149,7 @@ export class PathFinder {
       ),
       web: goal === "tcp" ? [] : addressesToTry(addresses.filter(isWeb), number),
       relayed: goal === "any" ? relayed : () => [],
-      probe: probeAddress,
+      probe: (address) => swarm.probe(address),
       dial: async (address) => {
         // A dial that is not forced joins one that libp2p has begun, which saves a handshake.
         const isFirst = dials++ === 0 && !peers.isUp(peer);

@@ -1,5 +1,4 @@
 /** Carries out what `choice.ts` decides for connected members. `ReconnectQueue` redials the others. */
-import type { Connection, Stream } from "@libp2p/interface";
 import { settledWithin } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
@@ -7,10 +6,9 @@ import { onTick } from "../../../core/ticks.ts";
 import { bulkProtocol } from "../channels/bulk-handshake.ts";
 import { type ConnectedPeers, pathKindOf } from "../connections/connections.ts";
 import type { ConnectionMonitor } from "../connections/keep-alive.ts";
-import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
-import type { HolePuncher } from "../nat/hole-punching.ts";
 import { relayedProtocol, relayProtocol } from "../nat/messages.ts";
+import type { PeerConnection, PeerStream, Swarm } from "../swarm.ts";
 import {
   type Goal,
   goalOf,
@@ -25,20 +23,19 @@ import type { PathFinder } from "./path-finder.ts";
 
 type PathKeeperDeps = {
   readonly self: PeerId;
-  readonly node: Libp2pNode;
+  readonly swarm: Swarm;
   readonly peers: ConnectedPeers;
   readonly pulse: ConnectionMonitor;
   readonly finder: PathFinder;
-  readonly puncher: HolePuncher;
   readonly failures: FailureLog;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
   readonly stopping: AbortSignal;
-  isTunnel(stream: Stream): boolean;
+  isTunnel(stream: PeerStream): boolean;
 };
 
-type OpenPath = Path & { readonly connection: Connection };
+type OpenPath = Path & { readonly connection: PeerConnection };
 type Search = { readonly goal: Goal; attempts: number; dueAtMs: number };
 
 /** A peer that was busy answers on all its paths within this time. */
@@ -49,22 +46,22 @@ export class PathKeeper {
   /** Members with anything but a single TCP path that answers. The others cost nothing per tick. */
   readonly #unsettled = new Set<PeerId>();
   readonly #searches = new Map<PeerId, Search>();
-  readonly #confirming = new WeakSet<Connection>();
-  readonly #confirmedAtMs = new WeakMap<Connection, number>();
+  readonly #confirming = new WeakSet<PeerConnection>();
+  readonly #confirmedAtMs = new WeakMap<PeerConnection, number>();
   /** The start of the silence for which a path was last vacated. */
-  readonly #vacated = new WeakMap<Connection, number | undefined>();
+  readonly #vacated = new WeakMap<PeerConnection, number | undefined>();
   readonly #replacedHandlers = new Set<(peer: PeerId) => void>();
 
   constructor(deps: PathKeeperDeps) {
     this.#deps = deps;
     deps.peers.onPathChange((peer) => this.#evaluate(peer));
-    deps.node.addEventListener("peer:identify", ({ detail }) => {
+    deps.swarm.onIdentify(({ connection }) => {
       // An identify message on an older connection announces new addresses.
-      const ageMs = deps.clock.wallMs() - detail.connection.timeline.open;
-      if (ageMs > netLimits.pathSettleMs) this.#searches.delete(detail.peerId.toString());
+      const ageMs = deps.clock.wallMs() - connection.timeline.open;
+      if (ageMs > netLimits.pathSettleMs) this.#searches.delete(connection.remotePeer.toString());
     });
-    deps.node.addEventListener("connection:close", ({ detail }) => {
-      if (deps.peers.silentSinceMs(detail) !== undefined) this.#reportReplaced(detail);
+    deps.swarm.onClose((connection) => {
+      if (deps.peers.silentSinceMs(connection) !== undefined) this.#reportReplaced(connection);
     });
   }
 
@@ -100,7 +97,7 @@ export class PathKeeper {
     for (const action of pathActions(paths, self < peer, clock.monotonicMs())) this.#apply(action);
   }
 
-  #describe(connection: Connection): OpenPath {
+  #describe(connection: PeerConnection): OpenPath {
     const { openedAtMs, heardAtMs } = this.#deps.pulse.activityOf(connection);
     return {
       connection,
@@ -113,14 +110,14 @@ export class PathKeeper {
     };
   }
 
-  #trafficOn({ streams }: Connection): Path["carries"] {
+  #trafficOn({ streams }: PeerConnection): Path["carries"] {
     if (streams.some((stream) => this.#isTunnel(stream))) return "tunnels";
     if (streams.some(({ protocol }) => protocol === bulkProtocol)) return "transfers";
     return streams.length > 0 ? "streams" : "nothing";
   }
 
   /** A relayed connection may have tunnels inside, and its own ends decide when to drop it. */
-  #isTunnel(stream: Stream): boolean {
+  #isTunnel(stream: PeerStream): boolean {
     return (
       [relayProtocol, relayedProtocol].includes(stream.protocol) || this.#deps.isTunnel(stream)
     );
@@ -150,7 +147,7 @@ export class PathKeeper {
     }
   }
 
-  async #confirm(connection: Connection): Promise<void> {
+  async #confirm(connection: PeerConnection): Promise<void> {
     const { clock, pulse } = this.#deps;
     if (this.#confirming.has(connection)) return;
     this.#confirming.add(connection);
@@ -162,7 +159,7 @@ export class PathKeeper {
     this.#evaluate(connection.remotePeer.toString());
   }
 
-  #reportReplaced(silent: Connection): void {
+  #reportReplaced(silent: PeerConnection): void {
     const { log, metrics, peers, stopping } = this.#deps;
     const peer = silent.remotePeer.toString();
     const isReported = this.#vacated.get(silent) === peers.silentSinceMs(silent);
@@ -190,12 +187,12 @@ export class PathKeeper {
 
   /** A plain dial gets a head start, since it also allows sockets for bulk transfers. */
   async #punch(peer: PeerId, dialling: Promise<void>): Promise<void> {
-    const { clock, failures, peers, puncher } = this.#deps;
+    const { clock, failures, peers, swarm } = this.#deps;
     await settledWithin(clock, netLimits.directHeadStartMs, dialling);
     const [connection] = peers.connections(peer);
     if (connection === undefined || connection.direct) return;
     try {
-      await puncher.punch(connection);
+      await swarm.punch(connection);
     } catch (error) {
       failures.recordPunch(peer, toCoterieError(error));
     }

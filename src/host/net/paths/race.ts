@@ -8,7 +8,6 @@
  * Web addresses get no probe, which would bypass the proxy. They do not wait for a turn either,
  * since some firewalls accept every TCP connection and then let it hang.
  */
-import { setImmediate as afterPoll } from "node:timers/promises";
 import { settledWithin } from "../../../core/concurrency.ts";
 import { type CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
@@ -84,7 +83,7 @@ export async function racePaths(race: Race): Promise<PathErrors> {
     const pauseMs = Math.min(netLimits.directHeadStartMs, untilWebMs);
     await settledWithin(clock, pauseMs, Promise.race(pending.values()));
     // In a busy process, the timer fires before the answers to the probes have been read.
-    await afterPoll();
+    await clock.sleep(0);
   }
   return errors;
 }

@@ -27,12 +27,3 @@ export async function untilConnected(socket: Socket, withinMs: number): Promise<
   }, withinMs).unref();
   await promise.finally(() => clearTimeout(timer));
 }
-
-/** Returns the addresses at which something listens. */
-export async function listeningAddresses(
-  addresses: readonly string[],
-  withinMs?: number,
-): Promise<string[]> {
-  const probes = await Promise.allSettled(addresses.map((each) => probeAddress(each, withinMs)));
-  return addresses.filter((_, index) => probes[index]?.status === "fulfilled");
-}

@@ -4,7 +4,7 @@ import { CoterieError } from "../../../../src/core/errors.ts";
 import { limits } from "../../../../src/core/limits.ts";
 import type { FrameChannel } from "../../../../src/core/ports.ts";
 import { encodeFrameLength } from "../../../../src/host/net/channels/frame-stream.ts";
-import { syncProtocol } from "../../../../src/host/net/libp2p/libp2p.ts";
+import { syncProtocol } from "../../../../src/host/net/protocol-ids.ts";
 import { netLimits } from "../../../../src/host/net/limits.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { chain, connectedAll, insideOf, testNetwork, type TestNode, until } from "../fixture.ts";

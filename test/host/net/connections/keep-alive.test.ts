@@ -6,11 +6,11 @@ import { virtualClock } from "../fixture.ts";
 /** A monitor of one connection, whose pings are answered until `isCut` is set. */
 function monitored(latenciesMs: number[] = []) {
   const clock = virtualClock();
-  const node = Object.assign(new EventTarget(), { getConnections: () => [] });
   const restored = Promise.withResolvers<void>();
   const link = { isCut: false, isSilent: false, pings: [] as number[] };
-  const maConn = Object.assign(new EventTarget(), { bytesWritten: 0 });
-  const receive = () => maConn.dispatchEvent(new MessageEvent("message", { data: Buffer.of(0) }));
+  let bytesSent = 0;
+  const handlers = { open: (_connection: object) => {}, arrival: (_bytes: number) => {} };
+  const receive = () => handlers.arrival(1);
   const ping = async () => {
     link.pings.push(clock.monotonicMs() / 1_000);
     if (link.isCut) await restored.promise;
@@ -18,17 +18,23 @@ function monitored(latenciesMs: number[] = []) {
     return latenciesMs.shift() ?? 0;
   };
   const monitor = new ConnectionMonitor({
-    node: node as never,
+    swarm: {
+      ping,
+      connections: () => [],
+      bytesSent: () => bytesSent,
+      onOpen: (handler: typeof handlers.open) => (handlers.open = handler),
+      onArrival: (_: object, handler: typeof handlers.arrival) => (handlers.arrival = handler),
+    } as never,
     peers: {
       markSilent: () => void (link.isSilent = true),
       markHeard: () => void (link.isSilent = false),
-    },
+    } as never,
     clock,
     random: { ...systemRandom, float: () => 0.5 },
   });
   monitor.start();
-  const connection = { remotePeer: "a", status: "open", maConn, muxer: { ping } };
-  node.dispatchEvent(new CustomEvent("connection:open", { detail: connection }));
+  const connection = { remotePeer: "a", status: "open" };
+  handlers.open(connection);
   const pass = async (seconds: number, everyHalfSecond?: () => unknown) => {
     for (let half = 0; half < 2 * seconds; half++) {
       await new Promise(setImmediate);
@@ -45,7 +51,7 @@ function monitored(latenciesMs: number[] = []) {
     clock,
     pass,
     receive,
-    send: () => maConn.bytesWritten++,
+    send: () => bytesSent++,
   };
 }
 
@@ -62,11 +68,11 @@ test("after waking, a connection is silent within a second despite unread data, 
 });
 
 test("a connection whose answer waits behind other data is not silent", async () => {
-  const { link, monitor, pass, receive } = monitored();
+  const { clock, link, monitor, pass, receive } = monitored();
   await pass(8);
   link.isCut = true;
   monitor.checkAll();
-  await new Promise(setImmediate);
+  await clock.pass(0);
   receive();
   await pass(4);
   expect(link.isSilent).toBe(false);

@@ -1,7 +1,6 @@
 import { generateKeyPair } from "@libp2p/crypto/keys";
-import type { PeerId, PeerInfo } from "@libp2p/interface";
+import type { PeerId } from "@libp2p/interface";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
-import { multiaddr } from "@multiformats/multiaddr";
 import { expect, onTestFinished, test } from "vitest";
 import { DhtDiscovery } from "../../../../src/host/net/discovery/discovery.ts";
 import { systemClock, systemRandom } from "../../../../src/host/system.ts";
@@ -56,23 +55,21 @@ test("a member that names a peer with another kind of key does not end the searc
     await idOf("Ed25519"),
     await idOf("Ed25519"),
   ];
-  const multiaddrs = [multiaddr("/ip4/127.0.0.1/tcp/1")];
-  const closer: PeerInfo[] = [await idOf("secp256k1"), other].map((id) => ({ id, multiaddrs }));
+  const named = [await idOf("secp256k1"), other].map((id) => [
+    id.toString(),
+    ["/ip4/127.0.0.1/tcp/1"],
+  ]);
   const dialled: string[] = [];
-  async function* sendRequest() {
-    yield { name: "PEER_RESPONSE", closer };
-  }
   const roster = new Roster(new Uint8Array(32));
   const discovery = new DhtDiscovery({
-    node: {
-      peerId: self,
-      services: { dht: { network: { sendRequest } } },
-      dial: async (addresses: unknown[]) => void dialled.push(String(addresses[0])),
+    self: self.toString(),
+    swarm: {
+      findNode: async () => named,
+      dial: async (addresses: string[]) => void dialled.push(addresses[0]!),
     },
     peers: {
       size: 1,
       names: () => [neighbour.toString()],
-      idOf: () => neighbour,
       isUp: () => false,
       onChange: () => undefined,
     },

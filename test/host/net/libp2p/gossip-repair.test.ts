@@ -8,7 +8,7 @@ import { decodeUtf8, encodeUtf8 } from "../../../../src/core/codec.ts";
 import { settledWithin } from "../../../../src/core/concurrency.ts";
 import type { Clock } from "../../../../src/core/ports.ts";
 import { onTick } from "../../../../src/core/ticks.ts";
-import { pingConnection } from "../../../../src/host/net/connections/keep-alive.ts";
+import type { PingableConnection } from "../../../../src/host/net/libp2p/libp2p.ts";
 import { type GossipRouter, gossipsubProtocol } from "../../../../src/host/net/libp2p/gossipsub.ts";
 import { startNet } from "../../../../src/host/net/network.ts";
 import { systemClock } from "../../../../src/host/system.ts";
@@ -52,7 +52,7 @@ async function tick(each: TestNode, count: number): Promise<void> {
 
 /** A connection that only verifies an address can close at any time. */
 async function untilAnsweredOrClosed(connection: Connection): Promise<void> {
-  const answer = pingConnection(connection);
+  const answer = (connection as PingableConnection).muxer.ping({});
   while (connection.status === "open") if (await settledWithin(systemClock, 100, answer)) return;
   answer.catch(() => undefined);
 }

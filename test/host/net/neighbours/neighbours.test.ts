@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { concatBytes } from "../../../../src/core/codec.ts";
 import { sha256 } from "../../../../src/core/identity.ts";
 import { framesOf } from "../../../../src/host/net/nat/messages.ts";
-import { partProtocol } from "../../../../src/host/net/neighbours/parting.ts";
+import { partProtocol } from "../../../../src/host/net/protocol-ids.ts";
 import type { NetDeps } from "../../../../src/host/net/network.ts";
 import {
   chain,
