@@ -50,8 +50,8 @@ export class Connection {
 
   /** Opens this end at once, and the other when word of it arrives. */
   establish(): void {
-    this.carry("connected", undefined, () => this.other.#open());
-    this.#open();
+    this.carry("connected", undefined, () => this.other.open());
+    this.open();
   }
 
   get clock(): ProcessClock {
@@ -163,7 +163,7 @@ export class Connection {
     return this.#channels;
   }
 
-  #open(): void {
+  open(): void {
     if (!this.owner.isRunning || this.owner.isBanned(this.peer)) {
       this.#sayGoodbye();
       return;

@@ -21,6 +21,8 @@ const eventsPerTurn = 64;
 /** A power of two, so that sums and differences of times are exact and no timer is early by a rounding. */
 const ticksPerMs = 1_024;
 
+export type Time = Pick<VirtualTime, "nowMs" | "at" | "after">;
+
 export class VirtualTime {
   #nowMs = 0;
   #order = 0;
@@ -126,7 +128,7 @@ function isBefore(a: Event, b: Event): boolean {
  * which end with the process and wait while it is stopped.
  */
 export class ProcessClock implements Clock {
-  readonly #time: VirtualTime;
+  readonly #time: Time;
   readonly #startedMs: number;
   readonly #wallMs: () => number;
   readonly #timers = new Set<() => void>();
@@ -137,7 +139,7 @@ export class ProcessClock implements Clock {
   #busyUntilMs = 0;
   #spentMs = 0;
 
-  constructor(time: VirtualTime, wallMs: () => number) {
+  constructor(time: Time, wallMs: () => number) {
     this.#time = time;
     this.#startedMs = time.nowMs;
     this.#wallMs = wallMs;

@@ -5,7 +5,7 @@
 import type { PeerId } from "../src/core/ports.ts";
 import type { Prng } from "./prng.ts";
 import type { Trace } from "./trace.ts";
-import type { VirtualTime } from "./virtual-clock.ts";
+import type { Time } from "./virtual-clock.ts";
 
 /** From one node to another. */
 export type Direction = {
@@ -21,14 +21,14 @@ export type Direction = {
 };
 
 export class Wires {
-  readonly time: VirtualTime;
+  readonly time: Time;
   readonly prng: Prng;
   readonly trace: Trace;
   readonly #directions = new Map<string, Direction>();
   readonly #pipes = new Set<Pipe>();
   readonly #delayMs: number;
 
-  constructor(time: VirtualTime, prng: Prng, trace: Trace, delayMs: number) {
+  constructor(time: Time, prng: Prng, trace: Trace, delayMs: number) {
     this.time = time;
     this.prng = prng;
     this.trace = trace;

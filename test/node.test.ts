@@ -6,7 +6,7 @@ import { getRegister } from "../src/crdt/register.ts";
 import { stateLimits } from "../src/state/limits.ts";
 import { makeBatch, register, stampOf, testWriter } from "./state/fixture.ts";
 import { codedError } from "./support/coded-error.ts";
-import { digestOf, meet, network, startNode, type TestNode, until } from "./support/memory-node.ts";
+import { digestOf, meet, network, startNode, type TestNode, until } from "./support/test-node.ts";
 
 function valueAt({ state }: TestNode, key: string): string | undefined {
   const record = getRegister(state, "default", key);
@@ -26,6 +26,7 @@ describe("two nodes", () => {
     }
     await Promise.all(writes);
     await put(a, "both", "first");
+    await b.clock.sleep(1);
     await put(b, "both", "second");
     expect(digestOf(a)).not.toBe(digestOf(b));
     a.net.connect(b.net);
@@ -45,7 +46,7 @@ describe("two nodes", () => {
     await put(a, "k", "1");
     await until(() => valueAt(b, "k") === "1");
     expect(b.net.verdicts).toContain("accept");
-    a.net.gossips = false;
+    a.net.internet.wires.direction(a.net.self, b.net.self).drops = 1;
     await put(a, "lost", "2");
     a.net.disconnect(b.net);
     a.net.connect(b.net);
@@ -73,7 +74,7 @@ describe("two nodes", () => {
     const before = a.metrics.duration("write.durable").sumMs;
     const release = a.store.hold();
     const written = put(a, "k", "1");
-    a.clock.aheadMs += 700;
+    await a.clock.sleep(700);
     release();
     await written;
     expect(a.metrics.duration("write.durable").sumMs - before).toBeGreaterThanOrEqual(700);
@@ -135,7 +136,7 @@ describe("two nodes", () => {
     a.net.connect(b.net);
     await until(() => digestOf(a) === digestOf(b));
     expect(a.state.namespaces().length).toBeGreaterThanOrEqual(280);
-    expect(a.net.topics().length).toBe(2);
+    expect(a.net.gossip.topics().length).toBe(2);
   });
 
   test("write to namespaces that the other one created", async () => {
@@ -156,7 +157,7 @@ describe("two nodes", () => {
       );
       await Promise.all(writes);
       a.net.connect(b.net);
-      for (let turn = 0; turn < round * 3; turn++) await new Promise(setImmediate);
+      await a.clock.sleep(2 * round);
       a.net.disconnect(b.net);
     }
     a.net.connect(b.net);
@@ -358,20 +359,21 @@ describe("a driver that is stopped", () => {
       "somebody",
     );
     a.net.connect(b.net);
-    await until(() => a.net.channels.length > 0);
+    const { channels } = a.net.to(b.net.self)!;
+    await until(() => channels.size > 0);
     const waiting = put(a, "waiting", "v");
-    expect(a.clock.timers.size).toBeGreaterThan(0);
+    expect(a.clock.pending).toBeGreaterThan(0);
     a.node.stop();
-    expect(a.clock.timers.size).toBe(0);
+    expect([a.clock.pending, channels.size]).toEqual([0, 0]);
     await codedError(() => waiting, "SHUTTING_DOWN");
     await codedError(() => put(a, "late", "v"), "SHUTTING_DOWN");
     const writes = a.store.writes;
     void a.net.deliver(stateTopic(network), encodeBundleMessage(new Uint8Array(9))!, "b");
     a.net.disconnect(b.net);
     a.net.connect(b.net);
-    for (let turn = 0; turn < 50; turn++) await new Promise(setImmediate);
-    expect(a.clock.timers.size).toBe(0);
+    await b.clock.sleep(1_000);
+    expect(a.clock.pending).toBe(0);
     expect(a.store.writes).toBe(writes);
-    expect(a.net.channels.every((channel) => channel.dead)).toBe(true);
+    expect(a.net.to(b.net.self)!.channels.size).toBe(0);
   });
 });

@@ -6,7 +6,7 @@ import type { Clock } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
 import { DenyList } from "../../src/host/net/connections/connection-gater.ts";
 import { manualClock } from "../host/net/fixture.ts";
-import { MeshNet } from "../support/memory-network.ts";
+import { TestNet } from "../support/test-net.ts";
 import { silentLog } from "../support/silent-log.ts";
 
 const proven = { code: "BAD_FORMAT", reason: "test" } as const;
@@ -14,11 +14,11 @@ const habit = { code: "REFUSED", reason: "test" } as const;
 
 function bench(): {
   clock: Clock & { pass(ms: number): void };
-  net: MeshNet;
+  net: TestNet;
   conducts: PeerPenalties;
 } {
   const clock = manualClock();
-  const net = new MeshNet("self");
+  const net = new TestNet("self");
   const parts = { clock, net, log: silentLog, metrics: createMetrics() };
   return { clock, net, conducts: new PeerPenalties(parts) };
 }

@@ -14,15 +14,16 @@ import {
 import { joinBatch, splitBatch } from "../../src/state/bundle.ts";
 import { type Batch, makeBatch, register, stampOf, testWriter } from "../state/fixture.ts";
 import { codedError } from "../support/coded-error.ts";
-import { MeshNet } from "../support/memory-network.ts";
+import type { TestNet } from "../support/test-net.ts";
 import {
   digestOf,
   network,
   meet,
+  startNet,
   startNode,
   type TestNode,
   until,
-} from "../support/memory-node.ts";
+} from "../support/test-node.ts";
 
 const topic = stateTopic(network);
 const alice = testWriter("alice");
@@ -46,14 +47,14 @@ function announced(batch: Batch): { message: Uint8Array; body: Uint8Array } {
 }
 
 /** A peer that answers body requests with `answer`. */
-function peerOf(node: TestNode, name: string, answer: () => Uint8Array[]): MeshNet {
-  const peer = new MeshNet(testWriter(name).identity.peer);
+function peerOf(node: TestNode, name: string, answer: () => Uint8Array[]): TestNet {
+  const peer = startNet(name);
   peer.answerPulls(answer);
   peer.connect(node.net);
   return peer;
 }
 
-function tell(node: TestNode, message: Uint8Array, from: MeshNet): Promise<ValidationResult> {
+function tell(node: TestNode, message: Uint8Array, from: TestNet): Promise<ValidationResult> {
   return Promise.resolve(node.net.deliver(topic, message, from.self));
 }
 
@@ -63,6 +64,7 @@ describe("a large batch", () => {
     for (const [index, node] of nodes.slice(1).entries()) await meet(nodes[index]!, node);
     await meet(nodes[0]!, nodes[3]!);
     await until(() => nodes.every((node) => digestOf(node) === digestOf(nodes[0]!)));
+    await until(() => nodes.every(({ net }) => net.gossip.meshPeers(topic).length === 2));
     const entries = Array.from({ length: 100 }, (_, index) =>
       register(`k ${index}`, "v".repeat(64)),
     );
@@ -87,6 +89,7 @@ describe("a large batch", () => {
       return sessions > 0 && active === 0;
     };
     await until(() => digestOf(a) === digestOf(b) && isQuiet(a) && isQuiet(b));
+    await a.clock.sleep(2_000); // The first write may still be announced.
     const { sessions } = b.node.syncStatus();
     await a.node.write("default", [register("large", "x".repeat(200_000))]);
     await until(() => digestOf(a) === digestOf(b));
@@ -126,7 +129,7 @@ describe("an announcement", () => {
     forged[80]! ^= 1;
     expect(await tell(a, forged, peer)).toBe("reject");
     expect(await tell(a, message.subarray(0, 200), peer)).toBe("reject");
-    expect(peer.channels.length).toBe(0);
+    expect(a.node.pullTraffic().bytesIn).toBe(0);
   });
 
   test("of a body that its header does not cover is rejected", async () => {
@@ -155,10 +158,10 @@ describe("an announcement", () => {
     const { message, body } = announced(batchNow(a));
     const silent = peerOf(a, "silent", () => []);
     const helpful = peerOf(a, "helpful", () => encodeBodyResponse(body));
-    silent.subscribe(topic);
-    helpful.subscribe(topic);
-    await silent.publish(topic, message);
-    await helpful.publish(topic, message);
+    silent.gossip.subscribe(topic);
+    helpful.gossip.subscribe(topic);
+    await silent.gossip.publish(topic, message);
+    await helpful.gossip.publish(topic, message);
     await until(() => a.state.valueCount("default") === 60);
     const { message: other } = announced(batchNow(a, 50));
     const gone = peerOf(a, "gone", () => encodeBodyResponse(undefined));
@@ -202,7 +205,7 @@ describe("an announcement", () => {
     const liar = peerOf(a, "liar", () => encodeBodyResponse(wrong));
     expect(await tell(a, message, liar)).toBe("ignore");
     expect(a.net.banned.get(liar.self)).toBe(limits.banFirstMs);
-    expect(a.net.links.has(liar.self)).toBe(false);
+    expect(a.net.isUp(liar.self)).toBe(false);
   });
 });
 

@@ -41,7 +41,7 @@ export function batchOf(attacker: Attacker, { seq = 1n, stamp, ...plan }: Plan):
 
 export function gossip({ net }: Attacker, victim: Honest, bundle: Uint8Array): void {
   const message = encodeBundleMessage(bundle);
-  if (message !== undefined) net.send(victim.net, topic, message);
+  if (message !== undefined) net.gossip.force(victim.net.self, topic, message);
 }
 
 /** Sends bundles in a sync session, as a peer that has them would. */
@@ -295,7 +295,7 @@ export const stolenCard: Attack = {
       const entries = [register(key, `{"name":"mine now","version":"1","left":true}`)];
       const batch = batchOf(attacker, { seq, namespace: "sys", entries });
       const message = encodeBundleMessage(batch.bundle())!;
-      for (const { net } of attacker.victims) attacker.net.send(net, topic, message);
+      for (const { net } of attacker.victims) attacker.net.gossip.force(net.self, topic, message);
     }
   },
 };
@@ -313,7 +313,7 @@ export const wrongBodies: Attack = {
     );
     const { head, body } = splitBatch(batchOf(attacker, { entries }).bundle());
     const message = encodeBatchAnnouncement({ head, size: body.length, hash: sha256(body) });
-    for (const { net } of attacker.victims) attacker.net.send(net, topic, message);
+    for (const { net } of attacker.victims) attacker.net.gossip.force(net.self, topic, message);
   },
 };
 

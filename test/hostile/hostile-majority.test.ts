@@ -56,7 +56,7 @@ describe("honest nodes under siege", () => {
     for (const { net } of banned) {
       const keeper = arena.honest.find((each) => each.net.banned.has(net.self))!;
       keeper.net.connect(net);
-      expect(keeper.net.links.has(net.self)).toBe(false);
+      expect(keeper.net.isUp(net.self)).toBe(false);
     }
   });
 

@@ -53,7 +53,7 @@ export async function siege(options: SiegeOptions): Promise<SiegeReport> {
   const attacks = attacksOf(options);
   const arena = new Arena({ ...options, honest: honestNodes, attacks });
   const curve = new MemoryCurve(Math.max(50, options.forMs / 200));
-  arena.connect();
+  await arena.connect();
   const stop = AbortSignal.timeout(options.forMs);
   const writing = writeHonestly(arena, stop);
   await arena.attack(options.forMs);

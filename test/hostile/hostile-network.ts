@@ -17,7 +17,7 @@ import { Roster } from "../../src/trust/roster.ts";
 import { waitUntil } from "../../src/host/wait.ts";
 import { testWriter, type TestWriter } from "../state/fixture.ts";
 import { grantTo } from "../support/feature-context.ts";
-import { MeshNet } from "../support/memory-network.ts";
+import { TestNet } from "../support/test-net.ts";
 import { seededRandom } from "../support/seeded-random.ts";
 import { silentLog } from "../support/silent-log.ts";
 import { memoryScopeStores } from "../support/memory-store.ts";
@@ -45,7 +45,7 @@ export type Honest = {
   readonly identity: Identity;
   readonly clock: WatchedClock;
   readonly metrics: Metrics;
-  readonly net: MeshNet;
+  readonly net: TestNet;
   readonly store: Store;
   readonly state: State;
   readonly node: Node;
@@ -54,7 +54,7 @@ export type Honest = {
 export type Attacker = {
   readonly name: string;
   readonly writer: TestWriter;
-  readonly net: MeshNet;
+  readonly net: TestNet;
   readonly victims: readonly Honest[];
   /** 0 to 1, from the seed. */
   readonly random: () => number;
@@ -95,20 +95,24 @@ export class Arena {
         const name = `${attack.name} ${index}`;
         const writer = testWriter(name);
         roster.add([grantTo(writer.identity.peer)]);
-        const net = new MeshNet(writer.identity.peer);
+        const net = new TestNet(writer.identity.peer);
         const float = (): number => random.float();
         return { name, writer, net, victims: this.honest, random: float, attack };
       }),
     );
   }
 
-  connect(): void {
+  /** Honest nodes compare their clocks first, since they ignore gossip while they hold writes back. */
+  async connect(): Promise<void> {
+    for (const [index, { net }] of this.honest.entries()) {
+      for (const other of this.honest.slice(index + 1)) net.connect(other.net);
+    }
+    const haveMet = (): boolean => this.honest.every(({ node }) => node.clocks.neighbours > 0);
+    if (!(await waitUntil(haveMet, { timeoutMs: 30_000 })))
+      throw new Error("honest nodes have not met");
     for (const { attack, ...attacker } of this.attackers) {
       attack.answer?.(attacker);
       for (const { net } of this.honest) attacker.net.connect(net);
-    }
-    for (const [index, { net }] of this.honest.entries()) {
-      for (const other of this.honest.slice(index + 1)) net.connect(other.net);
     }
   }
 
@@ -156,10 +160,10 @@ function startHonest(name: string, folder: string, roster: Roster): Honest {
   const clock = new WatchedClock();
   const metrics = createMetrics();
   const store = openStore(folder);
-  const net = new MeshNet(identity.peer);
+  const net = new TestNet(identity.peer);
   const random = seededRandom(name.length);
   const state = new State({ store, identity, network, random, origin: "here", roster });
-  const parts = { clock, random, log: silentLog, metrics, store, net, pubsub: net, state };
+  const parts = { clock, random, log: silentLog, metrics, store, net, pubsub: net.pubsub, state };
   const node = new Node({
     scopeStores: memoryScopeStores(),
     ...parts,

@@ -35,12 +35,12 @@ export class Talk {
 }
 
 /** A claim to hold so many entries. */
-export function claim(count: number, byte: number): Frame {
+export function claim(count: number, byte: number, wallMs = Date.now()): Frame {
   const sum = new Uint8Array(32).fill(byte);
   const digest = { shard: shardOf("default"), count, fingerprint: fingerprintOf({ count, sum }) };
   return {
     kind: "hello",
-    wallMs: Date.now(),
+    wallMs,
     digests: [digest],
     heard: [],
     recency: unknownRecency,

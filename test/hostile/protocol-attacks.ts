@@ -34,12 +34,12 @@ export const emptyClaims: Attack = {
       for (;;) {
         const frame = await talk.hear();
         if (frame === undefined || frame.kind === "close") return;
-        await lie(talk, frame.kind, seed);
+        await lie(talk, frame.kind, seed, attacker.net.clock.wallMs());
       }
     });
   },
   async run(attacker, stop) {
-    while (!stop.aborted && attacker.net.links.size > 0) {
+    while (!stop.aborted && attacker.net.connected().length > 0) {
       for (const victim of attacker.victims) {
         await talkTo(attacker, victim, async (talk) => {
           const root = sha256(Uint8Array.of(Math.floor(attacker.random() * 255))).subarray(0, 16);
@@ -52,10 +52,10 @@ export const emptyClaims: Attack = {
   },
 };
 
-async function lie(talk: Talk, asked: string, seed: number): Promise<void> {
+async function lie(talk: Talk, asked: string, seed: number, wallMs: number): Promise<void> {
   const shard = shardOf("default");
   const digest = { count: 1_000_000, fingerprint: new Uint8Array(16).fill(seed) };
-  if (asked === "hello") await talk.say(claim(60, seed));
+  if (asked === "hello") await talk.say(claim(60, seed, wallMs));
   else if (asked === "neg") {
     await talk.say({ kind: "neg", shard, hold: false, message: listing(seed) });
   } else if (asked === "want") {
@@ -72,7 +72,7 @@ export const silence: Attack = {
   },
   async run(attacker, stop) {
     let round = 0;
-    while (!stop.aborted && attacker.net.links.size > 0) {
+    while (!stop.aborted && attacker.net.connected().length > 0) {
       for (const victim of attacker.victims) {
         await talkTo(attacker, victim, (talk) => talk.say(claim(60, 1)));
       }
@@ -82,7 +82,7 @@ export const silence: Attack = {
       const batch = batchOf(attacker, { seq: BigInt(++round), entries });
       const { head, body } = splitBatch(batch.bundle());
       const message = encodeBatchAnnouncement({ head, size: body.length, hash: sha256(body) });
-      for (const { net } of attacker.victims) attacker.net.send(net, topic, message);
+      for (const { net } of attacker.victims) attacker.net.gossip.force(net.self, topic, message);
       await pause(100, stop);
     }
   },
@@ -97,7 +97,7 @@ export const slowness: Attack = {
         const frame = await talk.hear();
         if (frame === undefined) return;
         await pause(900, AbortSignal.timeout(20_000));
-        await lie(talk, frame.kind, 9);
+        await lie(talk, frame.kind, 9, Date.now());
       }
     });
   },
@@ -109,7 +109,7 @@ export const unasked: Attack = {
   ends: "banned",
   async run(attacker, stop) {
     const bundle = batchOf(attacker, { entries: [register(attacker.name, "v")] }).bundle();
-    while (!stop.aborted && attacker.net.links.size > 0) {
+    while (!stop.aborted && attacker.net.connected().length > 0) {
       for (const victim of attacker.victims) {
         await talkTo(attacker, victim, async (talk) => {
           await talk.say(claim(5, 1));

@@ -16,7 +16,7 @@ import { repairState } from "../../src/daemon/repair-state.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { register, testWriter } from "../state/fixture.ts";
-import { MeshNet } from "../support/memory-network.ts";
+import { TestNet } from "../support/test-net.ts";
 import { seededRandom } from "../support/seeded-random.ts";
 import { network } from "../trust/fixture.ts";
 import { silentLog } from "../support/silent-log.ts";
@@ -31,7 +31,7 @@ const count = Number(process.argv[3]);
 let opened = 0;
 
 class Member {
-  readonly net: MeshNet;
+  readonly net: TestNet;
   readonly node: Node;
   readonly state: State;
   readonly #store: ReturnType<typeof openStore>;
@@ -45,7 +45,7 @@ class Member {
     });
     const options = { store: this.#store, identity, network, random, origin: `start ${opened}` };
     this.state = new State(options);
-    this.net = new MeshNet(identity.peer);
+    this.net = new TestNet(identity.peer);
     this.node = new Node({
       scopeStores: memoryScopeStores(),
       ...options,
@@ -53,7 +53,7 @@ class Member {
       log: silentLog,
       metrics: createMetrics(),
       net: this.net,
-      pubsub: this.net,
+      pubsub: this.net.pubsub,
       state: this.state,
     });
     this.node.start();

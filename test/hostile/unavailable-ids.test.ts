@@ -1,8 +1,7 @@
 /** Ids that a peer announces and does not give: remembered, asked for rarely, and seen in `status`. */
 import { expect, test } from "vitest";
 import { register, testWriter } from "../state/fixture.ts";
-import { MeshNet } from "../support/memory-network.ts";
-import { startNode, until } from "../support/memory-node.ts";
+import { startNet, startNode, until } from "../support/test-node.ts";
 import { emptyClaims } from "./protocol-attacks.ts";
 
 test("an id that is missing twice shows, and is asked for no more often than the back-off allows", async () => {
@@ -10,7 +9,7 @@ test("an id that is missing twice shows, and is asked for no more often than the
   const keys = Array.from({ length: 60 }, (_, index) => register(`k ${index}`, "v"));
   await node.node.write("default", keys);
   const writer = testWriter("liar");
-  const net = new MeshNet(writer.identity.peer);
+  const net = startNet("liar");
   emptyClaims.answer?.({ name: "liar", writer, net, victims: [], random: () => 0.5 });
   net.connect(node.net);
   const ended = (count: number): Promise<void> =>
@@ -18,13 +17,19 @@ test("an id that is missing twice shows, and is asked for no more often than the
       const { sessions, active } = node.node.syncStatus();
       return sessions >= count && active === 0;
     });
+  // More sessions meanwhile would get the liar banned.
+  const suspend = async (forMs: number): Promise<void> => {
+    node.clock.pause();
+    await net.clock.sleep(forMs);
+    node.clock.resume();
+  };
   await ended(1);
   expect(node.node.syncStatus().missingTwice).toBe(0);
   const before = node.node.syncStatus().sessions;
-  node.clock.aheadMs += 5_000;
+  await suspend(5_000);
   await ended(before + 1);
   expect(node.node.syncStatus().missingTwice).toBe(0);
-  node.clock.aheadMs += 31_000;
+  await suspend(31_000);
   await until(() => node.node.syncStatus().missingTwice > 0);
   expect(node.node.syncStatus().missingTwice).toBeLessThanOrEqual(40);
   expect(node.net.banned.size).toBe(0);

@@ -3,7 +3,7 @@ import { timestampMs } from "../../src/state/hybrid-clock.ts";
 import { getRegister } from "../../src/crdt/register.ts";
 import { register, testWriter } from "../state/fixture.ts";
 import { codedError } from "../support/coded-error.ts";
-import { digestOf, meet, startNode, type TestNode, until } from "../support/memory-node.ts";
+import { digestOf, meet, startNode, type TestNode, until } from "../support/test-node.ts";
 
 const hour = 3_600_000;
 

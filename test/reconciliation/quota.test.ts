@@ -1,7 +1,7 @@
 /** Nodes that refuse the entries of a member over its quota do not send them to each other again and again. */
 import { expect, test } from "vitest";
 import { register } from "../state/fixture.ts";
-import { meet, startNode, type TestNode, until } from "../support/memory-node.ts";
+import { meet, startNode, type TestNode, until } from "../support/test-node.ts";
 
 const KiB = 1024;
 
@@ -9,15 +9,10 @@ function bytesMoved(nodes: readonly TestNode[]): number {
   return nodes.reduce((sum, { node }) => sum + node.syncStatus().bytesIn, 0);
 }
 
-/** Waits for some more sessions of both nodes, whose clocks go forward so that none is backed off. */
 async function sessionsOf(nodes: readonly TestNode[], count: number): Promise<void> {
   const sessions = (): number => nodes[0]!.node.syncStatus().sessions;
   const wanted = sessions() + count;
-  while (sessions() < wanted) {
-    const before = sessions();
-    for (const { clock } of nodes) clock.aheadMs += 400_000;
-    await until(() => sessions() > before);
-  }
+  await until(() => sessions() >= wanted, 1_000_000);
 }
 
 test.each(["a", "b"])("when %s is the one that refuses", async (refuser) => {

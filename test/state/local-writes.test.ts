@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { startNode } from "../support/memory-node.ts";
+import { startNode } from "../support/test-node.ts";
 import { register } from "./fixture.ts";
 
 test("only a write that follows a crowd waits for others", async () => {

@@ -14,7 +14,7 @@ import { stateLimits } from "../../src/state/limits.ts";
 import { readOpenRows } from "../../src/state/open-batch.ts";
 import type { LocalBatch, State } from "../../src/state/state.ts";
 import { failingStore } from "../support/failing-store.ts";
-import { digestOf, meet, startNode, type TestNode, until } from "../support/memory-node.ts";
+import { digestOf, meet, startNode, type TestNode, until } from "../support/test-node.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { checkTables } from "./check-tables.ts";
 import { makeBatch, openState, register, somePeer, testWriter, wallMs } from "./fixture.ts";

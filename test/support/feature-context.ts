@@ -20,16 +20,16 @@ import { type Grant, type Rank, ranks, signGrant } from "../../src/trust/stateme
 import { pluggedIn } from "./machine.ts";
 import { testWriter } from "../state/fixture.ts";
 import { network as testNetwork, root } from "../trust/fixture.ts";
-import { MeshNet } from "./memory-network.ts";
+import { TestNet } from "./test-net.ts";
 import { memoryScopeStores, memoryStore } from "./memory-store.ts";
 
 export type TestContext = FeatureContext & {
-  readonly net: TestNet;
+  readonly net: ContextNet;
   /** Ends the node. */
   stop(): void;
 };
 
-type TestNet = MeshNet & RunningNet;
+type ContextNet = TestNet & RunningNet;
 
 /** Everything is real but the network, which has no other node. `given` replaces parts of the context and of `net`. */
 export async function createFeatureContext({
@@ -111,6 +111,7 @@ export async function createFeatureContext({
     ...given,
     stop: () => {
       node.stop();
+      parts.net.clock.end();
       rmSync(folder, { recursive: true });
     },
   };
@@ -129,10 +130,8 @@ export function grantTo(peer: PeerId, rank: Rank = ranks.member): Grant {
 }
 
 /** The network as a node sees it that nobody has found yet. */
-function isolatedNet(self: string): TestNet {
-  const mesh = new MeshNet(self);
-  return Object.assign(mesh, {
-    pubsub: mesh,
+function isolatedNet(self: string): ContextNet {
+  return Object.assign(new TestNet(self), {
     onFlood: () => undefined,
     setPresence: () => undefined,
     setPublished: () => undefined,

@@ -11,7 +11,7 @@ import { UserEvents } from "../../../src/features/events/user-events.ts";
 import { EventMessage } from "../../../src/features/events/routes.ts";
 import { testWriter } from "../../state/fixture.ts";
 import { type Fixture, startFixture } from "../../support/api-server.ts";
-import { network, startNode, type TestNode, until } from "../../support/memory-node.ts";
+import { network, startNode, type TestNode, until } from "../../support/test-node.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
 import { slowTest } from "../../support/suite.ts";
 
@@ -139,10 +139,8 @@ describe("the API", () => {
     let message: EventMessage | undefined;
     void next.then(({ value }) => (message = value));
     // the subscription begins some time after the request
-    await until(() => {
-      void publish(topic, data);
-      return message !== undefined;
-    });
+    const isDelivered = () => publish(topic, data).then(() => message !== undefined);
+    await expect.poll(isDelivered, { timeout: 10_000 }).toBe(true);
     expect(message).toMatchObject({ topic, ...expected });
     expect(Compile(EventMessage).Check(message)).toBe(true);
     await stream[Symbol.asyncIterator]().return?.();

@@ -6,7 +6,7 @@ export function launchersOf(builds: string): string[] {
   return builds.split(",").map((build) => join(checkoutOf(build), "bin/coterie.js"));
 }
 
-function checkoutOf(build: string): string {
+export function checkoutOf(build: string): string {
   if (build === "current") return join(import.meta.dirname, "../../..");
   return build.includes("/") ? resolve(build) : buildRelease(build);
 }

@@ -1,58 +1,61 @@
-/** Two or more drivers in one process: a network and gossip of callbacks, real stores, the machine's clock. */
+/** Nodes that a test connects by hand. They run in virtual time, which passes whenever the test waits. */
 import { expect, onTestFinished } from "vitest";
+import { Prng } from "../../sim/prng.ts";
+import { ProcessClock, VirtualTime } from "../../sim/virtual-clock.ts";
 import { type Identity, sha256 } from "../../src/core/identity.ts";
-import type { Clock, Log, Metrics, Store } from "../../src/core/ports.ts";
-import { openStore } from "../../src/host/store/store.ts";
+import type { Log, Metrics, Store } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
-import { systemClock } from "../../src/host/system.ts";
 import type { MemberList } from "../../src/membership/members.ts";
 import { Node } from "../../src/node.ts";
 import { stateHash } from "../../src/state/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { testWriter } from "../state/fixture.ts";
 import { failingStore, type FailingStore } from "./failing-store.ts";
-import { MeshNet } from "./memory-network.ts";
+import { memoryScopeStores, memoryStore } from "./memory-store.ts";
 import { seededRandom } from "./seeded-random.ts";
-import { temporaryFolder } from "./temporary-folder.ts";
 import { silentLog } from "./silent-log.ts";
-import { memoryScopeStores } from "./memory-store.ts";
+import { TestNet } from "./test-net.ts";
 
 export const network: Uint8Array = new Uint8Array(sha256(Buffer.from("network of drivers")));
 
-/** The machine's clock, whose wall can be set, and whose timers are counted. */
-class TestClock implements Clock {
+const latencyMs = 1;
+const testMsMax = 3_600_000;
+let running: { readonly time: VirtualTime; wallMs(): number } | undefined;
+
+/** The first call in a test starts its time. */
+function timeOfTest(): NonNullable<typeof running> {
+  if (running !== undefined) return running;
+  const time = new VirtualTime(new Prng(1));
+  const epochMs = Date.now();
+  const started = (running = { time, wallMs: () => epochMs + Math.floor(time.nowMs) });
+  const passed = time.runUntil(testMsMax, () => running !== started);
+  onTestFinished(() => {
+    running = undefined;
+    return passed;
+  });
+  return started;
+}
+
+/** A clock whose wall can be set. */
+class TestClock extends ProcessClock {
   /** The wall stands still at this time while it is set. */
   stoppedAtMs: number | undefined;
   /** By how much the wall clock is wrong. */
   wrongByMs = 0;
-  /** Added to the monotonic clock; timers that are set already run when they would have. */
-  aheadMs = 0;
-  readonly timers = new Set<object>();
 
-  wallMs(): number {
-    return this.stoppedAtMs ?? systemClock.wallMs() + this.wrongByMs;
+  constructor() {
+    const { time, wallMs } = timeOfTest();
+    super(time, wallMs);
   }
 
-  monotonicMs(): number {
-    return systemClock.monotonicMs() + this.aheadMs;
+  override wallMs(): number {
+    return this.stoppedAtMs ?? super.wallMs() + this.wrongByMs;
   }
+}
 
-  after(delayMs: number, run: () => void): () => void {
-    const timer = {};
-    this.timers.add(timer);
-    const cancel = systemClock.after(delayMs, () => {
-      this.timers.delete(timer);
-      run();
-    });
-    return () => {
-      this.timers.delete(timer);
-      cancel();
-    };
-  }
-
-  sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
-    return systemClock.sleep(delayMs, signal);
-  }
+/** A peer without a node. */
+export function startNet(name: string): TestNet {
+  return new TestNet(testWriter(name).identity.peer, { ...timeOfTest(), delayMs: latencyMs });
 }
 
 /** A store whose `flushed` can be held back. It is congested meanwhile, and counts how often writers find it so. */
@@ -100,7 +103,7 @@ export type TestNode = {
   readonly log: Log;
   readonly metrics: Metrics;
   readonly store: TestStore;
-  readonly net: MeshNet;
+  readonly net: TestNet;
   readonly state: State;
   readonly members: MemberList;
   readonly node: Node;
@@ -115,8 +118,8 @@ export function startNode(
   const clock = new TestClock();
   clock.wrongByMs = wrongByMs;
   const metrics = createMetrics();
-  const store = holdableStore(openStore(temporaryFolder()));
-  const net = new MeshNet(identity.peer);
+  const store = holdableStore(memoryStore());
+  const net = startNet(name);
   const random = seededRandom(name.length);
   const state = new State({
     store,
@@ -133,7 +136,7 @@ export function startNode(
     metrics,
     store,
     net,
-    pubsub: net,
+    pubsub: net.pubsub,
     state,
     identity,
     network,
@@ -157,9 +160,11 @@ export function startNode(
   };
 }
 
-/** Waits until it holds; fails after ten seconds. */
-export async function until(condition: () => boolean): Promise<void> {
-  await expect.poll(condition, { timeout: 10_000, interval: 5 }).toBe(true);
+/** Waits until it holds; fails after that much virtual time. */
+export async function until(condition: () => boolean, withinMs = 10_000): Promise<void> {
+  const clock = new TestClock();
+  while (!condition() && clock.monotonicMs() < withinMs) await clock.sleep(withinMs / 10_000);
+  expect(condition()).toBe(true);
 }
 
 /** Connects two nodes and waits until they have compared their clocks; then gossip carries their writes. */
