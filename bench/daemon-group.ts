@@ -6,12 +6,17 @@ import { waitUntil } from "../src/host/wait.ts";
 import { type DaemonProcess, launchDaemon, root } from "../test/support/daemon-process.ts";
 import { call } from "./compare/http.ts";
 import { putTo } from "./compare/writes.ts";
+import { halvesOf } from "./healing/split-group.ts";
 import { requireThat } from "./measurement.ts";
 import { hasOwnLoopback } from "./own-loopback.ts";
 import { usedCpuSeconds } from "./process-usage.ts";
-import { timed } from "./speed/runs.ts";
 
 type Group = readonly DaemonProcess[];
+type Place = {
+  readonly folder: string;
+  readonly stack: AsyncDisposableStack;
+  readonly build: string;
+};
 
 /** Asks one after the other, so that asking costs little. */
 export async function untilEach<Node>(
@@ -34,24 +39,30 @@ export function untilListed(
   });
 }
 
+export async function startMember(
+  { folder, stack, build }: Place,
+  name: string,
+  ...words: string[]
+): Promise<DaemonProcess> {
+  const daemon = await launchDaemon({
+    build,
+    dataDir: join(folder, name),
+    hasDefaultNetwork: hasOwnLoopback,
+    words: ["--name", name, "--enable-faults", ...words],
+  });
+  stack.defer(daemon.kill);
+  // A saturated machine has to catch up, or a later start would time out.
+  if (daemon.readyMs > 6_000) await sleep(daemon.readyMs);
+  return daemon;
+}
+
 export async function formGroup(
   folder: string,
   stack: AsyncDisposableStack,
   size: number,
   build = root,
 ): Promise<DaemonProcess[]> {
-  const start = async (name: string, ...words: string[]): Promise<DaemonProcess> => {
-    const daemon = await launchDaemon({
-      build,
-      dataDir: join(folder, name),
-      hasDefaultNetwork: hasOwnLoopback,
-      words: ["--name", name, "--enable-faults", ...words],
-    });
-    stack.defer(daemon.kill);
-    // A saturated machine has to catch up, or a later start would time out.
-    if (daemon.readyMs > 6_000) await sleep(daemon.readyMs);
-    return daemon;
-  };
+  const start = startMember.bind(undefined, { folder, stack, build });
   const group = [await start("n0")];
   const { ticket } = await group[0]!.client.request("POST /v1/invite", { query: { uses: size } });
   while (group.length < size) group.push(await start(`n${group.length}`, "--join", ticket));
@@ -79,22 +90,25 @@ export function untilWritten(group: Group, writers: Group, ns: string): Promise<
   });
 }
 
-/** Splits the group in two, and writes on every node. Resolves with the time from healing until each has all writes and lists all as alive. */
-export async function healingMs(group: Group): Promise<number> {
-  const [left, right] = [group.slice(0, group.length / 2), group.slice(group.length / 2)];
-  const block = (side: Group, others: Group): Promise<unknown> => {
-    const json = { blockedPeers: others.map(({ info }) => info.peerId) };
-    return Promise.all(side.map(({ client }) => client.request("PUT /v1/faults", { json })));
-  };
+function block(side: Group, others: Group): Promise<unknown> {
+  const json = { blockedPeers: others.map(({ info }) => info.peerId) };
+  return Promise.all(side.map(({ client }) => client.request("PUT /v1/faults", { json })));
+}
+
+/** Splits the group in two, and writes on every node. Resolves when each has the writes of its half, and lists the other as failed. */
+export async function splitGroup(group: Group): Promise<void> {
+  const [left, right] = halvesOf(group);
   await Promise.all([block(left, right), block(right, left)]);
   await writeOn(group, "apart");
   for (const side of [left, right]) {
     await untilWritten(side, side, "apart");
     await untilListed(side, "failed", group.length - side.length);
   }
-  return timed(async () => {
-    await block(group, []);
-    await untilWritten(group, group, "apart");
-    await untilListed(group, "alive", group.length);
-  });
+}
+
+/** Resolves when each node has all writes of the split, and lists all as alive. */
+export async function healGroup(group: Group): Promise<void> {
+  await block(group, []);
+  await untilWritten(group, group, "apart");
+  await untilListed(group, "alive", group.length);
 }

@@ -7,7 +7,7 @@ const measurements: Readonly<Record<string, string>> = {
   compare: "Coterie beside etcd, Syncthing, Serf, gossipsub and its last release",
   speed: "reconciliation, large inputs and transports; --only NAME selects a part",
   network: "start, latency, partition and restart of ten nodes",
-  "large-group": "120 daemons join with one ticket, are split, and lose their founder",
+  "large-group": "the work of 120 daemons during a split and its healing, beside Serf",
   healing: "false failures, gossip and time while a simulated split heals",
   detection: "how fast members notice failures, and how often they are wrong",
   nat: "how nodes behind routers connect to each other, and how long it takes",

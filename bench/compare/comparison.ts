@@ -31,14 +31,15 @@ export type Comparison = {
 
 export const lastRelease = "6784030";
 
-/** The same work on this build and on the last release. */
+/** The same work on this build and on a release. */
 export function besideRelease(
   name: string,
   rows: readonly Row[],
   measureOf: (build: string) => Measure,
+  release = lastRelease,
 ): Comparison {
-  const theirs: Measure = (...place) => measureOf(buildRelease(lastRelease))(...place);
-  return { name, rows, peer: lastRelease, ours: measureOf(root), theirs };
+  const theirs: Measure = (...place) => measureOf(buildRelease(release))(...place);
+  return { name, rows, peer: release, ours: measureOf(root), theirs };
 }
 
 export function startProgram(

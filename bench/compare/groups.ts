@@ -79,7 +79,7 @@ export async function idleCpuSeconds(pids: readonly number[], pauseMs = 10_000):
 }
 
 /** Until then, V8 shrinks its heap and surplus connections close. */
-const settleMs = 60_000;
+export const settleMs = 60_000;
 
 export function idleInTestnet(build: string): Measure {
   return async (folder, stack) => {

@@ -1,10 +1,20 @@
-/** What a growing group costs, beside the last release. */
+/** What a growing group costs, beside 0.4.0. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
-import { connectionsOf, cpuSecondsOf, formGroup, healingMs, untilListed } from "../daemon-group.ts";
+import {
+  connectionsOf,
+  cpuSecondsOf,
+  formGroup,
+  healGroup,
+  splitGroup,
+  startMember,
+  untilListed,
+} from "../daemon-group.ts";
 import { timed } from "../speed/runs.ts";
 import { besideRelease, type Comparison } from "./comparison.ts";
-import { idleInTestnet, spreadInTestnet } from "./groups.ts";
+import { idleCpuSeconds, idleInTestnet, settleMs, spreadInTestnet } from "./groups.ts";
+
+const release = "2b4864b";
 
 const forty = besideRelease(
   "forty",
@@ -26,20 +36,51 @@ const forty = besideRelease(
       frozen.signal("SIGCONT");
       await untilListed(group, "alive", group.length);
     }
-    return [...formed, median(detectionsMs) / 1_000, (await healingMs(group)) / 1_000];
+    await splitGroup(group);
+    return [...formed, median(detectionsMs) / 1_000, (await timed(() => healGroup(group))) / 1_000];
   },
+  release,
 );
 
 const ten = besideRelease(
   "ten",
   [{ what: "One write to all of 10 nodes", unit: "ms", required: 1.25, goal: 1 }],
   spreadInTestnet,
+  release,
 );
 
 const twenty = besideRelease(
   "twenty",
   [{ what: "Idle CPU per minute, in a settled group of 20", unit: "s", required: 1.15, goal: 1 }],
   idleInTestnet,
+  release,
 );
 
-export const growth: readonly Comparison[] = [forty, twenty, ten];
+/** The twenty restart once the others have left, so that they know those only from their disks. */
+const gone = besideRelease(
+  "gone",
+  [
+    {
+      what: "Idle CPU per minute among 20, with 50 more that are gone",
+      unit: "s",
+      required: 1.15,
+      goal: 1,
+    },
+  ],
+  (build) => async (folder, stack) => {
+    const all = await formGroup(folder, stack, 70, build);
+    for (const daemon of all) daemon.askToStop();
+    await Promise.all(all.map(({ ended }) => ended));
+    const group = [];
+    while (group.length < 20)
+      group.push(await startMember({ folder, stack, build }, `n${group.length}`));
+    await untilListed(group, "alive", group.length);
+    return idleCpuSeconds(
+      group.map(({ pid }) => pid),
+      settleMs,
+    );
+  },
+  release,
+);
+
+export const growth: readonly Comparison[] = [forty, twenty, gone, ten];

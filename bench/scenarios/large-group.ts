@@ -1,65 +1,95 @@
-/** `npm run bench -- large-group [--nodes 120]`: real daemons join with one ticket, rest, are split in two, and lose their founder. */
+/**
+ * `npm run bench -- large-group [--nodes 120] [--builds current,serf]`: real daemons join with one ticket, rest, are split in two, and lose
+ * their founder. It counts what each does during the split and its healing. A build is `current`, a commit, the path of a built
+ * checkout, or `serf`. Both options take lists.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { median } from "../../src/core/percentile.ts";
-import {
-  connectionsOf,
-  cpuSecondsOf,
-  formGroup,
-  healingMs,
-  untilListed,
-  untilWritten,
-  writeOn,
-} from "../daemon-group.ts";
+import { checkoutOf } from "../../test/testnet/roaming/builds.ts";
+import { connectionsOf, formGroup, untilListed, untilWritten, writeOn } from "../daemon-group.ts";
+import { splitDaemons } from "../healing/daemons.ts";
+import { formSerf } from "../healing/serf.ts";
+import { cpuSeconds, otherFailures, ownFailures, type SplitGroup } from "../healing/split-group.ts";
 import { printLoad, requireThat, rounded, withTemporaryFolder } from "../measurement.ts";
-import { withOwnLoopback } from "../own-loopback.ts";
+import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
+import { markdownTable } from "../scale/markdown-table.ts";
 import { timed } from "../speed/runs.ts";
 
-const { values } = parseArgs({ options: { nodes: { type: "string", default: "120" } } });
+const { values } = parseArgs({
+  options: {
+    nodes: { type: "string", default: "120" },
+    builds: { type: "string", default: "current,serf" },
+    "rest-seconds": { type: "string", default: "60" },
+  },
+});
+// A release is built first, since the namespace has no registry.
+const builds = values.builds
+  .split(",")
+  .map((name) => ({ name, checkout: name === "serf" ? undefined : checkoutOf(name) }));
 const code = withOwnLoopback();
 if (code !== undefined) process.exit(code);
 
 const say = (what: string, value: number): void =>
   void process.stdout.write(`${what}: ${rounded(value)}\n`);
 
-printLoad("before");
-await withTemporaryFolder(async (folder) => {
-  await using stack = new AsyncDisposableStack();
-  const beganMs = performance.now();
-  const group = await formGroup(folder, stack, Number(values.nodes));
-  const failures = (): number =>
-    group.flatMap((daemon) => daemon.log()).filter((record) => record.fields["status"] === "failed")
-      .length;
-  const spreadMs = (readers: typeof group, ns: string): Promise<number> =>
-    timed(() =>
-      writeOn(group.slice(-1), ns).then(() => untilWritten(readers, group.slice(-1), ns)),
-    );
-  say("seconds to form", (performance.now() - beganMs) / 1_000);
-  say("CPU seconds to form", cpuSecondsOf(group));
+const failuresIn = (counts: Record<string, number>): number =>
+  counts[ownFailures]! + counts[otherFailures]!;
 
-  const whileForming = failures();
-  say("times that a node listed a member as failed meanwhile", whileForming);
-  await sleep(60_000);
-  requireThat(failures() === whileForming, "no member is declared failed in a minute of rest");
-  const connections = await connectionsOf(group);
-  say("median connections", median(connections));
-  say("most connections", Math.max(...connections));
-  say("milliseconds until a write was read on all", await spreadMs(group, "whole"));
-
-  say("seconds to heal an even split", (await healingMs(group)) / 1_000);
-  const ofOtherSide = 2 * Math.floor(group.length / 2) * Math.ceil(group.length / 2);
+async function restAndSplit(group: SplitGroup, size: number): Promise<void> {
+  const formed = await group.counts();
+  say("CPU seconds to form", formed[cpuSeconds]!);
+  say("times that a node listed a member as failed meanwhile", failuresIn(formed));
+  await sleep(1_000 * Number(values["rest-seconds"]));
+  const rested = await group.counts();
+  requireThat(failuresIn(rested) === failuresIn(formed), "no member is declared failed at rest");
   say(
-    "failures listed beyond one for each pair across the split",
-    failures() - whileForming - ofOtherSide,
+    "seconds until each half lists the other as failed",
+    (await timed(() => group.split())) / 1_000,
   );
-  requireThat(failures() > whileForming, "the logs show the failures of the partition");
+  const apart = await group.counts();
+  requireThat(failuresIn(apart) > failuresIn(rested), "the logs show the failures of the split");
+  say("seconds to heal", (await timed(() => group.heal())) / 1_000);
+  const healed = await group.counts();
+  const ownWhileApart = apart[ownFailures]! - rested[ownFailures]!;
+  say("false failures in all", ownWhileApart + failuresIn(healed) - failuresIn(apart));
+  const rows = Object.keys(healed).map((name) => [
+    name,
+    (apart[name]! - rested[name]!) / size,
+    (healed[name]! - apart[name]!) / size,
+  ]);
+  process.stdout.write(`${markdownTable(["Per member", "Split", "Healing"], rows)}\n`);
+}
 
+async function runDaemons(
+  folder: string,
+  stack: AsyncDisposableStack,
+  size: number,
+  checkout: string,
+): Promise<void> {
+  const group = await formGroup(folder, stack, size, checkout);
+  await restAndSplit(splitDaemons(group), size);
+  const connections = await connectionsOf(group);
+  say("median connections afterwards", median(connections));
   const rest = group.slice(1);
   await group[0]!.kill();
   await untilListed(rest, "failed", 1);
   await untilListed(rest, "alive", rest.length);
-  say(
-    "milliseconds until a write was read on all, without the founder",
-    await spreadMs(rest, "after"),
+  const last = group.slice(-1);
+  const spreadMs = await timed(() =>
+    writeOn(last, "after").then(() => untilWritten(rest, last, "after")),
   );
-});
+  say("milliseconds until a write was read on all, without the founder", spreadMs);
+}
+
+for (const size of values.nodes.split(",").map(Number)) {
+  for (const { name, checkout } of builds) {
+    printLoad(`before ${size} of ${name}`);
+    await withTemporaryFolder(async (folder) => {
+      await using stack = new AsyncDisposableStack();
+      if (checkout !== undefined) return await runDaemons(folder, stack, size, checkout);
+      requireThat(hasOwnLoopback, "this user may create the network namespaces for Serf");
+      await restAndSplit(await formSerf(stack, size), size);
+    });
+  }
+}

@@ -96,6 +96,8 @@ export class DetectorRunner {
       const reason = new CoterieError("UNREACHABLE", "the connection is closed");
       this.#outboundStreams.abort(input.peer, reason);
     }
+    if (input.kind === "frame") this.#deps.metrics.count("membership.frames");
+    if (input.kind === "gossip") this.#deps.metrics.count("membership.gossip");
     let result: ValidationResult | undefined;
     for (const effect of this.#detector.handle(input, this.#deps.clock.monotonicMs())) {
       if (effect.kind === "validated") result = effect.result;
