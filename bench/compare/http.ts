@@ -1,7 +1,8 @@
 /** The one HTTP client for Coterie and its peers, so that neither pays for a library. */
 import { Agent, type IncomingMessage, request, type RequestOptions } from "node:http";
 
-const agent = new Agent({ keepAlive: true });
+/** It drops an idle connection before the server does, which could happen just as a request goes out. */
+const agent = new Agent({ keepAlive: true, timeout: 3_000 });
 
 export function open(target: RequestOptions, route: string, body = ""): Promise<IncomingMessage> {
   const [method, path] = route.split(" ");
