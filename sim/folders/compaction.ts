@@ -35,7 +35,10 @@ export async function compactDuringAbsence(deps: CompactionDeps): Promise<Record
   const manager = prng.pick(world.machines.filter(({ mayWrite }) => mayWrite));
   const absent = prng.pick(world.machines.filter((machine) => machine !== manager));
   const present = world.machines.filter((machine) => machine !== absent);
-  const absence = prng.pick(absences);
+  const drawn = prng.pick(absences);
+  // After a collection, nothing identifies a restored file that was not synchronized when it was copied (docs/guarantees.md).
+  const isUnsynced = [...absent.running!.engine.problems()].length > 0;
+  const absence = drawn === "directory put back" && isUnsynced ? "store put back" : drawn;
   world.startCollecting();
   await world.run(1_000);
   note(absent, `ABSENT ${absence}`);

@@ -76,7 +76,11 @@ export function recall<Base extends FormerBase>(comeback: Comeback<Base>): Recal
   const mayWait = untouched !== undefined && shelved !== undefined && path !== ignoreFile;
   const lacksEntry = !hasOwnEntry || hasOutlivedRival(base, live);
   if (lacksEntry && mayWait && awaitsWriters) return { kind: "wait" };
-  return { kind: hasOwnEntry ? "resume" : "republish", base };
+  if (!hasOwnEntry) return { kind: "republish", base };
+  const isLive = contendersOf(live).some(({ content }) => hasSameBytes(content, base.content));
+  // The entry that ended the rival is lost for good, which is no reason to bring a replaced file back.
+  const forgetsRival = lacksEntry && untouched !== undefined && !isLive;
+  return { kind: "resume", base: forgetsRival ? { ...base, vector: entryOf(base) } : base };
 }
 
 /**
