@@ -5,6 +5,7 @@
 import { configLimits } from "../src/config/limits.ts";
 import { CoterieError } from "../src/core/errors.ts";
 import type { Gate, PeerId } from "../src/core/ports.ts";
+import { tickMs } from "../src/core/ticks.ts";
 import { ReconnectQueue } from "../src/host/net/connections/reconnect.ts";
 import { netLimits } from "../src/host/net/limits.ts";
 import { Connection } from "./sim-connection.ts";
@@ -82,7 +83,9 @@ export class DiallingNet extends SimNet {
     }
     if (!wasOpen || !isOpen() || other === undefined || other.clock.isPaused) {
       const waitMs =
-        other?.clock.isPaused === true ? netLimits.dialAddressMs : netLimits.dialConnectMs;
+        other?.clock.isPaused === true
+          ? netLimits.handshakeSilentTicksMax * tickMs
+          : netLimits.dialConnectMs;
       await this.clock.sleep(Math.max(0, waitMs - 3 * roundTripMs), signal);
       throw new CoterieError("TIMEOUT", "the peer did not answer in time");
     }

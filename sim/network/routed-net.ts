@@ -2,6 +2,7 @@
 import { configLimits } from "../../src/config/limits.ts";
 import type { FrameChannel, Gate, PeerId } from "../../src/core/ports.ts";
 import type { PeerHandler } from "../../src/host/net/connections/connections.ts";
+import { Handshakes } from "../../src/host/net/connections/handshakes.ts";
 import { InterruptionMonitor } from "../../src/host/net/connections/interruption-monitor.ts";
 import { Overlay } from "../../src/host/net/overlay.ts";
 import type { Connection } from "../sim-connection.ts";
@@ -15,6 +16,7 @@ export class RoutedNet extends SimNet {
   readonly machine: Machine;
   readonly gate: Gate;
   readonly swarm = new SimSwarm(this);
+  readonly handshakes = new Handshakes(this.clock);
   readonly overlay: Overlay<SwarmConnection>;
   /** Called when this node's addresses may have changed. */
   onOwnAddresses: () => void = () => {};
@@ -31,6 +33,7 @@ export class RoutedNet extends SimNet {
       ...machine.settings(),
       random: parts.prng,
       swarm: this.swarm,
+      handshakes: this.handshakes,
       connectionsWanted: 0,
       connectionsMax: configLimits.connectionsMax,
       roster: { size: () => gate.roster.standings.byKey.size, isJoining: () => gate.needsRoster },
@@ -79,6 +82,10 @@ export class RoutedNet extends SimNet {
 
   bytesArrived(peer: PeerId): number {
     return this.overlay.bytesArrived(peer);
+  }
+
+  isConnecting(peer: PeerId): boolean {
+    return this.overlay.isConnecting(peer);
   }
 
   lastArrivalAt(peer: PeerId): number | undefined {

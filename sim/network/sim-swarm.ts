@@ -17,14 +17,11 @@ import { timeoutSignal } from "../../src/host/net/timeout-signal.ts";
 import type { Connection } from "../sim-connection.ts";
 import type { RoutedNet } from "./routed-net.ts";
 import type { SwarmConnection } from "./swarm-connection.ts";
-import { connectRelayed, connectTcp, punchTcp, shakeHands, type Socket } from "./transports.ts";
+import { connectRelayed, connectTcp, punchTcp, type Socket, watchDial } from "./transports.ts";
 
 type Handlers<Event> = ((event: Event) => void)[];
 /** An address, and the peer that is expected there. */
 type Target = { readonly address: string; readonly peer: PeerId | undefined };
-
-/** connections/maintenance.ts closes a connection that has not identified itself after about this time. */
-const unidentifiedMs = 7_000;
 
 const netOf = ({ other }: SwarmConnection): RoutedNet => other.end.owner as RoutedNet;
 
@@ -94,8 +91,9 @@ export class SimSwarm implements Swarm<SwarmConnection> {
   async punch(relayed: SwarmConnection): Promise<void> {
     const signal = timeoutSignal(netLimits.dialMs, this.#net.clock);
     await relayed.call("punch", () => undefined, signal);
-    const socket = await punchTcp(this.#net, netOf(relayed));
-    await shakeHands(this.#net, socket, relayed.remotePeer, signal);
+    await watchDial(this.#net, relayed.remotePeer, signal, () =>
+      punchTcp(this.#net, netOf(relayed)),
+    );
   }
 
   async ping(connection: SwarmConnection, signal?: AbortSignal): Promise<number> {
@@ -196,19 +194,24 @@ export class SimSwarm implements Swarm<SwarmConnection> {
   }
 
   opened(end: Connection): void {
-    const { clock, machine } = this.#net;
+    const { clock, handshakes, machine } = this.#net;
     const connection = this.#adopted.get(end)!;
     connection.timeline.open = clock.wallMs();
     end.onArrival.push(() => clock.spend(machine.cpu.messageMs));
     this.#open.push(connection);
     for (const handler of this.#onOpen) handler(connection);
-    const signal = timeoutSignal(unidentifiedMs, clock);
+    // This stands in for connections/maintenance.ts.
+    let arrivals = 0;
+    end.onArrival.push(() => arrivals++);
+    const identifying = {
+      bytesRead: () => arrivals,
+      abort: (reason: Error) => connection.abort(reason),
+    };
+    handshakes.begin(identifying);
     connection
-      .call("identify", () => netOf(connection).swarm.#ownAddresses(), signal)
-      .then(
-        (addresses) => this.#identified(connection, addresses),
-        (error: Error) => connection.abort(error),
-      );
+      .call("identify", () => netOf(connection).swarm.#ownAddresses())
+      .finally(() => handshakes.end(identifying, "failed"))
+      .then((addresses) => this.#identified(connection, addresses), identifying.abort);
   }
 
   closed(end: Connection): void {
@@ -238,7 +241,7 @@ export class SimSwarm implements Swarm<SwarmConnection> {
   }
 
   async #dialInTurn(targets: readonly Target[], signal: AbortSignal): Promise<SwarmConnection> {
-    const { clock, overlay } = this.#net;
+    const { overlay } = this.#net;
     const errors: unknown[] = [];
     this.#pendingDials++;
     try {
@@ -246,13 +249,9 @@ export class SimSwarm implements Swarm<SwarmConnection> {
         overlay.budget.allows(address, peer),
       )) {
         signal.throwIfAborted();
-        const inTime = AbortSignal.any([signal, timeoutSignal(netLimits.dialAddressMs, clock)]);
         try {
-          return await shakeHands(
-            this.#net,
-            await this.#connect(target, inTime),
-            target.peer,
-            inTime,
+          return await watchDial(this.#net, target.peer, signal, (inTime) =>
+            this.#connect(target, inTime),
           );
         } catch (error) {
           errors.push(error);

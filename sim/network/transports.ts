@@ -105,12 +105,38 @@ export async function connectRelayed(
   };
 }
 
-/** Costs both ends CPU time. Without `peer`, any other member will do. */
-export async function shakeHands(
+/** Connects and shakes hands, as libp2p/watched-transport.ts does. Without `peer`, any other member will do. */
+export async function watchDial(
+  net: RoutedNet,
+  peer: PeerId | undefined,
+  signal: AbortSignal,
+  connect: (signal: AbortSignal) => Promise<Socket>,
+): Promise<SwarmConnection> {
+  const silence = new AbortController();
+  const inTime = AbortSignal.any([signal, silence.signal]);
+  let answers = 0;
+  const handshake = {
+    peer,
+    bytesRead: () => answers,
+    abort: (reason: Error) => silence.abort(reason),
+  };
+  net.handshakes.begin(handshake);
+  try {
+    const connection = await shakeHands(net, await connect(inTime), peer, inTime, () => answers++);
+    net.handshakes.end(handshake, "connected");
+    return connection;
+  } finally {
+    net.handshakes.end(handshake, "failed");
+  }
+}
+
+/** Costs both ends CPU time. */
+async function shakeHands(
   net: RoutedNet,
   socket: Socket,
   peer: PeerId | undefined,
   signal: AbortSignal,
+  onAnswer: () => void,
 ): Promise<SwarmConnection> {
   const { listener } = socket;
   if (listener === net || listener.self !== (peer ?? listener.self))
@@ -123,6 +149,7 @@ export async function shakeHands(
     for (let round = 0; round < handshakeRoundTrips; round++) {
       work(net);
       await here.call("handshake", () => work(listener), signal);
+      onAnswer();
     }
     passGates(net, listener);
   } catch (error) {

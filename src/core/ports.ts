@@ -153,6 +153,11 @@ export interface Net {
   roundTripMs(peer: PeerId): number;
   /** A counter that grows while anything arrives from the peer. Absent where messages cannot queue behind bulk data. */
   bytesArrived?(peer: PeerId): number;
+  /**
+   * True while a connection with the peer is being set up, and gets answers.
+   * @internal
+   */
+  isConnecting?(peer: PeerId): boolean;
   /** When anything last arrived from the peer, in Unix ms; still known when it goes down. */
   lastArrivalAt?(peer: PeerId): number | undefined;
   /** Opens a stream for reconciliation, and dials a live member if necessary. Rejects with `UNREACHABLE` or `TIMEOUT`. */

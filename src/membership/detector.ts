@@ -178,10 +178,7 @@ export class FailureDetector {
   #runTimers(): void {
     const nowMs = this.#nowMs;
     this.#pushPull.tick(nowMs);
-    for (const peer of this.#rebroadcasts.takeDue(nowMs)) {
-      const update = this.#members.updateOf(peer);
-      if (update !== undefined) this.#effects.publish(update);
-    }
+    this.#rebroadcast();
     for (const member of this.#doubts.tick(nowMs, this.#awareness.suspicionMultiplier)) {
       this.#believeSuspicion(member);
       this.#rebroadcasts.add(member.peer, nowMs);
@@ -193,6 +190,19 @@ export class FailureDetector {
     this.#refute();
     if (nowMs >= this.#notifySuspectsMs) this.#notifySuspects();
     if (nowMs >= this.#chooseTargetsMs) this.#chooseTargets();
+  }
+
+  /** Suspicions always travel by gossip, since those in a frame may be doubted. */
+  #rebroadcast(): void {
+    const due = this.#rebroadcasts.takeDue(this.#nowMs);
+    const updates = due.flatMap((peer) => this.#members.updateOf(peer) ?? []);
+    const records = updates.filter(({ suspected }) => !suspected);
+    const batch = records.length >= membershipLimits.batchedUpdatesMin ? records : [];
+    for (const update of updates) {
+      if (update.suspected || batch.length === 0) this.#effects.publish(update);
+    }
+    for (const neighbour of this.#pushPull.neighbours())
+      this.#pushPull.sendUpdates(neighbour, batch);
   }
 
   #scheduleWakeup(): void {

@@ -20,6 +20,7 @@ export type FailureDetectorDeps = {
   readonly random: Random;
   readonly roundTripMs: (peer: PeerId) => number;
   readonly bytesArrived?: (peer: PeerId) => number;
+  readonly isConnecting?: (peer: PeerId) => boolean;
   /** Between two probes of a connected member. */
   readonly probeIntervalMs: () => number;
 };

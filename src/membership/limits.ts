@@ -53,6 +53,8 @@ export const membershipLimits = {
   failedProbeBackoffMsMax: 64_000,
   /** Longest delay before an update from a neighbour is gossiped, unless another member does it first. */
   rebroadcastDelayMs: 300,
+  /** So many go to the neighbours in one frame, which costs about as much as one gossip message. */
+  batchedUpdatesMin: 3,
   /** Updates in one frame. Each new one needs a signature check: about 0.1 ms. */
   memberUpdatesPerFrameMax: 128,
   pushPullUpdatesMax: 16_384,

@@ -22,6 +22,7 @@ export type ProberDeps = {
   /** As in `Net`. */
   roundTripMs(peer: PeerId): number;
   bytesArrived?(peer: PeerId): number;
+  isConnecting?(peer: PeerId): boolean;
   /** Between two probes of a connected member. */
   probeIntervalMs(): number;
   /** When a dial of the member that begins now has had enough time. */
@@ -216,7 +217,10 @@ export class Prober {
     const { proof } = probe;
     probe.proof = undefined;
     if (!isConnected(probe.peer)) {
-      this.#probeIndirectly(probe, nowMs);
+      // A member that answers a handshake is alive, however long that takes.
+      if (this.#deps.isConnecting?.(probe.peer))
+        probe.dueMs = nowMs + membershipLimits.probeSilenceMs;
+      else this.#probeIndirectly(probe, nowMs);
       return;
     }
     probe.phase = "direct";

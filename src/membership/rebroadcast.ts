@@ -2,7 +2,8 @@
  * How member updates spread when plain gossip is not enough:
  *
  * - `RebroadcastQueue`: updates that were new in a push/pull go on as gossip, each after a random delay. Neighbours of
- *   a new node learn the same updates at the same time; a node that hears one by gossip first does not send it again.
+ *   a new node learn the same updates at the same time; a node that hears one by gossip first does not send it again. Many
+ *   at once, as after a partition, go to each neighbour in one frame instead.
  * - `suspectsAmong`: suspects are told that they are suspected, and others are asked about those out of reach, in case this
  *   node missed the refutation.
  */
@@ -35,8 +36,13 @@ export class RebroadcastQueue {
     return this.#dueMs.delete(peer);
   }
 
+  /** If enough are waiting for a batch, all go with the first. */
   takeDue(nowMs: number): PeerId[] {
-    const due = [...this.#dueMs].filter(([, dueMs]) => nowMs >= dueMs).map(([peer]) => peer);
+    const isBatch =
+      this.#dueMs.size >= membershipLimits.batchedUpdatesMin && nowMs >= this.nextMs();
+    const due = [...this.#dueMs]
+      .filter(([, dueMs]) => isBatch || nowMs >= dueMs)
+      .map(([peer]) => peer);
     for (const peer of due) this.#dueMs.delete(peer);
     return due;
   }

@@ -64,6 +64,7 @@ export class DetectorRunner {
       incarnation,
       roundTripMs,
       bytesArrived: (peer) => net.bytesArrived?.(peer) ?? 0,
+      isConnecting: (peer) => net.isConnecting?.(peer) === true,
       probeIntervalMs,
     });
     this.#outboundStreams = new OutboundStreams({

@@ -9,6 +9,7 @@ import { connectionGater, DenyList } from "./connections/connection-gater.ts";
 import { ContentRouting } from "./libp2p/content-routing.ts";
 import { MdnsDiscovery } from "./discovery/discovery.ts";
 import { InjectedFaults, TrafficShaper } from "./faults/fault-injection.ts";
+import { Handshakes } from "./connections/handshakes.ts";
 import { InterruptionMonitor } from "./connections/interruption-monitor.ts";
 import { ConnectionMaintenance } from "./connections/maintenance.ts";
 import { createLibp2pNode } from "./libp2p/libp2p.ts";
@@ -36,6 +37,7 @@ export async function createNetComponents(options: NetDeps) {
   const advertised = await AddressBookFile.open({ path: advertisedFile, clock, log, metrics });
   const faults = new InjectedFaults(options.faults);
   const shaper = options.faults ? new TrafficShaper({ clock, random }) : undefined;
+  const handshakes = new Handshakes(clock);
   const bans = new DenyList(clock);
   const isBlocked = (peer: PeerId): boolean => faults.isBlocked(peer) || bans.has(peer);
 
@@ -55,7 +57,9 @@ export async function createNetComponents(options: NetDeps) {
     announce,
     websocket: options.websocket,
     proxy: options.proxy,
+    handshakes,
     gater: connectionGater({
+      handshakes,
       budget: () => overlay.budget,
       clock,
       metrics,
@@ -92,6 +96,7 @@ export async function createNetComponents(options: NetDeps) {
   const overlay: Overlay<Connection> = new Overlay({
     ...base,
     swarm,
+    handshakes,
     book,
     rendezvous,
     announce,

@@ -48,7 +48,7 @@ export const netLimits = {
   silentWaitMs: 2_000,
   /** Time for direct addresses before relays or hole punching are tried. */
   directHeadStartMs: 300,
-  /** Time for a handshake before the next path is tried beside it. */
+  /** Time for the first answer in a handshake, before the next path is tried beside it. */
   handshakeTurnMs: 2_000,
   /** Neighbours that one attempt asks to relay. That is all of them in a full mesh. */
   relaysTriedMax: 10,
@@ -77,10 +77,13 @@ export const netLimits = {
   /** Share of `connectionsMax` for connections that this node opens. Newcomers may borrow half. */
   connectionsReservedShare: 0.1,
   connectionsPerPeerMax: 8,
-  /** Timeout of the handshake of an inbound connection: two round trips. */
-  pendingUpgradeMs: 6_000,
+  /** Each step of a new connection ends after this many seconds without an arrival, or at the latest after `handshakeMsMax`. */
+  handshakeSilentTicksMax: 7,
+  handshakeMsMax: 45_000,
+  /** In a full pool, a handshake of this age can be evicted. */
+  handshakeStaleMs: 3_000,
   pendingUpgradesMax: 100,
-  /** Timeout of a dial with all its addresses: four round trips to the first one that answers. */
+  /** Time in which a dial tries addresses, and the timeout of a request on a new stream. */
   dialMs: 10_000,
   reconnectBackoffSoonMs: 2_000,
   reconnectSoonForMs: 600_000,
@@ -89,9 +92,8 @@ export const netLimits = {
   addressesPerPeerMax: 8,
   /** New connections from one IP in one second; a testnet of 50 nodes may share one. */
   inboundPerHostPerSecondMax: 100,
-  /** Timeouts of one address in a dial: until TCP is connected, and with the handshake, which takes three round trips, or four for the legacy one. */
+  /** Timeout of one address in a dial, until TCP is connected. */
   dialConnectMs: 3_000,
-  dialAddressMs: 7_000,
   /** Timeouts of a DNS lookup, without an earlier answer and with one. glibc asks the second name server after 5 s. */
   lookupMs: 6_000,
   lookupAgainMs: 500,
@@ -165,7 +167,6 @@ export const netLimits = {
   pingsPerSecond: 8,
   streamsOpenedBurst: 256,
   streamsOpenedPerSecond: 4_096,
-  identifyMs: 5_000,
   streamsInboundMax: 256,
   streamWindowBytesMax: 1 * MiB,
   /** The receive window of a channel or relayed connection, and the growth of all of them. */

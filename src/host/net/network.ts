@@ -16,7 +16,7 @@ import { bareAddress, directAddress, isWeb, parseAddress, portOf, relayIn } from
 import { createNetComponents, dropConnections, type NetComponents } from "./assemble.ts";
 import type { PeerHandler } from "./connections/connections.ts";
 import type { Libp2pNode } from "./libp2p/libp2p.ts";
-import { socketTraffic, type Traffic } from "./libp2p/swarm.ts";
+import { socketOf, type Traffic, trafficOf } from "./libp2p/socket-counters.ts";
 import { syncProtocol, syncVersionOf } from "./protocol-ids.ts";
 import { mostSpecificError } from "./connections/dialer.ts";
 import { ticketAddresses } from "./discovery/known-addresses.ts";
@@ -132,12 +132,16 @@ class Libp2pNet implements RunningNet {
   }
 
   bytesArrived(peer: PeerId): number {
-    const { bytesIn } = trafficOf(this.#deps.bulk.directChannels(peer));
+    const { bytesIn } = sumOf(this.#deps.bulk.directChannels(peer));
     return bytesIn + this.#overlay.bytesArrived(peer);
   }
 
   lastArrivalAt(peer: PeerId): number | undefined {
     return this.#overlay.pulse.lastArrivalAt(peer);
+  }
+
+  isConnecting(peer: PeerId): boolean {
+    return this.#overlay.isConnecting(peer);
   }
 
   roundTripMs(peer: PeerId): number {
@@ -399,7 +403,10 @@ class Libp2pNet implements RunningNet {
       ...(proxy !== undefined && { proxy }),
       connectedMs,
       rttMs: rtt ?? null,
-      ...trafficOf([...connections.map(socketTraffic), ...this.#deps.bulk.directChannels(peerId)]),
+      ...sumOf([
+        ...connections.map(socketOf).map(trafficOf),
+        ...this.#deps.bulk.directChannels(peerId),
+      ]),
     };
   }
 
@@ -417,7 +424,7 @@ class Libp2pNet implements RunningNet {
   }
 }
 
-function trafficOf(parts: readonly Traffic[]): Traffic {
+function sumOf(parts: readonly Traffic[]): Traffic {
   return {
     bytesIn: parts.reduce((sum, { bytesIn }) => sum + bytesIn, 0),
     bytesOut: parts.reduce((sum, { bytesOut }) => sum + bytesOut, 0),

@@ -7,6 +7,7 @@ import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { ConnectedPeers, type PeerHandler } from "./connections/connections.ts";
 import { Dialer, DialLimiter } from "./connections/dialer.ts";
+import type { Handshakes } from "./connections/handshakes.ts";
 import { ConnectionMonitor } from "./connections/keep-alive.ts";
 import { ReconnectQueue } from "./connections/reconnect.ts";
 import type { AddressBook } from "./discovery/address-book.ts";
@@ -32,6 +33,8 @@ export type OverlayDeps<Connection extends PeerConnection> = Pick<
 > & {
   readonly self: PeerId;
   readonly swarm: Swarm<Connection>;
+  /** The swarm reports its handshakes there. */
+  readonly handshakes: Handshakes;
   readonly roster: NetDeps["roster"];
   readonly book: AddressBook;
   readonly advertised: AddressBook;
@@ -66,14 +69,14 @@ export class Overlay<Connection extends PeerConnection> {
   readonly paths: PathKeeper;
   readonly prover: AddressVerifier;
   readonly #discovery: DhtDiscovery;
-  readonly #self: PeerId;
+  readonly #deps: OverlayDeps<Connection>;
   readonly #stopping = new AbortController();
 
   constructor(deps: OverlayDeps<Connection>) {
     const { swarm, isBlocked, isStranger, rendezvous } = deps;
     const { members, stopping } = this;
     setMaxListeners(0, stopping);
-    this.#self = deps.self;
+    this.#deps = deps;
     const capacity = new Capacity({
       ...deps,
       members,
@@ -106,6 +109,7 @@ export class Overlay<Connection extends PeerConnection> {
       connectionsWanted: deps.connectionsWanted || deps.connectionsMax,
       connected: () => peers.size,
       missing: () => capacity.sought - peers.size,
+      handshakeMs: () => deps.handshakes.recentMs,
       isSpare: (peer) => isReplaced(members, peer),
       isUp: (peer) => peers.isUp(peer),
       ipsOf: (peer) => routes.ipsOf(peer),
@@ -181,8 +185,14 @@ export class Overlay<Connection extends PeerConnection> {
 
   /** Dials a live member unless it is connected. Throws as `Neighbours.connect`. */
   async connect(peer: PeerId, signal: AbortSignal): Promise<void> {
-    const isLive = peer !== this.#self && this.members.presenceOf(peer) === "live";
+    const isLive = peer !== this.#deps.self && this.members.presenceOf(peer) === "live";
     if (isLive) await this.neighbours.connect(peer, signal);
+  }
+
+  /** As in `Net`. */
+  isConnecting(peer: PeerId): boolean {
+    const { handshakes, swarm } = this.#deps;
+    return handshakes.isAnswered(peer) || swarm.connections(peer).length > 0;
   }
 
   /** As in `Net`, without the sockets of bulk transfers. */
@@ -194,7 +204,7 @@ export class Overlay<Connection extends PeerConnection> {
   /** As in `RunningNet`. */
   setPublished(peer: PeerId, addresses: readonly string[]): void {
     const { capacity, members, peers } = this;
-    if (peer === this.#self || !this.routes.setPublished(peer, addresses)) return;
+    if (peer === this.#deps.self || !this.routes.setPublished(peer, addresses)) return;
     // Neighbours are chosen among the live members anyway.
     const isSought = peers.size === 0 || members.presenceOf(peer) === "absent";
     if (isSought && peers.size < capacity.sought) this.redial.addSoon(peer);

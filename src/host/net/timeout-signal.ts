@@ -7,8 +7,11 @@ import { systemClock } from "../system.ts";
  */
 export function timeoutSignal(delayMs: number, clock: Clock = systemClock): AbortSignal {
   const late = new AbortController();
-  clock.after(delayMs, () => {
-    late.abort(new DOMException("The operation was aborted due to timeout", "TimeoutError"));
-  });
+  clock.after(delayMs, () => late.abort(timeoutError()));
   return late.signal;
+}
+
+/** The reason of `AbortSignal.timeout`, which libp2p and `dialError` recognize. */
+export function timeoutError(): Error {
+  return new DOMException("The operation was aborted due to timeout", "TimeoutError");
 }

@@ -21,11 +21,14 @@ import {
 } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
 import type { DialLimiter } from "./dialer.ts";
+import type { Handshake, Handshakes } from "./handshakes.ts";
+import { trafficOf } from "../libp2p/socket-counters.ts";
 import { FairPool } from "../channels/fair-pool.ts";
 
 type ConnectionGaterDeps = {
   /** The limiter is created after the libp2p node. */
   budget(): DialLimiter;
+  readonly handshakes: Handshakes;
   readonly clock: Clock;
   readonly metrics: Metrics;
   isBlocked(peer: PeerId): boolean;
@@ -41,11 +44,25 @@ export function connectionGater(deps: ConnectionGaterDeps): ConnectionGater {
     ...deps,
     name: "handshakes",
     itemsMax: netLimits.pendingUpgradesMax,
-    staleMs: netLimits.pendingUpgradeMs / 2,
+    staleMs: netLimits.handshakeStaleMs,
     close: (connection) => connection.abort(new Error("replaced by a newer connection")),
   });
   const settle = (connection: MultiaddrConnection): void =>
     pending.delete(hostOfConnection(connection), connection);
+  const watched = new WeakMap<MultiaddrConnection, Handshake>();
+  const watch = (connection: MultiaddrConnection): void => {
+    const handshake: Handshake = {
+      bytesRead: () => trafficOf(connection).bytesIn,
+      abort: (reason) => connection.abort(reason),
+    };
+    watched.set(connection, handshake);
+    deps.handshakes.begin(handshake);
+    const onClose = (): void => {
+      settle(connection);
+      deps.handshakes.end(handshake, "failed");
+    };
+    connection.addEventListener("close", onClose, { once: true });
+  };
   const count = (name: string, denied: boolean): boolean => {
     if (denied) deps.metrics.count(name);
     return denied;
@@ -70,7 +87,7 @@ export function connectionGater(deps: ConnectionGaterDeps): ConnectionGater {
       return known !== undefined && !deps.budget().allows(known, peerOf(address));
     },
     denyInboundConnection: (connection) => {
-      connection.addEventListener("close", () => settle(connection), { once: true });
+      watch(connection);
       return isOver("inbound") || !pending.add(hostOfConnection(connection), connection);
     },
     denyInboundEncryptedConnection: (peer, connection) => {
@@ -79,7 +96,12 @@ export function connectionGater(deps: ConnectionGaterDeps): ConnectionGater {
     },
     denyOutboundEncryptedConnection: identified,
     // again, since many other handshakes may have finished meanwhile
-    denyInboundUpgradedConnection: (peer) => isCut(peer) || isOver("inbound", peer),
+    denyInboundUpgradedConnection: (peer, connection) => {
+      // A hole-punched connection can be inbound without having been accepted.
+      const handshake = watched.get(connection);
+      if (handshake !== undefined) deps.handshakes.end(handshake, "connected");
+      return isCut(peer) || isOver("inbound", peer);
+    },
     denyOutboundUpgradedConnection: (peer) => isCut(peer) || isOver("outbound"),
     filterMultiaddrForPeer: (_peer, address) =>
       dialableAddress(address) !== undefined || isNamed(address) || isWeb(address),

@@ -294,7 +294,7 @@ export class Dialer {
       metrics.count("net.dials_failed");
       throw new CoterieError("UNREACHABLE", "nothing listens at the addresses of the peer");
     }
-    const signals = [stopping, timeoutSignal(netLimits.dialMs, clock)];
+    const signals = [stopping, timeoutSignal(netLimits.handshakeMsMax, clock)];
     if (options.signal !== undefined) signals.push(options.signal);
     const signal = AbortSignal.any(signals);
     try {

@@ -1,6 +1,6 @@
 /**
  * `ConnectionMaintenance` works around gaps in libp2p every second:
- * 1. It repeats identify where it failed, and closes connections without it, since no protocol can use them.
+ * 1. It repeats identify on a connection that stays silent without it, and then closes that, since no protocol can use it.
  * 2. It announces the node's public addresses without confirmation by others, for which there is no service.
  * 3. It drives gossipsub's heartbeat.
  */
@@ -12,6 +12,7 @@ import { bareAddress } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
 import type { ConnectedPeers } from "./connections.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
+import { socketOf, trafficOf } from "../libp2p/socket-counters.ts";
 
 type ConnectionMaintenanceDeps = {
   readonly node: Libp2pNode;
@@ -22,15 +23,22 @@ type ConnectionMaintenanceDeps = {
   readonly metrics: Metrics;
 };
 
+type SetUp = {
+  readonly openedAtMs: number;
+  bytesIn: number;
+  silentTicks: number;
+  isAskedAgain: boolean;
+};
+
 /** A connection younger than this is still setting up. */
 const settledMs = 2_000;
+const askAgainAfterTicks = 2;
 /** Network interfaces rarely change. */
 const announceEveryRuns = 30;
 
 export class ConnectionMaintenance {
   readonly #deps: ConnectionMaintenanceDeps;
-  readonly #openedAtMs = new WeakMap<Connection, number>();
-  readonly #askedAgain = new WeakSet<Connection>();
+  readonly #setUps = new WeakMap<Connection, SetUp>();
   #cancel: (() => void) | undefined;
   #runs = 0;
   /** Whether the last run found one identified connection per peer, and none has opened or closed since. */
@@ -39,7 +47,8 @@ export class ConnectionMaintenance {
   constructor(deps: ConnectionMaintenanceDeps) {
     this.#deps = deps;
     deps.node.addEventListener("connection:open", ({ detail: connection }) => {
-      this.#openedAtMs.set(connection, deps.clock.monotonicMs());
+      const openedAtMs = deps.clock.monotonicMs();
+      this.#setUps.set(connection, { openedAtMs, bytesIn: 0, silentTicks: 0, isAskedAgain: false });
       this.#isSettled = false;
     });
     deps.node.addEventListener("connection:close", () => void (this.#isSettled = false));
@@ -75,20 +84,23 @@ export class ConnectionMaintenance {
 
   #ageMs(connection: Connection): number {
     const nowMs = this.#deps.clock.monotonicMs();
-    return nowMs - (this.#openedAtMs.get(connection) ?? nowMs);
+    return nowMs - (this.#setUps.get(connection)?.openedAtMs ?? nowMs);
   }
 
   #identifyOrClose(connection: Connection): void {
     const { node, peers, metrics, log } = this.#deps;
-    if (peers.isIdentified(connection) || connection.status !== "open") return;
-    const ageMs = this.#ageMs(connection);
-    if (ageMs < settledMs) return;
-    if (ageMs > settledMs + netLimits.identifyMs) {
+    const setUp = this.#setUps.get(connection);
+    if (peers.isIdentified(connection) || connection.status !== "open" || !setUp) return;
+    const { bytesIn } = trafficOf(socketOf(connection));
+    setUp.silentTicks = bytesIn > setUp.bytesIn ? 0 : setUp.silentTicks + 1;
+    setUp.bytesIn = bytesIn;
+    const isSilent = setUp.silentTicks >= netLimits.handshakeSilentTicksMax;
+    if (isSilent || this.#ageMs(connection) > netLimits.handshakeMsMax) {
       if (peers.isUp(connection.remotePeer.toString())) return;
       metrics.count("net.unidentified_closed");
       connection.abort(new Error("the peer did not identify itself"));
-    } else if (!this.#askedAgain.has(connection)) {
-      this.#askedAgain.add(connection);
+    } else if (setUp.silentTicks >= askAgainAfterTicks && !setUp.isAskedAgain) {
+      setUp.isAskedAgain = true;
       node.services.identify.identify(connection).catch((error: unknown) => {
         log.debug("identify failed again", { reason: toCoterieError(error).message });
       });

@@ -28,6 +28,8 @@ export type ReconnectQueueDeps = {
    * for that, so such peers take turns.
    */
   isSpare?(peer: PeerId): boolean;
+  /** How long handshakes take at present. */
+  handshakeMs?(): number;
   isUp(peer: PeerId): boolean;
   isBlocked(peer: PeerId): boolean;
   /** The known IPs of the peer. */
@@ -61,19 +63,17 @@ type ReconnectTarget = {
   dialledAtMs?: number;
 };
 
-/**
- * After a lost connection the peer with the larger id waits this long, so that only one of the two dials. A dial can take most
- * of this time when many peers connect at once, as after a healed partition.
- */
-const yieldMs = 1_000;
+/** The bounds of `yieldMs`. */
+const yieldMsMin = 1_000;
+const yieldMsMax = 15_000;
 /** Connections that are lost so soon after `restart` were lost because of this machine, so the peers will not dial. */
 const restartMs = 5_000;
 /** A dial that takes longer no longer holds back the next peer of the address book. */
 const promisingMs = 500;
 /** The members of a small group, and their rendezvous ports. */
 const fewTargets = 3 * netLimits.meshMembersMax;
-/** The pause between two dials of spare peers. */
-const spareTurnMs = 1_000;
+/** Once an absent member has answered, the others are probably back too, and gossip will say so within this time. */
+const spareRestMs = 30_000;
 const idleMs = 1_000;
 const tickMsMin = 20;
 
@@ -96,6 +96,11 @@ export class ReconnectQueue {
 
   constructor(deps: ReconnectQueueDeps) {
     this.#deps = deps;
+  }
+
+  /** Time for a dial to succeed. Of two peers that want a link, the one with the larger id waits this long, so that only one dials. */
+  get yieldMs(): number {
+    return Math.min(yieldMsMax, Math.max(yieldMsMin, 2 * (this.#deps.handshakeMs?.() ?? 0)));
   }
 
   start(): void {
@@ -136,6 +141,8 @@ export class ReconnectQueue {
 
   peerConnected(peer: PeerId): void {
     this.#targets.delete(peer);
+    if (this.#deps.isSpare?.(peer) === true)
+      this.#spareTurnAtMs = this.#deps.clock.monotonicMs() + spareRestMs;
   }
 
   /** Stops dialling a peer, unless a list of `setWanted` names it. */
@@ -148,7 +155,7 @@ export class ReconnectQueue {
     const target = this.#target("peer", true);
     target.dueAtMs += this.#deps.random.float() * 100;
     const isHere = this.#deps.clock.monotonicMs() < this.#restartedMs + restartMs;
-    if (this.#deps.self > peer && !isHere) target.dueAtMs += yieldMs;
+    if (this.#deps.self > peer && !isHere) target.dueAtMs += this.yieldMs;
     this.#addTarget(peer, target);
     this.#tickSoon();
   }
@@ -236,7 +243,7 @@ export class ReconnectQueue {
       } else if (isOptional && room-- <= 0) {
         continue;
       } else if (this.#mayStart()) {
-        if (takesTurns) this.#spareTurnAtMs = nowMs + spareTurnMs;
+        if (takesTurns) this.#spareTurnAtMs = nowMs + this.yieldMs;
         void this.#attempt(key, target);
       } else {
         break;

@@ -44,7 +44,8 @@ import { withLinkLocal } from "./patches/tcp.ts";
 import { patchedYamux } from "./patches/yamux.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
 import { shapedTransport } from "./patches/intercept-reads.ts";
-import { countedTransport } from "./counted-transport.ts";
+import type { Handshakes } from "../connections/handshakes.ts";
+import { watchedTransport } from "./watched-transport.ts";
 import { createGossipRouter, type GossipRouter } from "./gossipsub.ts";
 import { LibraryStreams } from "./patches/library-streams.ts";
 import { Mdns } from "../discovery/mdns.ts";
@@ -61,6 +62,7 @@ type Libp2pNodeDeps = WebSettings & {
   readonly announce: readonly string[];
   readonly connectionsMax: number;
   readonly gater: ConnectionGater;
+  readonly handshakes: Handshakes;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -197,9 +199,9 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
     },
     datastore: new BoundedDatastore(deps.metrics),
     transports: [
-      countedTransport(shapedTransport(tcpTransport(), deps.shaper), deps.metrics),
-      countedTransport(shapedTransport(relayTransport(deps), deps.shaper), deps.metrics),
-      countedTransport((components) => new WebTransport(components, deps), deps.metrics),
+      watchedTransport(shapedTransport(tcpTransport(), deps.shaper), deps),
+      watchedTransport(shapedTransport(relayTransport(deps), deps.shaper), deps),
+      watchedTransport((components) => new WebTransport(components, deps), deps),
     ],
     connectionEncrypters: networkEncrypters(deps),
     streamMuxers: [
@@ -220,11 +222,11 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
     // `ConnectionMonitor` replaces it
     connectionMonitor: { enabled: false },
     services: {
-      identify: streams.limit(identifyRate, identify({ timeout: netLimits.identifyMs })),
+      identify: streams.limit(identifyRate, identify({ timeout: netLimits.handshakeMsMax })),
       // only for new relays; other addresses are told with the next connection
       identifyPush: streams.limit(
         identifyRate,
-        identifyPush({ runOnSelfUpdate: false, debounce: 0, timeout: netLimits.identifyMs }),
+        identifyPush({ runOnSelfUpdate: false, debounce: 0, timeout: netLimits.handshakeMsMax }),
       ),
       ping: (components: { readonly connectionManager: OpenConnections }) =>
         new MuxerPing(components.connectionManager),
@@ -278,10 +280,11 @@ function connectionManager(connectionsMax: number) {
     maxDialQueueLength: netLimits.dialsQueuedMax,
     maxPeerAddrsToDial: netLimits.addressesPerPeerMax,
     dialTimeout: netLimits.dialMs,
-    addressDialTimeout: netLimits.dialAddressMs,
-    inboundUpgradeTimeout: netLimits.pendingUpgradeMs,
-    inboundStreamProtocolNegotiationTimeout: netLimits.pendingUpgradeMs,
-    outboundStreamProtocolNegotiationTimeout: netLimits.pendingUpgradeMs,
+    // `Handshakes` ends silent ones sooner
+    addressDialTimeout: netLimits.handshakeMsMax,
+    inboundUpgradeTimeout: netLimits.handshakeMsMax,
+    inboundStreamProtocolNegotiationTimeout: netLimits.handshakeMsMax,
+    outboundStreamProtocolNegotiationTimeout: netLimits.handshakeMsMax,
     connectionCloseTimeout: 500,
     // the gater limits them
     maxIncomingPendingConnections: Infinity,

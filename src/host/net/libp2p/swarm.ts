@@ -1,6 +1,5 @@
 /** The `Swarm` of a daemon. */
-import type { Socket } from "node:net";
-import type { Connection, MessageStream, PeerId as Libp2pPeerId } from "@libp2p/interface";
+import type { Connection, PeerId as Libp2pPeerId } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { badFormat } from "../../../core/codec.ts";
@@ -20,6 +19,7 @@ import { partProtocol } from "../protocol-ids.ts";
 import type { DialOptions, Identification, Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 import type { Libp2pNode, PingableConnection } from "./libp2p.ts";
+import { socketOf, trafficOf } from "./socket-counters.ts";
 
 type Libp2pSwarmDeps = {
   readonly node: Libp2pNode;
@@ -93,12 +93,11 @@ export class Libp2pSwarm implements Swarm<Connection> {
   }
 
   bytesSent(connection: Connection): number {
-    return socketTraffic(connection).bytesOut;
+    return trafficOf(socketOf(connection)).bytesOut;
   }
 
   onArrival(connection: Connection, handler: (bytes: number) => void): void {
-    const { maConn } = connection as SocketConnection;
-    maConn.addEventListener("message", ({ data }) => handler(data.byteLength));
+    socketOf(connection).addEventListener("message", ({ data }) => handler(data.byteLength));
   }
 
   async claimedAddresses(peer: PeerId): Promise<string[]> {
@@ -211,19 +210,4 @@ function decodeFlag(frame: Uint8Array): boolean {
 
 function dialableAddresses(addresses: readonly Multiaddr[]): string[] {
   return addresses.flatMap((address) => dialableAddress(address) ?? []);
-}
-
-export type Traffic = { readonly bytesIn: number; readonly bytesOut: number };
-
-/** What libp2p's connection does not declare; a test checks it. */
-type SocketConnection = Connection & {
-  readonly maConn: MessageStream & SocketCounters & { readonly socket?: SocketCounters };
-};
-/** A relayed connection has its own. */
-type SocketCounters = Partial<Pick<Socket, "bytesRead" | "bytesWritten">>;
-
-export function socketTraffic(connection: Connection): Traffic {
-  const { maConn } = connection as SocketConnection;
-  const { bytesRead = 0, bytesWritten = 0 } = maConn.socket ?? maConn;
-  return { bytesIn: bytesRead, bytesOut: bytesWritten };
 }

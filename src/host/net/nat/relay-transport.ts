@@ -112,12 +112,13 @@ export class RelayTransport implements Transport {
   createListener({ upgrader }: CreateListenerOptions): Listener {
     const { registrar, logger } = this.#components;
     const handle: StreamHandler = async (stream, connection) => {
-      const signal = timeoutSignal(netLimits.pendingUpgradeMs);
+      const signal = timeoutSignal(netLimits.handshakeMsMax);
       const relay = connection.remotePeer.toString();
       try {
         if (!connection.direct) throw new CoterieError("REFUSED", "a relay of a relay");
         const frames = framesOf(stream);
-        const peer = decodePeer((await frames.read({ signal })).subarray());
+        const first = await frames.read({ signal: timeoutSignal(netLimits.dialMs) });
+        const peer = decodePeer(first.subarray());
         const address = multiaddr(`${relayedAddress(relay)}/p2p/${peer}`);
         const relayed = new RelayedConnection(frames.unwrap(), address, logger);
         await upgrader.upgradeInbound(relayed, { signal });

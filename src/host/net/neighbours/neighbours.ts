@@ -48,7 +48,6 @@ type LinkState = {
 const changeMs = 50;
 /** A node that has just met its group dials first, so that the two ends do not both dial. */
 const headStartMs = 1_500;
-const yieldMs = 1_000;
 /** Streams that every link has, and those that are in use for as long as they are open. */
 const standingProtocols = /^\/(meshsub|ipfs|coterie\/(probe|pull|part))\//;
 const lastingProtocols = /^\/coterie\/(sync|bulk|relay|relayed)\//;
@@ -149,7 +148,7 @@ export class Neighbours {
   #dialDelayMs(peer: PeerId): number {
     if (this.#nowMs < this.#metAtMs + headStartMs) return 0;
     const theirsMs = (this.#liveSinceMs.get(peer) ?? -Infinity) + headStartMs - this.#nowMs;
-    return Math.max(0, theirsMs) + (this.#deps.self > peer ? yieldMs : 0);
+    return Math.max(0, theirsMs) + (this.#deps.self > peer ? this.#deps.redial.yieldMs : 0);
   }
 
   #onPeer(peer: PeerId, up: boolean, isAgreed: boolean): void {

@@ -9,6 +9,7 @@ import {
   isRejection,
   mostSpecificError,
 } from "../connections/dialer.ts";
+import type { Handshakes } from "../connections/handshakes.ts";
 import type { ReconnectAttempt } from "../connections/reconnect.ts";
 import type { AddressSearch } from "../discovery/address-search.ts";
 import type { KnownAddresses } from "../discovery/known-addresses.ts";
@@ -24,6 +25,7 @@ import { type PathErrors, racePaths } from "./race.ts";
 type PathFinderDeps = {
   readonly self: PeerId;
   readonly swarm: Swarm;
+  readonly handshakes: Handshakes;
   readonly members: MemberRing;
   readonly peers: ConnectedPeers;
   readonly routes: KnownAddresses;
@@ -136,7 +138,7 @@ export class PathFinder {
   }
 
   async #race(attempt: Attempt, addresses: readonly string[]): Promise<void> {
-    const { clock, dialer, metrics, peers, swarm } = this.#deps;
+    const { clock, dialer, handshakes, metrics, peers, swarm } = this.#deps;
     const { peer, goal, number, errors } = attempt;
     const relayed = (): string[] =>
       this.#relayedAddresses(peer, addresses).filter((address) => !errors.has(address));
@@ -157,6 +159,10 @@ export class PathFinder {
         const relay = relayOf(address);
         if (relay !== undefined && !peers.isUp(relay)) await this.#reachWebRelay(relay, number);
         return dialer.dialPeer(peer, [address], { force: !isFirst || isRelayed(address) });
+      },
+      isAnswered: () => {
+        const isIdentifying = swarm.connections(peer).some((each) => !peers.isIdentified(each));
+        return isIdentifying || handshakes.isAnswered(peer);
       },
       isOver: () => this.#isOver(attempt),
     });

@@ -3,7 +3,8 @@
  * address after the other, so each stale one would cost seconds.
  *
  * All direct addresses get a plain TCP probe at the start. Handshakes are expensive, so they take
- * turns: first at the addresses where something listens, then through relays.
+ * turns: first at the addresses where something listens, then through relays. One that gets answers
+ * keeps its turn, since a second would only add to the load that slows it.
  *
  * Web addresses get no probe, which would bypass the proxy. They do not wait for a turn either,
  * since some firewalls accept every TCP connection and then let it hang.
@@ -27,6 +28,8 @@ export type Race = {
   /** Rejects if nothing listens at the address. */
   probe(address: string): Promise<void>;
   dial(address: string): Promise<unknown>;
+  /** True while a handshake is getting answers, however slowly. */
+  isAnswered(): boolean;
   /** True once there is a path, even one that the member opened, or when this node stops. */
   isOver(): boolean;
 };
@@ -55,7 +58,10 @@ export async function racePaths(race: Race): Promise<PathErrors> {
   const nextAddress = (nowMs: number): string | undefined => {
     const hasTurn = (address: string): boolean =>
       nowMs < (dialledAtMs.get(address) ?? -Infinity) + netLimits.handshakeTurnMs;
-    if ([...pending.keys()].some(hasTurn) || nowMs > startedMs + netLimits.dialMs) return undefined;
+    const isWaiting =
+      [...pending.keys()].some(hasTurn) ||
+      (dialledAtMs.size > 0 && pending.size > 0 && race.isAnswered());
+    if (isWaiting || nowMs > startedMs + netLimits.dialMs) return undefined;
     const mayRelay = pending.size + webLeft.length === 0 || nowMs >= relayAtMs;
     const ready = direct.filter((address) => listening.has(address));
     return [...ready, ...(mayRelay ? race.relayed() : [])].find((each) => !dialledAtMs.has(each));

@@ -26,7 +26,7 @@ export async function listenWeb(at: Endpoint, deps: WebListenerDeps): Promise<()
     ...deps,
     name: "websocket_handshakes",
     itemsMax: netLimits.webPendingMax,
-    staleMs: netLimits.pendingUpgradeMs / 2,
+    staleMs: netLimits.handshakeStaleMs,
     close: (socket) => void socket.destroy(),
   });
   const cancelTimeouts = new WeakMap<Socket, () => void>();

@@ -70,7 +70,7 @@ export class WebTransport implements Transport {
       ...this.#deps,
       accept: async (opened, address) => {
         const connection = this.#adopt(opened, multiaddr(address), "inbound");
-        const signal = timeoutSignal(netLimits.pendingUpgradeMs);
+        const signal = timeoutSignal(netLimits.handshakeMsMax);
         await this.#components.upgrader.upgradeInbound(connection, { signal });
       },
     });

@@ -19,11 +19,12 @@ async function run(direct: string[], relayed: (nowMs: number) => string[], web: 
     },
     async dial(address) {
       dials.push(`${address} ${clock.monotonicMs()}`);
-      await clock.sleep(address.startsWith("hangs") ? 4_000 : 100);
-      if (!address.startsWith("works"))
+      await clock.sleep(/^(hangs|slow)/.test(address) ? 4_000 : 100);
+      if (!/^(works|slow)/.test(address))
         throw new CoterieError(address === "rejects" ? "REFUSED" : "UNREACHABLE", address);
       isUp = true;
     },
+    isAnswered: () => dials.some((dial) => dial.startsWith("slow")),
     isOver: () => isUp,
   });
   for (let step = 0; step < 50; step++) {
@@ -36,6 +37,7 @@ async function run(direct: string[], relayed: (nowMs: number) => string[], web: 
 
 test.each([
   ["stale addresses do not delay one that works", ["dropped", "dropped-too", "works"], ["works 0"]],
+  ["a slow handshake that gets answers keeps its turn", ["slow", "works"], ["slow 0"]],
   ["one handshake is enough", ["works", "works-too"], ["works 0"]],
   ["a relay waits briefly for direct addresses", ["dropped"], ["works-relayed 300"]],
   ["a relay does not wait for a closed port", ["closed"], ["works-relayed 0"]],

@@ -1,5 +1,6 @@
 /** For injected faults only: libp2p has no hook between a socket and the encryption of its connection. */
 import type { MultiaddrConnection, Transport, Upgrader } from "@libp2p/interface";
+import { observedUpgrader } from "../observed-upgrader.ts";
 
 /** libp2p's TCP connection with members that its interface does not declare; a test checks them. */
 export type RawConnection = MultiaddrConnection & {
@@ -47,16 +48,5 @@ export function shapedTransport<Components>(
 }
 
 function shapingUpgrader(upgrader: Upgrader, shaper: Shaper): Upgrader {
-  const adopt = <Method extends "upgradeInbound" | "upgradeOutbound">(method: Method) =>
-    ((connection: MultiaddrConnection, options: never) => {
-      shaper.adopt(connection as RawConnection);
-      return upgrader[method](connection, options);
-    }) as Upgrader[Method];
-  return {
-    createInboundAbortSignal: (signal) => upgrader.createInboundAbortSignal(signal),
-    getConnectionEncrypters: () => upgrader.getConnectionEncrypters(),
-    getStreamMuxers: () => upgrader.getStreamMuxers(),
-    upgradeInbound: adopt("upgradeInbound"),
-    upgradeOutbound: adopt("upgradeOutbound"),
-  };
+  return observedUpgrader(upgrader, (socket) => shaper.adopt(socket as RawConnection));
 }
