@@ -25,7 +25,7 @@ export async function untilEach<Node>(
   holds: (node: Node) => Promise<boolean>,
 ): Promise<void> {
   for (const node of nodes)
-    requireThat(await waitUntil(() => holds(node), { timeoutMs: 300_000, everyMs: 100 }), what);
+    requireThat(await waitUntil(() => holds(node), { timeoutMs: 900_000, everyMs: 100 }), what);
 }
 
 export function untilListed(

@@ -45,3 +45,20 @@ test("a doubt that is not refuted becomes a suspicion", () => {
   cluster.run(2_000);
   expect(node.history).toEqual(["n2 suspect", "n2 alive"]);
 });
+
+test("records that a node learns together go on in frames, not in a gossip message each", () => {
+  const cluster = new Cluster(12);
+  cluster.run(3_000);
+  const [hub, ...rest] = cluster.all.slice(0, 4);
+  const restarted = cluster.all.slice(4);
+  for (const one of [hub!, ...rest]) for (const other of restarted) cluster.cut(one, other);
+  for (const node of restarted) cluster.feed(node, { kind: "offline" });
+  for (const node of restarted) cluster.feed(node, { kind: "online" });
+  cluster.run(150_000);
+  for (const node of cluster.all) node.deaf = true;
+  const published = hub!.published;
+  cluster.connect(hub!, restarted[0]!);
+  cluster.run(1_000);
+  for (const node of rest) expect(restarted.map((each) => sees(node, each))).toEqual(Array(8).fill("alive"));
+  expect(hub!.published - published).toBeLessThan(4);
+});

@@ -38,6 +38,8 @@ export class ClusterNode {
   /** `deaf`: receives no gossip. `mute`: all its frames are lost. */
   deaf = false;
   mute = false;
+  /** Its handshakes get answers, but do not end. */
+  isConnecting = false;
 
   constructor(name: string) {
     this.name = name;
@@ -88,6 +90,7 @@ export class Cluster {
       random,
       roundTripMs,
       probeIntervalMs,
+      isConnecting: () => node.isConnecting,
     });
     node.wakeAtMs = Number.POSITIVE_INFINITY;
     this.feed(node, { kind: "start" });

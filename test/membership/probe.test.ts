@@ -187,3 +187,15 @@ test.each([2, 5])("of %i members a second apart, none is suspected", (count) => 
   cluster.run(60_000);
   expect(cluster.all.flatMap(({ history }) => history)).toEqual([]);
 });
+
+test("a member is not suspected while it answers a slow handshake", () => {
+  const cluster = settled(2);
+  const [prober, target] = probingPair(cluster);
+  prober.isConnecting = true;
+  cluster.kill(target);
+  cluster.run(20_000);
+  expect(sees(prober, target)).toBe("alive");
+  prober.isConnecting = false;
+  cluster.run(5_000);
+  expect(sees(prober, target)).toBe("failed");
+});

@@ -86,3 +86,13 @@ test("a server with only a website must be reached from anywhere, and over TCP o
   expect(required(world)).toBe("0-1 0-2 1~2");
   expect(expectationOf(world).overTcp).toEqual([{ a: 0, b: 2 }]);
 });
+
+test("a member learns where another has gone from a third that it meets later", () => {
+  const world = serverAndLaptops("server", "cloud", "cloud");
+  const stop = (member: number): Step => ({ kind: "kill", member });
+  const start = (member: number): Step => ({ kind: "start", member });
+  const apart = [stop(2), newAddress(1), stop(1)];
+  const later = [newAddress(2), stop(0), start(1)];
+  expect(required(world, ...apart, start(2), ...later)).toBe("1-2");
+  expect(required(world, ...apart, stop(0), start(2), newAddress(2), start(1))).toBe("");
+});

@@ -1,0 +1,27 @@
+import { expect, test } from "vitest";
+import { simulateNetwork } from "../../sim/network/simulation.ts";
+import { afterStep, type Step } from "../../testnet/roaming/steps.ts";
+import { createWorld } from "../../testnet/roaming/world.ts";
+import { bySuite } from "../support/suite.ts";
+
+test.each(bySuite([3], [2, 3, 13, 75]))("roaming members find their paths: seed %i", async (seed) => {
+  const { violations, happened } = await simulateNetwork(seed);
+  expect(violations).toEqual([]);
+  expect(happened?.["pairs through a relay"]).toBeGreaterThan(0);
+});
+
+test("a seed takes the same course twice", async () => {
+  expect((await simulateNetwork(1)).hash).toBe((await simulateNetwork(1)).hash);
+});
+
+test("two members that have met only their inviter find each other without it", async () => {
+  const start = (member: number): Step => ({ kind: "start", member });
+  const stop = (member: number): Step => ({ kind: "kill", member });
+  const subnets = ["a", "b", "c"].map((name) => ({ name, nat: "none" as const }));
+  const laptops = subnets.map((_, place) => ({ role: "laptop" as const, place }));
+  const world = [stop(1), stop(2)].reduce(afterStep, createWorld(subnets, laptops));
+  const steps = [start(1), stop(1), start(2), stop(0), start(1)];
+  const { violations, happened } = await simulateNetwork(1, {}, { world, steps });
+  expect(violations).toEqual([]);
+  expect(happened?.["pairs over TCP"]).toBe(3);
+});
