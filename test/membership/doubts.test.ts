@@ -59,6 +59,7 @@ test("records that a node learns together go on in frames, not in a gossip messa
   const published = hub!.published;
   cluster.connect(hub!, restarted[0]!);
   cluster.run(1_000);
-  for (const node of rest) expect(restarted.map((each) => sees(node, each))).toEqual(Array(8).fill("alive"));
+  for (const node of rest)
+    expect(restarted.map((each) => sees(node, each))).toEqual(Array(8).fill("alive"));
   expect(hub!.published - published).toBeLessThan(4);
 });

@@ -4,11 +4,14 @@ import { afterStep, type Step } from "../../testnet/roaming/steps.ts";
 import { createWorld } from "../../testnet/roaming/world.ts";
 import { bySuite } from "../support/suite.ts";
 
-test.each(bySuite([3], [2, 3, 13, 75]))("roaming members find their paths: seed %i", async (seed) => {
-  const { violations, happened } = await simulateNetwork(seed);
-  expect(violations).toEqual([]);
-  expect(happened?.["pairs through a relay"]).toBeGreaterThan(0);
-});
+test.each(bySuite([3], [2, 3, 13, 75]))(
+  "roaming members find their paths: seed %i",
+  async (seed) => {
+    const { violations, happened } = await simulateNetwork(seed);
+    expect(violations).toEqual([]);
+    expect(happened?.["pairs through a relay"]).toBeGreaterThan(0);
+  },
+);
 
 test("a seed takes the same course twice", async () => {
   expect((await simulateNetwork(1)).hash).toBe((await simulateNetwork(1)).hash);
