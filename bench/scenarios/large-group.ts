@@ -84,7 +84,8 @@ async function runDaemons(
 
 for (const size of values.nodes.split(",").map(Number)) {
   for (const { name, checkout } of builds) {
-    printLoad(`before ${size} of ${name}`);
+    process.stdout.write(`${size} members of ${name}\n`);
+    printLoad("before");
     await withTemporaryFolder(async (folder) => {
       await using stack = new AsyncDisposableStack();
       if (checkout !== undefined) return await runDaemons(folder, stack, size, checkout);

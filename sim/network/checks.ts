@@ -37,8 +37,8 @@ export function surplusConnections(
   if (links > meanLinksMax * all.length)
     return `surplus: ${links} links among ${all.length} members`;
   return forPairs(all, working, (from, to) => {
-    const all = from.net!.swarm.connections(to.node.peer);
-    const [best, ...others] = all.filter(({ streams }) => !streams.some(isRelaying));
+    const open = from.net!.swarm.connections(to.node.peer);
+    const [best, ...others] = open.filter(({ streams }) => !streams.some(isRelaying));
     const isSurplus = (other: SwarmConnection): boolean =>
       pathKindOf(other) !== pathKindOf(best!) ||
       [other, best!].some((it) => it.streams.length === 0);

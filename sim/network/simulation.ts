@@ -20,8 +20,8 @@ const recoveryMsMax = 120_000;
 const lookEveryMs = 500;
 /** A desktop, a small board, and a machine that is busy with something else. */
 const cpus: readonly Cpu[] = [
-  ...Array<Cpu>(7).fill({ handshakeMs: 15, messageMs: 0.1 }),
-  ...Array<Cpu>(2).fill({ handshakeMs: 200, messageMs: 1 }),
+  ...Array.from({ length: 7 }, () => ({ handshakeMs: 15, messageMs: 0.1 })),
+  ...Array.from({ length: 2 }, () => ({ handshakeMs: 200, messageMs: 1 })),
   { handshakeMs: 900, messageMs: 5 },
 ];
 
