@@ -4,7 +4,7 @@ import { afterStep, type Step } from "../../testnet/roaming/steps.ts";
 import { createWorld } from "../../testnet/roaming/world.ts";
 import { bySuite } from "../support/suite.ts";
 
-test.each(bySuite([3], [2, 3, 13, 75]))(
+test.each(bySuite([3], [2, 3, 4, 75]))(
   "roaming members find their paths: seed %i",
   async (seed) => {
     const { violations, happened } = await simulateNetwork(seed);
