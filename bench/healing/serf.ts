@@ -2,7 +2,7 @@
  * Serf's side of `large-group`, with its default settings. The halves are in two network namespaces, and the split drops the packets
  * between them. Serf stores no data, so each agent changes a tag instead of writing a key.
  */
-import { execFile, execFileSync } from "node:child_process";
+import { execFile, type ExecFileException, execFileSync } from "node:child_process";
 import { readlinkSync } from "node:fs";
 import { promisify } from "node:util";
 import { waitUntil } from "../../src/host/wait.ts";
@@ -28,19 +28,21 @@ export async function formSerf(stack: AsyncDisposableStack, size: number): Promi
     startAgent(stack, index, index < near.length ? undefined : holder),
   );
   await untilListed(agents, size, "-status=alive");
+  const rpcPorts = `${firstRpcPort}-${firstRpcPort + size}`;
+  const onBothSides = (command: string): void =>
+    shell(`${command}; nsenter -t ${holder} -n ${command}`);
   return {
     async split() {
-      shell(`nft 'add table ip split
+      // Packets are dropped on arrival, since Serf suspects nobody if its own send fails.
+      onBothSides(`nft 'add table ip split
         add chain ip split in { type filter hook input priority 0; }
-        add rule ip split in iifname near meta l4proto { tcp, udp } th sport != ${firstRpcPort}-${firstRpcPort + size} drop
-        add chain ip split out { type filter hook postrouting priority 0; }
-        add rule ip split out oifname near meta l4proto { tcp, udp } th dport != ${firstRpcPort}-${firstRpcPort + size} drop'`);
-      for (const agent of agents) await serf(agent, "tags", "-set=apart=1");
+        add rule ip split in iifname != lo th sport != ${rpcPorts} th dport != ${rpcPorts} drop'`);
+      await Promise.all(agents.map(setTag));
       for (const half of halvesOf(agents))
         await untilListed(half, size - half.length, "-status=failed");
     },
     async heal() {
-      shell("nft delete table ip split");
+      onBothSides("nft delete table ip split");
       await untilListed(agents, size, "-status=alive", "-tag=apart=1");
     },
     counts: async () => ({
@@ -90,10 +92,17 @@ async function serf({ rpc }: Agent, command: string, ...flags: string[]): Promis
   return (await promisify(execFile)("serf", [command, rpc, ...flags])).stdout;
 }
 
+async function setTag(agent: Agent): Promise<void> {
+  await serf(agent, "tags", "-set=apart=1").catch((error: ExecFileException) => {
+    // The tag is set even if its broadcast is still queued. Healing waits until all have it.
+    if (error.stdout?.includes("timeout waiting for update broadcast") !== true) throw error;
+  });
+}
+
 function untilListed(agents: readonly Agent[], count: number, ...filters: string[]): Promise<void> {
   return untilEach(agents, `each agent lists ${count} with ${filters.join(" ")}`, async (agent) => {
     // An agent that has just been started does not answer yet.
     const listed = await serf(agent, "members", ...filters).catch(() => "");
-    return listed.split("\n").length - 1 === count;
+    return listed.split("\n").filter(Boolean).length === count;
   });
 }
