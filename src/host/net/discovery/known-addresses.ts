@@ -99,8 +99,7 @@ export class KnownAddresses {
   /** The known IPs of the peer. If there are none, it may be on this machine. */
   ipsOf(peer: PeerId): string[] {
     const advertised = withoutWeb(this.#deps.advertised.addressesOf(peer));
-    const published = withoutWeb(this.#publishedBy(peer)).filter((each) => !isNamed(each));
-    const claimed = [...advertised.slice(0, 1), ...published.slice(0, 1)];
+    const claimed = [advertised, withoutWeb(this.#publishedBy(peer))].flatMap(firstOfEachFamily);
     const known = [...withoutWeb(this.#recorded(peer)), ...claimed];
     const ips = new Set(known.flatMap((address) => (isNamed(address) ? [] : ipOf(address))));
     return ips.size > 0 ? [...ips] : this.#deps.ownIps.map(reachableIp);
@@ -175,6 +174,13 @@ export class KnownAddresses {
 
 function withoutWeb(addresses: readonly string[]): string[] {
   return addresses.filter((address) => !isWeb(address));
+}
+
+/** Behind NAT, a member's first IPv4 address is private, and only its IPv6 address works from elsewhere. */
+function firstOfEachFamily(addresses: readonly string[]): string[] {
+  return ["/ip4/", "/ip6/"].flatMap(
+    (family) => addresses.find((address) => address.startsWith(family)) ?? [],
+  );
 }
 
 function addressesByPeer(addresses: readonly string[], log: Log): Map<PeerId, string[]> {
