@@ -24,7 +24,7 @@ export function unmetExpectation(
     ? (forPairs(all, expected.working, withoutPath) ??
       forPairs(all, expected.direct, (...pair) => worsePath(...pair, ["tcp", "web"])) ??
       forPairs(all, expected.overTcp, (...pair) => worsePath(...pair, ["tcp"])))
-    : undefined;
+    : forPairs(all, expected.working, deadPath);
   return paths ?? forPairs(all, expected.working, notAlive) ?? unequalStates(all, expected);
 }
 
@@ -77,9 +77,14 @@ function pathOf({ net }: Machine, to: Machine): SwarmConnection | undefined {
 }
 
 function withoutPath(from: Machine, to: Machine): string | undefined {
+  return pathOf(from, to) === undefined ? "no path" : deadPath(from, to);
+}
+
+/** In a large group most pairs need no path, but it has not recovered while a member relies on a dead one. */
+function deadPath(from: Machine, to: Machine): string | undefined {
   const path = pathOf(from, to);
-  if (path === undefined) return "no path";
-  return path.link.passes() && path.other.end.isOpen ? undefined : "dead path";
+  if (path === undefined || (path.link.passes() && path.other.end.isOpen)) return undefined;
+  return "dead path";
 }
 
 function worsePath(from: Machine, to: Machine, wanted: readonly string[]): string | undefined {
