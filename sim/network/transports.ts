@@ -145,17 +145,26 @@ async function shakeHands(
   socket.onConnection?.(here);
   const work = ({ clock, machine }: RoutedNet): void =>
     clock.spend(machine.cpu.handshakeMs / handshakeRoundTrips);
+  // The listener only times the handshake; the dialler gives it up.
+  let arrivals = 0;
+  const accepted = { bytesRead: () => arrivals, abort: (): void => {} };
+  const answer = (): void => {
+    if (arrivals++ === 0) listener.handshakes.begin(accepted);
+    work(listener);
+  };
   try {
     for (let round = 0; round < handshakeRoundTrips; round++) {
       work(net);
-      await here.call("handshake", () => work(listener), signal);
+      await here.call("handshake", answer, signal);
       onAnswer();
     }
     passGates(net, listener);
   } catch (error) {
     here.hasEnded = here.other.hasEnded = true;
+    listener.handshakes.end(accepted, "failed");
     throw error;
   }
+  listener.handshakes.end(accepted, "connected");
   net.swarm.adopt(here);
   listener.swarm.adopt(here.other);
   here.end.establish();

@@ -5,6 +5,7 @@ import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import { onTick } from "../../../core/ticks.ts";
 import { bulkProtocol } from "../channels/bulk-handshake.ts";
 import { type ConnectedPeers, pathKindOf } from "../connections/connections.ts";
+import type { Handshakes } from "../connections/handshakes.ts";
 import type { ConnectionMonitor } from "../connections/keep-alive.ts";
 import { netLimits } from "../limits.ts";
 import { relayedProtocol, relayProtocol } from "../nat/messages.ts";
@@ -26,6 +27,7 @@ type PathKeeperDeps = {
   readonly swarm: Swarm;
   readonly peers: ConnectedPeers;
   readonly pulse: ConnectionMonitor;
+  readonly handshakes: Handshakes;
   readonly finder: PathFinder;
   readonly failures: FailureLog;
   readonly clock: Clock;
@@ -40,6 +42,9 @@ type Search = { readonly goal: Goal; attempts: number; dueAtMs: number };
 
 /** A peer that was busy answers on all its paths within this time. */
 const answersApartMs = 200;
+/** A handshake that takes longer shows that one end is overloaded. */
+const overloadedMs = 2_000;
+const restMsMax = 15_000;
 
 export class PathKeeper {
   readonly #deps: PathKeeperDeps;
@@ -174,15 +179,23 @@ export class PathKeeper {
     const { clock, finder, self } = this.#deps;
     const startedMs = clock.monotonicMs();
     const known = this.#searches.get(peer);
-    const search = known?.goal === goal ? known : { goal, attempts: 0, dueAtMs: startedMs };
-    if (startedMs < search.dueAtMs) return;
+    const search =
+      known?.goal === goal ? known : { goal, attempts: 0, dueAtMs: startedMs + this.#restMs() };
     this.#searches.set(peer, search);
+    if (startedMs < search.dueAtMs) return;
     search.dueAtMs = Infinity;
     const attempt = search.attempts++;
     const dialling = finder.improve(peer, goal, attempt);
     if (goal === "direct" && self < peer && shouldPunch(attempt)) await this.#punch(peer, dialling);
     await dialling;
-    search.dueAtMs = startedMs + searchPauseMs(goal, attempt);
+    const pauseEndMs = startedMs + searchPauseMs(goal, attempt);
+    search.dueAtMs = Math.max(pauseEndMs, clock.monotonicMs() + this.#restMs());
+  }
+
+  /** An overloaded member looks silent. If its peers then dialled it on other paths at once, it would never catch up. */
+  #restMs(): number {
+    const { recentMs } = this.#deps.handshakes;
+    return recentMs > overloadedMs ? Math.min(2 * recentMs, restMsMax) : 0;
   }
 
   /** A plain dial gets a head start, since it also allows sockets for bulk transfers. */
