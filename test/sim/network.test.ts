@@ -13,6 +13,13 @@ test.each(bySuite([3], [2, 3, 4, 75]))(
   },
 );
 
+const ipv6Only = { seed: 81_000_198, name: "a member is found at an unverified IPv6 address" };
+const slowJoiner = { seed: 81_001_220, name: "a slow newcomer is not dialled until it fails" };
+
+test.each(bySuite([ipv6Only], [ipv6Only, slowJoiner]))("$name", async ({ seed }) => {
+  expect((await simulateNetwork(seed)).violations).toEqual([]);
+});
+
 test("a seed takes the same course twice", async () => {
   expect((await simulateNetwork(1)).hash).toBe((await simulateNetwork(1)).hash);
 });
