@@ -34,6 +34,7 @@ export function fail(code: string): never {
 export class SimFiles implements FileSystem {
   readonly rules: (typeof platforms)[Platform];
   readonly isWindows: boolean;
+  /** What the folder's path leads to. */
   root: SimInode;
   /** Counts all changes. */
   changes = 0;
@@ -43,6 +44,7 @@ export class SimFiles implements FileSystem {
   /** The files with a page that a mapping can write without a fault. */
   readonly #dirty = new WeakSet<SimInode>();
   readonly #platform: Platform;
+  #unmounted: SimInode | undefined;
   #inodes = 0;
   /** The latest time of any change. */
   #latestMs = 0;
@@ -53,6 +55,26 @@ export class SimFiles implements FileSystem {
     this.isWindows = this.rules.isWindows;
     this.#wallMs = wallMs;
     this.root = this.create("directory");
+  }
+
+  /** The directory with the user's files, also while `root` is an empty mount point. */
+  get volume(): SimInode {
+    return this.#unmounted ?? this.root;
+  }
+
+  get isMounted(): boolean {
+    return this.#unmounted === undefined;
+  }
+
+  unmount(): void {
+    this.flushDirectories();
+    this.#unmounted = this.volume;
+    this.root = this.create("directory");
+  }
+
+  mount(): void {
+    this.root = this.volume;
+    this.#unmounted = undefined;
   }
 
   create(kind: SimInode["kind"], data = ""): SimInode {
@@ -221,14 +243,14 @@ export class SimFiles implements FileSystem {
   }
 
   /** The files that the worst power cut would leave. It changes nothing. */
-  survivors(root = this.root): [path: string, data: string][] {
+  survivors(): [path: string, data: string][] {
     const touched = new Set(this.#unflushed.flatMap(({ directories }) => directories));
     const listings = Array.from(touched, ({ children }) => [children, [...children]] as const);
     for (const { undo } of this.#unflushed.toReversed()) undo();
-    const files = Array.from(this.walk("", root), ([path, { flushed }]): [string, string] => [
-      path,
-      flushed,
-    ]);
+    const files = Array.from(
+      this.walk("", this.volume),
+      ([path, { flushed }]): [string, string] => [path, flushed],
+    );
     for (const [children, entries] of listings) {
       for (const inode of children.values()) inode.nlink--;
       children.clear();

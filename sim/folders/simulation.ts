@@ -45,7 +45,6 @@ class FolderSimulation {
   readonly #full = new Set<Machine>();
   /** Those that have crashed, or whose disk has failed. */
   readonly #faulted = new Set<Machine>();
-  readonly #unmounted = new Map<Machine, SimInode>();
   readonly #backups = new Map<Machine, SimInode>();
   #rollsBack: boolean;
   #hasAbsence: boolean;
@@ -69,9 +68,7 @@ class FolderSimulation {
     const compaction = new Prng(seed).fork("compaction");
     this.#compaction = compaction.chance(0.4) && !sync ? compaction : undefined;
     const survivorsOf = (lost: Machine): [string, string][] =>
-      this.#world.machines.flatMap((each) =>
-        each === lost ? [] : each.files.survivors(this.#unmounted.get(each)),
-      );
+      this.#world.machines.flatMap((each) => (each === lost ? [] : each.files.survivors()));
     this.#syncs = sync ? new SyncCheck(this.#ledger, survivorsOf) : undefined;
     const chance = (max: number): number => (prng.chance(0.5) ? prng.between(0, max) : 0);
     this.#chances = {
@@ -115,7 +112,7 @@ class FolderSimulation {
     if (this.#hasAbsence) {
       const note = (machine: Machine, what: string): void => this.#note(machine, what);
       const onForgotten = (machine: Machine, loss: Loss): void => {
-        this.#mount(machine); // or it would join with the empty mount point
+        machine.files.mount(); // or it would join with the empty mount point
         ledger.removals.onForgetting(machine, loss);
         if (this.#faulted.has(machine)) ledger.removals.onUncleanExit(machine);
       };
@@ -178,7 +175,7 @@ class FolderSimulation {
   /** Users act just before and during it, and contents may lag behind entries. */
   async #sync(machine: Machine): Promise<Set<string> | undefined> {
     const [prng, world] = [this.#prng, this.#world];
-    if (machine.running === undefined || this.#unmounted.has(machine)) return undefined;
+    if (machine.running === undefined || !machine.files.isMounted) return undefined;
     if (prng.chance(0.7)) this.#act(machine);
     if (!this.#isHealed) world.time.after(prng.between(0, 1_000), () => this.#act(machine));
     if (prng.chance(0.3)) {
@@ -231,13 +228,13 @@ class FolderSimulation {
   }
 
   #act(machine: Machine, near?: string): void {
-    if (this.#unmounted.has(machine)) return;
+    if (!machine.files.isMounted) return;
     this.#actions++;
     this.#note(machine, `USER ${this.#workload.act(machine, near)}`);
   }
 
   #writeMapped(machine: Machine): void {
-    const done = this.#unmounted.has(machine) ? undefined : this.#mappings.write(machine);
+    const done = machine.files.isMounted ? this.#mappings.write(machine) : undefined;
     if (done !== undefined) this.#note(machine, `USER ${done}`);
   }
 
@@ -273,7 +270,7 @@ class FolderSimulation {
 
   #backUpOrRestore(machine: Machine): void {
     const backup = this.#backups.get(machine);
-    if (this.#unmounted.has(machine)) return;
+    if (!machine.files.isMounted) return;
     this.#backups.set(machine, machine.files.clone());
     if (backup === undefined) return;
     // what another writer has must survive
@@ -298,7 +295,7 @@ class FolderSimulation {
     const how = this.#prng.pick(["kill", "power"] as const);
     if (machine.running === undefined) return;
     this.#note(machine, `CRASH ${how}`);
-    this.#mount(machine);
+    machine.files.mount();
     this.#makeRoom(machine);
     machine.crash(how);
     this.#faulted.add(machine);
@@ -308,18 +305,11 @@ class FolderSimulation {
 
   #unmount(machine: Machine): void {
     const { files } = machine;
-    if (this.#unmounted.has(machine) || machine.running!.index.meta === undefined) return;
+    if (!files.isMounted || machine.running!.index.meta === undefined) return;
     this.#note(machine, "UNMOUNT");
     this.#faulted.add(machine);
-    files.flushDirectories();
-    this.#unmounted.set(machine, files.root);
-    files.root = files.create("directory");
-    this.#world.time.after(this.#prng.between(10, 8_000), () => this.#mount(machine));
-  }
-
-  #mount(machine: Machine): void {
-    machine.files.root = this.#unmounted.get(machine) ?? machine.files.root;
-    this.#unmounted.delete(machine);
+    files.unmount();
+    this.#world.time.after(this.#prng.between(10, 8_000), () => files.mount());
   }
 
   #beforeCall(machine: Machine, call: string, words: readonly string[]): void {

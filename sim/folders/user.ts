@@ -8,7 +8,8 @@ import type { SimInode } from "./sim-files.ts";
 export type Tree = Record<string, string>;
 
 export function* entriesOf({ files }: Machine): Generator<[string, SimInode]> {
-  for (const entry of files.walk()) if (entry[0].split("/")[0] !== ownDirectory) yield entry;
+  for (const entry of files.walk("", files.volume))
+    if (entry[0].split("/")[0] !== ownDirectory) yield entry;
 }
 
 /**
