@@ -14,6 +14,8 @@ import type { Process, SimNode } from "./sim-node.ts";
 const delayMsMax = 700;
 const changesPerPage = 7;
 
+type Told = { readonly revision: bigint; readonly subject: string; readonly hashes: string };
+
 export class Watcher {
   /** Hashes of the live entries of each subject. */
   readonly seen = new Map<string, string>();
@@ -32,13 +34,24 @@ export class Watcher {
     // a power cut took back what was told: the daemon refuses such a cursor with BAD_CURSOR
     if (!state.hasRevision(this.#cursor)) this.#cursor = 0n;
     let isDue = false;
+    let reading = Promise.resolve();
     const soon = (): void => {
       if (isDue) return;
       isDue = true;
       clock.after(this.#prng.float() * delayMsMax, () => {
         isDue = false;
-        if (this.#node.process?.state === state && this.#page(state)) soon();
+        reading = reading.then(read);
       });
+    };
+    const read = async (): Promise<void> => {
+      if (this.#node.process?.state !== state) return;
+      const page = this.#read(state);
+      try {
+        await state.flushSuperseded(this.#cursor);
+      } catch {
+        return soon(); // A failed flush ends a watch, which then resumes from its cursor.
+      }
+      if (this.#take(page)) soon();
     };
     driver.onChange(soon);
     soon();
@@ -46,20 +59,25 @@ export class Watcher {
 
   /** Reads all there is. */
   finish(state: State): void {
-    while (this.#page(state));
+    while (this.#take(this.#read(state)));
   }
 
-  /** True when there may be more. */
-  #page(state: State): boolean {
+  #read(state: State): Told[] {
     const storeId = toHex(state.storeId);
     if (storeId !== this.#storeId) {
       this.seen.clear();
       this.#cursor = 0n;
     }
     this.#storeId = storeId;
-    const page = state.changesAfter(this.#cursor, changesPerPage);
-    for (const { revision, keyRef } of page) {
-      this.seen.set(subjectName(keyRef), liveHashes(state, keyRef));
+    return state.changesAfter(this.#cursor, changesPerPage).map(({ revision, keyRef }) => {
+      return { revision, subject: subjectName(keyRef), hashes: liveHashes(state, keyRef) };
+    });
+  }
+
+  /** True when there may be more. */
+  #take(page: readonly Told[]): boolean {
+    for (const { revision, subject, hashes } of page) {
+      this.seen.set(subject, hashes);
       this.#cursor = revision;
     }
     return page.length === changesPerPage;

@@ -64,7 +64,7 @@ export async function* watchKeys(
 ): AsyncGenerator<readonly WatchedKey[], void> {
   const { state } = context;
   const { cursor, reported = new ReportedExpiries() } = options;
-  const after = cursor === undefined ? state.revision() : parseCursor(state, namespace, cursor);
+  let after = cursor === undefined ? state.revision() : parseCursor(state, namespace, cursor);
   const { storeId } = state;
   const storeText = toHex(storeId);
   const matches = ({ keyRef }: Change): boolean => isSelected(keyRef, namespace, options);
@@ -77,11 +77,15 @@ export async function* watchKeys(
         : changeEvent(context, storeText, change),
     );
     for await (const events of pages) {
+      await state.flushSuperseded(after);
       yield events;
       reported.add(events);
     }
     const last = page.at(-1);
-    if (last !== undefined) options.onPageRead?.(cursorText(storeId, last.revision));
+    if (last === undefined) continue;
+    await state.flushSuperseded(after);
+    after = last.revision;
+    options.onPageRead?.(cursorText(storeId, after));
   }
 }
 

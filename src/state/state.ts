@@ -140,6 +140,8 @@ export class State {
   readonly quota: Quota;
   readonly history: History;
   readonly #skipped: SkippedNumbers;
+  /** No entry with a later revision has been superseded. */
+  #lastSuperseded: bigint;
   /** Of the last write, if that was committed. */
   #index: RangeIndexWriter | undefined;
   readonly #overwriteListeners = new Set<(entry: LiveEntry) => void>();
@@ -165,6 +167,7 @@ export class State {
     migrateSchema(options.store, options.keepsSchema);
     const meta = openStoreMetadata(options.store, options.random, options);
     this.#skipped = meta.skipped;
+    this.#lastSuperseded = lastRevision(options.store);
     this.#boundaries = new BoundaryHasher(meta.salt);
     this.#own = new LocalWriter(options.identity.publicKey, meta.nonce);
     this.#forks = meta.forks;
@@ -295,6 +298,15 @@ export class State {
   changesAfter(after: bigint, limit: number): Change[] {
     this.trySeal();
     return changesAfter(this.#store, after, limit);
+  }
+
+  /**
+   * Flushes the store, or returns undefined if the feed after this revision omits no superseded entry. A cursor must not pass such an
+   * entry before: a power failure would make it live again, where the reader never looks.
+   * @internal
+   */
+  flushSuperseded(after: bigint): Promise<void> | undefined {
+    return this.#lastSuperseded > after ? this.#store.flushed() : undefined;
   }
 
   /**
@@ -553,6 +565,7 @@ export class State {
     this.#skipBatchNumbers(tx); // the disk may have been full at the start
     return new LiveEntriesWriter(tx, index, this.#own, (entry, stamp) => {
       this.history.record(tx, entry, stamp);
+      if (entry.revision > this.#lastSuperseded) this.#lastSuperseded = entry.revision;
       for (const listener of this.#overwriteListeners) listener(entry);
     });
   }

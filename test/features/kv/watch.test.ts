@@ -1,7 +1,17 @@
 import { valueBody } from "../../../src/api/client/client.ts";
-import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import {
+  afterAll,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from "vitest";
 import type { Client } from "../../../src/client/client.ts";
 import type { SseEvent } from "../../../src/api/reply.ts";
+import type { Store } from "../../../src/core/ports.ts";
 import { encodeValue } from "../../../src/core/value.ts";
 import { WatchEvent } from "../../../src/features/kv/watch.ts";
 import type { RecordChange } from "../../../src/features/records/changes.ts";
@@ -170,6 +180,28 @@ describe("watch", () => {
       ["c", "1"],
       ["b", "3"],
     ]);
+    await events.return();
+  });
+
+  test("passes an overwritten change only once a power failure cannot bring it back", async () => {
+    const put = (key: string) =>
+      client.request("PUT /v1/kv/{ns}/{key}", { ns, key, ...valueBody(text("v")) });
+    for (const key of ["a", "b", "a"]) await put(key);
+    const flushed = vi.spyOn(fixture.context.state.signed as Store, "flushed");
+    onTestFinished(() => flushed.mockRestore());
+    const options = { prefix: "", cursor: "0", types: undefined };
+    const watch = () => watchKeys(fixture.context, ns, options, new AbortController().signal);
+    flushed.mockRejectedValueOnce(new Error("no power"));
+    await expect(watch().next()).rejects.toThrow("no power");
+
+    const events = watch();
+    expect((await events.next()).value).toHaveLength(2);
+    await put("a");
+    // A reader that has seen what a change overwrites does not wait for the disk.
+    fixture.context.state.seal();
+    const waits = vi.spyOn(fixture.context.state, "flushSuperseded");
+    expect((await events.next()).value).toHaveLength(1);
+    expect(waits).toHaveLastReturnedWith(undefined);
     await events.return();
   });
 
