@@ -58,7 +58,8 @@ function untilCollected(name: string, ...laptops: Laptop[]): Promise<unknown> {
     const shown = await Promise.all(laptops.map((laptop) => show(laptop, name)));
     return shown.every(({ deletionBytes: bytes }) => bytes === 0);
   };
-  return until(`the deletions of ${name} are collected`, isCollected);
+  // A copy that learns of its last holder's upgrade after their session collects at its next check, within a minute.
+  return until(`the deletions of ${name} are collected`, isCollected, 90_000);
 }
 
 function untilPublicCollected({ daemon: { client } }: Laptop): Promise<unknown> {
