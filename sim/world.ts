@@ -19,6 +19,8 @@ export abstract class World<Result extends RunFacts> {
   protected readonly trace: Trace;
   protected readonly wires: Wires;
   protected readonly model: Model;
+  /** How often each kind of event occurred, which shows that a run has tried something. */
+  protected readonly happened: Record<string, number> = {};
 
   constructor(seed: number, print: ((line: string) => void) | undefined, delayMs = 5) {
     this.prng = new Prng(seed);
@@ -47,6 +49,26 @@ export abstract class World<Result extends RunFacts> {
 
   protected pass(forMs: number): Promise<void> {
     return this.time.runUntil(this.time.nowMs + forMs);
+  }
+
+  protected async runUntilDone(
+    work: Promise<void>,
+    withinMs: number,
+    violation: string,
+  ): Promise<void> {
+    let isDone = false;
+    void work.finally(() => (isDone = true));
+    await this.time.runUntil(this.time.nowMs + withinMs, () => isDone);
+    if (!isDone) this.report(violation);
+  }
+
+  protected count(event: string, times = 1): void {
+    this.happened[event] = (this.happened[event] ?? 0) + times;
+  }
+
+  protected report(violation: string): void {
+    this.trace.note(this.time.nowMs, violation);
+    this.model.violation(violation);
   }
 
   /** Ends the trace. */

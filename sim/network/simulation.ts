@@ -37,7 +37,6 @@ class NetworkSimulation extends World<Outcome> {
   readonly #plan: NetworkPlan;
   readonly #routers: Routers;
   readonly #machines: Machine[] = [];
-  readonly #happened: Record<string, number> = {};
   #expected: Expectation;
   #slowestMs = 0;
 
@@ -59,7 +58,7 @@ class NetworkSimulation extends World<Outcome> {
         disk: { flushesEarly: false },
         recorder: this.model,
         version: "0.5.0",
-        banned: () => this.#report(`n${index} banned a member`),
+        banned: () => this.report(`n${index} banned a member`),
         gracePeriodMs: () => limits.gracePeriodMs,
         routers: this.#routers,
         all: this.#machines,
@@ -78,14 +77,14 @@ class NetworkSimulation extends World<Outcome> {
       if (this.model.violations.length > 0) break;
       const text = stepText(this.#plan.world, step);
       this.trace.note(this.time.nowMs, `STEP ${text}`);
-      this.#count(step.kind);
+      this.count(step.kind);
       await this.#take(step);
       await this.#recover(`after ${text}`);
       await this.#hold(this.#holdMs(), `after ${text}`);
     }
     if (this.model.violations.length === 0)
       await this.#until("at rest", () => surplusConnections(this.#machines, this.#expected));
-    const facts = { acknowledged: 0, happened: this.#happened, agreedMs: this.#slowestMs };
+    const facts = { acknowledged: 0, happened: this.happened, agreedMs: this.#slowestMs };
     return { ...this.finish(), ...facts };
   }
 
@@ -129,9 +128,9 @@ class NetworkSimulation extends World<Outcome> {
     const tookMs = await this.#until(when, () => unmetExpectation(this.#machines, this.#expected));
     this.#slowestMs = Math.max(this.#slowestMs, tookMs);
     const { direct, overTcp, working } = this.#expected;
-    this.#count("pairs over TCP", overTcp.length);
-    this.#count("pairs over a WebSocket", direct.length - overTcp.length);
-    this.#count("pairs through a relay", working.length - direct.length);
+    this.count("pairs over TCP", overTcp.length);
+    this.count("pairs over a WebSocket", direct.length - overTcp.length);
+    this.count("pairs through a relay", working.length - direct.length);
   }
 
   /** Some pauses outlast silent paths, and a few the short back-offs. */
@@ -146,7 +145,7 @@ class NetworkSimulation extends World<Outcome> {
     for (let leftMs = forMs; leftMs > 0 && this.model.violations.length === 0; leftMs -= 2_000) {
       await this.pass(Math.min(leftMs, 2_000));
       const problem = falseFailure(this.#machines, this.#expected);
-      if (problem !== undefined) this.#report(`${problem}, ${when}`);
+      if (problem !== undefined) this.report(`${problem}, ${when}`);
     }
   }
 
@@ -156,24 +155,12 @@ class NetworkSimulation extends World<Outcome> {
       if (problem() === undefined) return waitedMs;
       await this.pass(lookEveryMs);
     }
-    this.#report(`${problem()}, ${when}`);
+    this.report(`${problem()}, ${when}`);
     return recoveryMsMax;
   }
 
   /** Lets time pass until the work is done. */
-  async #during(work: Promise<void>): Promise<void> {
-    let isDone = false;
-    void work.finally(() => (isDone = true));
-    await this.time.runUntil(this.time.nowMs + recoveryMsMax, () => isDone);
-    if (!isDone) this.#report("stuck: a node did not stop or go offline");
-  }
-
-  #count(event: string, times = 1): void {
-    this.#happened[event] = (this.#happened[event] ?? 0) + times;
-  }
-
-  #report(violation: string): void {
-    this.trace.note(this.time.nowMs, violation);
-    this.model.violation(violation);
+  #during(work: Promise<void>): Promise<void> {
+    return this.runUntilDone(work, recoveryMsMax, "stuck: a node did not stop or go offline");
   }
 }

@@ -39,7 +39,6 @@ export function simulateYears(
 class YearsSimulation extends World<Outcome> {
   readonly #story = drawStory(this.prng.fork("story"));
   readonly #laptops: Laptop[];
-  readonly #happened: Record<string, number> = {};
   readonly #private: PrivateNamespace | undefined;
   #acknowledged = 0;
   #slowestMs = 0;
@@ -50,7 +49,7 @@ class YearsSimulation extends World<Outcome> {
     if (isPrivate)
       this.#private = new PrivateNamespace(this.#story.quotaBytes, this.#count.bind(this));
     const internet = { wires: this.wires, listening: new Map() };
-    const report = (violation: string): void => this.#report(violation);
+    const report = (violation: string): void => this.report(violation);
     // The oracle watches the stores, so this only counts.
     const recorder: Recorder = {
       nowMs: () => this.time.nowMs,
@@ -59,7 +58,7 @@ class YearsSimulation extends World<Outcome> {
         const own = entries.filter(({ subject, entry }) => {
           return entry.body === undefined && !userKeys.has(subjectName(subject));
         });
-        if (!isPrivate) this.#count("deletions signed again", own.length);
+        if (!isPrivate) this.count("deletions signed again", own.length);
       },
       moved: () => {},
       repeatsDeletion: ({ entry }) => entry.body === undefined,
@@ -101,9 +100,9 @@ class YearsSimulation extends World<Outcome> {
       await this.#meet(meeting);
     }
     await this.#reunite();
-    for (const { node } of this.#laptops) this.#count("values saved and dropped", node.saved.size);
+    for (const { node } of this.#laptops) this.count("values saved and dropped", node.saved.size);
     if (isCalm(this.#story)) this.#checkOnlyMerged();
-    const facts = { acknowledged: this.#acknowledged, happened: this.#happened };
+    const facts = { acknowledged: this.#acknowledged, happened: this.happened };
     return { ...this.finish(), ...facts, agreedMs: this.#slowestMs };
   }
 
@@ -118,14 +117,14 @@ class YearsSimulation extends World<Outcome> {
 
   /** The later defences must not hide that deletions were collected too early. */
   #checkOnlyMerged(): void {
-    this.#count("calm stories");
+    this.count("calm stories");
     for (const event of ["values saved and dropped", "deletions signed again"])
-      if ((this.#happened[event] ?? 0) > 0) this.#report(`collected early: ${event}`);
+      if ((this.happened[event] ?? 0) > 0) this.report(`collected early: ${event}`);
   }
 
   async #meet({ visits, cutShortMs, lingerMs }: Meeting): Promise<void> {
     const present = visits.map(({ laptop }) => this.#laptops[laptop]!);
-    this.#count(present.length === 1 ? "on alone" : "meetings");
+    this.count(present.length === 1 ? "on alone" : "meetings");
     this.trace.note(this.time.nowMs, `meeting on day ${(this.time.nowMs / dayMs).toFixed(1)}`);
     for (const visit of visits) await this.#arrive(visit);
     for (const { laptop, late } of visits) await this.#perform(this.#laptops[laptop]!, late);
@@ -133,7 +132,7 @@ class YearsSimulation extends World<Outcome> {
       await this.#untilEqual(present);
       await this.pass(lingerMs);
     } else {
-      this.#count("meetings cut short");
+      this.count("meetings cut short");
       await this.pass(cutShortMs);
     }
     await this.#part(present, (index) => visits[index]!.isKilled);
@@ -146,15 +145,15 @@ class YearsSimulation extends World<Outcome> {
     await this.pass(visit.startsAfterMs);
     if (mishap !== undefined && laptop.suffer(mishap)) {
       node.note(`is ${mishap.kind}`);
-      this.#count(mishap.kind);
+      this.count(mishap.kind);
     }
     node.skewMs = 0;
-    if (offAtMs === undefined) this.#count("joined");
-    else if (node.wallMs() - offAtMs > limits.gracePeriodMs) this.#count("off for over 30 days");
+    if (offAtMs === undefined) this.count("joined");
+    else if (node.wallMs() - offAtMs > limits.gracePeriodMs) this.count("off for over 30 days");
     if (offAtMs !== undefined && clockSetAfterMs !== undefined) {
       node.skewMs = offAtMs - node.wallMs();
       node.note("has a clock that stood still");
-      this.#count("clock stood still");
+      this.count("clock stood still");
     }
     node.start();
     node.process!.clock.after(clockSetAfterMs ?? 0, () => (node.skewMs = 0));
@@ -231,7 +230,7 @@ class YearsSimulation extends World<Outcome> {
       if (problem() === undefined) return waitedMs;
       await this.pass(lookEveryMs);
     }
-    this.#report(`${kind}: ${problem()}`);
+    this.report(`${kind}: ${problem()}`);
     return undefined;
   }
 
@@ -247,27 +246,27 @@ class YearsSimulation extends World<Outcome> {
     const value = ++this.#lastValue;
     if (act.kind === "backup") {
       laptop.backUp(process);
-      this.#count("backed up");
+      this.count("backed up");
     } else if ("subject" in act) {
       const nodes = this.#laptops.map((each) => each.node);
       const isMember = (): boolean => process.admission.roster.isMember(nodes[act.subject]!.peer);
       const wasMember = isMember();
       const kind = act.kind === "remove member" ? "remove" : "readmit";
       await decide(nodes, { atMs: 0, node, kind, subject: act.subject }, this.model);
-      if (isMember() !== wasMember) this.#count(wasMember ? "removed" : "readmitted");
+      if (isMember() !== wasMember) this.count(wasMember ? "removed" : "readmitted");
     } else if ("keys" in act) {
       const text = { kind: "text", bytes: encodeUtf8(`v${value}`) } as const;
       const body = act.kind === "bulk put" ? text : undefined;
       const writes = act.keys.map((key) => registerEntry(`b${key}`, body));
       await this.#write(laptop, this.#private ? scopeNamespace : "default", writes);
-      this.#count(act.kind);
+      this.count(act.kind);
     } else {
       const operation = { ...act, atMs: 0, node, value };
       const namespace = this.#private ? scopeNamespace : namespaceOf(operation);
       const state = this.#private ? heldBy(laptop.node)?.current.state : process.state;
       for (const { writes } of state ? requestsOf(operation, state, () => {}, namespace) : [])
         await this.#write(laptop, namespace, writes);
-      this.#count(act.kind);
+      this.count(act.kind);
     }
   }
 
@@ -276,31 +275,19 @@ class YearsSimulation extends World<Outcome> {
     for (const write of writes) oracle.userKeys.add(subjectName(keyRefOf(namespace, write)));
     try {
       if (this.#private === undefined) await node.process!.node.write(namespace, writes);
-      else if (!(await this.#private.write(laptop, writes))) return this.#count("no ready copy");
+      else if (!(await this.#private.write(laptop, writes))) return this.count("no ready copy");
       this.#acknowledged++;
     } catch (error) {
       if (toCoterieError(error).code !== "STATE_QUOTA") throw error;
-      this.#count("refused at the quota");
+      this.count("refused at the quota");
     } finally {
       oracle.userKeys.clear();
     }
   }
 
   /** Lets time pass until the work is done. */
-  async #during(work: Promise<void>): Promise<void> {
-    let isDone = false;
-    void work.finally(() => (isDone = true));
-    await this.time.runUntil(this.time.nowMs + equalMsMax, () => isDone);
-    if (!isDone) this.#report("stuck: a write or a stop did not end");
-  }
-
-  #count(event: string, times = 1): void {
-    this.#happened[event] = (this.#happened[event] ?? 0) + times;
-  }
-
-  #report(violation: string): void {
-    this.trace.note(this.time.nowMs, violation);
-    this.model.violation(violation);
+  #during(work: Promise<void>): Promise<void> {
+    return this.runUntilDone(work, equalMsMax, "stuck: a write or a stop did not end");
   }
 }
 
