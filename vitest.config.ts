@@ -31,7 +31,7 @@ const slowTests = [
   "test/daemon/verdicts.test.ts",
   "test/features/admin/passphrase.test.ts",
   "test/features/backup/{age,encrypted}.test.ts",
-  "test/features/council/daemons.test.ts",
+  "test/features/council/{daemons,operators}.test.ts",
   "test/features/council/fencing.test.ts",
   "test/features/council/lease-run.test.ts",
   "test/features/files/{concurrent-gets,large-vectors,serve-clients}.test.ts",

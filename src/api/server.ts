@@ -95,6 +95,7 @@ export function createHttpServer(
     requireHostHeader: false, // the guard refuses with a readable error
   });
   server.maxConnections = apiLimits.controlSocketsMax;
+  server.on("request", closeAfterBrowser);
   server.on("request", onRequest);
   server.on("drop", () => metrics.count("control.sockets_dropped"));
   server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
@@ -103,6 +104,12 @@ export function createHttpServer(
     else socket.destroy();
   });
   return server;
+}
+
+/** A browser silently repeats any request, also a write, if it loses a connection that it has used before. */
+export function closeAfterBrowser({ headers }: IncomingMessage, response: ServerResponse): void {
+  if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined)
+    response.shouldKeepAlive = false;
 }
 
 /** For bytes that are not HTTP there is no response object to answer with. */

@@ -1,6 +1,7 @@
 /** What the handler of a command works with: the terminal, the daemon, and the options that every command has. */
+import { lostWriteError } from "../api/client/lost-write.ts";
 import type { Client } from "../client/client.ts";
-import { CoterieError } from "../core/errors.ts";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { resolveDataDir } from "../host/data-dir/data-dir.ts";
 import { daemonClient } from "./daemon-client.ts";
 import { humanDuration } from "./format.ts";
@@ -22,6 +23,7 @@ export class CommandContext {
   readonly out: Output;
   readonly options: GlobalOptions;
   #hasWarned = false;
+  #hasWritten = false;
 
   constructor(io: Io, options: GlobalOptions) {
     this.io = io;
@@ -41,9 +43,18 @@ export class CommandContext {
         if (!this.#hasWarned) this.out.noteUnlessJson(`warning: ${text}`);
         this.#hasWarned = true;
       },
+      onWrite: () => (this.#hasWritten = true),
     });
     const { timeout } = this.options;
     return timeout === undefined ? client : withTimeout(client, timeout);
+  }
+
+  /** @internal An error that says "no daemon" would deny what the command has already changed. */
+  errorToReport(error: unknown): unknown {
+    const { code, cause } = toCoterieError(error);
+    // An error that the daemon has sent has no cause.
+    const isLost = cause !== undefined && (code === "NOT_RUNNING" || code === "UNREACHABLE");
+    return this.#hasWritten && isLost ? lostWriteError(error) : error;
   }
 
   /** `coterie WORDS` as it works in the user's shell, for the same node. */

@@ -160,6 +160,8 @@ async function runProgram(root: Command, words: readonly string[], io: Io): Prom
   const disown = addOwnDataDir(() => call.dataDir);
   try {
     return (await root.invocation?.run(call)) ?? exitCodes.ok;
+  } catch (error) {
+    throw call.errorToReport(error);
   } finally {
     disown();
   }

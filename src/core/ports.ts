@@ -406,3 +406,11 @@ export type NetworkKeys = {
   readonly secret: Uint8Array;
   readonly epoch: number;
 };
+
+/** Where a store is now, in more detail than its origin. */
+export type StorePlace = {
+  /** The store keeps it, for the comparison at the next start. */
+  readonly text: string;
+  /** True if the store has not left its place since it had this origin and text. Earlier releases kept no text. */
+  isSameAs(formerOrigin: string, formerText: string | undefined): boolean;
+};

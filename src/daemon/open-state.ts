@@ -1,6 +1,11 @@
 import type { Store } from "../core/ports.ts";
 import { openStore, type StoreOptions } from "../host/store/store.ts";
-import { dataFileInode, storeOrigin } from "../host/store/store-origin.ts";
+import {
+  dataFileInode,
+  storeOrigin,
+  storePlace,
+  surroundingsOf,
+} from "../host/store/store-origin.ts";
 import { systemRandom } from "../host/system.ts";
 import type { LoadedNode } from "./setup.ts";
 import { State, type StateDeps } from "../state/state.ts";
@@ -24,13 +29,14 @@ export function openState(
 } {
   const store = openStore(paths.store, storeOptions);
   try {
-    const origin = JSON.stringify(storeOrigin(paths.root));
+    const origin = storeOrigin(paths.root);
     const deps = {
       store,
       identity,
       network: network.id,
       random: systemRandom,
-      origin,
+      origin: JSON.stringify(origin),
+      place: storePlace(origin, surroundingsOf(paths.root, origin)),
       inode: dataFileInode(paths.root),
       roster,
       keepsSchema,

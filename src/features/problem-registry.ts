@@ -24,11 +24,16 @@ export const problemRegistry = {
       "This node's clock differs from its neighbours' clocks. More than a minute is an error.",
     fix: "Turn on time synchronization on the machine whose clock is wrong.",
   },
-  COUNCIL_LACKS_VOTERS: {
+  COUNCIL_FULL: {
     severity: "warning",
+    meaning: "A council has 10,000 registers and leases, and refuses new ones.",
+    fix: "Delete registers with `coterie cas del`, and start all voters, so that they can free the deleted ones.",
+  },
+  COUNCIL_LACKS_VOTERS: {
+    severity: "either",
     meaning:
-      "A council has no reachable majority, or one of its voters was removed from the network or restored from a backup.",
-    fix: "Start the missing voters, or choose the voters again with `coterie council voters`.",
+      "A voter of a council was removed from the network, restored or moved, or a change of the voters is not complete. It is an error if the council cannot decide.",
+    fix: "Start the missing voters, or choose the voters again with `coterie council voters`. If a majority is lost, use `coterie council recover`.",
   },
   DATA_DIR_UNREADABLE: {
     severity: "warning",

@@ -12,7 +12,7 @@ import {
   scanStore,
   unfinishedDatabaseFile,
 } from "../host/store/store-folder.ts";
-import { storeOrigin } from "../host/store/store-origin.ts";
+import { storeOrigin, storePlace, surroundingsOf } from "../host/store/store-origin.ts";
 import { addCopies } from "../state/entry-copies.ts";
 import { encodeSchema, metaKeys } from "../state/metadata.ts";
 import { batchNumberOf, schemaVersion, tables } from "../state/tables.ts";
@@ -47,7 +47,8 @@ export async function migrateSchema4(
 function migrated({ root }: DataDirPaths, key: Buffer, value: Buffer): Uint8Array {
   if (key.equals(metaKeys.schema)) return encodeSchema(schemaVersion);
   if (!key.equals(metaKeys.origin)) return value;
-  const originOf = (file: string): Uint8Array =>
-    encodeUtf8(JSON.stringify(storeOrigin(root, file)));
-  return value.equals(originOf(lmdbDataFile)) ? originOf(unfinishedDatabaseFile) : value;
+  const [former, origin] = [value.toString(), storeOrigin(root, lmdbDataFile)];
+  if (!storePlace(origin, surroundingsOf(root, origin)).isSameAs(former, undefined)) return value;
+  const { made } = storeOrigin(root, unfinishedDatabaseFile);
+  return encodeUtf8(JSON.stringify({ ...JSON.parse(former), made }));
 }

@@ -13,6 +13,7 @@ import { createBodyMemoryLimiter, readBody } from "../api/request-body.ts";
 import type { Route } from "../api/route.ts";
 import { createRouter, isStreamRoute, type RouteMatch } from "../api/router.ts";
 import { parseQuery } from "../api/validate.ts";
+import { closeAfterBrowser } from "../api/server.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { toHex } from "../core/hex.ts";
 import { limits } from "../core/limits.ts";
@@ -131,6 +132,7 @@ export class PageServer {
     this.#files = await readPageFiles(this.#deps.folder);
     const server = createServer({ headersTimeout: requestMs, requestTimeout: requestMs });
     server.maxConnections = connectionsMax;
+    server.on("request", closeAfterBrowser);
     server.on("request", (request, response) => void this.#handle(request, response));
     await listenOnFirstFree(server, candidates);
     this.#port = (server.address() as AddressInfo).port;

@@ -1,9 +1,9 @@
 /** Metadata of the store: its schema version and secrets, the writer of this node, and the highest timestamp. */
-import { encodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
+import { concatBytes, decodeUtf8, encodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { nonceBytes } from "../core/ids.ts";
-import type { Random, Store, StoreReader, StoreWriter } from "../core/ports.ts";
+import type { Random, Store, StorePlace, StoreReader, StoreWriter } from "../core/ports.ts";
 import { numbersToSkip, type SkippedNumbers } from "./batch-log.ts";
 import { itemsWithin } from "./range-index.ts";
 import { shardsOf } from "./shards.ts";
@@ -17,6 +17,10 @@ export const metaKeys = {
   origin: metaKey("origin"),
   /** The inode of the data file then. It is not in the origin, which earlier releases compare as a whole. */
   inode: metaKey("inode"),
+  /** See `StorePlace`. */
+  place: metaKey("place/1"),
+  /** The nonces that the store has had in its place, the latest first. */
+  noncesInPlace: metaKey("nonces/1"),
   /** Secret key that determines the page boundaries, see range-index.ts. */
   salt: metaKey("salt"),
   /** Random id of the store, used in cursors. */
@@ -34,6 +38,8 @@ export const metaKeys = {
 } as const;
 
 export const storeIdBytes = 8;
+/** A voter takes over the new nonce at each start of the daemon, so few are needed. */
+const formerNoncesMax = 15;
 
 type StoreMetadata = {
   readonly salt: Uint8Array;
@@ -48,6 +54,7 @@ type StoreMetadata = {
 type Location = {
   readonly origin: string;
   readonly inode?: string | undefined;
+  readonly place?: StorePlace;
   readonly keepsSchema?: boolean;
 };
 
@@ -58,6 +65,9 @@ export function openStoreMetadata(store: Store, random: Random, location: Locati
   randomBytesOnce(store, random, metaKeys.store, storeIdBytes);
   const nonceBefore = store.get(metaKeys.writer)?.slice();
   const nonce = openWriterNonce(store, random, location);
+  const { place, keepsSchema } = location;
+  if (place !== undefined && !keepsSchema && place.text !== readText(store, metaKeys.place))
+    putWithNext(store, metaKeys.place, encodeUtf8(place.text));
   return {
     salt,
     skipped: isNew ? { from: 0, to: 0 } : numbersToSkip(store),
@@ -154,13 +164,35 @@ function openWriterNonce(store: Store, random: Random, location: Location): Uint
     return nonce.slice();
   }
   const newNonce = random.bytes(nonceBytes);
+  const isInPlace =
+    before !== undefined &&
+    !isReplaced &&
+    location.place?.isSameAs(decodeUtf8(before), readText(store, metaKeys.place));
+  const formerNonces = isInPlace ? noncesInPlace(store).slice(0, formerNoncesMax) : [];
   store.transaction((tx) => {
+    if (isInPlace) tx.put(metaKeys.noncesInPlace, concatBytes(newNonce, ...formerNonces));
     tx.put(metaKeys.origin, origin);
     tx.put(metaKeys.writer, newNonce);
     if (inode !== undefined) tx.put(metaKeys.inode, inode);
     else if (inodeBefore !== undefined) tx.remove(metaKeys.inode);
   });
   return newNonce;
+}
+
+/** Returns the nonce of this node's writer, and then those that it has replaced while the store stayed in its place. */
+export function noncesInPlace(store: StoreReader): Uint8Array[] {
+  const current = store.get(metaKeys.writer)?.slice();
+  const reader = new BinaryReader(store.get(metaKeys.noncesInPlace)?.slice() ?? new Uint8Array());
+  const nonces: Uint8Array[] = [];
+  while (reader.remaining > 0) nonces.push(reader.bytes(nonceBytes));
+  if (current === undefined) return [];
+  // Any other change of the nonce, also by an earlier release, outdates the list.
+  return nonces.length > 0 && equals(nonces[0]!, current) ? nonces : [current];
+}
+
+function readText(store: StoreReader, key: Uint8Array): string | undefined {
+  const row = store.get(key);
+  return row && decodeUtf8(row);
 }
 
 function highestTimestamp(store: StoreReader): bigint {

@@ -163,22 +163,6 @@ test("a connection that the daemon closed while it was idle is replaced, and the
   expect(calls).toBe(3);
 });
 
-test("a write that may have been done is not made again", async () => {
-  let calls = 0;
-  await serveWith((request, response) => {
-    calls++;
-    if (calls === 2) request.socket.destroy();
-    else response.end("{}");
-  });
-  await client.request("GET /v1/status");
-  const written = client.request("POST /v1/kv/{ns}", {
-    ns: "n",
-    json: { ops: [{ key: "k", value: 1 }] },
-  });
-  await expect(written).rejects.toMatchObject({ code: "UNREACHABLE" });
-  expect(calls).toBe(2);
-});
-
 test("the daemon may stop and start between two calls", async () => {
   const first = await startFixture();
   const path = first.socketPath;

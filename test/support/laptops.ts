@@ -110,7 +110,7 @@ export async function foundGroup<const Names extends readonly string[]>(
     laptop.build = build ?? laptop.build;
     await laptop.start(0, index === 0 ? [] : await joining(laptops[0]!.daemon));
   }
-  await inSync(...laptops);
+  if (laptops.length > 1) await inSync(...laptops);
   return laptops as { [Index in keyof Names]: Laptop };
 }
 

@@ -67,8 +67,8 @@ export type Output<R> = R extends {
 
 /**
  * Calls routes by their names: `client.request("GET /v1/kv/{ns}/{key}", { ns: "default", key: "a" })`. Every call rejects
- * with a `CoterieError`: the daemon's own code and message, `NOT_RUNNING` when nothing listens on the socket, `TIMEOUT`
- * after `timeoutMs`, `ABORTED` when the signal aborts.
+ * with a `CoterieError`: the daemon's own code and message, `NOT_RUNNING` when nothing listens on the socket, `UNKNOWN`
+ * when the connection is lost during a write, `TIMEOUT` after `timeoutMs`, `ABORTED` when the signal aborts.
  */
 export interface Client<Routes extends Route> {
   /** The JSON of the answer. */
@@ -112,6 +112,8 @@ export type ClientOptions = {
   readonly exactJson?: boolean;
   /** Called with what the daemon warns of when it is told to change something, such as a wrong clock. */
   readonly onWarning?: (text: string) => void;
+  /** @internal Called when the daemon has accepted a request that may write. */
+  readonly onWrite?: () => void;
 };
 
 /**
@@ -120,7 +122,7 @@ export type ClientOptions = {
  */
 export function createClient<Routes extends Route>(
   socketPath: string | (() => string),
-  { exactJson = false, onWarning }: ClientOptions = {},
+  { exactJson = false, onWarning, onWrite }: ClientOptions = {},
 ): Client<Routes> {
   const currentPath = typeof socketPath === "string" ? () => socketPath : socketPath;
   const parse: Parse = exactJson ? parseExactly : JSON.parse;
@@ -132,7 +134,7 @@ export function createClient<Routes extends Route>(
     const agent = name.startsWith("POST ") ? closing : keeping;
     try {
       return await fetchResponse(
-        { socketPath: currentPath(), agent, signal, onWarning },
+        { socketPath: currentPath(), agent, signal, onWarning, onWrite },
         toRequest(name, input, accept),
       );
     } finally {
@@ -145,7 +147,7 @@ export function createClient<Routes extends Route>(
       const path = currentPath(); // may throw, which must not leave a timer running
       const { signal, cancel } = startDeadline(options);
       return {
-        connection: { socketPath: path, agent: false, signal, onWarning },
+        connection: { socketPath: path, agent: false, signal, onWarning, onWrite },
         opened: cancel,
       };
     };

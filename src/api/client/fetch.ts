@@ -1,12 +1,14 @@
 /**
  * The client for browsers: the same calls and errors over HTTP, with a token. It uses only what browsers have. They repeat a
- * request themselves if a kept connection was closed.
+ * request themselves if a kept connection was closed, so the daemon keeps none of theirs (server.ts).
  */
 import { CoterieError } from "../../core/errors.ts";
 import type { Client } from "./client.ts";
 import { eventParser } from "./events.ts";
+import { lostWriteError, mayWrite } from "./lost-write.ts";
 import {
   abortError,
+  type HttpRequest,
   type HttpResponse,
   parseJsonResponse,
   type RawInput,
@@ -29,21 +31,33 @@ export type ConnectOptions = {
 type FetchOptions = Pick<ConnectOptions, "url"> & Partial<ConnectOptions>;
 
 /** A response that has begun. */
-type Opened = { readonly response: Response; readonly signal: AbortSignal; cancel(): void };
+type Opened = {
+  readonly request: HttpRequest;
+  readonly response: Response;
+  readonly signal: AbortSignal;
+  cancel(): void;
+};
+
+/** `isAnswering` is true if the last request got a response. */
+type Endpoint = { readonly options: FetchOptions; isAnswering: boolean };
+
+/** What a proxy answers when it has lost the daemon. */
+const gatewayStatuses: readonly number[] = [502, 503, 504];
 
 export function createFetchClient<Routes extends Route>(options: FetchOptions): Client<Routes> {
+  const endpoint = { options, isAnswering: false };
   const streamBytes = async function* (name: RouteName, input: RawInput = {}) {
-    const { response, signal, cancel } = await openRequest(options, name, input);
-    cancel();
-    yield* chunksOf(response, signal);
+    const opened = await openRequest(endpoint, name, input);
+    opened.cancel();
+    yield* chunksOf(opened);
   };
   const client: UntypedClient = {
     request: async (name, input = {}) => {
-      const { bytes } = await collect(await openRequest(options, name, input));
+      const { bytes } = await collect(await openRequest(endpoint, name, input));
       return parseJsonResponse(new TextDecoder().decode(bytes), JSON.parse);
     },
     requestBytes: async (name, input = {}) => {
-      return collect(await openRequest(options, name, input, valueTypes.bytes));
+      return collect(await openRequest(endpoint, name, input, valueTypes.bytes));
     },
     stream: async function* (name, input) {
       const parse = eventParser();
@@ -55,64 +69,96 @@ export function createFetchClient<Routes extends Route>(options: FetchOptions): 
 }
 
 async function openRequest(
-  { url, token }: FetchOptions,
+  endpoint: Endpoint,
   name: RouteName,
   input: RawInput,
   accept?: string,
 ): Promise<Opened> {
-  const { method, target, headers, body } = toRequest(name, input, accept);
-  if (/\/(?:%2E){1,2}(?=[/?]|$)/.test(target)) {
+  const request = toRequest(name, input, accept);
+  if (/\/(?:%2E){1,2}(?=[/?]|$)/.test(request.target)) {
     throw new CoterieError("BAD_KEY", "browsers cannot request a key that is . or ..");
   }
   const { signal, cancel } = startDeadline(input);
+  let mayHaveWritten = false;
   try {
-    const response = await fetch(url.replace(/\/$/, "") + target, {
-      method,
-      headers: token === undefined ? headers : { ...headers, authorization: `Bearer ${token}` },
-      credentials: token === undefined ? "same-origin" : "omit",
-      signal,
-      ...(body === undefined ? {} : { body: body as Uint8Array<ArrayBuffer> | string }),
-    });
-    if (response.ok) return { response, signal, cancel };
-    throw refusalOf(response.status, await response.text());
+    // Browsers do not say whether a request was sent. Any answer to a read shows that a write is worth the doubt.
+    if (mayWrite(request) && !endpoint.isAnswering)
+      await (await send(endpoint, probeFor(input), signal)).body?.cancel();
+    mayHaveWritten = mayWrite(request);
+    const response = await send(endpoint, request, signal);
+    if (response.ok) return { request, response, signal, cancel };
+    const refusal = refusalOf(response.status, await response.text());
+    const isLost = refusal.code === "INTERNAL" && gatewayStatuses.includes(response.status);
+    throw isLost && mayHaveWritten ? lostWriteError(refusal) : refusal;
   } catch (cause) {
     cancel();
     if (signal.aborted) throw abortError(signal.reason);
     if (cause instanceof CoterieError) throw cause;
-    throw new CoterieError("NOT_RUNNING", `no daemon answers at ${url}`, {
+    endpoint.isAnswering = false;
+    if (mayHaveWritten && !isRefusedConnection(cause)) throw lostWriteError(cause);
+    throw new CoterieError("NOT_RUNNING", `no daemon answers at ${endpoint.options.url}`, {
       hint: "start it with web.listen set, and create the token with --origin for this page",
       cause,
     });
   }
 }
 
-async function collect({ response, signal, cancel }: Opened): Promise<HttpResponse> {
+/** A read that the token allows, if it allows the write. A refusal would do as well, but browsers log it as an error. */
+function probeFor(input: RawInput & { readonly ns?: string }): HttpRequest {
+  const listing = { ns: input.ns, query: { limit: 1 } };
+  return input.ns === undefined
+    ? toRequest("GET /v1/id", {})
+    : toRequest("GET /v1/kv/{ns}", listing);
+}
+
+async function send(
+  endpoint: Endpoint,
+  { method, target, headers, body }: HttpRequest,
+  signal: AbortSignal,
+): Promise<Response> {
+  const { url, token } = endpoint.options;
+  const response = await fetch(url.replace(/\/$/, "") + target, {
+    method,
+    headers: token === undefined ? headers : { ...headers, authorization: `Bearer ${token}` },
+    credentials: token === undefined ? "same-origin" : "omit",
+    signal,
+    ...(body === undefined ? {} : { body: body as Uint8Array<ArrayBuffer> | string }),
+  });
+  endpoint.isAnswering = true;
+  return response;
+}
+
+/** Node's `fetch` says so, and browsers do not. */
+function isRefusedConnection(error: unknown): boolean {
+  return (error as { cause?: { code?: unknown } } | undefined)?.cause?.code === "ECONNREFUSED";
+}
+
+async function collect(opened: Opened): Promise<HttpResponse> {
+  const { response, cancel } = opened;
   try {
     const bytes = new Uint8Array(await response.arrayBuffer());
     return { headers: Object.fromEntries(response.headers), bytes };
   } catch (cause) {
-    throw brokenOff(cause, signal);
+    throw brokenOff(cause, opened);
   } finally {
     cancel();
   }
 }
 
 /** The body as it arrives. Leaving the loop closes the connection. */
-async function* chunksOf(
-  { body }: Response,
-  signal: AbortSignal,
-): AsyncGenerator<Uint8Array, void> {
-  const reader = body!.getReader();
+async function* chunksOf(opened: Opened): AsyncGenerator<Uint8Array, void> {
+  const reader = opened.response.body!.getReader();
   try {
     for (let read = await reader.read(); !read.done; read = await reader.read()) yield read.value;
   } catch (cause) {
-    throw brokenOff(cause, signal);
+    throw brokenOff(cause, opened);
   } finally {
     reader.cancel().catch(() => undefined); // it has ended
   }
 }
 
-function brokenOff(cause: unknown, signal: AbortSignal): CoterieError {
+function brokenOff(cause: unknown, { request, signal }: Opened): CoterieError {
   if (signal.aborted) return abortError(signal.reason);
+  if (mayWrite(request)) return lostWriteError(cause);
   return new CoterieError("UNREACHABLE", "lost the connection to the daemon", { cause });
 }

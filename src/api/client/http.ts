@@ -6,6 +6,7 @@ import {
   request as httpRequest,
 } from "node:http";
 import { CoterieError } from "../../core/errors.ts";
+import { lostWriteError, mayWrite } from "./lost-write.ts";
 import { abortError, type HttpRequest, type HttpResponse, refusalOf } from "./request.ts";
 import { endpointOf } from "../../host/platform/control-pipe.ts";
 import { isBrokenPipe } from "../../host/platform/os.ts";
@@ -17,6 +18,8 @@ export type Connection = {
   readonly signal: AbortSignal;
   /** Called with a warning of the daemon that came with an answer. */
   readonly onWarning?: ((text: string) => void) | undefined;
+  /** Called when the daemon has accepted a request that may write. */
+  readonly onWrite?: (() => void) | undefined;
 };
 
 export type OpenRequest = {
@@ -43,21 +46,24 @@ export function openRequest(connection: Connection, sent: HttpRequest): OpenRequ
     });
     request.on("error", reject);
   });
-  return { request, response: succeeded(answered, connection) };
+  return { request, response: succeeded(answered, connection, sent) };
 }
 
 async function succeeded(
   answered: Promise<IncomingMessage>,
   connection: Connection,
+  sent: HttpRequest,
 ): Promise<IncomingMessage> {
   const response = await answered.catch((error: unknown) => {
-    throw brokenOff(error, connection);
+    throw brokenOff(error, connection, sent);
   });
   const warning = response.headers["coterie-warning"];
   if (typeof warning === "string") connection.onWarning?.(warning);
   const status = response.statusCode ?? 0;
-  if (status >= 200 && status < 300) return response;
-  throw refusalOf(status, (await collect(response, connection)).toString());
+  if (status < 200 || status >= 300)
+    throw refusalOf(status, (await collect(response, connection, sent)).toString());
+  if (mayWrite(sent)) connection.onWrite?.();
+  return response;
 }
 
 /** A request and the whole of its answer. */
@@ -69,26 +75,32 @@ export async function fetchResponse(
   request.end(sent.body);
   try {
     const answer = await response;
-    return { headers: answer.headers, bytes: await collect(answer, connection) };
+    return { headers: answer.headers, bytes: await collect(answer, connection, sent) };
   } catch (error) {
     if (!wasClosedWhileIdle(request, sent, error)) throw error;
     return fetchResponse({ ...connection, agent: false }, sent);
   }
 }
 
-/** A kept connection may be closed by the daemon in the moment it is used again; what repeats safely is repeated. */
+/**
+ * A kept connection may be closed by the daemon in the moment it is used again. A write is repeated only if sending it failed, since the
+ * daemon acts on no incomplete request.
+ */
 function wasClosedWhileIdle(request: ClientRequest, sent: HttpRequest, error: unknown): boolean {
   const cause = error instanceof CoterieError ? error.cause : undefined;
-  const code = (cause as NodeJS.ErrnoException | undefined)?.code;
-  return (
-    request.reusedSocket && sent.method !== "POST" && (code === "ECONNRESET" || isBrokenPipe(code))
-  );
+  const { code, syscall } = (cause ?? {}) as NodeJS.ErrnoException;
+  const isClosed = request.reusedSocket && (code === "ECONNRESET" || isBrokenPipe(code));
+  return isClosed && (!mayWrite(sent) || syscall === "write");
 }
 
-async function collect(response: IncomingMessage, connection: Connection): Promise<Buffer> {
+async function collect(
+  response: IncomingMessage,
+  connection: Connection,
+  sent: HttpRequest,
+): Promise<Buffer> {
   const pieces: Uint8Array[] = [];
   let length = 0;
-  for await (const piece of chunksOf(response, connection)) {
+  for await (const piece of chunksOf(response, connection, sent)) {
     length += piece.length;
     if (length > answerBytesMax) throw new CoterieError("TOO_LARGE", "the response is too large");
     pieces.push(piece);
@@ -100,19 +112,24 @@ async function collect(response: IncomingMessage, connection: Connection): Promi
 export async function* chunksOf(
   response: IncomingMessage,
   connection: Connection,
+  sent: HttpRequest,
 ): AsyncGenerator<Uint8Array, void> {
   try {
     for await (const chunk of response) yield chunk as Uint8Array;
   } catch (error) {
-    throw brokenOff(error, connection);
+    throw brokenOff(error, connection, sent);
   }
 }
 
 /** Why there was no answer, or not the whole of it. */
-function brokenOff(cause: unknown, { socketPath, signal }: Connection): CoterieError {
+function brokenOff(
+  cause: unknown,
+  { socketPath, signal }: Connection,
+  sent: HttpRequest,
+): CoterieError {
   if (signal.aborted) return abortError(signal.reason);
   if (cause instanceof CoterieError) return cause;
-  const { code, message } = cause as NodeJS.ErrnoException;
+  const { code, message, syscall } = cause as NodeJS.ErrnoException;
   switch (code) {
     case "ENOENT":
     case "ENOTDIR":
@@ -132,6 +149,7 @@ function brokenOff(cause: unknown, { socketPath, signal }: Connection): CoterieE
         cause,
       });
     default:
+      if (mayWrite(sent) && syscall !== "connect") return lostWriteError(cause);
       return new CoterieError("UNREACHABLE", `lost the connection to the daemon: ${message}`, {
         hint: "find out why with: coterie doctor",
         cause,

@@ -56,7 +56,7 @@ export async function* streamChunks(
     const response = await begun.response;
     opened();
     onResponse?.(response);
-    yield* chunksOf(response, connection);
+    yield* chunksOf(response, connection, request);
   } catch (error) {
     throw failure ?? error;
   } finally {

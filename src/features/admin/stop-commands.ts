@@ -58,7 +58,13 @@ function unresponsiveError(call: CommandContext, cause: CoterieError): CoterieEr
 
 /** True if the request did not reach a daemon, or its answer did not come back. */
 export function isAbsent(error: unknown): boolean {
-  const codes: readonly ErrorCode[] = ["NOT_RUNNING", "TIMEOUT", "UNREACHABLE", "SHUTTING_DOWN"];
+  const codes: readonly ErrorCode[] = [
+    "NOT_RUNNING",
+    "TIMEOUT",
+    "UNREACHABLE",
+    "UNKNOWN",
+    "SHUTTING_DOWN",
+  ];
   return codes.includes(toCoterieError(error).code);
 }
 

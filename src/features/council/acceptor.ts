@@ -6,15 +6,30 @@ import { type Static, Type } from "typebox";
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { Clock, Store } from "../../core/ports.ts";
-import { metaKey } from "../../state/tables.ts";
+import { unlessReadOnly } from "../../state/metadata.ts";
+import { metaKey, prefixEnd } from "../../state/tables.ts";
 import { councilLimits } from "./limits.ts";
-import { Ballot, ballotOf, counterMax, counterOf, nextBallot, Register } from "./register.ts";
+import {
+  Ballot,
+  ballotOf,
+  counterMax,
+  counterOf,
+  fullMessage,
+  nextBallot,
+  Register,
+  votersKey,
+} from "./register.ts";
+import { VoterClock, type VoterTimes } from "./voter-clock.ts";
 import type { VoterSet } from "./voters.ts";
 
 export const VoterAction = Type.Union([
   Type.Object({ kind: Type.Literal("read") }),
-  /** Asks the voter to refuse smaller ballots. */
-  Type.Object({ kind: Type.Literal("prepare"), ballot: Ballot }),
+  /** Asks the voter to refuse smaller ballots. `exists`: another voter has the register, so a full one takes it too. */
+  Type.Object({
+    kind: Type.Literal("prepare"),
+    ballot: Ballot,
+    exists: Type.Optional(Type.Boolean()),
+  }),
   Type.Object({ kind: Type.Literal("accept"), ballot: Ballot, register: Register }),
   /** Forgets a register whose deletion all voters have accepted under this ballot. */
   Type.Object({ kind: Type.Literal("collect"), ballot: Ballot }),
@@ -30,10 +45,14 @@ export const VoterState = Type.Object({
   register: Register,
   /** Time since it accepted this version of the register, at least. */
   ageMs: Type.Number({ minimum: 0 }),
+  /** The stamp of its last vote on any register, and whether it refuses new ones. Releases before 0.5.0 send neither. */
+  votedAt: Type.Optional(Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER })),
+  isFull: Type.Optional(Type.Boolean()),
 });
 export type VoterState = Static<typeof VoterState>;
 
-type Row = Omit<VoterState, "ageMs">;
+/** `sinceMs` is the voter's running time when it accepted this change. Releases before 0.5.0 did not save it. */
+type Row = Pick<VoterState, "promised" | "accepted" | "register"> & { readonly sinceMs?: number };
 
 /** What remains of registers that were collected: none of their ballots and versions was larger. */
 export const Floor = Type.Object({
@@ -55,8 +74,8 @@ const deletedRowBytesMax = 1_024;
 const largestId = "f".repeat(16);
 
 export class Acceptor {
+  readonly clock: VoterClock;
   readonly #deps: AcceptorDeps;
-  readonly #startedMs: number;
   #voters: VoterSet | undefined;
   #floor: Floor;
   #registers: number;
@@ -64,12 +83,10 @@ export class Acceptor {
   readonly #opened: Promise<void>;
   /** The last flush of each register. Answers wait for it: what others read must not vanish in a power cut. */
   readonly #flushes = new Map<string, Promise<void>>();
-  /** When this process accepted the changes that it holds. Two proposers may have made the same version of different changes. */
-  readonly #acceptedAt = new Map<string, { readonly change: string; readonly ms: number }>();
 
   constructor(deps: AcceptorDeps) {
     this.#deps = deps;
-    this.#startedMs = deps.clock.monotonicMs();
+    this.clock = new VoterClock(deps.clock, this.#read("times") as VoterTimes | undefined);
     this.#opened = deps.store.flushed();
     this.#opened.catch(() => undefined); // `answer` reports it
     this.#voters = this.#read("voters") as VoterSet | undefined;
@@ -90,8 +107,36 @@ export class Acceptor {
     return this.#floor;
   }
 
-  keys(): string[] {
-    return Array.from(this.#rows(), ([key]) => key);
+  get isFull(): boolean {
+    return this.#registers >= councilLimits.registersMax;
+  }
+
+  /** True if it holds no register, so that it has nothing that the others may have forgotten. */
+  get isEmpty(): boolean {
+    return this.#registers === 0;
+  }
+
+  /** In the order of their bytes. */
+  keys(prefix = "", after?: string, limit = Number.POSITIVE_INFINITY): string[] {
+    const keys: string[] = [];
+    for (const [key] of this.#rows(prefix, after)) if (keys.push(key) >= limit) break;
+    return keys;
+  }
+
+  /** Returns the registers with this prefix that have a value, and saves their ages, so that a restart does not reset them. */
+  saveAges(prefix: string): { key: string; value: string; ageMs: number }[] {
+    const rows = Array.from(this.#rows(prefix), ([key, row]) => ({ key, row: parseRow(row) }));
+    const held = rows.filter(({ row }) => row.register.value !== null);
+    if (held.length === 0) return [];
+    const sinceMs = this.clock.atStart.ranMs;
+    const undated = held.filter(({ row }) => row.sinceMs === undefined);
+    const dated = undated.map(({ key, row }) => [registerRow(key), { ...row, sinceMs }] as const);
+    unlessReadOnly(() => this.#write(Object.fromEntries(dated)));
+    return held.map(({ key, row }) => ({
+      key,
+      value: row.register.value!,
+      ageMs: this.#ageMs(row),
+    }));
   }
 
   /** Keys of registers without a value, which the voters may forget if all agree. */
@@ -99,17 +144,17 @@ export class Acceptor {
     const deleted: string[] = [];
     for (const [key, row] of this.#rows()) {
       if (row.length > deletedRowBytesMax) continue;
-      if ((JSON.parse(decodeUtf8(row)) as Row).register.value === null) deleted.push(key);
+      if (parseRow(row).register.value === null) deleted.push(key);
     }
     return deleted;
   }
 
-  *#rows(): Generator<[key: string, row: Uint8Array]> {
-    const from = this.#rowKey(registerRow(""));
-    const to = from.with(from.length - 1, from.at(-1)! + 1);
-    for (const { key, value } of this.#deps.store.range({ from, to })) {
-      yield [decodeUtf8(key.subarray(from.length)), value];
-    }
+  *#rows(prefix = "", after?: string): Generator<[key: string, row: Uint8Array]> {
+    const { length } = this.#rowKey(registerRow(""));
+    const start = this.#rowKey(registerRow(prefix));
+    const from = after?.startsWith(prefix) ? this.#rowKey(registerRow(`${after}\0`)) : start;
+    for (const { key, value } of this.#deps.store.range({ from, to: prefixEnd(start) }))
+      yield [decodeUtf8(key.subarray(length)), value];
   }
 
   /** Refuses requests of smaller epochs from now on, and raises the floor. Resolves when that is on the disk. */
@@ -127,13 +172,40 @@ export class Acceptor {
   async answer(key: string, action: VoterAction): Promise<VoterState> {
     const stored = this.#read(registerRow(key)) as Row | undefined;
     const before = stored ?? this.#missingRow();
-    const after = applyAction(before, action, this.#deps.clock.wallMs());
+    const after = this.#apply(before, action);
+    if (after !== before && stored === undefined) this.#checkRoom(key, action);
     if (after !== before) this.#keep(key, after, stored === undefined);
     else if (stored !== undefined && this.#isCollected(stored, action)) this.#collect(key, stored);
-    const ageMs = this.#ageMs(key, after); // before the next change can replace it
+    const ageMs = this.#ageMs(after);
     await this.#opened;
     await this.#flushes.get(key);
-    return { ...after, ageMs };
+    const { promised, accepted, register } = after;
+    const { clock, isFull } = this;
+    return { promised, accepted, register, ageMs, votedAt: clock.flushedVote, isFull };
+  }
+
+  /** Returns the same row if nothing changes. */
+  #apply(row: Row, action: VoterAction): Row {
+    const { promised } = row;
+    if (action.kind === "read" || action.kind === "collect") return row;
+    const { ballot } = action;
+    const counter = counterOf(ballot);
+    const counterLimit = this.#deps.clock.wallMs() + councilLimits.ballotsAheadMax;
+    if (ballot < promised || counter > counterLimit) return row;
+    if (action.kind === "prepare") return ballot === promised ? row : { ...row, promised: ballot };
+    const { register } = action;
+    if (register.version > counter) return row; // each version has a ballot of its own
+    // Two proposers may have made the same version of different changes.
+    const isKnown = register.changes[0] === row.register.changes[0];
+    const sinceMs = isKnown ? this.#sinceMs(row) : this.clock.now.ranMs;
+    return { promised: nextBallot(ballot), accepted: ballot, register, sinceMs };
+  }
+
+  /** A full council still changes its voters, and repairs its registers. */
+  #checkRoom(key: string, action: VoterAction): void {
+    const isRepair = key === votersKey || (action.kind === "prepare" && action.exists === true);
+    if (this.#registers >= councilLimits.registersMax * (isRepair ? 2 : 1))
+      throw new CoterieError("TOO_LARGE", fullMessage(this.#registers));
   }
 
   #missingRow(): Row {
@@ -143,17 +215,9 @@ export class Acceptor {
   }
 
   #keep(key: string, row: Row, isNew: boolean): void {
-    if (isNew && this.#registers >= councilLimits.registersMax) {
-      throw new CoterieError("TOO_LARGE", `the council has ${this.#registers} registers`, {
-        hint: "delete some, or keep data that needs no majority in `coterie kv`",
-      });
-    }
+    this.clock.stampVote();
     this.#write({ [registerRow(key)]: row });
     this.#registers += Number(isNew);
-    const [change] = row.register.changes;
-    if (change !== undefined && this.#acceptedAt.get(key)?.change !== change) {
-      this.#acceptedAt.set(key, { change, ms: this.#deps.clock.monotonicMs() });
-    }
     this.#flush(key);
   }
 
@@ -171,23 +235,26 @@ export class Acceptor {
     };
     this.#write({ floor: this.#floor, [registerRow(key)]: undefined });
     this.#registers--;
-    this.#acceptedAt.delete(key);
     this.#flush(key);
   }
 
   #flush(key: string): void {
     const flushed = this.#deps.store.flushed();
     this.#flushes.set(key, flushed);
+    const { votedAt } = this.clock.now;
     const forget = (): void => {
+      this.clock.flushedVote = Math.max(this.clock.flushedVote, votedAt);
       if (this.#flushes.get(key) === flushed) this.#flushes.delete(key);
     };
     flushed.then(forget, () => undefined); // nothing is answered after a failed flush
   }
 
-  #ageMs(key: string, { register }: Row): number {
-    const accepted = this.#acceptedAt.get(key);
-    const sinceMs = accepted?.change === register.changes[0] ? accepted?.ms : undefined;
-    return this.#deps.clock.monotonicMs() - (sinceMs ?? this.#startedMs);
+  #sinceMs({ sinceMs }: Row): number {
+    return sinceMs ?? this.clock.atStart.ranMs;
+  }
+
+  #ageMs(row: Row): number {
+    return Math.max(0, this.clock.now.ranMs - this.#sinceMs(row));
   }
 
   #rowKey(name: string): Uint8Array {
@@ -203,7 +270,7 @@ export class Acceptor {
   /** Removes rows that are undefined. */
   #write(rows: Readonly<Record<string, unknown>>): void {
     this.#deps.store.transaction((tx) => {
-      for (const [name, row] of Object.entries(rows)) {
+      for (const [name, row] of Object.entries<unknown>({ ...rows, times: this.clock.now })) {
         if (row === undefined) tx.remove(this.#rowKey(name));
         else tx.put(this.#rowKey(name), encodeUtf8(JSON.stringify(row)));
       }
@@ -215,14 +282,6 @@ function registerRow(key: string): string {
   return `register/${key}`;
 }
 
-/** Returns the same row if nothing changes. */
-function applyAction(row: Row, action: VoterAction, wallMs: number): Row {
-  const { promised } = row;
-  if (action.kind === "read" || action.kind === "collect") return row;
-  const { ballot } = action;
-  const counter = counterOf(ballot);
-  if (ballot < promised || counter > wallMs + councilLimits.ballotsAheadMax) return row;
-  if (action.kind === "prepare") return ballot === promised ? row : { ...row, promised: ballot };
-  if (action.register.version > counter) return row; // each version has a ballot of its own
-  return { promised: nextBallot(ballot), accepted: ballot, register: action.register };
+function parseRow(row: Uint8Array): Row {
+  return JSON.parse(decodeUtf8(row)) as Row;
 }

@@ -1,43 +1,113 @@
-/** Lets the voters forget deleted registers, from time to time, if this node is one of them. */
+/** Where this node is a voter, it ends the leases that have expired, and lets the voters forget deleted registers. */
 import { toCoterieError } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
+import type { Acceptor } from "./acceptor.ts";
+import { Alarm } from "./alarm.ts";
+import type { Council } from "./council.ts";
 import type { Councils } from "./councils.ts";
+import { endIfExpired, leasePrefix, leftMsOf } from "./leases.ts";
 import { councilLimits } from "./limits.ts";
 import type { LocalVoters } from "./local-voters.ts";
+import { mapRegisters } from "./majority.ts";
+import type { Register } from "./register.ts";
+import { votersOf } from "./voters.ts";
 
 type CollectorDeps = Pick<FeatureContext, "clock" | "log" | "random"> & {
   readonly councils: Councils;
   readonly localVoters: LocalVoters;
 };
 
-/** Returns a function that ends it. */
-export function startCollector({
-  clock,
-  councils,
-  localVoters,
-  log,
-  random,
-}: CollectorDeps): () => void {
-  const collect = async (): Promise<void> => {
-    for (const { id, name, proposer } of councils.all()) {
-      try {
-        for (const key of localVoters.deletedKeys(id)) await proposer.collect(key);
-      } catch (error) {
-        const { message: reason } = toCoterieError(error); // all voters must be there
-        log.debug("deleted registers are kept for now", { council: name, reason });
-      }
+export class Collector {
+  readonly #deps: CollectorDeps;
+  readonly #expiry: Alarm;
+  readonly #collection: Alarm;
+  /** Accepted since the last collection began. */
+  #deletions = 0;
+
+  constructor(deps: CollectorDeps) {
+    this.#deps = deps;
+    this.#expiry = new Alarm(deps.clock, () => this.#endLeases());
+    this.#collection = new Alarm(deps.clock, () => this.#collect());
+    deps.localVoters.onAccept = (key, register) => this.#onAccept(key, register);
+    this.#collection.within(this.#collectMs());
+  }
+
+  /** A voter that has returned, or was replaced, may be the one that the others have waited for. */
+  onVotersChanged(): void {
+    this.#expiry.within(this.#jitterMs());
+    if (this.#voters().some(({ acceptor }) => acceptor.isFull))
+      this.#collection.within(this.#jitterMs());
+  }
+
+  stop(): void {
+    this.#expiry.stop();
+    this.#collection.stop();
+    for (const { acceptor } of this.#voters()) acceptor.saveAges(leasePrefix);
+  }
+
+  #onAccept(key: string, { value }: Register): void {
+    if (value === null) {
+      const isDue =
+        ++this.#deletions >= councilLimits.deletionsPerCollection ||
+        this.#voters().some(({ acceptor }) => acceptor.isFull);
+      if (isDue) this.#collection.within(this.#jitterMs());
+    } else if (key.startsWith(leasePrefix)) {
+      this.#expiry.within(this.#checkMs(leftMsOf(value, 0)));
     }
-  };
-  let cancel = (): void => undefined;
-  let isStopped = false;
-  const schedule = (): void => {
-    if (isStopped) return;
-    const delayMs = councilLimits.collectMs * (0.5 + random.float() / 2); // rarely two voters at once
-    cancel = clock.after(delayMs, () => void collect().then(schedule));
-  };
-  schedule();
-  return () => {
-    isStopped = true;
-    cancel();
-  };
+  }
+
+  async #endLeases(): Promise<void> {
+    await this.#inEachCouncil("expired leases are kept for now", async (council, acceptor) => {
+      const expired: string[] = [];
+      for (const { key, value, ageMs } of acceptor.saveAges(leasePrefix)) {
+        const leftMs = leftMsOf(value, ageMs);
+        if (leftMs === 0) expired.push(key);
+        this.#expiry.within(this.#checkMs(leftMs || Number.POSITIVE_INFINITY));
+      }
+      await mapRegisters(expired, (key) => endIfExpired(council, key));
+    });
+  }
+
+  /** All voters must be there. */
+  async #collect(): Promise<void> {
+    this.#deletions = 0;
+    await this.#inEachCouncil(
+      "deleted registers are kept for now",
+      async ({ proposer }, acceptor) =>
+        mapRegisters(acceptor.deletedKeys(), (key) => proposer.collect(key)),
+    );
+    this.#collection.within(this.#collectMs());
+  }
+
+  async #inEachCouncil(
+    failure: string,
+    work: (council: Council, acceptor: Acceptor) => Promise<unknown>,
+  ): Promise<void> {
+    for (const { council, acceptor } of this.#voters()) {
+      await work(council, acceptor).catch((error: unknown) => {
+        const reason = toCoterieError(error).message;
+        this.#deps.log.debug(failure, { council: council.name, reason });
+      });
+    }
+  }
+
+  #voters(): { council: Council; acceptor: Acceptor }[] {
+    return this.#deps.councils.all().flatMap((council) => {
+      const acceptor = this.#deps.localVoters.voterIn(council.id);
+      const votes = votersOf(council.voters).some(({ store }) => store === acceptor?.voter);
+      return acceptor !== undefined && votes ? { council, acceptor } : [];
+    });
+  }
+
+  #checkMs(leftMs: number): number {
+    return Math.min(leftMs, councilLimits.leaseCheckMs) + this.#jitterMs();
+  }
+
+  #collectMs(): number {
+    return councilLimits.collectMs * (0.5 + this.#deps.random.float() / 2);
+  }
+
+  #jitterMs(): number {
+    return councilLimits.collectJitterMs * this.#deps.random.float();
+  }
 }

@@ -3,6 +3,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanDuration, shortPeerId } from "../../cli/format.ts";
 import { parseCountOption } from "../../cli/options.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { recover, type RecoverOptions } from "./recover-command.ts";
 import { unknownError } from "./proposer.ts";
 import type { CouncilView } from "./routes.ts";
 import type { RegisterView } from "./user-registers.ts";
@@ -19,22 +20,34 @@ export function councilCommands(council: Command): void {
     )
     .argument("<name>", "main is used by default")
     .option("--voters <members>", "comma-separated names or peer ids")
-    .option(
-      "--replace",
-      "replace a council that lost its majority for good; its registers are lost",
-    )
+    .option("--replace", "replace a council of which no voter is left; its registers are lost")
     .examples("coterie council create main --voters falcon,owl,heron")
     .run(create);
   council
     .command("voters")
     .summary("replace the voters")
     .description(
-      "Needs a majority of both the old and the new voters. If it fails halfway, run it again.",
+      "Needs a majority of both the old and the new voters, and all that are added. If it fails halfway, run it again.",
     )
     .argument("<name>", "the council")
     .argument("<members>", "all new voters, comma-separated")
     .examples("coterie council voters main falcon,owl,robin")
     .run(setVoters);
+  council
+    .command("recover")
+    .summary("rebuild a council that has lost its majority")
+    .description(
+      "Copies the registers of the voters that still answer, also restored or moved ones, to new voters. Changes that only the lost voters had are gone. Versions and fencing tokens continue far above the old ones. Admins and owners can do this.",
+    )
+    .argument("<name>", "the council")
+    .option("--voters <members>", "all new voters, comma-separated")
+    .option("--dry-run", "only say what would be kept")
+    .option("-y, --yes", "do not ask, even if changes may be lost")
+    .examples("coterie council recover main --voters falcon,robin,wren")
+    .run(async (call, name: string, { voters, ...options }: RecoverOptions) => {
+      const recovered = await recover(call, name, votersOption("recover", name, voters), options);
+      if (recovered !== null && !call.out.json) await printCouncils(call.out, [recovered]);
+    });
   council
     .command("ls")
     .summary("list the councils, and whether their voters answer")
@@ -44,16 +57,18 @@ export function councilCommands(council: Command): void {
 
 const membersOf = (text: string): string[] => text.split(",").map((word) => word.trim());
 
+function votersOption(verb: string, council: string, voters: string | undefined): string[] {
+  if (voters !== undefined) return membersOf(voters);
+  const hint = `for example: coterie council ${verb} ${council} --voters falcon,owl,heron`;
+  throw new CoterieError("USAGE", "--voters is missing", { hint });
+}
+
 async function create(
   { client, out }: CommandContext,
   council: string,
   { voters, replace = false }: { readonly voters?: string; readonly replace?: boolean },
 ): Promise<void> {
-  if (voters === undefined) {
-    const hint = `for example: coterie council create ${council} --voters falcon,owl,heron`;
-    throw new CoterieError("USAGE", "--voters is missing", { hint });
-  }
-  const json = { voters: membersOf(voters), replace };
+  const json = { voters: votersOption("create", council, voters), replace };
   await printCouncils(out, [
     await client.request("POST /v1/councils/{council}", { council, json }),
   ]);
@@ -134,6 +149,42 @@ export function casCommands(cas: Command): void {
     .option(...ifVersion, parseCountOption)
     .examples("coterie cas del deployed")
     .run((call, key: string, options: RegisterOptions) => put(call, key, null, options));
+  cas
+    .command("ls")
+    .summary("list the registers")
+    .argument("[prefix]", "only those whose names begin with it")
+    .option("--council <name>", `the council (${defaultCouncil})`)
+    .option("--stale", "allow a stale listing from one voter, without a quorum")
+    .examples("coterie cas ls", "coterie cas ls schedule/ --stale --json")
+    .run(listRegisters);
+}
+
+async function listRegisters(
+  { client, out }: CommandContext,
+  prefix = "",
+  { council = defaultCouncil, stale = false }: RegisterOptions = {},
+): Promise<void> {
+  const registers: RegisterView[] = [];
+  let after: string | null = null;
+  do {
+    const query = { prefix, stale, ...(after === null ? {} : { after }) };
+    const page: { items: RegisterView[]; next: string | null } = await client.request(
+      "GET /v1/councils/{council}/registers",
+      { council, query },
+    );
+    registers.push(...page.items);
+    after = page.next;
+  } while (after !== null);
+  if (out.json) return out.printJson({ registers });
+  await out.printTable(
+    [
+      { title: "KEY", plain: ({ key }) => key },
+      { title: "VERSION", plain: ({ version }) => String(version), right: true },
+      { title: "VALUE", plain: ({ value }) => value ?? "" },
+    ],
+    registers,
+  );
+  if (registers.length === 0) out.noteOnTerminal("no register has a value");
 }
 
 async function get(

@@ -1,27 +1,33 @@
-/** One council as a member uses it: knows its latest voters, and stamps each question with the epoch that the asker assumes. */
+/** One council as a member uses it: knows its latest voters and their last answers, and stamps each question with what the asker assumes. */
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { quote } from "../../host/platform/shell.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { VoterAction, VoterState } from "./acceptor.ts";
 import { OtherVotersError } from "./local-voters.ts";
-import { listKeys, type VoterLinks } from "./majority.ts";
+import { keysOf, listKeys, type VoterLinks } from "./majority.ts";
 import { Proposer, type ProposerDeps } from "./proposer.ts";
-import { VoterChange, votersKey } from "./voter-change.ts";
-import { isMajority, type Voter, type VoterSet, votersOf } from "./voters.ts";
+import { isFullMessage, votersKey } from "./register.ts";
+import type { VoteWitness } from "./vote-witness.ts";
+import { VoterChange } from "./voter-change.ts";
+import { type Voter, voterId, type VoterSet, votersOf } from "./voters.ts";
 
-type CouncilDeps = Omit<ProposerDeps, "voters" | "ask"> &
+type CouncilDeps = Omit<ProposerDeps, "voters" | "ask" | "nameOf"> &
   VoterLinks & {
     readonly self: PeerId;
-    /** True for a voter that is not connected only because nothing has needed it. */
-    isDialable?(voter: Voter): boolean;
+    readonly witness?: VoteWitness;
     /** Lets all members know the set. */
     publish(voters: VoterSet): Promise<void>;
   };
+
+/** What the last answer of a voter has shown. `refuses`: it does not even read, as after a restore. */
+export type VoterHealth = "votes" | "full" | "refuses";
 
 export class Council {
   readonly name: string;
   readonly id: string;
   readonly proposer: Proposer;
+  readonly links: VoterLinks;
+  /** By `voterId`. */
+  readonly health = new Map<string, VoterHealth>();
   readonly #deps: CouncilDeps;
   #voters: VoterSet;
 
@@ -30,6 +36,14 @@ export class Council {
     this.id = id;
     this.#voters = voters;
     this.#deps = deps;
+    this.links = {
+      nameOf: deps.nameOf,
+      ask: (peer, kind, question) =>
+        deps.ask(peer, kind, question).catch((error: unknown) => {
+          if (error instanceof OtherVotersError) this.learn(error.voters);
+          throw error;
+        }),
+    };
     this.proposer = new Proposer({
       ...deps,
       voters: () => this.#voters,
@@ -46,53 +60,37 @@ export class Council {
     if (voters.epoch > this.#voters.epoch) this.#voters = voters;
   }
 
-  /** Why it can decide nothing now, as far as is known without asking, or why this node does not vote. */
-  get problem(): string | undefined {
-    const { isConnected, isDialable, nameOf, self } = this.#deps;
-    const own = this.#voters.voters.find(({ peer }) => peer === self);
-    if (own !== undefined && !isConnected(own)) {
-      const names = this.#voters.voters.map(nameOf).join(",");
-      return `this node was restored and does not vote in the council ${this.name}; run: coterie council voters ${this.name} ${quote(names)}`;
-    }
-    const isThere = (voter: Voter): boolean => isConnected(voter) || isDialable?.(voter) === true;
-    if (isMajority(this.#voters, isThere)) return undefined;
-    const missing = votersOf(this.#voters).filter((voter) => !isThere(voter));
-    return `the council ${this.name} has no majority; missing: ${missing.map(nameOf).join(", ")}`;
-  }
-
-  /** Dials the voters if `problem` would otherwise take a majority on trust. */
-  async verify(): Promise<void> {
-    if (this.problem === undefined && !isMajority(this.#voters, this.#deps.isConnected))
-      await this.status();
-  }
-
   /** See `VoterChange.run`. */
   async setVoters(peers: readonly PeerId[]): Promise<void> {
-    const change = new VoterChange({ ...this.#deps, proposer: this.proposer }, this.#voters);
-    this.learn(await change.run(peers));
+    const deps = { ...this.#deps, ...this.links, proposer: this.proposer };
+    this.learn(await new VoterChange(deps, this.#voters).run(peers));
   }
 
-  /** What the nearest voter holds: this node, if it is one. Rejects with `NO_QUORUM` if none answers. */
+  /** What the nearest voter holds. Rejects with `NO_QUORUM` if none answers. */
   readStale(key: string): Promise<VoterState> {
-    const { epoch, voters } = this.#voters;
-    const own = voters.filter(({ peer }) => peer === this.#deps.self);
-    const asked = own.length > 0 ? own : voters;
-    const reads = asked.map((voter) => this.#ask(voter, key, epoch, { kind: "read" }));
-    return Promise.any(reads).catch(() => {
-      throw new CoterieError("NO_QUORUM", "no voter answers");
-    });
+    return this.#askNearest((voter, epoch) => this.#ask(voter, key, epoch, { kind: "read" }));
   }
 
   /** Keys of registers that begin with the prefix, sorted. Rejects with `NO_QUORUM`. */
   keys(prefix: string): Promise<string[]> {
-    return listKeys(this.#deps, this.#voters, prefix);
+    return listKeys(this.links, this.#voters, prefix);
   }
 
-  /** Asks each voter whether it takes part. The error says why it does not. */
-  async status(): Promise<{ readonly voter: Voter; readonly error: CoterieError | undefined }[]> {
+  /** As `keys`, from the nearest voter. */
+  async staleKeys(prefix: string): Promise<string[]> {
+    const keys = await this.#askNearest(({ peer, store }, epoch) =>
+      keysOf(this.links, peer, { epoch, voter: store, prefix }),
+    );
+    return keys.toSorted();
+  }
+
+  /** Asks voters whether they take part. The error says why one does not. */
+  async status(
+    voters = votersOf(this.#voters),
+  ): Promise<{ readonly voter: Voter; readonly error: CoterieError | undefined }[]> {
     const { epoch } = this.#voters;
     return Promise.all(
-      votersOf(this.#voters).map(async (voter) => {
+      voters.map(async (voter) => {
         const error = await this.#ask(voter, votersKey, epoch, { kind: "read" }).then(
           () => undefined,
           toCoterieError,
@@ -102,13 +100,34 @@ export class Council {
     );
   }
 
+  /** Asks this node if it votes, and otherwise all voters, of which the first answer counts. */
+  #askNearest<T>(ask: (voter: Voter, epoch: number) => Promise<T>): Promise<T> {
+    const { isConnected, self } = this.#deps;
+    const all = votersOf(this.#voters);
+    const own = all.filter((voter) => voter.peer === self && isConnected(voter));
+    const answers = (own.length > 0 ? own : all).map((voter) => ask(voter, this.#voters.epoch));
+    return Promise.any(answers).catch(() => {
+      throw new CoterieError("NO_QUORUM", "no voter answers", {
+        hint: "see why with: coterie council ls",
+      });
+    });
+  }
+
   /** Rejects if another voter is in its place, such as after a restored backup, or if it knows other voters. */
   async #ask(voter: Voter, key: string, epoch: number, action: VoterAction): Promise<VoterState> {
-    const question = { epoch, voter: voter.store, key, action };
+    const { witness } = this.#deps;
+    const votedAt = witness?.lastVoteOf(voter.store) ?? 0;
+    const question = { epoch, voter: voter.store, votedAt, key, action };
     try {
-      return await this.#deps.ask(voter.peer, "register", question);
+      const state = await this.links.ask(voter.peer, "register", question);
+      this.health.set(voterId(voter), state.isFull ? "full" : "votes");
+      witness?.note(voter.store, state.votedAt ?? 0);
+      return state;
     } catch (error) {
-      if (error instanceof OtherVotersError) this.learn(error.voters);
+      const { code, message } = toCoterieError(error);
+      if (isFullMessage(message)) this.health.set(voterId(voter), "full");
+      else if (code === "REFUSED" && action.kind === "read")
+        this.health.set(voterId(voter), "refuses");
       throw error;
     }
   }

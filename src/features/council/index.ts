@@ -2,26 +2,26 @@
  * Decisions that need a majority: registers that are linearizable, and leases. A council of one to seven members decides; see
  * docs/internals/coordination.md, "Councils".
  */
-import { plural } from "../../cli/format.ts";
 import { toHex } from "../../core/hex.ts";
 import { ranks } from "../../trust/statement.ts";
-import type { DoctorCheckResult, Feature } from "../feature.ts";
-import { type Problem, published, warning } from "../problem.ts";
-import { checksOf } from "../reporting.ts";
-import { startCollector } from "./collector.ts";
-import { Councils } from "./councils.ts";
-import { Leases } from "./leases.ts";
+import type { Feature } from "../feature.ts";
+import { messagesOf } from "../problem.ts";
+import { CouncilNode } from "./council-node.ts";
+import type { Councils } from "./councils.ts";
+import { directoryInState, directoryNamespace } from "./directory.ts";
+import type { Leases } from "./leases.ts";
 import { Links } from "./links.ts";
 import { LocalVoters } from "./local-voters.ts";
 import { councilPurpose } from "./protocol.ts";
 import { councilRoutes } from "./routes.ts";
+import { VoteWitness } from "./vote-witness.ts";
 
 export type CouncilApi = { readonly councils: Councils; readonly leases: Leases };
 
 export const feature: Feature<CouncilApi> = {
   name: "council",
   start: (context) => {
-    const { admission, clock, identity, random, state, store } = context;
+    const { admission, clock, identity, members, net, random, state, store } = context;
     const localVoters = new LocalVoters({
       clock,
       random,
@@ -31,20 +31,31 @@ export const feature: Feature<CouncilApi> = {
       isAdmin: (peer) => admission.roster.hasRank(peer, ranks.admin),
     });
     const links = new Links({ ...context, voters: localVoters });
-    const councils = new Councils({ ...context, links, localVoters });
-    const stopAnswering = context.net.bulk.on(councilPurpose, links);
-    const stopCollecting = startCollector({ ...context, councils, localVoters });
-    const leases = new Leases({
-      random,
-      self: identity.peer,
-      nameOf: (peer) => context.members.name(peer) ?? peer,
+    const node = new CouncilNode({
+      ...context,
+      links,
+      localVoters,
+      directory: directoryInState(context),
+      witness: new VoteWitness(context),
+      nameOf: (peer) => members.name(peer) ?? peer,
+      hasRank: (rank) => admission.roster.hasRank(identity.peer, ranks[rank]),
+      isRemoved: (peer) => (admission.roster.standingOf(peer)?.kind ?? "member") !== "member",
+    });
+    const { councils, health, leases } = node;
+    const stopAnswering = net.bulk.on(councilPurpose, links);
+    const stopFollowing = context.node.onChange(
+      () => node.onDirectoryChanged(),
+      directoryNamespace,
+    );
+    const stopWatching = members.onChange((peers) => {
+      for (const peer of peers) node.onMember(peer, members.isConnected(peer));
     });
     return {
       api: { councils, leases },
       routes: councilRoutes(context, councils, leases),
-      status: () => ({ count: councils.all().length, problems: councils.problems() }),
-      problems: () => problemsOf(councils),
-      checks: () => checkMajorities(councils),
+      status: () => ({ count: councils.all().length, problems: messagesOf(health.problems()) }),
+      problems: () => health.problems(),
+      checks: () => health.checks(),
       holdings: () =>
         councils.all().map(({ name, voters }) => ({
           kind: "council",
@@ -53,23 +64,11 @@ export const feature: Feature<CouncilApi> = {
           needsMajority: true,
         })),
       stop() {
-        stopCollecting();
+        stopWatching();
+        stopFollowing();
         stopAnswering();
+        node.stop();
       },
     };
   },
 };
-
-function problemsOf(councils: Councils): Problem[] {
-  const fix = "start the missing members; `coterie council --help` shows how to replace them";
-  return councils
-    .problems()
-    .map((message) => published(warning("COUNCIL_LACKS_VOTERS", message, fix)));
-}
-
-async function checkMajorities(councils: Councils): Promise<DoctorCheckResult[]> {
-  await Promise.all(councils.all().map((council) => council.verify()));
-  const count = councils.all().length;
-  const fine = count === 0 ? "0 councils" : `${plural(count, "council")} can decide`;
-  return checksOf("councils", problemsOf(councils), fine);
-}

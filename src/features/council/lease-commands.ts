@@ -54,6 +54,7 @@ export function leaseCommands(lease: Command): void {
     .run(acquire);
   add("renew", "renew a lease")
     .option(...token)
+    .option("--ttl <time>", "how long it lasts from now on (as before)", parseDurationOption)
     .examples("coterie lease renew migration --token TOKEN")
     .run(renew);
   add("release", "release a lease")
@@ -83,9 +84,10 @@ async function acquire(
 async function renew(
   { client, out }: CommandContext,
   name: string,
-  { council = "main", token = missingToken() }: LeaseOptions,
+  { council = "main", token = missingToken(), ttl }: LeaseOptions,
 ): Promise<void> {
-  const lease = await client.request(leaseRoute, { council, name, json: { token } });
+  const json = ttl === undefined ? { token } : { token, ttlMs: ttl };
+  const lease = await client.request(leaseRoute, { council, name, json });
   if (out.json) return out.printJson(lease);
   out.noteOnTerminal(`renewed for ${humanDuration(lease.ttlMs)}`);
 }
@@ -165,6 +167,7 @@ async function run(
     const query = { token: lease.token };
     const route = "DELETE /v1/councils/{council}/leases/{name}";
     await client.request(route, { council, name, query, timeoutMs: releaseMs }).catch((error) => {
+      if (toCoterieError(error).code === "CONFLICT") return; // It has expired, and another one has it.
       out.noteUnlessJson(
         `could not release the lease, so it will expire: ${toCoterieError(error).message}`,
       );

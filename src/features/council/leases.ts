@@ -11,6 +11,7 @@ import type { PeerId } from "../../core/ports.ts";
 import type { FeatureContext } from "../feature.ts";
 import type { Council } from "./council.ts";
 import { councilLimits } from "./limits.ts";
+import { mapRegisters } from "./majority.ts";
 import type { Proposer } from "./proposer.ts";
 import { type Register, registerKey } from "./register.ts";
 
@@ -22,7 +23,7 @@ export type Lease = {
   readonly ttlMs: number;
 };
 
-const readAtOnce = 16;
+export const leasePrefix = leaseKey("");
 
 type LeaseCouncil = { readonly proposer: Pick<Proposer, "read" | "change"> };
 
@@ -53,16 +54,11 @@ export class Leases {
     return lease && { name, lease, renewedMsAgo: ageMs, leftMs: leftMs(lease, ageMs) };
   }
 
-  /** All that have a holder, or had one that never released it, up to a limit. */
+  /** All that have a holder, or whose end is not recorded yet. */
   async list(council: Council): Promise<LeaseStatus[]> {
-    const keys = await council.keys(leaseKey(""));
-    const found: LeaseStatus[] = [];
-    for (let at = 0; at < keys.length && at < councilLimits.leasesListed; at += readAtOnce) {
-      const names = keys.slice(at, at + readAtOnce).map((key) => key.slice(leaseKey("").length));
-      const read = await Promise.all(names.map((name) => this.read(council, name)));
-      for (const status of read) if (status !== undefined) found.push(status);
-    }
-    return found;
+    const read = (key: string) => this.read(council, key.slice(leasePrefix.length));
+    const found = await mapRegisters(await council.keys(leasePrefix), read);
+    return found.filter((status) => status !== undefined);
   }
 
   /** Throws `CONFLICT` while another one holds it, and what `Proposer.change` throws. */
@@ -83,19 +79,23 @@ export class Leases {
     });
   }
 
-  /** Throws `CONFLICT` if another one has it. */
-  renew(council: LeaseCouncil, name: string, token: string): Promise<Lease> {
+  /** Throws `CONFLICT` if it has ended, or another one has it. */
+  renew(council: LeaseCouncil, name: string, token: string, ttlMs?: number): Promise<Lease> {
     return this.#write(council, name, token, ({ value }) => {
       const held = parseLease(value);
-      return held?.token === token ? held : undefined;
+      return held?.token === token ? { ...held, ttlMs: ttlMs ?? held.ttlMs } : undefined;
     });
   }
 
-  /** Does nothing if another one has it. */
+  /** Does nothing if nobody has it. Throws `CONFLICT` if it is held under another token. */
   async release({ proposer }: LeaseCouncil, name: string, token: string): Promise<void> {
-    await proposer.change(leaseKey(name), ({ value }) => {
+    const { register, changedTo } = await proposer.change(leaseKey(name), ({ value }) => {
       return parseLease(value)?.token === token ? null : undefined;
     });
+    const held = changedTo === undefined ? parseLease(register.value) : undefined;
+    if (held === undefined) return;
+    const holder = this.#deps.nameOf(held.holder);
+    throw new CoterieError("CONFLICT", `${name} is held by ${holder}, under another token`);
   }
 
   async #write(
@@ -111,8 +111,28 @@ export class Leases {
     const lease = parseLease(register.value);
     // the change may have taken effect so long ago that another one has the lease by now
     if (lease?.token === token) return lease;
-    throw new CoterieError("CONFLICT", `${name} is held by another member`);
+    const problem = lease === undefined ? "has ended" : "is held by another member";
+    throw new CoterieError("CONFLICT", `${name} ${problem}`);
   }
+}
+
+/** Deletes a lease under the same condition under which another member could take it. */
+export async function endIfExpired({ proposer }: LeaseCouncil, key: string): Promise<void> {
+  const { register, ageMs } = await proposer.read(key);
+  if (register.value === null || leftMsOf(register.value, ageMs) > 0) return;
+  await proposer.change(key, ({ version }) => (version === register.version ? null : undefined));
+}
+
+/** As `leftMs`, for the value of a register. */
+export function leftMsOf(value: string, ageMs: number): number {
+  const lease = parseLease(value);
+  return (lease && leftMs(lease, ageMs)) || 0;
+}
+
+/** A recovered lease keeps its holder, with a fencing number above any that the lost voters gave out. */
+export function refenced(key: string, value: string, fence: number): string {
+  const lease = key.startsWith(leasePrefix) ? parseLease(value) : undefined;
+  return lease === undefined ? value : JSON.stringify({ ...lease, fence });
 }
 
 /** Others wait longer than the lease lasts for its holder. */
@@ -124,6 +144,11 @@ function leaseKey(name: string): string {
   return registerKey("lease", name);
 }
 
+/** Any member can write a register, and what is no JSON holds no lease. */
 function parseLease(value: string | null): Lease | undefined {
-  return value === null ? undefined : (JSON.parse(value) as Lease);
+  try {
+    return (JSON.parse(value ?? "null") as Lease | null) ?? undefined;
+  } catch {
+    return undefined;
+  }
 }

@@ -1,5 +1,6 @@
 export const councilLimits = {
   votersMax: 7,
+  /** A voter that lacks registers which others have takes up to twice as many. */
   registersMax: 10_000,
   keyBytesMax: 256,
   valueBytesMax: 64 * 1024,
@@ -11,15 +12,30 @@ export const councilLimits = {
    */
   ballotsAheadMax: 86_400_000,
   keysListed: 1_000,
+  /** On a page of `cas ls`. Their values take at most 48 MiB as JSON. */
+  registersListed: 128,
   /** Registers whose next change needs one round trip only. */
   preparedMax: 256,
   /** Longest time between two collections of deleted registers by one voter. */
   collectMs: 1_200_000,
+  /** After so many deletions, a voter collects them at once. */
+  deletionsPerCollection: 256,
+  /** While there are leases, a voter saves its running time this often, and tries again to end those that have expired. */
+  leaseCheckMs: 60_000,
+  /** Voters delay a collection by up to this time, so that they seldom compete. */
+  collectJitterMs: 500,
+  /** Registers that are read or copied at the same time. */
+  registersAtOnce: 32,
+  /** A recovery raises all versions by this much. A lease that is renewed three times a second needs ten years for as many. */
+  recoveryVersionGap: 1_000_000_000,
+  /** How often a member saves the latest vote that it has seen of a voter, at most. */
+  witnessMs: 10_000,
+  /** The shortest and longest pause before a connected voter that has refused is asked again. */
+  probeMs: { from: 250, to: 30_000 },
   /** Others wait this much longer than the lease lasts, since clocks run at different rates. */
   leaseMargin: 1.05,
   leaseMsMin: 1_000,
   leaseMsDefault: 30_000,
-  leasesListed: 1_000,
   leaseMsMax: 86_400_000,
   /** Councils of a network that are shown. */
   listed: 100,

@@ -3,10 +3,12 @@ import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
 import type { Clock, PeerId, Random, Store } from "../../core/ports.ts";
+import { noncesInPlace, unlessReadOnly } from "../../state/metadata.ts";
 import { metaKey } from "../../state/tables.ts";
 import { Acceptor } from "./acceptor.ts";
 import { councilLimits } from "./limits.ts";
 import { type Answer, type Question, type QuestionKind } from "./protocol.ts";
+import type { Register } from "./register.ts";
 import { type Voter, type VoterSet, votersOf } from "./voters.ts";
 
 /** The proposer assumes other voters. */
@@ -24,39 +26,47 @@ type Deps = {
   readonly random: Random;
   readonly store: Store;
   readonly self: PeerId;
-  /** Id of the store, which changes when it was restored or copied. */
+  /** Author and nonce in hexadecimal. The nonce changes when the store may have been restored or copied. */
   writer(): string;
   isAdmin(peer: PeerId): boolean;
 };
 
 type Handlers = {
   readonly [Kind in QuestionKind]: (
-    acceptor: Acceptor,
+    council: string,
     question: Question<Kind>,
   ) => Promise<Answer<Kind>>;
 };
 
 const forAdmins: ReadonlySet<QuestionKind> = new Set(["join", "install"]);
+/** It stands in the place of the writer, so that earlier releases do not vote either. */
+const retired = "retired";
 
 export class LocalVoters {
+  /** Called with each register that a voter was asked to accept. */
+  onAccept: (key: string, register: Register) => void = () => undefined;
   readonly #deps: Deps;
   /** By the ids of the councils. */
   readonly #acceptors = new Map<string, Acceptor>();
-  readonly #handlers: Omit<Handlers, "join"> = {
-    register: async (acceptor, { epoch, voter, key, action }) => {
-      checkVoter(acceptor, epoch, voter);
-      return acceptor.answer(key, action);
+  readonly #handlers: Handlers = {
+    register: async (council, question) => {
+      const { key, salvage } = question;
+      const action = salvage ? ({ kind: "read" } as const) : question.action;
+      const answer = this.#asked(council, question).answer(key, action);
+      if (action.kind === "accept") this.onAccept(key, action.register);
+      return answer;
     },
-    install: async (acceptor, { voters, floor }) => {
-      if (votersOf(voters).every(({ store }) => store !== acceptor.voter)) throw notVoterError();
-      await acceptor.setVoters(voters, floor);
-      return acceptor.floor;
+    install: async (council, { voters, floor }) => {
+      const acceptor = this.voterIn(council);
+      if (!votersOf(voters).some(({ store }) => store === acceptor?.voter)) throw notVoterError();
+      await acceptor!.setVoters(voters, floor);
+      return acceptor!.floor;
     },
-    list: async (acceptor, { epoch, voter, prefix, after }) => {
-      checkVoter(acceptor, epoch, voter);
-      const later = acceptor.keys().filter((key) => key.startsWith(prefix) && key > after);
-      return later.slice(0, councilLimits.keysListed);
+    list: async (council, question) => {
+      const { prefix, after } = question;
+      return this.#asked(council, question).keys(prefix, after, councilLimits.keysListed);
     },
+    join: (council, { epoch }) => this.#join(council, epoch),
   };
 
   constructor(deps: Deps) {
@@ -73,60 +83,86 @@ export class LocalVoters {
     if (forAdmins.has(kind) && !this.#deps.isAdmin(from)) {
       throw new CoterieError("REFUSED", "only admins and owners can change the voters");
     }
-    if (kind === "join") return this.#join(council);
-    const acceptor = this.#acceptor(council);
-    if (acceptor === undefined) throw notVoterError();
-    return this.#handlers[kind](acceptor, question as never);
+    return this.#handlers[kind](council, question as never);
   }
 
   /** Takes voters that an admin has published, maybe while this node was away. */
   async adopt(council: string, voters: VoterSet): Promise<void> {
-    const acceptor = this.#acceptor(council);
+    const acceptor = this.voterIn(council);
     if (acceptor === undefined || voters.epoch <= (acceptor.voters?.epoch ?? 0)) return;
     await acceptor.setVoters(voters, acceptor.floor);
   }
 
-  /** False if the store was restored or copied since it became this voter. */
-  isVoter(council: string, voter: string): boolean {
-    return this.#acceptor(council)?.voter === voter;
+  /** Ends the vote of this node for good, and keeps its registers for a recovery. Returns false if it had none. */
+  retire(council: string): boolean {
+    const acceptor = this.voterIn(council);
+    if (acceptor !== undefined) this.#tie(council, acceptor.voter, retired);
+    return acceptor !== undefined;
   }
 
-  /** Keys of registers without a value that the voter of this node still holds. */
-  deletedKeys(council: string): readonly string[] {
-    return this.#acceptor(council)?.deletedKeys() ?? [];
+  /** Undefined if this store has no voter, or was restored or copied since it became one. */
+  voterIn(council: string): Acceptor | undefined {
+    const { store, writer: currentWriter } = this.#deps;
+    const [voter, writer] = this.#row(council);
+    if (writer !== currentWriter()) {
+      if (!noncesInPlace(store).some((nonce) => writer.endsWith(toHex(nonce)))) return undefined;
+      unlessReadOnly(() => this.#tie(council, voter, currentWriter()));
+    }
+    return this.#open(council, voter);
   }
 
-  /** Undefined if this store has no voter. A restored or copied store has a new writer, and is another voter. */
-  #acceptor(council: string): Acceptor | undefined {
-    const { clock, store, writer: currentWriter } = this.#deps;
-    const row = store.get(voterKey(council));
-    const [voter = "", writer = ""] = row === undefined ? [] : decodeUtf8(row).split(" ");
-    if (writer !== currentWriter()) return undefined;
+  /** Throws unless the question is for this voter, and assumes the voters that it knows. */
+  #asked(council: string, question: Question<"register" | "list">): Acceptor {
+    const { epoch, voter, votedAt = 0, salvage } = question;
+    if (this.#row(council)[0] !== voter) throw notVoterError();
+    if (salvage) return this.#open(council, voter);
+    const acceptor = this.voterIn(council);
+    if (acceptor?.voters === undefined) throw notVoterError();
+    if (acceptor.clock.hasForgotten(votedAt) && this.retire(council)) throw notVoterError();
+    if (acceptor.voters.epoch !== epoch) throw new OtherVotersError(acceptor.voters);
+    return acceptor;
+  }
+
+  #open(council: string, voter: string): Acceptor {
     const known = this.#acceptors.get(council);
     if (known?.voter === voter) return known;
-    const acceptor = new Acceptor({ clock, store, council, voter });
+    const acceptor = new Acceptor({ ...this.#deps, council, voter });
     this.#acceptors.set(council, acceptor);
     return acceptor;
   }
 
-  /** A former voter begins anew, since the others may have forgotten registers that it still holds. */
-  async #join(council: string): Promise<Voter> {
+  /**
+   * A former voter begins anew, since the others may have forgotten registers that it still holds. One that a second admin has just
+   * chosen stays: it is still empty, or knows a later epoch than the asker.
+   */
+  async #join(council: string, epoch = Number.POSITIVE_INFINITY): Promise<Voter> {
     const { random, self, store, writer } = this.#deps;
-    const voter = toHex(random.bytes(16));
+    const former = this.voterIn(council);
+    if (former?.voters !== undefined && former.voters.epoch > epoch)
+      throw new OtherVotersError(former.voters);
+    const voter = former?.isEmpty ? former.voter : toHex(random.bytes(16));
     const [from, to] = [metaKey(`council/${council}/`), metaKey(`council/${council}0`)]; // 0 follows /
-    store.transaction((tx) => {
-      for (const key of Array.from(tx.range({ from, to }), (row) => row.key)) tx.remove(key);
-      tx.put(voterKey(council), encodeUtf8(`${voter} ${writer()}`));
-    });
+    if (voter !== former?.voter) {
+      store.transaction((tx) => {
+        for (const key of Array.from(tx.range({ from, to }), (row) => row.key)) tx.remove(key);
+        this.#tie(council, voter, writer());
+      });
+    }
     await store.flushed();
     return { peer: self, store: voter };
   }
-}
 
-/** Throws unless the question is for this voter, and assumes the voters that it knows. */
-function checkVoter({ voter, voters }: Acceptor, epoch: number, asked: string): void {
-  if (voters === undefined || voter !== asked) throw notVoterError();
-  if (voters.epoch !== epoch) throw new OtherVotersError(voters);
+  #row(council: string): [voter: string, writer: string] {
+    const row = this.#deps.store.get(voterKey(council));
+    const [voter = "", writer = ""] = row === undefined ? [] : decodeUtf8(row).split(" ");
+    return [voter, writer];
+  }
+
+  #tie(council: string, voter: string, writer: string): void {
+    this.#deps.store.transaction((tx) =>
+      tx.put(voterKey(council), encodeUtf8(`${voter} ${writer}`)),
+    );
+  }
 }
 
 function voterKey(council: string): Uint8Array {

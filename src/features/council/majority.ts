@@ -1,6 +1,7 @@
 /** Questions to a majority of the voters that concern more than one register. */
 import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { councilLimits } from "./limits.ts";
 import type { Answer, Question, QuestionKind } from "./protocol.ts";
 import { isMajority, type Voter, voterId, type VoterSet, votersOf } from "./voters.ts";
 
@@ -11,7 +12,7 @@ export type VoterLinks = {
     question: Question<Kind>,
   ): Promise<Answer<Kind>>;
   /** For errors. */
-  nameOf(voter: Voter): string;
+  nameOf(voter: Pick<Voter, "peer">): string;
 };
 
 /** Asks all voters. Rejects with `NO_QUORUM` unless a majority answers. */
@@ -41,14 +42,35 @@ export async function listKeys(
   prefix: string,
 ): Promise<string[]> {
   const { epoch } = voters;
-  const lists = await askMajority(links, voters, async ({ peer, store }) => {
-    const keys: string[] = [];
-    for (let after = ""; ; after = keys.at(-1)!) {
-      const question = { epoch, voter: store, prefix, after };
-      const listed = await links.ask(peer, "list", question);
-      if (listed.length === 0) return keys;
-      for (const key of listed) keys.push(key);
-    }
-  });
+  const lists = await askMajority(links, voters, ({ peer, store }) =>
+    keysOf(links, peer, { epoch, voter: store, prefix }),
+  );
   return [...new Set(lists.flat())].toSorted();
+}
+
+/** Reads all pages of one voter's keys. */
+export async function keysOf(
+  links: VoterLinks,
+  peer: PeerId,
+  question: Omit<Question<"list">, "after">,
+): Promise<string[]> {
+  const keys: string[] = [];
+  for (;;) {
+    const listed = await links.ask(peer, "list", { ...question, after: keys.at(-1) ?? "" });
+    if (listed.length === 0) return keys;
+    keys.push(...listed);
+  }
+}
+
+/** Works on many registers at a time, but on no more than voters answer at once. Stops at the first failure. */
+export async function mapRegisters<T>(
+  keys: readonly string[],
+  work: (key: string) => Promise<T>,
+): Promise<T[]> {
+  const results: T[] = [];
+  for (let at = 0; at < keys.length; at += councilLimits.registersAtOnce) {
+    const batch = keys.slice(at, at + councilLimits.registersAtOnce);
+    results.push(...(await Promise.all(batch.map(work))));
+  }
+  return results;
 }

@@ -57,6 +57,8 @@ export class Proposal {
   /** The smallest version that the change was to make; Infinity until voters may hold it. */
   #proposedVersion = Number.POSITIVE_INFINITY;
   #isUnknown = false;
+  /** True once a voter was seen to hold a change of the register. */
+  #exists = false;
 
   constructor({ id, voters, change, prepared, ballot }: ProposalOptions) {
     this.#id = id;
@@ -78,6 +80,11 @@ export class Proposal {
     return this.#mayAgree(() => true);
   }
 
+  /** True if the next `retry` lets full voters take the register. */
+  get exists(): boolean {
+    return this.#exists;
+  }
+
   /** Voters that did not answer the action. */
   get missing(): readonly Voter[] {
     return votersOf(this.#voters).filter(
@@ -89,6 +96,7 @@ export class Proposal {
   receive(voter: Voter, answer: VoterState | undefined): void {
     this.#answers.set(voterId(voter), answer);
     if (answer !== undefined && answer.promised > this.highest) this.highest = answer.promised;
+    if (answer !== undefined && answer.accepted !== "") this.#exists = true;
     const { action } = this;
     if (action.kind === "read") this.#finishRead();
     else if (action.kind === "prepare") this.#continuePrepared(action.ballot);
@@ -98,7 +106,7 @@ export class Proposal {
   /** Begins again with a ballot above `highest`, maybe with other voters. */
   retry(ballot: Ballot, voters: VoterSet): void {
     this.#voters = voters;
-    this.#ask({ kind: "prepare", ballot });
+    this.#ask({ kind: "prepare", ballot, ...(this.#exists && { exists: true }) });
   }
 
   #ask(action: VoterAction): void {

@@ -7,7 +7,7 @@ import type { Clock, Random } from "../../core/ports.ts";
 import type { VoterAction, VoterState } from "./acceptor.ts";
 import { councilLimits } from "./limits.ts";
 import { type Change, type Prepared, Proposal, type ProposalResult } from "./proposal.ts";
-import { ballotOf, counterOf } from "./register.ts";
+import { ballotOf, counterOf, fullAdvice, isFullMessage } from "./register.ts";
 import { isMajority, type Voter, voterId, type VoterSet, votersOf } from "./voters.ts";
 
 export type ProposerDeps = {
@@ -49,8 +49,8 @@ export class Proposer {
   }
 
   /**
-   * Applies the change once, or not at all. Rejects with `NO_QUORUM` if it has no effect, and with `UNKNOWN` if it may have one, now or
-   * later.
+   * Applies the change once, or not at all. Rejects with `NO_QUORUM` or `TOO_LARGE` if it has no effect, and with `UNKNOWN` if it may
+   * have one, now or later.
    */
   change(key: string, change: Change): Promise<ProposalResult> {
     const untilMs = this.#deadlineMs();
@@ -102,6 +102,9 @@ export class Proposer {
         if (result.prepared) this.#keepPrepared(key, result.prepared, voters);
         return result;
       }
+      // The second round has also heard the voters that are slower than the full ones.
+      if (tries > 0 && !proposal.exists && !proposal.isProposed && isFull(voters, refusals))
+        throw fullError();
       const mayAnswer = proposal.isReachable || this.#isMajorityConnected(this.#deps.voters());
       if (!mayAnswer && !proposal.isProposed) throw this.#noQuorumError(proposal, refusals);
       const backOffMs = backoffDelayMs(tries, 16, councilLimits.backOffMsMax) * random.float();
@@ -193,6 +196,16 @@ export class Proposer {
       hint: "nothing was changed; try again when a majority is connected",
     });
   }
+}
+
+/** True if the voters that have room are no majority. */
+function isFull(voters: VoterSet, refusals: Refusals): boolean {
+  return !isMajority(voters, (voter) => !isFullMessage(refusals.get(voterId(voter)) ?? ""));
+}
+
+function fullError(): CoterieError {
+  const message = `the council is full: it has ${councilLimits.registersMax} registers and leases`;
+  return new CoterieError("TOO_LARGE", message, { hint: fullAdvice });
 }
 
 export function unknownError(): CoterieError {

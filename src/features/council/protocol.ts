@@ -9,7 +9,14 @@ export const councilPurpose = "/coterie/council/1.0.0";
 const Key = Type.String({ maxLength: councilLimits.keyBytesMax });
 
 /** What the proposer assumes. The voter answers only if it is so. */
-const assumed = { epoch: Type.Integer({ minimum: 1 }), voter: Voter.properties.store };
+const assumed = {
+  epoch: Type.Integer({ minimum: 1 }),
+  voter: Voter.properties.store,
+  /** The stamp of the voter's latest vote that the proposer has seen. */
+  votedAt: Type.Optional(Type.Integer({ minimum: 0 })),
+  /** A recovery reads what the voter holds, whatever its epoch, and also if it no longer votes. */
+  salvage: Type.Optional(Type.Boolean()),
+};
 
 /** The questions, and for each the shape of its answer. */
 export const questions = {
@@ -23,7 +30,7 @@ export const questions = {
     answer: Type.Array(Key, { maxItems: councilLimits.keysListed }),
   },
   /** Asks a member to be a voter. For admins and owners, as the next one. */
-  join: { question: Type.Object({}), answer: Voter },
+  join: { question: Type.Object({ epoch: Type.Optional(assumed.epoch) }), answer: Voter },
   /** Tells a voter the voters that were decided on. */
   install: {
     question: Type.Object({ voters: VoterSet, floor: Floor }),

@@ -42,6 +42,17 @@ export function nextBallot(ballot: Ballot): Ballot {
   return ballotOf(counterOf(ballot) + 1, ballot.slice(counterDigits + 1));
 }
 
+/** The register of the council's own voters. Users cannot name it. */
+export const votersKey = "";
+
+/** Voters of all releases refuse a new register with this message, and the protocol has no error codes. */
+export const fullMessage = (registers: number): string => `the council has ${registers} registers`;
+export const isFullMessage = (text: string): boolean =>
+  /^the council has \d+ registers$/.test(text);
+
+export const fullAdvice =
+  "delete registers with `coterie cas del`, and start all voters: deleted registers and ended leases are freed only while all are on";
+
 /** Throws `BAD_KEY` for a name that voters would refuse. */
 export function registerKey(kind: "key" | "lease", name: string): string {
   const key = `${kind}/${name}`;

@@ -1,6 +1,6 @@
 import { type Static, Type } from "typebox";
 import { jsonReply } from "../../api/reply.ts";
-import { defineRoute } from "../../api/route.ts";
+import { defineRoute, listOptions, ListQuery } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
@@ -10,7 +10,15 @@ import type { Council } from "./council.ts";
 import type { Councils } from "./councils.ts";
 import type { Leases } from "./leases.ts";
 import { councilLimits } from "./limits.ts";
-import { RegisterView, RegisterRequest, readRegister, writeRegister } from "./user-registers.ts";
+import type { Salvage } from "./recovery.ts";
+import {
+  RegisterView,
+  RegisterRequest,
+  listRegisters,
+  readRegister,
+  writeRegister,
+} from "./user-registers.ts";
+import type { Voter } from "./voters.ts";
 
 const Name = Type.String({ minLength: 1, maxLength: 128 });
 const Members = Type.Array(Name, {
@@ -40,6 +48,29 @@ export const CouncilView = Type.Object(
   { title: "Council" },
 );
 export type CouncilView = Static<typeof CouncilView>;
+
+export const RecoveryView = Type.Object(
+  {
+    survivors: Type.Array(Type.String(), { description: "voters whose registers were read" }),
+    restored: Type.Array(Type.String(), {
+      description: "survivors that no longer voted, and may have forgotten changes",
+    }),
+    missing: Type.Array(Type.String(), { description: "voters that could not be read" }),
+    registers: Type.Integer({ description: "registers and leases that are kept" }),
+    mayBeStale: Type.Boolean({ description: "a majority may have decided without the survivors" }),
+    disputed: Type.Array(Type.String(), {
+      description: "`key/NAME` or `lease/NAME` on which the survivors differ; the latest is kept",
+    }),
+    firstVersion: Type.Integer({ description: "versions and fencing tokens continue here" }),
+    council: Type.Union([CouncilView, Type.Null()], { description: "null after a dry run" }),
+  },
+  { title: "CouncilRecovery" },
+);
+export type RecoveryView = Static<typeof RecoveryView>;
+
+const Stale = Type.Optional(
+  Type.Boolean({ description: "ask one voter only, who may not know the latest value" }),
+);
 
 const lease = {
   name: Type.String(),
@@ -100,6 +131,19 @@ export function councilRoutes(
     });
     return { name, id, epoch, isChanging: replaced !== undefined, voters };
   };
+  const salvageView = (found: Salvage): Omit<RecoveryView, "council"> => {
+    const nameOf = ({ peer }: Voter): string => members.name(peer) ?? peer;
+    const restored = found.survivors.filter(({ isIntact }) => !isIntact);
+    return {
+      survivors: found.survivors.map(({ voter }) => nameOf(voter)).toSorted(),
+      restored: restored.map(({ voter }) => nameOf(voter)).toSorted(),
+      missing: found.missing.map(nameOf).toSorted(),
+      registers: found.keys.length,
+      mayBeStale: found.mayBeStale,
+      disputed: [...found.disputedKeys],
+      firstVersion: found.floor.version + 1,
+    };
+  };
   const peersOf = (names: readonly string[]) => [
     ...new Set(names.map((name) => members.find(name))),
   ];
@@ -141,13 +185,47 @@ export function councilRoutes(
         return jsonReply(await view(changed));
       },
     }),
-    defineRoute("GET /v1/councils/{council}/registers/{key}", {
-      summary: "Read a register of a council",
+    defineRoute("POST /v1/councils/{council}/recover", {
+      summary: "Rebuild a council that has lost its majority, from the registers of the survivors",
       query: Type.Object({
-        stale: Type.Optional(
-          Type.Boolean({ description: "ask one voter only, who may not know the latest value" }),
+        dryRun: Type.Optional(Type.Boolean({ description: "only say what would be kept" })),
+        timeoutMs: Type.Optional(
+          Type.Integer({ minimum: 0, maximum: 86_400_000, description: "extends the deadline" }),
         ),
       }),
+      body: { as: "json", schema: Type.Object({ voters: Members }) },
+      response: { as: "json", schema: RecoveryView },
+      waitMs: ({ timeoutMs = 0 }: { readonly timeoutMs?: number }) => timeoutMs,
+      handle: async ({ params: { council: name }, query, body }) => {
+        const peers = peersOf(body.value.voters);
+        const found = await councils.salvage(name);
+        const council = query.dryRun
+          ? null
+          : await view(await councils.recover(name, peers, found));
+        return jsonReply({ ...salvageView(found), council });
+      },
+    }),
+    defineRoute("GET /v1/councils/{council}/registers", {
+      summary: "List the registers of a council",
+      query: Type.Object({ ...ListQuery.properties, stale: Stale }),
+      response: {
+        as: "json",
+        schema: Type.Object({
+          items: Type.Array(RegisterView),
+          next: Type.Union([Type.String(), Type.Null()], {
+            description: "`after` of the next page, also if this one is empty; null on the last",
+          }),
+        }),
+      },
+      handle: async ({ params: { council }, query }) => {
+        return jsonReply(
+          await listRegisters(councils.get(council), listOptions(query), query.stale),
+        );
+      },
+    }),
+    defineRoute("GET /v1/councils/{council}/registers/{key}", {
+      summary: "Read a register of a council",
+      query: Type.Object({ stale: Stale }),
       response: { as: "json", schema: RegisterView },
       handle: async ({ params: { council, key }, query }) => {
         return jsonReply(await readRegister(councils.get(council), key, query.stale));
@@ -181,7 +259,7 @@ export function councilRoutes(
         const found = councils.get(council);
         const { fence, token, ttlMs } = await (given === undefined
           ? leases.acquire(found, name, wanted)
-          : leases.renew(found, name, given));
+          : leases.renew(found, name, given, body.value.ttlMs));
         return jsonReply({ name, fence, ttlMs, token });
       },
     }),

@@ -1,8 +1,10 @@
 /** Reads and compare-and-swaps the registers that users see. */
 import { type Static, Type } from "typebox";
 import { CoterieError } from "../../core/errors.ts";
+import type { ListOptions } from "../../api/route.ts";
 import type { Council } from "./council.ts";
 import { councilLimits } from "./limits.ts";
+import { mapRegisters } from "./majority.ts";
 import type { Change } from "./proposal.ts";
 import { type Register, registerKey } from "./register.ts";
 
@@ -45,6 +47,22 @@ export async function readRegister(
     ? council.readStale(name)
     : council.proposer.read(name));
   return { key, value: register.value, version: versionOf(register), ageMs };
+}
+
+/** Returns a page of the registers that have a value. Each is read as by `readRegister`, but the page is no snapshot. */
+export async function listRegisters(
+  council: Council,
+  { prefix, after, limit }: ListOptions,
+  isStale = false,
+): Promise<{ items: RegisterView[]; next: string | null }> {
+  const start = registerKey("key", prefix);
+  const names = (await (isStale ? council.staleKeys(start) : council.keys(start)))
+    .map((key) => key.slice(registerKey("key", "").length))
+    .filter((name) => after === undefined || name > after);
+  const page = names.slice(0, Math.min(limit, councilLimits.registersListed));
+  const read = await mapRegisters(page, (name) => readRegister(council, name, isStale));
+  const items = read.filter(({ value }) => value !== null);
+  return { items, next: page.length < names.length ? page.at(-1)! : null };
 }
 
 /** Throws `CONFLICT` unless the register is as expected. */

@@ -3,11 +3,12 @@
  * the new voters must agree to everything, while all registers are copied. Then the new ones decide alone. Each step is decided in a
  * register of the council, so it has one successor only, then published, so that voters which nobody told find it, and then installed.
  */
-import { CoterieError } from "../../core/errors.ts";
+import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { Floor } from "./acceptor.ts";
-import { askMajority, listKeys, type VoterLinks } from "./majority.ts";
+import { askMajority, listKeys, mapRegisters, type VoterLinks } from "./majority.ts";
 import type { Proposer } from "./proposer.ts";
+import { votersKey } from "./register.ts";
 import type { Voter, VoterSet } from "./voters.ts";
 
 export type VoterChangeDeps = VoterLinks & {
@@ -16,22 +17,28 @@ export type VoterChangeDeps = VoterLinks & {
   publish(voters: VoterSet): Promise<void>;
 };
 
-/** The register of the council's own voters. Users cannot name it. */
-export const votersKey = "";
 const noFloor: Floor = { counter: 0, version: 0 };
 
 /** Makes members the first voters of a new council. Rejects with what one of them answered. */
 export async function createVoters(
-  ask: VoterLinks["ask"],
+  links: VoterLinks,
   peers: readonly PeerId[],
+  floor = noFloor,
 ): Promise<VoterSet> {
-  const voters = { epoch: 1, voters: await join(ask, peers) };
-  await Promise.all(peers.map((peer) => ask(peer, "install", { voters, floor: noFloor })));
+  const voters = { epoch: 1, voters: await join(links, peers, 1) };
+  await Promise.all(peers.map((peer) => links.ask(peer, "install", { voters, floor })));
   return voters;
 }
 
-function join(ask: VoterLinks["ask"], peers: readonly PeerId[]): Promise<Voter[]> {
-  return Promise.all(peers.map((peer) => ask(peer, "join", {})));
+function join(links: VoterLinks, peers: readonly PeerId[], epoch: number): Promise<Voter[]> {
+  const joinOne = (peer: PeerId): Promise<Voter> =>
+    links.ask(peer, "join", { epoch }).catch((error: unknown) => {
+      const { code, message } = toCoterieError(error);
+      throw new CoterieError(code, `${links.nameOf({ peer })} cannot become a voter: ${message}`, {
+        hint: "nothing was changed; check the names, and that all new voters are on",
+      });
+    });
+  return Promise.all(peers.map(joinOne));
 }
 
 export class VoterChange {
@@ -51,10 +58,17 @@ export class VoterChange {
   async run(peers: readonly PeerId[]): Promise<VoterSet> {
     await this.#resume();
     const current = this.#voters;
-    const kept = await this.#working(peers);
+    const { kept, away } = await this.#callRoll(peers);
     const added = peers.filter((peer) => kept.every((voter) => voter.peer !== peer));
     if (added.length === 0 && peers.length === current.voters.length) return current;
-    const voters = [...kept, ...(await join(this.#deps.ask, added))];
+    // Once the joint set is decided, nothing works without a majority of the new voters.
+    if (2 * away.length >= peers.length) {
+      const names = away.map(this.#deps.nameOf).join(", ");
+      throw new CoterieError("NO_QUORUM", `too few of the new voters answer; missing: ${names}`, {
+        hint: "nothing was changed; check the names, or start those members",
+      });
+    }
+    const voters = [...kept, ...(await join(this.#deps, added, current.epoch))];
     await this.#decide({ epoch: current.epoch + 1, voters, replaced: current.voters });
     return this.#complete();
   }
@@ -63,8 +77,13 @@ export class VoterChange {
   async #resume(): Promise<void> {
     const { register } = await this.#deps.proposer.read(votersKey);
     if (register.value !== null) {
-      this.#voters = JSON.parse(register.value) as VoterSet;
-      await this.#deps.publish(this.#voters);
+      const decided = JSON.parse(register.value) as VoterSet;
+      const isUnheard = decided.epoch > this.#voters.epoch;
+      this.#voters = decided;
+      // A joint set that nobody has heard of is taken back, since its new voters may be gone by now.
+      if (isUnheard && decided.replaced !== undefined)
+        await this.#decide({ epoch: decided.epoch + 1, voters: decided.replaced });
+      else await this.#deps.publish(decided);
       await this.#install(noFloor);
     }
     if (this.#voters.replaced !== undefined) await this.#complete();
@@ -82,7 +101,7 @@ export class VoterChange {
     await this.#install(floor);
     // a read ends once a majority of both the old and the new voters holds the register
     const keys = await listKeys(this.#deps, this.#voters, "");
-    for (const key of keys) await proposer.read(key);
+    await mapRegisters(keys, async (key) => void (await proposer.read(key)));
     await this.#decide({ epoch: epoch + 1, voters });
     await this.#install(noFloor);
     return this.#voters;
@@ -111,18 +130,23 @@ export class VoterChange {
     );
   }
 
-  /** Those of the peers that are voters now and still have their stores. One that is away counts as such. */
-  async #working(peers: readonly PeerId[]): Promise<Voter[]> {
+  /** `kept`: those of the peers that are voters now and still have their stores. Those that are `away` count as such. */
+  async #callRoll(peers: readonly PeerId[]): Promise<{ kept: Voter[]; away: Voter[] }> {
     const { epoch, voters } = this.#voters;
-    const isWorking = async ({ peer, store }: Voter): Promise<boolean> => {
+    const errorOf = ({ peer, store }: Voter): Promise<string | undefined> => {
       const question = { epoch, voter: store, key: votersKey, action: { kind: "read" } } as const;
       return this.#deps.ask(peer, "register", question).then(
-        () => true,
-        (error: unknown) => !(error instanceof CoterieError && error.code === "REFUSED"),
+        () => undefined,
+        (error: unknown) => toCoterieError(error).code,
       );
     };
     const chosen = voters.filter(({ peer }) => peers.includes(peer));
-    const working = await Promise.all(chosen.map(isWorking));
-    return chosen.filter((_, index) => working[index]);
+    const errors = await Promise.all(chosen.map(errorOf));
+    return {
+      kept: chosen.filter((_, index) => errors[index] !== "REFUSED"),
+      away: chosen.filter(
+        (_, index) => ![undefined, "REFUSED", "CONFLICT"].includes(errors[index]),
+      ),
+    };
   }
 }

@@ -169,8 +169,8 @@ async function importLines(
   );
   if (last?.done !== true) {
     throw new CoterieError(
-      "UNREACHABLE",
-      `the daemon stopped the import after ${plural(last?.lines ?? 0, "line")}`,
+      "UNKNOWN",
+      `the daemon stopped the import after ${plural(last?.lines ?? 0, "line")} or more`,
     );
   }
   if (out.json) await out.printJson(last);

@@ -33,7 +33,7 @@ export function windowsMachineId(): string {
 
 /**
  * Falls back to the machine's name: a policy can forbid `reg.exe`, and programs are slow at login. That is no reason not to start, since
- * an id that changes only costs a new writer nonce.
+ * an id that changes this way only costs a new writer nonce.
  */
 function idIn(ask: () => string, pattern: RegExp): string {
   try {

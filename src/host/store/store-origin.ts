@@ -1,13 +1,15 @@
 /**
  * Identifies where a store was written. A copied or restored data directory has another origin, and its node must use a new writer
- * nonce, or two writers would sign the same positions. Device numbers can also change at a reboot; an unnecessary new nonce does
- * no harm.
+ * nonce, or two writers would sign the same positions. Device numbers can also change at a reboot. The nonce is replaced then
+ * too, but the store counts as *in place*, and keeps its votes in councils.
  */
-import { mkdirSync, statSync } from "node:fs";
+import { mkdirSync, realpathSync, statSync } from "node:fs";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { concatBytes, encodeUtf8 } from "../../core/codec.ts";
 import { toHex } from "../../core/hex.ts";
 import { domainTag, sha256 } from "../../core/identity.ts";
+import type { StorePlace } from "../../core/ports.ts";
 import { dataDirPaths } from "../data-dir/data-dir.ts";
 import { fileError } from "../files.ts";
 import { readMachineId } from "../platform/machine-id.ts";
@@ -19,7 +21,7 @@ import { databaseFile } from "./database.ts";
  * time of the data file in decimal ns since 1970, or 0 if unknown. Together with `dataFileInode`, it reveals an older data
  * file that has replaced this one, unless it was written into the same file.
  */
-type StoreOrigin = {
+export type StoreOrigin = {
   readonly machineId: string;
   readonly dev: string;
   readonly ino: string;
@@ -34,7 +36,7 @@ export function storeOrigin(root: string, dataFile = databaseFile): StoreOrigin 
     const { dev, ino } = statSync(store, { bigint: true });
     const data = statSync(join(store, dataFile), { bigint: true, throwIfNoEntry: false });
     const made = String(data?.birthtimeNs ?? 0n);
-    return { machineId: machineIdHash(), dev: String(dev), ino: String(ino), made };
+    return { machineId: hashOf(readMachineId()), dev: String(dev), ino: String(ino), made };
   } catch (error) {
     throw fileError("use", store, error);
   }
@@ -49,6 +51,34 @@ export function dataFileInode(root: string): string | undefined {
   return String(statSync(join(dataDirPaths(root).store, databaseFile), { bigint: true }).ino);
 }
 
-function machineIdHash(): string {
-  return toHex(sha256(concatBytes(domainTag("coterie/machine"), encodeUtf8(readMachineId()))));
+/** What the origin lacks, since earlier releases compare it as a whole. `hasMachineId` is false if the host name stood in for the id. */
+export type Surroundings = { readonly path: string; readonly hasMachineId: boolean };
+
+export function surroundingsOf(root: string, { machineId }: StoreOrigin): Surroundings {
+  const path = realpathSync(dataDirPaths(root).store);
+  return { path, hasMachineId: machineId !== hashOf(hostname()) };
+}
+
+/** See "Restored and remounted voters" in docs/internals/coordination.md. */
+export function storePlace(origin: StoreOrigin, surroundings: Surroundings): StorePlace {
+  return {
+    text: JSON.stringify(surroundings),
+    isSameAs(formerOrigin, formerText = "{}") {
+      if (!formerOrigin.startsWith("{")) return false; // The store comes from a migration.
+      const former = JSON.parse(formerOrigin) as StoreOrigin;
+      const { path = surroundings.path, hasMachineId = former.machineId !== hashOf(hostname()) } =
+        JSON.parse(formerText) as Partial<Surroundings>;
+      const isOtherMachine =
+        hasMachineId && surroundings.hasMachineId && former.machineId !== origin.machineId;
+      // Some file systems renumber their inodes at each mount, and on Linux no copy has the same birth time.
+      const isSameFile =
+        former.made === origin.made &&
+        (former.ino === origin.ino || (isLinux && origin.made !== "0"));
+      return isSameFile && !isOtherMachine && path === surroundings.path;
+    },
+  };
+}
+
+function hashOf(machineId: string): string {
+  return toHex(sha256(concatBytes(domainTag("coterie/machine"), encodeUtf8(machineId))));
 }

@@ -80,7 +80,7 @@ test("a live voter that is no neighbour is missing only once a dial has failed",
   expect(status()).toMatchObject(missing); // this node is cut off
   neighbours.push("another");
   expect(status()).toMatchObject({ problems: [] });
-  expect(await checks()).toMatchObject([{ verdict: "warn" }]);
+  expect(await checks()).toMatchObject([{ verdict: "fail" }]);
   expect(status()).toMatchObject(missing);
 });
 

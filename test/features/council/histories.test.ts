@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { runHistory } from "./histories.ts";
 import { runLeaseHistory } from "./lease-histories.ts";
+import { runLife } from "./lives.ts";
 import { plantedBugs } from "./machines.ts";
 import { slowTest } from "../../support/suite.ts";
 
@@ -34,6 +35,29 @@ test(
   },
   patient,
 );
+
+test(
+  "through its whole life, a council decides exactly if a majority is intact, and says so",
+  async () => {
+    const events = new Set<string>();
+    for (let seed = 1; seed <= 8; seed++) {
+      const { happened, problem } = await runLife(seed);
+      expect(problem, `seed ${seed}`).toBeUndefined();
+      for (const event of Object.keys(happened)) events.add(event);
+    }
+    const expected = ["remounted", "restored", "change refused", "recovered", "ended quietly"];
+    expect([...events]).toEqual(expect.arrayContaining(expected));
+  },
+  patient,
+);
+
+slowTest("a life shows a voter that votes after a restore", async () => {
+  for (let seed = 1; seed <= 100; seed++) {
+    const { problem } = await runLife(seed, "voter restored from a backup");
+    if (problem?.endsWith("reads without a majority")) return;
+  }
+  expect.fail("no life shows it");
+});
 
 slowTest.each(plantedBugs)(
   "a planted bug is found: %s",

@@ -2,11 +2,10 @@
  * Histories of a council in virtual time. Clients on all machines write what they asked for and were told, for the checkers of the
  * testnet, while admins change the voters and voters forget deleted registers.
  */
-import type { Change } from "../../../src/features/council/proposal.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";
 import type { Operation } from "../../../testnet/checkers/history.ts";
-import { checkRegister } from "../../../testnet/checkers/register.ts";
 import { type Machine, Machines, type PlantedBug } from "./machines.ts";
+import { key, RegisterHistory } from "./register-history.ts";
 
 type HistoryOptions = {
   readonly seed: number;
@@ -25,9 +24,6 @@ export type HistoryResult = {
   readonly problem: string | undefined;
 };
 
-type Versioned = { readonly operation: Operation; readonly version: number };
-
-const key = "x";
 const faultMs = { from: 5, to: 80 };
 const adminMs = { from: 50, to: 250 };
 const historyMsMax = 120_000;
@@ -47,34 +43,21 @@ export async function runHistory({
   await machines.createCouncil(voters);
   const history = new History(machines, voters, operations);
   await history.run();
-  const { collections, operations: done, voterChanges } = history;
-  const problem = checkRegister(done) ?? checkVersions(history.versions);
-  return { operations: done, voterChanges, collections, problem };
-}
-
-/** Each change has a larger version than those that ended before it began. */
-function checkVersions(versions: readonly Versioned[]): string | undefined {
-  for (const { operation, version } of versions) {
-    const later = versions.find((other) => {
-      return other.operation.endedAt < operation.startedAt && other.version >= version;
-    });
-    if (later !== undefined) return `version ${version} was made after version ${later.version}`;
-  }
-  return undefined;
+  const { collections, register, voterChanges } = history;
+  return { operations: register.operations, voterChanges, collections, problem: register.problem };
 }
 
 class History {
-  readonly operations: Operation[] = [];
-  readonly versions: Versioned[] = [];
+  readonly register: RegisterHistory;
   voterChanges = 0;
   collections = 0;
   readonly #machines: Machines;
   readonly #voters: number;
   readonly #count: number;
-  #events = 0;
   #isRestored = false;
 
   constructor(machines: Machines, voters: number, count: number) {
+    this.register = new RegisterHistory(machines);
     this.#machines = machines;
     this.#voters = voters;
     this.#count = count;
@@ -89,7 +72,7 @@ class History {
   }
 
   get #isDone(): boolean {
-    return this.operations.length >= this.#count;
+    return this.register.operations.length >= this.#count;
   }
 
   #repeat({ from, to }: { from: number; to: number }, run: () => void): void {
@@ -105,61 +88,17 @@ class History {
       machine.restore();
       this.#isRestored = true;
     }
-    machine.start();
+    this.#machines.start(machine);
     void this.#runClient(machine);
   }
 
   /** Until the machine stops. */
   async #runClient(machine: Machine): Promise<void> {
-    const { bug, prng } = this.#machines;
-    const { clock, council } = machine;
-    const { proposer } = council;
-    let last: string | null = null;
+    const { clock } = machine;
     while (!clock.hasEnded && !this.#isDone) {
-      await clock.sleep(prng.between(0, 10));
-      const kind = prng.pick(["read", "write", "cas", "cas"] as const);
-      const value = prng.chance(0.3) ? null : `${this.operations.length}`;
-      const operation = this.#begin(machine, kind, kind === "cas" ? [last, value] : value);
-      const expected = last;
-      const change: Change = ({ value: current }) =>
-        kind === "write" || current === expected ? value : undefined;
-      try {
-        const isLocal = bug === "read without a round" && kind === "read";
-        const { register, changedTo } = isLocal
-          ? { ...(await council.readStale(key)), changedTo: undefined }
-          : await (kind === "read" ? proposer.read(key) : proposer.change(key, change));
-        if (changedTo !== undefined) this.versions.push({ operation, version: changedTo });
-        last = changedTo === undefined ? register.value : value;
-        operation.output = last;
-        operation.outcome = "ok";
-        if (kind === "cas" && changedTo === undefined) {
-          Object.assign(operation, { name: "read", input: undefined }); // it has told what the value is
-        }
-      } catch (error) {
-        const { code } = toCoterieError(error);
-        if (code === "UNKNOWN") continue;
-        if (code !== "NO_QUORUM") throw error;
-        operation.outcome = "fail";
-        await clock.sleep(retryMs);
-      }
-      operation.endedAt = ++this.#events;
+      await clock.sleep(this.#machines.prng.between(0, 10));
+      if (!(await this.register.operate(machine))) await clock.sleep(retryMs);
     }
-  }
-
-  #begin(machine: Machine, name: string, input: unknown): Operation {
-    const operation: Operation = {
-      process: machine.peer,
-      name,
-      key,
-      input,
-      output: undefined,
-      outcome: "unknown",
-      unit: "event",
-      startedAt: ++this.#events,
-      endedAt: Number.POSITIVE_INFINITY,
-    };
-    this.operations.push(operation);
-    return operation;
   }
 
   /** Replaces voters, or collects the register. */

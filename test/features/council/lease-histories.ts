@@ -66,7 +66,7 @@ class LeaseHistory implements LeaseHistoryResult {
     time.after(prng.between(faultMs.from, faultMs.to), () => {
       this.#machines.fault((machine) => {
         const isNew = machine.programClock.hasEnded;
-        machine.start();
+        this.#machines.start(machine);
         if (isNew) void this.#use(machine);
       });
       for (const run of this.#running) run.wasPaused ||= run.clock.isPaused;

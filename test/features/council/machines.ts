@@ -1,17 +1,22 @@
 /**
- * Machines in virtual time, each with a store that loses what was not flushed, its voters and a proposer, and a network that delays,
+ * Machines in virtual time, each with a store that loses what was not flushed and the real council code, and a network that delays,
  * drops and cuts.
  */
-import { Council } from "../../../src/features/council/council.ts";
+import type { Council } from "../../../src/features/council/council.ts";
+import { CouncilNode } from "../../../src/features/council/council-node.ts";
+import { type CouncilRecord, currentRecords } from "../../../src/features/council/directory.ts";
 import { LocalVoters } from "../../../src/features/council/local-voters.ts";
 import type { Answer, Question, QuestionKind } from "../../../src/features/council/protocol.ts";
-import { createVoters } from "../../../src/features/council/voter-change.ts";
-import type { VoterSet } from "../../../src/features/council/voters.ts";
+import { VoteWitness } from "../../../src/features/council/vote-witness.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
+import { toHex } from "../../../src/core/hex.ts";
 import type { Clock, PeerId, Random } from "../../../src/core/ports.ts";
+import { storePlace } from "../../../src/host/store/store-origin.ts";
+import { openStoreMetadata } from "../../../src/state/metadata.ts";
 import { Prng } from "../../../sim/prng.ts";
 import { SimDisk } from "../../../sim/sim-disk.ts";
 import { ProcessClock, VirtualTime } from "../../../sim/virtual-clock.ts";
+import { silentLog } from "../../support/silent-log.ts";
 
 export const plantedBugs = [
   "forgotten flush",
@@ -22,15 +27,24 @@ export const plantedBugs = [
 ] as const;
 export type PlantedBug = (typeof plantedBugs)[number];
 
-const councilId = "c".repeat(32);
 const latencyMs = { from: 0.2, to: 8 };
 /** Until the replicated state has spread. */
 const gossipMs = { from: 1, to: 500 };
 const ballotIdBytes = 8;
+const beginMs = Date.UTC(2026, 0, 1);
 /** How far the wall clock jumps at most. */
 const jumpMsMax = 3_600_000;
 
-type Backup = readonly (readonly [string, Uint8Array])[];
+type Backup = [string, Uint8Array][];
+/** A write to the multi-value register of the council, with the writes that it replaces. */
+type Published = { readonly record: CouncilRecord; readonly seen: readonly Published[] };
+
+function recordsOf(writes: Iterable<Published>): CouncilRecord[] {
+  const all = [...writes];
+  return all
+    .filter((one) => !all.some(({ seen }) => seen.includes(one)))
+    .map(({ record }) => record);
+}
 
 export class Machine {
   readonly peer: PeerId;
@@ -41,11 +55,14 @@ export class Machine {
   /** Of its other programs, which a daemon that is killed leaves running. */
   programClock: ProcessClock;
   localVoters!: LocalVoters;
-  council!: Council;
+  node!: CouncilNode;
   isUp = false;
   backup: Backup = [];
   wallAheadMs = 0;
-  #writer = 0;
+  isRemoved = false;
+  readonly #origin = { machineId: "id", dev: "1", ino: "1", made: "1" };
+  readonly #surroundings = { path: "/store", hasMachineId: true };
+  readonly #heard = new Set<Published>();
 
   constructor(peer: PeerId, machines: Machines) {
     this.peer = peer;
@@ -56,9 +73,13 @@ export class Machine {
     this.start();
   }
 
+  get council(): Council {
+    return this.node.councils.get("main");
+  }
+
   #newClock(): ProcessClock {
     const { time } = this.#machines;
-    return new ProcessClock(time, () => time.nowMs + this.wallAheadMs);
+    return new ProcessClock(time, () => beginMs + time.nowMs + this.wallAheadMs);
   }
 
   /** For times that have to be right; the same clock unless a bug is planted. */
@@ -73,7 +94,8 @@ export class Machine {
   }
 
   start(): void {
-    const { bug, prng, published } = this.#machines;
+    const machines = this.#machines;
+    const { bug, prng } = machines;
     this.isUp = true;
     this.clock = this.#newClock();
     if (this.programClock.hasEnded) this.programClock = this.#newClock();
@@ -85,30 +107,57 @@ export class Machine {
         return isReused ? new Uint8Array(length) : prng.bytes(length);
       },
     };
+    const store = this.disk.open(clock);
+    const place = storePlace(this.#origin, this.#surroundings);
+    const { nonce } = openStoreMetadata(store, prng, {
+      origin: JSON.stringify(this.#origin),
+      place,
+    });
     this.localVoters = new LocalVoters({
       clock: this.trustedClock(clock),
       random,
-      store: this.disk.open(clock),
+      store,
       self: this.peer,
-      writer: () => `${this.#writer}`,
+      writer: () => toHex(nonce),
       isAdmin: () => true,
     });
-    this.council = new Council("main", councilId, published, {
+    for (const write of machines.published) this.#heard.add(write);
+    const witness = new VoteWitness({ clock, store });
+    if (bug === "voter restored from a backup") witness.note = () => undefined;
+    this.node = new CouncilNode({
       clock,
       random,
-      self: this.peer,
-      ask: (peer, kind, question) => this.#machines.ask(this, peer, kind, question),
-      publish: (voters) => this.#machines.publish(voters),
-      isConnected: ({ peer }) => this.#machines.isConnected(this, this.#machines.find(peer)),
-      roundTripMs: () => 2 * latencyMs.to,
-      nameOf: ({ peer }) => peer,
+      log: silentLog,
+      localVoters: this.localVoters,
+      witness,
+      net: {
+        self: this.peer,
+        connected: () => machines.neighboursOf(this).map(({ peer }) => peer),
+        roundTripMs: () => 2 * latencyMs.to,
+      },
+      links: { ask: (...question) => machines.ask(this, ...question), isDialable: () => false },
+      directory: {
+        names: () => (this.#heard.size > 0 ? ["main"] : []),
+        read: () => recordsOf(this.#heard),
+        write: async (_name, record) => {
+          await clock.sleep(1); // The machine may stop before the write is on its disk.
+          machines.publish(this, { record, seen: [...this.#heard] });
+        },
+      },
+      nameOf: (peer) => peer,
+      hasRank: () => true,
+      isRemoved: (peer) => machines.find(peer).isRemoved,
     });
-    this.adopt(published);
   }
 
-  adopt(voters: VoterSet): void {
-    this.council.learn(voters);
-    this.localVoters.adopt(councilId, voters).catch(() => undefined); // it was stopped meanwhile
+  hear(write: Published): void {
+    for (const each of [write, ...write.seen]) this.#heard.add(each);
+    this.node.onDirectoryChanged();
+  }
+
+  shutDown(): void {
+    this.node.stop();
+    this.stop(false);
   }
 
   stop(isPowerCut: boolean): void {
@@ -136,17 +185,27 @@ export class Machine {
     this.backup = Array.from(this.disk.rows(), ([name, value]) => [name, value.slice()]);
   }
 
-  /** While it is stopped. The store notices, and is no voter any more. */
+  /** This and the next two are for a machine that is stopped. The store notices, and is no voter any more. */
   restore(): void {
-    const store = this.disk.open(new ProcessClock(this.#machines.time, () => 0));
-    const bytesOf = (name: string): Uint8Array => Uint8Array.from(Buffer.from(name, "latin1"));
-    const names = Array.from(this.disk.rows(), ([name]) => name);
-    store.transaction((tx) => {
-      for (const name of names) tx.remove(bytesOf(name));
-      for (const [name, value] of this.backup) tx.put(bytesOf(name), value);
-    });
-    this.disk.kill();
-    if (this.#machines.bug !== "voter restored from a backup") this.#writer++;
+    this.disk.replaceRows(this.backup);
+    if (this.#machines.bug !== "voter restored from a backup") this.move();
+  }
+
+  /** The directory is copied, or the whole disk is and mounted elsewhere. */
+  move(): void {
+    const fresh = `${this.#machines.prng.below(2 ** 30)}`;
+    if (this.#machines.prng.chance(0.7)) this.#origin.made = fresh;
+    else [this.#origin.dev, this.#surroundings.path] = [fresh, `/${fresh}`];
+  }
+
+  /** The disk gets another device number, or the host name stands in for the machine's id, or no longer does. */
+  remount(): void {
+    const fresh = `${this.#machines.prng.below(2 ** 30)}`;
+    if (this.#machines.prng.chance(0.7)) this.#origin.dev = fresh;
+    else {
+      this.#surroundings.hasMachineId = !this.#surroundings.hasMachineId;
+      this.#origin.machineId = this.#surroundings.hasMachineId ? "id" : fresh;
+    }
   }
 
   jumpWallClock(): void {
@@ -160,7 +219,7 @@ export class Machines {
   readonly bug: PlantedBug | undefined;
   readonly all: readonly Machine[];
   /** What the replicated state says. */
-  published: VoterSet = { epoch: 0, voters: [] };
+  readonly published: Published[] = [];
   /** Machines with the same number reach each other. */
   #sides: readonly number[] = [];
 
@@ -174,10 +233,36 @@ export class Machines {
   /** The first machines are the voters. */
   async createCouncil(voters: number): Promise<void> {
     const peers = this.all.slice(0, voters).map(({ peer }) => peer);
-    const creating = createVoters((...question) => this.ask(this.find("0"), ...question), peers);
-    await this.time.runUntil(1_000);
-    this.published = await creating;
-    for (const machine of this.all) machine.adopt(this.published);
+    await this.finish(this.find("0").node.councils.create("main", peers, false));
+    await this.pass(gossipMs.to);
+  }
+
+  get records(): CouncilRecord[] {
+    return currentRecords(recordsOf(this.published));
+  }
+
+  pass(forMs: number): Promise<void> {
+    return this.time.runUntil(this.time.nowMs + forMs);
+  }
+
+  /** Lets time pass until the work has ended. */
+  async finish<T>(work: Promise<T>): Promise<T> {
+    let isDone = false;
+    const done = (): boolean => (isDone = true);
+    work.then(done, done);
+    await this.time.runUntil(this.time.nowMs + 600_000, () => isDone);
+    if (!isDone) throw new Error("a command has not ended in ten minutes");
+    return work;
+  }
+
+  neighboursOf(machine: Machine): Machine[] {
+    return this.all.filter((other) => other !== machine && this.isConnected(machine, other));
+  }
+
+  start(machine: Machine): void {
+    machine.start();
+    for (const { clock, node } of this.neighboursOf(machine))
+      clock.whenRunning(() => [false, true].forEach((up) => node.onMember(machine.peer, up)));
   }
 
   find(peer: PeerId): Machine {
@@ -197,12 +282,13 @@ export class Machines {
   }
 
   /** The replicated state reaches everyone some time, also by ways that the council does not know. */
-  async publish(voters: VoterSet): Promise<void> {
-    if (voters.epoch > this.published.epoch) this.published = voters;
+  publish(from: Machine, write: Published): void {
+    this.published.push(write);
+    from.hear(write);
     for (const machine of this.all) {
       const { clock } = machine;
       this.time.after(this.prng.between(gossipMs.from, gossipMs.to), () => {
-        clock.whenRunning(() => machine.adopt(voters));
+        clock.whenRunning(() => machine.hear(write));
       });
     }
   }
@@ -210,6 +296,7 @@ export class Machines {
   ask<Kind extends QuestionKind>(
     from: Machine,
     peer: PeerId,
+    council: string,
     kind: Kind,
     question: Question<Kind>,
   ): Promise<Answer<Kind>> {
@@ -227,7 +314,7 @@ export class Machines {
         if (!this.isConnected(from, to)) return; // the request is lost
         const { localVoters } = to;
         to.clock.whenRunning(() => {
-          const answering = localVoters.answer(from.peer, councilId, kind, question);
+          const answering = localVoters.answer(from.peer, council, kind, question);
           const answered = (answer: unknown): void =>
             this.#delay(() => {
               if (!this.isConnected(from, to)) return;

@@ -121,9 +121,8 @@ export async function whyMayStillRun(
 ): Promise<string | undefined> {
   try {
     const { councils, leases } = apiOf(context, councilFeature);
-    const found = await leases.list(councils.get(council));
-    const isHeld = found.some(({ leftMs, name }) => name === leaseName(peer) && leftMs > 0);
-    return isHeld ? "may still run it, until its lease ends" : undefined;
+    const { leftMs = 0 } = (await leases.read(councils.get(council), leaseName(peer))) ?? {};
+    return leftMs > 0 ? "may still run it, until its lease ends" : undefined;
   } catch (error) {
     const { code, message } = toCoterieError(error);
     return code === "NOT_FOUND" ? undefined : `may still run it: ${message}`;
