@@ -59,6 +59,8 @@ export class Proposal {
   #isUnknown = false;
   /** True once a voter was seen to hold a change of the register. */
   #exists = false;
+  /** Defined during an `accept` without `prepare`: the voters that certainly do not hold it. */
+  #untouched: Set<string> | undefined;
 
   constructor({ id, voters, change, prepared, ballot }: ProposalOptions) {
     this.#id = id;
@@ -66,8 +68,22 @@ export class Proposal {
     this.#change = change;
     if (change === undefined) return;
     // what was prepared may be outdated, so it counts only once voters have accepted it
-    if (prepared !== undefined) this.#apply(prepared, false);
-    else this.#ask({ kind: "prepare", ballot });
+    if (prepared === undefined) this.#ask({ kind: "prepare", ballot });
+    else {
+      this.#apply(prepared, false);
+      this.#untouched = new Set();
+    }
+  }
+
+  /** True while it relies on an earlier promise, which other proposers may have overtaken long ago. */
+  get isShortcut(): boolean {
+    return this.#untouched !== undefined;
+  }
+
+  /** Takes note that a voter was not asked at all. */
+  skip(voter: Voter): void {
+    this.#untouched?.add(voterId(voter));
+    this.receive(voter, undefined);
   }
 
   /** True once the change may take effect, whatever happens to this proposer. */
@@ -113,6 +129,7 @@ export class Proposal {
     this.action = action;
     this.isStuck = false;
     this.#answers.clear();
+    this.#untouched = undefined;
   }
 
   #finishRead(): void {
@@ -163,9 +180,19 @@ export class Proposal {
     const hasAccepted = ({ accepted }: VoterState): boolean => accepted === ballot;
     if (this.#isMajority(hasAccepted)) {
       this.#finish(register, { ballot: nextBallot(ballot), register });
+    } else if (this.#untouched !== undefined && !this.#states().some(hasAccepted)) {
+      this.#giveUpShortcut(this.#untouched);
     } else {
       this.isStuck = !this.#mayAgree(hasAccepted);
     }
+  }
+
+  /** It waits for all voters. If none has accepted, the change is not proposed, and later changes of others cannot make it unknown. */
+  #giveUpShortcut(untouched: Set<string>): void {
+    const { length } = votersOf(this.#voters);
+    for (const [id, answer] of this.#answers) if (answer !== undefined) untouched.add(id);
+    if (untouched.size === length) this.#proposedVersion = Number.POSITIVE_INFINITY;
+    this.isStuck = this.#answers.size === length;
   }
 
   #finish(register: Register, prepared: Prepared | undefined): void {

@@ -141,6 +141,10 @@ export class Proposer {
         const answersMs = action.kind === "read" ? councilLimits.readMs : councilLimits.roundMs;
         cancel = clock.after(answersMs + this.#roundTripMs(all), end);
         for (const voter of all) {
+          if (proposal.isShortcut && !this.#deps.isConnected(voter)) {
+            proposal.skip(voter);
+            continue;
+          }
           ask(voter, key, voters.epoch, action).then(
             (answer) => receive(voter, action, answer),
             (error: unknown) => {

@@ -1,4 +1,4 @@
-/** Councils in virtual time that are full, or whose voter was rolled back where it stands. */
+/** Councils in virtual time at their limits: full, long overtaken, or with a voter that was rolled back where it stands. */
 import { expect, onTestFinished, test } from "vitest";
 import { councilLimits } from "../../../src/features/council/limits.ts";
 import {
@@ -93,3 +93,15 @@ test("a voter whose disk was rolled back in place retires when a member that has
   await machines.pass(1_000);
   expect(bob.node.health.problems()[0]?.message).toContain("this node was restored");
 });
+
+test.for([true, false])(
+  "a write succeeds after others have made many (all voters on: %s)",
+  async (isWhole) => {
+    const { put, all } = await startCouncil();
+    const [ann, bob, cy] = all;
+    if (!isWhole) cy.shutDown();
+    await put(ann, "x", "first");
+    for (let count = 0; count < 20; count++) await put(bob, "x", `${count}`);
+    expect(await put(ann, "x", "last")).toMatchObject({ version: 22 });
+  },
+);

@@ -317,7 +317,8 @@ export class Machines {
           const answering = localVoters.answer(from.peer, council, kind, question);
           const answered = (answer: unknown): void =>
             this.#delay(() => {
-              if (!this.isConnected(from, to)) return;
+              // No answer of a former process comes after the next one has connected.
+              if (!this.isConnected(from, to) || to.localVoters !== localVoters) return;
               clock.whenRunning(() => resolve(answer as Answer<Kind>));
             });
           answering.then(answered, refuse);
