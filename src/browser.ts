@@ -11,5 +11,6 @@ export type { Item, NodeClient, Writes } from "./client/node-client.ts";
 
 /** Sends nothing before the first call. */
 export function connect(options: ConnectOptions): NodeClient {
-  return new NodeClient(withOldMethods(createFetchClient(options)));
+  const isBrowser = "location" in globalThis;
+  return new NodeClient(withOldMethods(createFetchClient(options, isBrowser)));
 }

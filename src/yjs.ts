@@ -1,10 +1,19 @@
-/** `coterie/yjs`: binds the `Y.Text` of an editor, such as CodeMirror with `y-codemirror.next`, to a shared document. */
+/**
+ * `coterie/yjs`: `TextBinding` binds the `Y.Text` of an editor, such as CodeMirror with `y-codemirror.next`, to a shared document.
+ * `DocProvider` shares a whole `Y.Doc`.
+ */
 import type * as Y from "yjs";
 import { pause } from "./api/client/pause.ts";
 import type { Client } from "./client/client.ts";
 import { fromBase64 } from "./core/base64.ts";
-import { type CoterieError, toCoterieError } from "./core/errors.ts";
+import { CoterieError, toCoterieError } from "./core/errors.ts";
 import { EditorCopy, textOf } from "./features/documents/editor-copy.ts";
+
+export {
+  DocProvider,
+  type DocProviderEvents,
+  type DocProviderOptions,
+} from "./features/logs/doc-provider.ts";
 
 export type TextBindingOptions = {
   /** From `connect`. */
@@ -14,7 +23,7 @@ export type TextBindingOptions = {
   readonly key: string;
   /**
    * Such as `doc.getText()`. What it holds already is taken for an older copy of the document, or becomes its text if there is no
-   * document.
+   * document. It must have no other provider, such as y-indexeddb.
    */
   readonly text: Y.Text;
   /** Called when anything in the status may have changed, and after each change by others. */
@@ -24,7 +33,7 @@ export type TextBindingOptions = {
 export type BindingStatus = {
   /** Edits wait until there is a connection. */
   readonly isConnected: boolean;
-  /** Why the last attempt to connect failed, or the connection was lost. */
+  /** Why the last attempt to connect failed, or the connection was lost. After `CONFLICT`, the binding has ended. */
   readonly problem: CoterieError | undefined;
   /** True while there are edits that the daemon does not have. */
   readonly hasUnsent: boolean;
@@ -38,13 +47,14 @@ const retryMs = { first: 250, max: 2_000 };
 const collectMs = 100;
 
 export class TextBinding {
-  /** Resolves when the text is that of the document for the first time. */
+  /** Resolves when the text is that of the document for the first time. Rejects with `CONFLICT` if it has another provider. */
   readonly synced: Promise<void>;
   readonly #options: TextBindingOptions;
   readonly #copy: EditorCopy;
   readonly #ended = new AbortController();
   #connection = new AbortController();
   #resolveSynced = (): void => undefined;
+  #rejectSynced = (_error: CoterieError): void => undefined;
   #isConnected = false;
   #problem: CoterieError | undefined;
   #sending: Promise<void> | undefined;
@@ -52,13 +62,18 @@ export class TextBinding {
 
   constructor(options: TextBindingOptions) {
     this.#options = options;
-    this.#copy = new EditorCopy(options.text, () => {
-      this.#startSending();
-      this.#report();
+    this.#copy = new EditorCopy(options.text, {
+      onEdit: () => {
+        this.#startSending();
+        this.#report();
+      },
+      onOtherProvider: () => this.#giveUp(),
     });
-    this.synced = new Promise((resolve) => {
+    this.synced = new Promise((resolve, reject) => {
       this.#resolveSynced = resolve;
+      this.#rejectSynced = reject;
     });
+    this.synced.catch(() => undefined); // The status reports it too.
     void this.#run();
   }
 
@@ -69,9 +84,22 @@ export class TextBinding {
 
   /** Ends the binding. The text stays as it is; what the daemon does not have yet is not sent any more. */
   destroy(): void {
+    if (this.#ended.signal.aborted) return;
     this.#ended.abort();
     this.#connection.abort();
     this.#copy.destroy();
+  }
+
+  #giveUp(): void {
+    const message = `the text of ${this.#options.key} also has another provider or a cache, so TextBinding cannot tell new text from old`;
+    this.#problem = new CoterieError("CONFLICT", `${message}; use DocProvider instead`, {
+      hint: "DocProvider of coterie/yjs works beside y-indexeddb and other providers",
+    });
+    this.#isConnected = false;
+    this.destroy();
+    this.#rejectSynced(this.#problem);
+    if (this.#options.onStatus === undefined) console.error(this.#problem);
+    this.#report();
   }
 
   async #run(): Promise<void> {
@@ -97,11 +125,12 @@ export class TextBinding {
   async #create(): Promise<void> {
     const { node, text } = this.#options;
     const initial = textOf(text);
-    if (this.#copy.client !== undefined || initial === "") return;
+    if (this.#copy.client !== undefined || initial === "" || this.#copy.hasForeignText) return;
     try {
       await node.client.request("GET /v1/doc/{ns}/{key}", this.#target);
     } catch (error) {
       if (toCoterieError(error).code !== "NOT_FOUND") throw error;
+      if (this.#copy.hasForeignText) return; // A cache was loaded meanwhile.
       this.#copy.startFrom(initial);
       const json = { base: "", text: initial };
       await node.client.request("POST /v1/doc/{ns}/{key}/merge", { ...this.#target, json });
@@ -117,6 +146,7 @@ export class TextBinding {
     )) {
       this.#connection.signal.throwIfAborted();
       this.#copy.receive({ ...change, update: fromBase64(change.updateBase64) });
+      this.#ended.signal.throwIfAborted();
       if (!this.#isConnected) {
         this.#isConnected = true;
         this.#problem = undefined;

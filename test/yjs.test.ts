@@ -2,11 +2,11 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import * as Y from "yjs";
 import type { Client } from "../src/client/client.ts";
-import { CoterieError } from "../src/core/errors.ts";
 import { type BindingStatus, TextBinding } from "../src/yjs.ts";
 import { type Fixture, startFixture } from "./support/api-server.ts";
 import { until } from "./support/daemon-process.ts";
 import { seededRandom } from "./support/seeded-random.ts";
+import { unreliable } from "./support/unreliable-client.ts";
 
 let fixture: Fixture;
 beforeAll(async () => {
@@ -100,33 +100,9 @@ test("a document that somebody deletes is empty in all editors, which can go on"
   expect(await untilAllShow("gone", [one, other])).toBe("new text");
 });
 
-/** A client whose requests fail before or after they have arrived, and whose streams break, when `isBroken` says so. */
-function unreliable(isBroken: () => boolean): Client {
-  const check = (): void => {
-    if (isBroken()) throw new CoterieError("UNREACHABLE", "the daemon broke off");
-  };
-  type AnyClient = Record<"request" | "stream", (name: string, input: object) => unknown>;
-  const { request, stream } = fixture.client as unknown as AnyClient;
-  const client: AnyClient = {
-    request: async (name, input) => {
-      check();
-      const answer = await request(name, input);
-      check();
-      return answer;
-    },
-    stream: async function* (name, input) {
-      for await (const item of stream(name, input) as AsyncIterable<unknown>) {
-        check();
-        yield item;
-      }
-    },
-  };
-  return client as unknown as Client;
-}
-
 test("what is typed while somebody deletes the document creates it again once, with the whole text", async () => {
   let isCut = false;
-  const client = unreliable(() => isCut);
+  const client = unreliable(fixture.client, () => isCut);
   const [one, other] = [openEditor("plan", { client }), openEditor("plan")];
   one.text.insert(0, "a plan");
   await untilAllShow("plan", [one, other]);
@@ -146,7 +122,7 @@ test("what is typed before the document is loaded is kept, and the status says w
     json,
   });
   let isCut = true;
-  const editor = openEditor("early", { client: unreliable(() => isCut) });
+  const editor = openEditor("early", { client: unreliable(fixture.client, () => isCut) });
   editor.text.insert(0, " world");
   await until("it has failed", () => editor.status()?.problem?.code === "UNREACHABLE");
   expect(editor.status()).toMatchObject({ isConnected: false, hasUnsent: true });
@@ -160,7 +136,7 @@ test("what is typed before the document is loaded is kept, and the status says w
 test("over connections that break, each word is there once", async () => {
   const random = seededRandom(7).float;
   let isBad = true;
-  const client = unreliable(() => isBad && random() < 0.15);
+  const client = unreliable(fixture.client, () => isBad && random() < 0.15);
   const editors = ["a", "b", "c"].map(() => openEditor("words", { client }));
   await Promise.all(editors.map(({ binding }) => binding.synced));
   const words: string[] = [];
@@ -175,4 +151,59 @@ test("over connections that break, each word is there once", async () => {
   isBad = false;
   const text = await untilAllShow("words", editors);
   expect(text.match(/<\d+>/g)?.toSorted()).toEqual(words.toSorted());
+});
+
+const editShared = (key: string, edits: [number, number, string][]) =>
+  fixture.client.request("POST /v1/doc/{ns}/{key}/edit", { ns: "default", key, json: { edits } });
+
+test("editors never see CRLF, wherever a program puts its two halves", async () => {
+  const random = seededRandom(3).float;
+  const rawText = async () =>
+    (await fixture.client.request("GET /v1/doc/{ns}/{key}", { ns: "default", key: "crlf" })).text;
+  await editShared("crlf", [[0, 0, "a\r\nb"]]);
+  const editor = openEditor("crlf");
+  for (let round = 0; round < 15; round++) {
+    const at = Math.floor(random() * (await rawText()).length);
+    await editShared("crlf", [[at, 0, ["\r\n", "\r", "\n"][round % 3]!]]);
+    const lines = (await rawText()).replaceAll(/\r+\n/g, "\n");
+    await until("it is shown", () => shown(editor) === lines);
+    if (round % 2 === 0) continue;
+    editor.text.insert(lines.length, "X");
+    await until("it is sent", () => !editor.binding.hasUnsent);
+    expect(await rawText()).toBe(`${lines}X`);
+  }
+});
+
+test("text from a cache does not bring a deleted document back", async () => {
+  const [cached, doc] = [new Y.Doc(), new Y.Doc()];
+  cached.getText().insert(0, "deleted long ago");
+  Y.applyUpdate(doc, Y.encodeStateAsUpdate(cached));
+  const options = { node: fixture, namespace: "default", key: "cached", onStatus: () => undefined };
+  const { synced } = new TextBinding({ ...options, text: doc.getText() });
+  await expect(synced).rejects.toThrow("use DocProvider");
+  expect([doc.getText().toJSON(), await sharedText("cached")]).toEqual(["deleted long ago", ""]);
+});
+
+test("two bindings whose editors also share a provider keep one text, and stop at the first edit", async () => {
+  await editShared("twice", [[0, 0, "once"]]);
+  const [one, other] = [openEditor("twice"), openEditor("twice")];
+  await untilAllShow("twice", [one, other]);
+  const exchange = (): void => {
+    for (const [from, to] of [
+      [one, other],
+      [other, one],
+    ] as const)
+      Y.applyUpdate(to.text.doc!, Y.encodeStateAsUpdate(from.text.doc!));
+  };
+  exchange();
+  expect([shown(one), shown(other)]).toEqual(["once", "once"]);
+  one.text.insert(4, "!");
+  exchange();
+  await until("it is sent", () => !one.binding.hasUnsent);
+  expect(other.status()?.problem?.message).toContain("use DocProvider");
+  expect([shown(one), shown(other), await sharedText("twice")]).toEqual([
+    "once!",
+    "once!",
+    "once!",
+  ]);
 });

@@ -6,6 +6,7 @@ import { type Setup, startSetup } from "./in-browser/setup.ts";
 import { testPage } from "./in-browser/ui.ts";
 import { testWebApps } from "./in-browser/web-apps.ts";
 import { testWebService } from "./in-browser/web-service.ts";
+import { testYjsEditors } from "./in-browser/yjs-editors.ts";
 
 describe("in a browser", () => {
   skipAllFor(chromiumProblem);
@@ -17,6 +18,7 @@ describe("in a browser", () => {
   afterAll(() => setup?.stop());
 
   const current = (): Setup => setup!;
+  describe("Yjs editors", () => testYjsEditors(current));
   describe("web applications", () => testWebApps(current));
   describe("a web service of another machine", () => testWebService(current));
   describe("the page of coterie ui", () => testPage(current)); // the last one, since it kills a daemon

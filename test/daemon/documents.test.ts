@@ -1,8 +1,10 @@
 /** Two people edit one file, each on a machine of their own, while the machines cannot reach one another. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import * as Y from "yjs";
+import { DocProvider } from "../../src/yjs.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { connected, joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
@@ -87,4 +89,80 @@ test("after the heal both files hold both edits, and a restart changes nothing",
   await one.kill();
   one = await launchDaemon({ dataDir, words: ["--enable-faults"] });
   expect(await text(one)).toBe(files[0]);
+});
+
+/** Exchanges a new file with a document of its own. */
+async function startDocument(key: string) {
+  const pathOf = (name: string): string => join(folder, `${key}-${name}`);
+  const run = (...words: string[]) => coterie(["doc", ...words], { dataDir: one.info.dataDir });
+  const exchange = (name: string, ...words: string[]) => run("edit", key, pathOf(name), ...words);
+  const shared = async () =>
+    (await one.client.request("GET /v1/doc/{ns}/{key}", { ns: "default", key })).text;
+  writeFileSync(pathOf("a"), "one\ntwo\n");
+  await exchange("a");
+  return { pathOf, exchange, shared };
+}
+
+test("a file that takes the place of a vanished one deletes nothing", async () => {
+  const { pathOf, exchange, shared } = await startDocument("vanished");
+  for (const [gone, next] of [
+    ["a", "b"],
+    ["b", "b"],
+  ] as const) {
+    rmSync(pathOf(gone));
+    writeFileSync(pathOf(next), "");
+    expect(await exchange(next)).toMatchObject({ code: 0 });
+    expect([await shared(), readFileSync(pathOf(next), "utf8")]).toEqual([
+      "one\ntwo\n",
+      "one\ntwo\n",
+    ]);
+  }
+  rmSync(pathOf("b"));
+  writeFileSync(pathOf("c"), "one\n");
+  expect(await exchange("c")).toMatchObject({
+    code: 6,
+    err: expect.stringContaining("--moved-from"),
+  });
+  expect(await exchange("c", "--moved-from", pathOf("typo"))).toMatchObject({ code: 1 });
+  expect(await shared()).toBe("one\ntwo\n");
+  await exchange("c", "--moved-from", pathOf("b"));
+  expect(await shared()).toBe("one\n");
+});
+
+test("a renamed file continues, and what either side loses is kept", async () => {
+  const { pathOf, exchange, shared } = await startDocument("kept");
+  const keptBy = async (name: string): Promise<string[]> => {
+    const { kept = [] } = JSON.parse((await exchange(name, "--json")).out) as { kept?: string[] };
+    return kept.map((path) => readFileSync(path, "utf8"));
+  };
+  await exchange("other");
+  renameSync(pathOf("a"), pathOf("b"));
+  writeFileSync(pathOf("b"), "two\n");
+  expect(await keptBy("b")).toEqual(["one\ntwo\n"]);
+  expect(await shared()).toBe("two\n");
+  expect(await keptBy("other")).toEqual(["one\ntwo\n"]);
+  expect(await keptBy("other")).toEqual([]);
+  writeFileSync(pathOf("b"), "");
+  expect(await keptBy("b")).toEqual(["two\n"]);
+  expect(await shared()).toBe("");
+});
+
+test("a provider shares a document of a private namespace between two members", async () => {
+  const run = (at: DaemonProcess, line: string) =>
+    coterie(line.split(" "), { dataDir: at.info.dataDir });
+  await run(one, "namespace create @drafts --write all");
+  await until(
+    "the other has joined",
+    async () => (await run(other, "namespace join @drafts")).code === 0,
+  );
+  const [here, there] = [one, other].map((node) => {
+    const doc = new Y.Doc();
+    new DocProvider({ node, namespace: "@drafts", key: "plan", doc }).doc
+      .getArray()
+      .push([node.pid]);
+    onTestFinished(() => doc.destroy());
+    return doc.getArray();
+  });
+  await until("both have both", () => here!.length === 2 && there!.length === 2);
+  expect(here!.toJSON()).toEqual(there!.toJSON());
 });

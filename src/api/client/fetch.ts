@@ -18,6 +18,7 @@ import {
   type UntypedClient,
 } from "./request.ts";
 import type { Route, RouteName } from "../route.ts";
+import { fetchOverSocket } from "./socket-stream.ts";
 import { valueTypes } from "../plain-value.ts";
 
 export type ConnectOptions = {
@@ -40,14 +41,21 @@ type Opened = {
 
 /** `isAnswering` is true if the last request got a response. */
 type Endpoint = { readonly options: FetchOptions; isAnswering: boolean };
+type Send = (endpoint: Endpoint, request: HttpRequest, signal: AbortSignal) => Promise<Response>;
 
 /** What a proxy answers when it has lost the daemon. */
 const gatewayStatuses: readonly number[] = [502, 503, 504];
 
-export function createFetchClient<Routes extends Route>(options: FetchOptions): Client<Routes> {
+/** `hasSockets`: the server also takes streams over WebSockets. */
+export function createFetchClient<Routes extends Route>(
+  options: FetchOptions,
+  hasSockets = false,
+): Client<Routes> {
   const endpoint = { options, isAnswering: false };
   const streamBytes = async function* (name: RouteName, input: RawInput = {}) {
-    const opened = await openRequest(endpoint, name, input);
+    const opened = await openRequest(endpoint, name, input, {
+      via: hasSockets ? sendOverSocket : send,
+    });
     opened.cancel();
     yield* chunksOf(opened);
   };
@@ -57,7 +65,7 @@ export function createFetchClient<Routes extends Route>(options: FetchOptions): 
       return parseJsonResponse(new TextDecoder().decode(bytes), JSON.parse);
     },
     requestBytes: async (name, input = {}) => {
-      return collect(await openRequest(endpoint, name, input, valueTypes.bytes));
+      return collect(await openRequest(endpoint, name, input, { accept: valueTypes.bytes }));
     },
     stream: async function* (name, input) {
       const parse = eventParser();
@@ -72,7 +80,7 @@ async function openRequest(
   endpoint: Endpoint,
   name: RouteName,
   input: RawInput,
-  accept?: string,
+  { accept, via = send }: { readonly accept?: string; readonly via?: Send } = {},
 ): Promise<Opened> {
   const request = toRequest(name, input, accept);
   if (/\/(?:%2E){1,2}(?=[/?]|$)/.test(request.target)) {
@@ -85,7 +93,7 @@ async function openRequest(
     if (mayWrite(request) && !endpoint.isAnswering)
       await (await send(endpoint, probeFor(input), signal)).body?.cancel();
     mayHaveWritten = mayWrite(request);
-    const response = await send(endpoint, request, signal);
+    const response = await via(endpoint, request, signal);
     if (response.ok) return { request, response, signal, cancel };
     const refusal = refusalOf(response.status, await response.text());
     const isLost = refusal.code === "INTERNAL" && gatewayStatuses.includes(response.status);
@@ -127,6 +135,14 @@ async function send(
   endpoint.isAnswering = true;
   return response;
 }
+
+const sendOverSocket: Send = async (endpoint, request, signal) => {
+  const { url, token = "" } = endpoint.options;
+  const address = url.replace(/\/$/, "") + request.target;
+  const response =
+    request.method === "GET" ? await fetchOverSocket(address, token, signal) : undefined;
+  return response ?? send(endpoint, request, signal);
+};
 
 /** Node's `fetch` says so, and browsers do not. */
 function isRefusedConnection(error: unknown): boolean {

@@ -1,50 +1,53 @@
 /**
  * `doc edit`: exchanges edits between a document and a text file by a three-way merge. The text that both had after the
- * last exchange is its base; it is kept in the data directory, by the file's path.
+ * last exchange is its base (merge-base.ts).
  *
  * The command can be interrupted anywhere and run again: first the document gets the file's edits, then the file gets
  * the document's text, then that text is saved as the next base. After an interruption the same edits are found in the
  * file and in the document, and are applied once.
  */
-import { createHash } from "node:crypto";
-import { createReadStream, existsSync } from "node:fs";
-import { mkdir, readdir, readFile, realpath, rm, stat } from "node:fs/promises";
-import { basename, dirname, join, resolve } from "node:path";
+import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
 import { apiLimits } from "../../api/limits.ts";
 import type { Client } from "../../client/client.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { inputFileError, readInput } from "../../cli/input.ts";
 import { namespaceOption, type NamespaceOptions } from "../../cli/options.ts";
-import { followLinks, openOutputFile } from "../../cli/output-file.ts";
+import { openOutputFile } from "../../cli/output-file.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { encodeLike, encodingOf } from "../../core/text-file.ts";
 import { refuseDataDir } from "../../host/data-dir/guard.ts";
-import { errnoOf, writeFileAtomic } from "../../host/files.ts";
+import { errnoOf } from "../../host/files.ts";
 import { withLineBreaksOf, withLineFeeds } from "./line-breaks.ts";
+import { losesText, type MergeBase, openMergeBase } from "./merge-base.ts";
+import { keepReplaced } from "./replaced-texts.ts";
 
 export function editCommand(doc: Command): void {
   doc
     .command("edit")
     .summary("exchange edits between a document and a text file")
     .description(
-      "Changes made to the file since the last exchange go into the document, and changes by others come into the file. A missing file or a missing document is created from the other. The file keeps its line breaks (LF or CRLF). Run the command again whenever either has changed.",
+      "Changes made to the file since the last exchange go into the document, and changes by others come into the file. A missing file or a missing document is created from the other. The file keeps its line breaks (LF or CRLF). Run the command again whenever either has changed. The last 100 texts that lost something, on either side, are kept in edits/replaced in the data directory.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .argument("<file>", "a text file (UTF-8 or UTF-16)")
     .addOption(namespaceOption())
     .option("--replace", "replace the document with the file, whatever others wrote meanwhile")
+    .option("--moved-from <file>", "the path at which the file was last exchanged")
     .examples("coterie doc edit notes notes.md", "coterie doc edit notes notes.md --replace")
     .run(edit);
 }
 
-type EditOptions = NamespaceOptions & { readonly replace?: boolean };
+type EditOptions = NamespaceOptions & { readonly replace?: boolean; readonly movedFrom?: string };
 
 /** What is exchanged with which document. */
 type Exchange = EditOptions & {
   readonly client: Client;
   readonly key: string;
   readonly file: string;
+  /** Call it before the text is replaced. */
+  keep(side: "document" | "file", text: string): Promise<void>;
 };
 
 async function edit(
@@ -54,88 +57,14 @@ async function edit(
   options: EditOptions,
 ): Promise<void> {
   refuseDataDir("edit", file);
-  const base = await openMergeBase(dataDir, options.namespace, key, file);
-  const result = await syncFile({ ...options, client, key, file }, base);
-  if (out.json) await out.printJson(result);
-  else out.noteOnTerminal(resultText(result));
-}
-
-/** The folder in the data directory. */
-const mergeBaseFolder = "edits";
-
-type MergeBase = {
-  load(): Promise<string | undefined>;
-  save(text: string): Promise<void>;
-};
-
-async function openMergeBase(
-  dataDir: string,
-  namespace: string,
-  key: string,
-  file: string,
-): Promise<MergeBase> {
-  const path = await canonicalPath(file);
-  const name = createHash("sha256")
-    .update(JSON.stringify([path, namespace, key]))
-    .digest("hex");
-  const folder = join(dataDir, mergeBaseFolder);
-  const record = join(folder, `${name.slice(0, 32)}.json`);
-  let moved: string | undefined;
-  return {
-    async load() {
-      const known = await readRecord(record);
-      if (known !== undefined) return known.base;
-      moved = await findMoved(folder, namespace, key);
-      return moved && (await readRecord(moved))?.base;
-    },
-    async save(base) {
-      await mkdir(folder, { recursive: true, mode: 0o700 });
-      await writeFileAtomic(record, `${JSON.stringify({ path, namespace, key, base })}\n`);
-      if (moved !== undefined) await rm(moved, { force: true });
-    },
-  };
-}
-
-type BaseRecord = {
-  readonly path: string;
-  readonly namespace: string;
-  readonly key: string;
-  readonly base: string;
-};
-
-async function readRecord(path: string): Promise<BaseRecord | undefined> {
-  const text = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return undefined;
-    throw inputFileError(path, "read", error);
-  });
-  return text === undefined ? undefined : (JSON.parse(text) as BaseRecord);
-}
-
-/** The record of a file that was moved or renamed: the only one of this document whose file is gone. */
-async function findMoved(
-  folder: string,
-  namespace: string,
-  key: string,
-): Promise<string | undefined> {
-  const names = existsSync(folder) ? await readdir(folder) : [];
-  const moved: string[] = [];
-  for (const name of names.filter((each) => each.endsWith(".json"))) {
-    const found = await readRecord(join(folder, name));
-    const isOfDocument = found?.namespace === namespace && found.key === key;
-    if (isOfDocument && !existsSync(found.path)) moved.push(join(folder, name));
-  }
-  return moved.length === 1 ? moved[0] : undefined;
-}
-
-/** Of a file that need not exist yet, in a folder that does. */
-async function canonicalPath(file: string): Promise<string> {
-  const path = await followLinks(resolve(file)).catch((error: unknown) => {
-    throw inputFileError(file, "read", error);
-  });
-  const parent = await realpath(dirname(path)).catch((error: unknown) => {
-    throw inputFileError(file, "write", error);
-  });
-  return join(parent, basename(path));
+  const base = await openMergeBase(dataDir, { ...options, key, file });
+  const kept: string[] = [];
+  const keep: Exchange["keep"] = async (side, text) =>
+    void kept.push(await keepReplaced(dataDir, { key, side, text }, new Date()));
+  const result = await syncFile({ ...options, client, key, file, keep }, base);
+  if (out.json) return out.printJson(kept.length > 0 ? { ...result, kept } : result);
+  out.noteOnTerminal(resultText(result));
+  for (const path of kept) out.noteOnTerminal(`the earlier text is kept in ${path}`);
 }
 
 type SyncResult = {
@@ -152,15 +81,17 @@ const attemptsMax = 10;
 
 async function syncFile(exchange: Exchange, base: MergeBase): Promise<SyncResult> {
   const { key, file } = exchange;
-  let before = await base.load();
+  let before: string | undefined;
   let sent = false;
   for (let tries = 0; tries < attemptsMax; tries++) {
     const found = await readText(file);
     const mine = found === undefined ? undefined : withLineFeeds(found);
+    if (mine !== undefined) before ??= await base.load(mine);
     const merged = await mergeFileEdits(exchange, before, mine);
     sent ||= merged.sent;
     const text = withLineFeeds(merged.text);
     const received = text !== mine;
+    if (found !== undefined && losesText(mine!, text)) await exchange.keep("file", found);
     // the file was saved again meanwhile: what has been merged is the base of the next try
     if (received && (await readText(file)) !== found) {
       before = mine;
@@ -191,6 +122,7 @@ async function mergeFileEdits(
     return { text, sent: false };
   }
   const base = (replace ? undefined : before) ?? (await initialBase(exchange, mine));
+  if (losesText(withLineFeeds(base), mine)) await exchange.keep("document", base);
   const { text, stamp } = await client
     .request("POST /v1/doc/{ns}/{key}/merge", { ns, key, json: { base, text: mine } })
     .catch((error: unknown) => {
@@ -212,7 +144,7 @@ async function initialBase(exchange: Exchange, mine: string): Promise<string> {
   if (withLineFeeds(found.text) === mine || found.text === "" || replace) return found.text;
   if (mine === "") return "";
   throw new CoterieError("REFUSED", `${file} was not created from this document`, {
-    hint: "move the file away to get the document, or use --replace to overwrite the document",
+    hint: "if it was moved, name its former path with --moved-from; otherwise move the file away to get the document, or use --replace to overwrite the document",
   });
 }
 

@@ -5,10 +5,14 @@
  * `Y.Doc` is never exchanged. Each change of the editor is made in the copy at once, and each update of the daemon in the editor.
  * When the copy does not continue the daemon's document any more, a new one takes its place, and the edits that the daemon lacks
  * are merged into it, as `coterie doc edit` does.
+ *
+ * Text that another provider or a cache brings may be new, old or already shared, so it is accepted only if it equals the document.
+ * Editors count CRLF as one character, so they get the text with line feeds, and the copy loses its returns at the first edit.
  */
 import * as Y from "yjs";
 import { hunksBetween, mergeTexts } from "../../crdt/merge-text.ts";
 import { portions, type Splice } from "../../crdt/splices.ts";
+import { findReturns, withLineFeeds } from "./line-breaks.ts";
 
 /** As in `crdt/text.ts`, which needs Node. */
 const docRoot = "text";
@@ -24,17 +28,25 @@ export type RemoteChange = {
   readonly update: Uint8Array;
 };
 
+type EditorListeners = {
+  onEdit(): void;
+  /** Nothing is exchanged afterwards. */
+  onOtherProvider(): void;
+};
+
 export class EditorCopy {
   readonly #text: Y.Text;
-  readonly #onEdit: () => void;
+  readonly #listeners: EditorListeners;
   #copy: Y.Doc | undefined;
   #queue: UpdateQueue = { updates: [], sent: 0 };
   /** What the text was before the edits in the queue. */
   #base: string;
+  /** True while the copy has returns that the editor lacks. */
+  #hidesReturns = false;
 
-  constructor(text: Y.Text, onEdit: () => void) {
+  constructor(text: Y.Text, listeners: EditorListeners) {
     this.#text = text;
-    this.#onEdit = onEdit;
+    this.#listeners = listeners;
     this.#base = textOf(text);
     text.observe(this.#copyEdit);
   }
@@ -53,6 +65,14 @@ export class EditorCopy {
   /** False if the document has never had any text, or was deleted. */
   get exists(): boolean {
     return this.#copy !== undefined && !isNew(this.#copy);
+  }
+
+  /** True if the editor has text that came as a Yjs update. It is asked only until the first document arrives. */
+  get hasForeignText(): boolean {
+    const { clientID, store } = this.#text.doc ?? {};
+    return (
+      this.#text.length > 0 && [...(store?.clients.keys() ?? [])].some((id) => id !== clientID)
+    );
   }
 
   /** Only later edits are merged into the first document that arrives. */
@@ -94,14 +114,66 @@ export class EditorCopy {
     this.#copy?.destroy();
   }
 
-  readonly #copyEdit = (event: Y.YTextEvent, { origin }: Y.Transaction): void => {
-    if (origin === this) return;
+  readonly #copyEdit = (event: Y.YTextEvent, transaction: Y.Transaction): void => {
+    if (transaction.origin === this) return;
     if (this.#copy !== undefined) {
-      if (!this.hasUnsent) this.#base = textOf(this.#copy.getText(docRoot));
-      applySplices(this.#copy, splicesOf(event));
+      const splices = splicesOf(event);
+      if (splices.length === 0) return;
+      if (!transaction.local) return this.#takeForeign(splices, transaction);
+      if (!this.hasUnsent) this.#base = this.#sharedText();
+      this.#edit(splices);
     }
-    this.#onEdit();
+    this.#listeners.onEdit();
   };
+
+  /** A cache that is slower than the daemon puts its text beside the document's, so one of the two is removed from the editor. */
+  #takeForeign(splices: readonly Splice[], transaction: Y.Transaction): void {
+    const shared = this.#sharedText();
+    if (textOf(this.#text) === shared) return;
+    if (splices.some(({ remove }) => remove > 0) || !isSelfContained(transaction))
+      return this.#listeners.onOtherProvider();
+    const added = splices.map(({ at, insert }) => ({
+      from: at,
+      to: at + insert.length,
+      insert: "",
+    }));
+    const own = [0, ...added.map(({ to }) => to)].map((from, index) => {
+      return { from, to: added[index]?.from ?? this.#text.length, insert: "" };
+    });
+    // Of two equal texts the second goes, so that two bindings with one provider remove the same.
+    if (splices.map(({ insert }) => insert).join("") === shared)
+      return this.#write((added[0]!.from === 0 ? own : added).toReversed());
+    if (!this.hasUnsent) this.#write(own.toReversed());
+    this.#listeners.onOtherProvider();
+  }
+
+  /** The copy's text as the editor shows it. */
+  #sharedText(): string {
+    const text = textOf(this.#copy!.getText(docRoot));
+    return this.#hidesReturns ? withLineFeeds(text) : text;
+  }
+
+  #edit(splices: readonly Splice[]): void {
+    const copy = this.#copy!;
+    if (this.#hidesReturns && splices.length > 0) {
+      const returns = findReturns(textOf(copy.getText(docRoot))).toReversed();
+      applySplices(
+        copy,
+        returns.map(({ at, length }) => ({ at, remove: length, insert: "" })),
+      );
+      this.#hidesReturns = false;
+    }
+    applySplices(copy, splices);
+  }
+
+  /** Makes a change of the daemon in the editor. */
+  #show(text: Y.Text, delta: Y.YTextEvent["delta"]): void {
+    const hidReturns = this.#hidesReturns;
+    this.#hidesReturns = text.toJSON().includes("\r\n");
+    if (hidReturns || this.#hidesReturns)
+      this.#write(hunksBetween(textOf(this.#text), this.#sharedText()).toReversed());
+    else this.#text.doc?.transact(() => this.#text.applyDelta(delta), this);
+  }
 
   /**
    * True if the daemon's document has all text that it had before. What was on its way when the connection broke may have
@@ -133,8 +205,11 @@ export class EditorCopy {
     const mine = textOf(this.#text);
     const copy = new Y.Doc();
     Y.applyUpdate(copy, update);
+    const shared = withLineFeeds(textOf(copy.getText(docRoot)));
+    const isForeign = this.#copy === undefined && this.hasForeignText;
+    if (isForeign && mine !== shared) return this.#listeners.onOtherProvider();
     const edited = isNew(copy) ? "" : this.#base;
-    const base = this.hasUnsent ? edited : mine;
+    const base = this.hasUnsent && !isForeign ? edited : mine;
     this.#copy?.destroy();
     copy.clientID = client;
     const text = copy.getText(docRoot);
@@ -144,11 +219,12 @@ export class EditorCopy {
     });
     this.#copy = copy;
     this.#queue = queue;
-    this.#base = textOf(text);
-    applySplices(copy, mergeTexts(base, mine, this.#base));
-    this.#write(hunksBetween(mine, textOf(text)).toReversed());
+    this.#base = shared;
+    this.#hidesReturns = shared.length < text.length;
+    this.#edit(mergeTexts(base, mine, shared));
+    this.#write(hunksBetween(mine, this.#sharedText()).toReversed());
     text.observe(({ delta }, { origin }) => {
-      if (origin !== "edit") this.#text.doc?.transact(() => this.#text.applyDelta(delta), this);
+      if (origin !== "edit") this.#show(text, delta);
     });
   }
 
@@ -160,6 +236,16 @@ export class EditorCopy {
       }
     }, this);
   }
+}
+
+/** True if what a transaction has added refers to nothing that the document had before. */
+function isSelfContained({ doc, beforeState }: Y.Transaction): boolean {
+  const { structs } = Y.decodeUpdate(Y.encodeStateAsUpdate(doc, Y.encodeStateVector(beforeState)));
+  const isOld = (id: Y.ID | null): boolean =>
+    id !== null && id.clock < (beforeState.get(id.client) ?? 0);
+  return !structs.some(
+    (each) => each instanceof Y.Item && (isOld(each.origin) || isOld(each.rightOrigin)),
+  );
 }
 
 function isNew(copy: Y.Doc): boolean {

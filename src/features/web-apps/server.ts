@@ -3,6 +3,7 @@
  *
  * - Browsers ask before they send that header to another origin. The answer allows origins that a token names.
  * - `Host` must be an IP address or `localhost`. A page whose own name leads here (DNS rebinding) would count as the same origin.
+ * - A WebSocket cannot have that header, and names the token as a subprotocol (stream-sockets.ts).
  * - Connections that have not shown a valid token are few, and a new one takes the place of the oldest, so that silent ones
  *   cannot keep applications out.
  */
@@ -16,6 +17,7 @@ import { createHttpServer } from "../../api/server.ts";
 import type { IpEndpoint } from "../../config/ip-endpoint.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
+import type { StreamSockets } from "./stream-sockets.ts";
 import { TokenSession } from "./token-session.ts";
 import type { TokenInfo, Tokens } from "./tokens.ts";
 
@@ -34,6 +36,7 @@ export class WebServer {
   readonly #sessions = new Map<string, TokenSession>();
   /** Connections without a valid token so far, the oldest first. */
   readonly #strangers = new Set<Socket>();
+  #streamSockets: Promise<StreamSockets> | undefined;
 
   constructor(deps: WebServerDeps, endpoint: IpEndpoint) {
     this.#deps = deps;
@@ -42,6 +45,14 @@ export class WebServer {
     );
     this.port = new LocalPort(this.#server, endpoint, deps);
     this.#server.on("connection", (socket: Socket) => this.#limitStrangers(socket));
+    // Other upgrades, such as the one to HTTP/2 that Java asks for, stay ordinary requests.
+    const shouldUpgradeCallback = ({ headers }: IncomingMessage): boolean =>
+      headers.upgrade?.toLowerCase() === "websocket";
+    Object.assign(this.#server, { shouldUpgradeCallback });
+    this.#server.on(
+      "upgrade",
+      (request, socket, head) => void this.#upgrade(request, socket as Socket, head),
+    );
   }
 
   /** Null while it does not listen. */
@@ -60,6 +71,7 @@ export class WebServer {
     for (const session of this.#sessions.values()) session.end(reason);
     const closed = this.port.close();
     this.#server.closeAllConnections();
+    (await this.#streamSockets)?.stop();
     await closed;
   }
 
@@ -91,6 +103,26 @@ export class WebServer {
       log.debug("request refused", { path: request.url, reason: error.message });
       sendError(response, error);
     }
+  }
+
+  /** A page that is refused here asks again by HTTP, which tells it why. */
+  async #upgrade(request: IncomingMessage, socket: Socket, head: Buffer): Promise<void> {
+    socket.on("error", () => socket.destroy());
+    const [, secret = ""] = request.headers["sec-websocket-protocol"]?.split(/, */) ?? [];
+    const authorization = `Bearer ${secret}`;
+    try {
+      checkHost(request.headers);
+      this.#sessionOf({ ...request.headers, authorization });
+    } catch {
+      return void socket.end("HTTP/1.1 403 Forbidden\r\nConnection: close\r\n\r\n", () =>
+        socket.destroy(),
+      );
+    }
+    this.#strangers.delete(socket);
+    this.#streamSockets ??= import("./stream-sockets.ts").then(
+      ({ StreamSockets }) => new StreamSockets(this.#server),
+    );
+    (await this.#streamSockets).accept(request, socket, head, authorization);
   }
 
   /** Throws `REFUSED` without a valid token for this origin. */

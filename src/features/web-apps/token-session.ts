@@ -8,7 +8,8 @@ import { type FeatureContext, routesOf } from "../feature.ts";
 import { routesInScope } from "./scope.ts";
 import type { TokenInfo } from "./tokens.ts";
 
-const streamsMax = 32;
+/** Enough for twenty tabs with several followers each. */
+const streamsMax = 128;
 const requestRate = { burst: 500, perSecond: 100 };
 /** Bytes of request bodies. */
 const uploadRate = { burst: 16 * 2 ** 20, perSecond: 2 ** 20 };

@@ -5,7 +5,9 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
+import { build } from "rolldown";
 import { expect } from "vitest";
+import { buildRelease } from "../../releases/build.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { connected, joining } from "../../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, root } from "../../support/daemon-process.ts";
@@ -37,7 +39,7 @@ export async function startSetup(executablePath: string): Promise<Setup> {
   const files = new Map<string, string>();
   let members: { readonly one: Member; readonly other: Member } | undefined;
   const server = createServer(({ url = "" }, response) => {
-    const [, name, path = ""] = /^\/(one|other)\/(.*)$/.exec(url) ?? [];
+    const [, name, path = ""] = /^\/(one|other)\/([^?]*)/.exec(url) ?? [];
     const type = path.endsWith(".html") ? "text/html; charset=utf-8" : "text/javascript";
     const address = members?.[name as "one" | "other"]?.url ?? "";
     const text = files.get(path)?.replace("http://127.0.0.1:8781", address);
@@ -57,6 +59,36 @@ export async function startSetup(executablePath: string): Promise<Setup> {
     rmSync(folder, { recursive: true, force: true });
   };
   return { browser, folder, one, other, origin, files, stop };
+}
+
+/** Serves a program as `NAME.html`, bundled as its readers do. `COTERIE_TEST_BUILDS=2b4864b` takes that release's library. */
+export async function addApplication(
+  { files, folder }: Setup,
+  name: string,
+  program: string,
+): Promise<void> {
+  const input = join(folder, `${name}.js`);
+  writeFileSync(input, program);
+  const release = process.env["COTERIE_TEST_BUILDS"];
+  const web = join(release === undefined ? root : buildRelease(release), "dist/web");
+  const alias = {
+    "coterie/browser": join(web, "browser.js"),
+    "coterie/yjs": join(web, "yjs.js"),
+  };
+  const resolve = { alias, modules: [join(root, "node_modules")] };
+  const { output } = await build({ input, resolve, platform: "browser", write: false });
+  files.set(`${name}.js`, output[0].code);
+  files.set(`${name}.html`, `<script type="module" src="${name}.js"></script>`);
+}
+
+export async function cut({ one, other }: Setup, isCut: boolean): Promise<void> {
+  for (const [at, from] of [
+    [one, other],
+    [other, one],
+  ] as const) {
+    const blockedPeers = isCut ? [from.daemon.info.peerId] : [];
+    await at.daemon.client.request("PUT /v1/faults", { json: { blockedPeers } });
+  }
 }
 
 /** Starts a daemon again in the data directory of `one`. */

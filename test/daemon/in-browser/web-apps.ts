@@ -1,12 +1,11 @@
 /** The guide to web applications as its readers follow it, on two daemons that lose each other for a while. */
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { build } from "rolldown";
 import { expect, test } from "vitest";
 import { coterie } from "../../support/coterie-command.ts";
 import { root, until } from "../../support/daemon-process.ts";
-import { editorProgram, laterCommands, type Setup } from "./setup.ts";
+import { addApplication, cut, editorProgram, laterCommands, type Setup } from "./setup.ts";
 
 export function testWebApps(setup: () => Setup): void {
   /** Opens an application as the user of a member's machine. */
@@ -14,17 +13,6 @@ export function testWebApps(setup: () => Setup): void {
     const page = await (await setup().browser.newContext()).newPage();
     await page.goto(`${setup().origin}/${name}/${path}#${setup()[name].token}`);
     return page;
-  }
-
-  async function cut(isCut: boolean): Promise<void> {
-    const { one, other } = setup();
-    for (const [at, from] of [
-      [one, other],
-      [other, one],
-    ] as const) {
-      const blockedPeers = isCut ? [from.daemon.info.peerId] : [];
-      await at.daemon.client.request("PUT /v1/faults", { json: { blockedPeers } });
-    }
   }
 
   test("board.html shows notes of both machines", async () => {
@@ -41,8 +29,7 @@ export function testWebApps(setup: () => Setup): void {
   });
 
   test("two editors get each other's text once their machines meet again", async () => {
-    setup().files.set("editor.html", `<script type="module" src="editor.js"></script>`);
-    setup().files.set("editor.js", await bundleEditor(setup().folder));
+    await addApplication(setup(), "editor", `${editorProgram}\nglobalThis.text = text;\n`);
     const pages = [await open("editor.html", "one"), await open("editor.html", "other")];
     const type = (page: Page | undefined, at: number, words: string): Promise<unknown> =>
       page!.evaluate(`text.insert(${at}, ${JSON.stringify(words)})`);
@@ -55,11 +42,11 @@ export function testWebApps(setup: () => Setup): void {
     await until("both are open", () => shows(""));
     await type(pages[0], 0, "Minutes\n");
     await until("both have the title", () => shows("Minutes\n"));
-    await cut(true);
+    await cut(setup(), true);
     await type(pages[0], 0, "# ");
     await type(pages[1], 8, "- Everybody came\n");
     expect(await shows("# Minutes\n- Everybody came\n")).toBe(false);
-    await cut(false);
+    await cut(setup(), false);
     await until("both have all", () => shows("# Minutes\n- Everybody came\n"), 30_000);
   });
 
@@ -72,16 +59,4 @@ export function testWebApps(setup: () => Setup): void {
       expect({ command, code }, err).toEqual({ command, code: 0 });
     }
   });
-}
-
-/** The program of the guide, built as its readers do, with `text` for this test. */
-async function bundleEditor(folder: string): Promise<string> {
-  const home = join(folder, "home");
-  mkdirSync(join(home, "node_modules"), { recursive: true });
-  symlinkSync(root, join(home, "node_modules/coterie"));
-  symlinkSync(join(root, "node_modules/yjs"), join(home, "node_modules/yjs"));
-  writeFileSync(join(home, "editor.js"), `${editorProgram}\nglobalThis.text = text;\n`);
-  const options = { cwd: home, input: "editor.js", platform: "browser", write: false } as const;
-  const { output } = await build(options);
-  return output[0].code;
 }

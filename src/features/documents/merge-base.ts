@@ -1,0 +1,125 @@
+/** What a file and a document both had after their last exchange by `doc edit`. It is kept in the data directory, by the file's path. */
+import { createHash } from "node:crypto";
+import { existsSync, statSync } from "node:fs";
+import { mkdir, readdir, readFile, realpath, rm } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+import { inputFileError } from "../../cli/input.ts";
+import { followLinks } from "../../cli/output-file.ts";
+import { CoterieError } from "../../core/errors.ts";
+import { hunksBetween } from "../../crdt/merge-text.ts";
+import { writeFileAtomic } from "../../host/files.ts";
+
+/** The folder in the data directory. */
+export const mergeBaseFolder = "edits";
+
+type BaseRecord = {
+  readonly path: string;
+  readonly namespace: string;
+  readonly key: string;
+  readonly base: string;
+  /** The file's inode and birth time. Releases before 0.5.0 did not save it. */
+  readonly identity?: string | undefined;
+};
+
+export type MergeBase = {
+  /** Undefined unless the file with this text is known to come from the document, or only adds to what a vanished file had. */
+  load(text: string): Promise<string | undefined>;
+  save(text: string): Promise<void>;
+};
+
+type Pair = {
+  readonly namespace: string;
+  readonly key: string;
+  readonly file: string;
+  readonly movedFrom?: string;
+};
+
+export function losesText(before: string, after: string): boolean {
+  return hunksBetween(before, after).some(({ from, to }) => to > from);
+}
+
+export async function openMergeBase(dataDir: string, pair: Pair): Promise<MergeBase> {
+  const { namespace, key, file, movedFrom } = pair;
+  const path = await canonicalPath(file);
+  const folder = join(dataDir, mergeBaseFolder);
+  const recordOf = (of: string): string => {
+    const name = createHash("sha256")
+      .update(JSON.stringify([of, namespace, key]))
+      .digest("hex");
+    return join(folder, `${name.slice(0, 32)}.json`);
+  };
+  let moved: BaseRecord | undefined;
+  return {
+    async load(text) {
+      const known = movedFrom === undefined ? await readRecord(recordOf(path)) : undefined;
+      // An empty file that has taken the place of the known one asks for the text, as a new one does.
+      if (known !== undefined)
+        return text !== "" || isSameFile(known, path) ? known.base : undefined;
+      moved = await findMoved(folder, pair, text);
+      return moved?.base;
+    },
+    async save(base) {
+      const record: BaseRecord = { path, namespace, key, base, identity: identityOf(path) };
+      await mkdir(folder, { recursive: true, mode: 0o700 });
+      await writeFileAtomic(recordOf(path), `${JSON.stringify(record)}\n`);
+      if (moved !== undefined && !existsSync(moved.path))
+        await rm(recordOf(moved.path), { force: true });
+    },
+  };
+}
+
+/** The record of the file that this one was before. Without `movedFrom` that is a guess, on which no text is deleted. */
+async function findMoved(
+  folder: string,
+  pair: Pair,
+  text: string,
+): Promise<BaseRecord | undefined> {
+  const { namespace, key, file, movedFrom } = pair;
+  const records: BaseRecord[] = [];
+  for (const name of existsSync(folder) ? await readdir(folder) : []) {
+    const found = name.endsWith(".json") ? await readRecord(join(folder, name)) : undefined;
+    if (found?.namespace === namespace && found.key === key) records.push(found);
+  }
+  if (movedFrom !== undefined) {
+    // Its folder may be gone too.
+    const former = await canonicalPath(movedFrom).catch(() => resolve(movedFrom));
+    const named = records.find(({ path }) => path === former);
+    if (named !== undefined) return named;
+    throw new CoterieError("NOT_FOUND", `${movedFrom} was never exchanged with this document`, {
+      hint: `these files were: ${records.map(({ path }) => path).join(", ") || "none"}`,
+    });
+  }
+  const vanished = records.filter(({ path }) => !existsSync(path));
+  const renamed = vanished.find((record) => isSameFile(record, file) && text !== "");
+  const [only, another] = vanished;
+  return renamed ?? (only && !another && !losesText(only.base, text) ? only : undefined);
+}
+
+/** A rename keeps it. Undefined where the file system has no birth times, since inodes alone are reused. */
+function identityOf(path: string): string | undefined {
+  const stat = statSync(path, { bigint: true, throwIfNoEntry: false });
+  return stat?.birthtimeNs ? `${stat.ino} ${stat.birthtimeNs}` : undefined;
+}
+
+function isSameFile({ identity }: BaseRecord, path: string): boolean {
+  return identity !== undefined && identity === identityOf(path);
+}
+
+async function readRecord(path: string): Promise<BaseRecord | undefined> {
+  const text = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
+    if (error.code === "ENOENT") return undefined;
+    throw inputFileError(path, "read", error);
+  });
+  return text === undefined ? undefined : (JSON.parse(text) as BaseRecord);
+}
+
+/** Of a file that need not exist yet, in a folder that does. */
+async function canonicalPath(file: string): Promise<string> {
+  const path = await followLinks(resolve(file)).catch((error: unknown) => {
+    throw inputFileError(file, "read", error);
+  });
+  const parent = await realpath(dirname(path)).catch((error: unknown) => {
+    throw inputFileError(file, "write", error);
+  });
+  return join(parent, basename(path));
+}
