@@ -37,7 +37,7 @@ const slowTests = [
   "test/features/files/{concurrent-gets,large-vectors,serve-clients}.test.ts",
   "test/features/folders/{bug-reports,copies,faults,mapped-files,programs,rejoin,uncovered-daemons}.test.ts",
   "test/features/health/{daemons,obstacles,websocket}.test.ts",
-  "test/features/jobs/daemons.test.ts",
+  "test/features/jobs/{batches,daemons,tools}.test.ts",
   "test/features/jobs/hostile-jobs.test.ts",
   "test/features/kv/{copies,undo-after-absence}.test.ts",
   "test/features/namespaces/{daemons,history-access,lifecycle,sharded}.test.ts",

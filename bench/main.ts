@@ -38,6 +38,7 @@ const measurements: Readonly<Record<string, string>> = {
   links: "latency and throughput between ten programs, with and without shaped links",
   jobs: "jobs that are lost while members are killed, paused and partitioned",
   "job-overhead": "a command for each file of a folder, on members and here",
+  batch: "100 and 1,000 small jobs beside GNU parallel over ssh",
   council: "histories of councils and leases in virtual time, with planted bugs",
   "council-speed": "a council next to etcd: swaps, and writes after a member is killed",
   schedules: "runs of a nightly schedule at the changes of daylight saving time, simulated",

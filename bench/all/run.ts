@@ -78,6 +78,7 @@ const speed: Readonly<Record<string, Step>> = {
   histories: reading("jepsen", bench("histories INPUT")),
   services: bench("services"),
   tunnels: bench("tunnels"),
+  batch: bench("batch"),
   yjs: bench("yjs"),
   "council-speed": bench("council-speed"),
   photos: reading("photos", bench("job-overhead --each INPUT -- convert {} -resize 50% small-{}")),

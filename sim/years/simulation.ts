@@ -47,7 +47,7 @@ class YearsSimulation extends World<Outcome> {
   constructor(seed: number, { print }: SimulationOptions, isPrivate: boolean) {
     super(seed, print);
     if (isPrivate)
-      this.#private = new PrivateNamespace(this.#story.quotaBytes, this.#count.bind(this));
+      this.#private = new PrivateNamespace(this.#story.quotaBytes, this.count.bind(this));
     const internet = { wires: this.wires, listening: new Map() };
     const report = (violation: string): void => this.report(violation);
     // The oracle watches the stores, so this only counts.

@@ -5,13 +5,13 @@ import { currentWords, unitWarnings } from "../compat/words.ts";
 import { exitCodes } from "../core/errors.ts";
 import { addOwnDataDir } from "../host/data-dir/own-files.ts";
 import { resolveDataDir } from "../host/data-dir/data-dir.ts";
+import { handleClosedOutput } from "./closed-output.ts";
 import { Command } from "./command.ts";
 import { completionCommands } from "./completion.ts";
 import { CommandContext } from "./context.ts";
 import { parseDurationOption } from "./options.ts";
 import { type Io, printError, processIo } from "./output.ts";
 import { avoidExitDeadlock } from "../host/platform/garbage-collector.ts";
-import { isBrokenPipe } from "../host/platform/os.ts";
 
 export type CommandGroup = {
   readonly title: string;
@@ -43,7 +43,7 @@ export async function main(
   if (!hasFlag(words, "--json"))
     for (const line of unitWarnings(given)) io.stderr.write(`${line}\n`);
   const root = createProgram(commands, io);
-  exitOnClosedOutput(io, () => root.invocation?.command.outlivesReader === true);
+  handleClosedOutput(io, root);
   const run = async (): Promise<number> => {
     await addPluginCommands(root, commands, words, io);
     return runProgram(root, words, io);
@@ -193,20 +193,6 @@ function commandIndex(root: Command, words: readonly string[]): number {
 function hasFlag(words: readonly string[], flag: string): boolean {
   const end = words.indexOf("--");
   return (end < 0 ? words : words.slice(0, end)).includes(flag);
-}
-
-/**
- * A reader that has seen enough closes the pipe: the work is done then, quietly, as with `coterie kv ls | head`.
- * A full disk under a redirected stdout is an error like any other. A daemon outlives its terminal.
- */
-function exitOnClosedOutput(io: Io, outlives: () => boolean): void {
-  io.stderr.on("error", () => undefined); // there is nowhere left to report it
-  io.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (outlives()) return;
-    if (isBrokenPipe(error.code)) process.exit(exitCodes.ok);
-    io.stderr.write(`coterie: cannot write the output: ${error.message}\n`);
-    process.exit(exitCodes.error);
-  });
 }
 
 function waitForDrain(stream: NodeJS.WriteStream): Promise<void> {

@@ -57,6 +57,13 @@ export function processIo(): Io {
 /** What ends waiting for a reader. */
 const writable = ["drain", "close", "error"] as const;
 
+/** Node reopens stdout after an error, so `destroyed` does not last. */
+const closedStreams = new WeakSet<object>();
+
+export function noteReaderGone(stdout: Io["stdout"]): void {
+  closedStreams.add(stdout);
+}
+
 export class Output {
   readonly json: boolean;
   readonly paint: Paint;
@@ -82,13 +89,13 @@ export class Output {
 
   /** True once nothing reads stdout any more. */
   get readerGone(): boolean {
-    return this.#io.stdout.destroyed;
+    return this.#io.stdout.destroyed || closedStreams.has(this.#io.stdout);
   }
 
   /** Waits while the reader is slower than we are; drops what nothing will read. */
   async write(chunk: string | Uint8Array): Promise<void> {
     const { stdout } = this.#io;
-    if (stdout.destroyed || stdout.write(chunk)) return;
+    if (this.readerGone || stdout.write(chunk)) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     for (const event of writable) stdout.once(event, resolve);
     await promise;

@@ -18,8 +18,8 @@ export interface ContentStore {
   /** CIDs of all that is kept for other features. */
   kept(): Iterable<string>;
   /**
-   * Writes it to a path that does not exist yet, and fetches what is missing. All files are executable, since shares keep no modes. If
-   * `onWritten` throws, nothing is left. It gets the number of bytes since the last call.
+   * Writes it to a path that does not exist yet, and fetches what is missing. Files are executable, unless they were added with
+   * `keepsMetadata`. If `onWritten` throws, nothing is left. It gets the number of bytes since the last call.
    */
   write(cid: string, path: string, options: WriteOptions): Promise<void>;
   read(cid: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
@@ -29,6 +29,8 @@ export type AddOptions = {
   /** Adds the targets of links that point outside. Only for folders whose author may read every file of this user. */
   readonly followsLinks?: boolean;
   readonly keepsExecutableBits?: boolean;
+  /** Keeps the modes and modification times of files, which `write` restores. They are then part of the CID. */
+  readonly keepsMetadata?: boolean;
   /** The feature chose the path, which may then be inside the data directory. */
   readonly isWorkplace?: boolean;
   /** Called for each data directory below the path, which is left out. Without it, they are refused. */
@@ -39,5 +41,7 @@ export type WriteOptions = {
   /** Members that are asked first. */
   readonly holders: readonly PeerId[];
   readonly signal: AbortSignal;
+  /** @internal The user and group that get the files whose modes are restored. */
+  readonly owner?: number | undefined;
   onWritten?(bytes: number): void;
 };

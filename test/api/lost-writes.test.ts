@@ -10,6 +10,7 @@ import { createFetchClient } from "../../src/api/client/fetch.ts";
 import type { UntypedClient } from "../../src/api/client/request.ts";
 import type { RouteName } from "../../src/api/route.ts";
 import { CommandContext } from "../../src/cli/context.ts";
+import { processIo } from "../../src/cli/output.ts";
 import { controlSocketPath } from "../../src/host/data-dir/data-dir.ts";
 import { listenOnPrivateSocket } from "../../src/host/platform/control-socket.ts";
 import { collect } from "../support/api-server.ts";
@@ -142,12 +143,12 @@ test.each([
 
 test("a command that has written does not end with NOT_RUNNING", async () => {
   const { dataDir, stop } = await startServer("never", "socket");
-  const call = new CommandContext({ ...process }, { dataDir });
+  const call = new CommandContext(processIo(), { dataDir });
   const failedRead = () => call.client.request("GET /v1/status").catch((error: unknown) => error);
   await call.client.request("POST /v1/config/reload");
   await stop();
   const error = await failedRead();
   expect(error).toMatchObject({ code: "NOT_RUNNING" });
   expect(call.errorToReport(error)).toMatchObject({ code: "UNKNOWN" });
-  expect(new CommandContext({ ...process }, { dataDir }).errorToReport(error)).toBe(error);
+  expect(new CommandContext(processIo(), { dataDir }).errorToReport(error)).toBe(error);
 });

@@ -59,8 +59,12 @@ export class Proposal {
   #isUnknown = false;
   /** True once a voter was seen to hold a change of the register. */
   #exists = false;
-  /** Defined during an `accept` without `prepare`: the voters that certainly do not hold it. */
-  #untouched: Set<string> | undefined;
+  /** As `#proposedVersion`, before the current `accept`. */
+  #proposedBefore = Number.POSITIVE_INFINITY;
+  /** The voters that were not asked. */
+  readonly #skipped = new Set<string>();
+  /** True while it relies on an earlier promise, which other proposers may have overtaken long ago. */
+  isShortcut = false;
 
   constructor({ id, voters, change, prepared, ballot }: ProposalOptions) {
     this.#id = id;
@@ -68,21 +72,14 @@ export class Proposal {
     this.#change = change;
     if (change === undefined) return;
     // what was prepared may be outdated, so it counts only once voters have accepted it
-    if (prepared === undefined) this.#ask({ kind: "prepare", ballot });
-    else {
-      this.#apply(prepared, false);
-      this.#untouched = new Set();
-    }
-  }
-
-  /** True while it relies on an earlier promise, which other proposers may have overtaken long ago. */
-  get isShortcut(): boolean {
-    return this.#untouched !== undefined;
+    if (prepared !== undefined) this.#apply(prepared, false);
+    else this.#ask({ kind: "prepare", ballot });
+    this.isShortcut = prepared !== undefined;
   }
 
   /** Takes note that a voter was not asked at all. */
   skip(voter: Voter): void {
-    this.#untouched?.add(voterId(voter));
+    this.#skipped.add(voterId(voter));
     this.receive(voter, undefined);
   }
 
@@ -129,7 +126,8 @@ export class Proposal {
     this.action = action;
     this.isStuck = false;
     this.#answers.clear();
-    this.#untouched = undefined;
+    this.#skipped.clear();
+    this.isShortcut = false;
   }
 
   #finishRead(): void {
@@ -156,6 +154,7 @@ export class Proposal {
   /** `isChosen`: a majority is known to hold the register. */
   #apply(prepared: Prepared, isChosen: boolean): void {
     const { register, ballot } = prepared;
+    this.#proposedBefore = this.#proposedVersion;
     const next = this.#changed(register);
     // an earlier proposal of the change is void only once a majority has accepted a later ballot
     if (next === register && isChosen && !this.isProposed) this.#finish(register, prepared);
@@ -180,19 +179,15 @@ export class Proposal {
     const hasAccepted = ({ accepted }: VoterState): boolean => accepted === ballot;
     if (this.#isMajority(hasAccepted)) {
       this.#finish(register, { ballot: nextBallot(ballot), register });
-    } else if (this.#untouched !== undefined && !this.#states().some(hasAccepted)) {
-      this.#giveUpShortcut(this.#untouched);
-    } else {
+    } else if (this.#states().some(hasAccepted)) {
       this.isStuck = !this.#mayAgree(hasAccepted);
+    } else {
+      // If no voter at all has it, this attempt can have no effect, and later changes of others cannot make the outcome unknown.
+      const { length } = votersOf(this.#voters);
+      const refusals = this.#states().length + this.#skipped.size;
+      if (refusals === length) this.#proposedVersion = this.#proposedBefore;
+      this.isStuck = this.#answers.size === length;
     }
-  }
-
-  /** It waits for all voters. If none has accepted, the change is not proposed, and later changes of others cannot make it unknown. */
-  #giveUpShortcut(untouched: Set<string>): void {
-    const { length } = votersOf(this.#voters);
-    for (const [id, answer] of this.#answers) if (answer !== undefined) untouched.add(id);
-    if (untouched.size === length) this.#proposedVersion = Number.POSITIVE_INFINITY;
-    this.isStuck = this.#answers.size === length;
   }
 
   #finish(register: Register, prepared: Prepared | undefined): void {

@@ -23,13 +23,18 @@ import {
   buildSymlink,
   type BuiltEntry,
   type BuiltNode,
+  type FileMetadata,
 } from "./unixfs.ts";
+import type { BigIntStats } from "node:fs";
+import { isWindows } from "../../host/platform/os.ts";
 import { fileNameProblem, portableLinkTarget } from "../../host/platform/file-names.ts";
 
 export type AddPathOptions = {
   /** `follow` adds the target in place of the link, and leaves out links without a target. */
   readonly outsideLinks: OutsideLinks | "follow";
   readonly keepsExecutableBits?: boolean;
+  /** Keeps the modes and modification times of files. */
+  readonly keepsMetadata?: boolean;
   /** Leaves out sockets, pipes and devices instead of refusing the folder. */
   readonly skipsSpecialFiles?: true;
   /** The daemon chose the path, which may be inside its data directory. */
@@ -156,11 +161,11 @@ class PathImporter {
       read += bytes;
       this.#options.onRead(bytes);
     };
-    const isExecutable = this.#options.keepsExecutableBits && (before.mode & 0o100n) !== 0n;
+    const metadata = this.#metadataOf(before);
     const built =
-      size <= fileLimits.fileChunkBytes && !isExecutable
+      size <= fileLimits.fileChunkBytes && metadata === undefined
         ? await buildSmallFile(this.#writer, await readSmallFile(file, size, onRead))
-        : await buildFile(this.#writer, this.#pieces(file, onRead), isExecutable);
+        : await buildFile(this.#writer, this.#pieces(file, onRead), metadata);
     const after = await file.stat({ bigint: true });
     if (read === size && after.size === before.size && after.mtimeNs === before.mtimeNs) {
       return built;
@@ -168,6 +173,15 @@ class PathImporter {
     throw new CoterieError("FILE_CHANGED", `${quotePath(path)} changed while it was read`, {
       hint: "add it again when nothing is writing to it",
     });
+  }
+
+  #metadataOf({ mode, mtimeNs }: BigIntStats): FileMetadata | undefined {
+    const { keepsExecutableBits, keepsMetadata } = this.#options;
+    if (!keepsMetadata) return keepsExecutableBits && mode & 0o100n ? { mode: 0o755 } : undefined;
+    const ns = mtimeNs > 0n ? mtimeNs : 0n;
+    const mtime = { secs: ns / 10n ** 9n, nsecs: Number(ns % 10n ** 9n) };
+    // Windows has no executable bit, and any file may be a script.
+    return { mode: isWindows ? 0o755 : Number(mode & 0o777n), mtime };
   }
 
   /** Reads to the end of the file. Each chunk has a new buffer, since it is kept until it is stored. */

@@ -58,13 +58,14 @@ export function createContentStore(deps: FilesDeps, files: Files): ContentStore 
         if (reasons.includes("used")) yield cid.toString();
       }
     },
-    async write(cid, path, { holders, onWritten = () => undefined, signal }) {
+    async write(cid, path, { holders, onWritten = () => undefined, owner, signal }) {
       const root = parseRootCid(cid);
       await extract(await online.open(root, { holders, signal }), root, path, {
         signal,
         random,
         outsideLinks: "skip",
-        areExecutable: true,
+        restoresMetadata: true,
+        owner,
         onWritten,
       });
     },

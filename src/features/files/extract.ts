@@ -49,8 +49,10 @@ export type ExtractOptions = {
   readonly random: Random;
   /** What to do with symbolic links that lead out of the folder; `refuse` by default. */
   readonly outsideLinks?: OutsideLinks;
-  /** Shares keep no modes; this makes all files executable. */
-  readonly areExecutable?: true;
+  /** Files that were added with their mode and time get both back. All others become executable, since shares keep no modes. */
+  readonly restoresMetadata?: true;
+  /** The user and group that get the files with restored modes. */
+  readonly owner?: number | undefined;
   /** The path is created once this has resolved. */
   readonly whole?: Promise<unknown>;
   /** Called just before what is at the path is replaced; throws to keep it. Without it, the path must not exist. */
@@ -145,7 +147,7 @@ class Extractor {
   }
 
   async file(node: FileNode, path: string): Promise<void> {
-    const { areExecutable } = this.#options;
+    const { owner, restoresMetadata } = this.#options;
     this.#bytesLeft -= node.size;
     if (this.#bytesLeft < 0) {
       throw new CoterieError("STORE_FULL", `the disk has too little free space for ${path}`, {
@@ -156,10 +158,16 @@ class Extractor {
     const file = await open(
       path,
       O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW,
-      areExecutable || (node.mode ?? 0) & constants.S_IXUSR ? 0o777 : 0o666,
+      restoresMetadata || (node.mode ?? 0) & constants.S_IXUSR ? 0o777 : 0o666,
     );
     try {
       await this.#writeContent(node, file);
+      if (restoresMetadata && node.mtime !== undefined) {
+        if (owner !== undefined) await file.chown(owner, owner);
+        // UnixFS leaves out the mode 0644.
+        await file.chmod(((node.mode || 0o644) & 0o777) | constants.S_IRUSR);
+        await file.utimes(node.mtime, node.mtime);
+      }
     } finally {
       await file.close();
     }

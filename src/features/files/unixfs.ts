@@ -42,12 +42,18 @@ export async function buildSmallFile(writer: BlockWriter, bytes: Uint8Array): Pr
   return { cid, tsize: size };
 }
 
+/** The time is in seconds and nanoseconds since 1970. */
+export type FileMetadata = {
+  readonly mode?: number;
+  readonly mtime?: { readonly secs: bigint; readonly nsecs: number };
+};
+
 export async function buildFile(
   writer: BlockWriter,
   content: AsyncIterable<Uint8Array>,
-  isExecutable = false,
+  metadata: FileMetadata = {},
 ): Promise<BuiltNode> {
-  return importNode(writer, [{ path: "file", content, ...(isExecutable && { mode: 0o755 }) }], {
+  return importNode(writer, [{ path: "file", content, ...metadata }], {
     ...importProfile,
     bufferImporter: leafImporter(writer),
   });
@@ -111,6 +117,8 @@ export type UnixfsNode =
       parts: readonly FilePart[];
       size: number;
       mode?: number;
+      /** In seconds since 1970. */
+      mtime?: number | undefined;
     }
   | { readonly kind: "folder"; readonly links: readonly FolderLink[] }
   /** Names begin with `prefixLength` hexadecimal digits. A link whose name has nothing else is another shard of the folder. */
@@ -159,7 +167,7 @@ function decodeDagPb(bytes: Uint8Array): UnixfsNode {
   const parts = links.map(({ cid }, index) => ({ cid, size: fields.blockSizes[index] ?? 0 }));
   const size = parts.reduce((sum, part) => sum + part.size, fields.data.length);
   if (!Number.isSafeInteger(size)) throw new Error("its size is out of range");
-  return { kind, data: fields.data, parts, size, mode: fields.mode };
+  return { kind, data: fields.data, parts, size, mode: fields.mode, mtime: fields.mtime };
 }
 
 function prefixLengthOf(fanout: number): number {
@@ -174,6 +182,7 @@ type UnixfsFields = {
   blockSizes: number[];
   fanout: number;
   mode: number;
+  mtime?: number | undefined;
 };
 
 /** Reads the protobuf message `Data`. Skips unknown fields and those that are not needed. */
@@ -186,6 +195,7 @@ function decodeUnixfsFields(bytes: Uint8Array): UnixfsFields {
     if (wire === 2) {
       const value = from.prefixed(bytes.length);
       if (field === 2) fields.data = value;
+      if (field === 8) fields.mtime = decodeTime(value);
       if (field === 4) addPackedVarints(value, fields.blockSizes);
     } else if (wire === 0) {
       const value = from.varint();
@@ -202,6 +212,19 @@ function decodeUnixfsFields(bytes: Uint8Array): UnixfsFields {
     }
   }
   return fields;
+}
+
+/** Reads the message `UnixTime`. A time that is malformed or before 1970 is left out, since the content is usable without it. */
+function decodeTime(bytes: Uint8Array): number | undefined {
+  try {
+    const from = new BinaryReader(bytes);
+    if (from.u8() !== 0x08) return undefined;
+    const seconds = from.varint();
+    const hasFraction = from.remaining === 5 && from.u8() === 0x15;
+    return seconds + (hasFraction ? Buffer.from(from.bytes(4)).readUInt32LE() / 1e9 : 0);
+  } catch {
+    return undefined;
+  }
 }
 
 function addPackedVarints(bytes: Uint8Array, to: number[]): void {

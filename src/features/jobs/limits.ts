@@ -9,6 +9,8 @@ export const jobLimits = {
   memoryBytesDefault: 1_024 * MiB,
   timeoutMsDefault: 10 * minuteMs,
   timeoutMsMax: 30 * dayMs,
+  /** Threads count as processes. */
+  processesMax: 512,
   inputsMax: 64,
   retriesMax: 10,
   retriesDefault: 3,

@@ -22,6 +22,7 @@ const names = dataDirPaths("");
 /** The files in `dropped` are there for the user to import. */
 const nodeNames = [
   ...Object.values(names),
+  "batches",
   "control.sock",
   "daemon.log",
   "doctor.probe",

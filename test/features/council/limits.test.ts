@@ -67,7 +67,7 @@ test("pages list each register once, whatever its name and however many were del
   for (const key of "bcde") await put(all[0], key, null);
   const listed: string[] = [];
   for (let after: string | null = ""; after !== null;) {
-    const page = await machines.finish(
+    const page: Awaited<ReturnType<typeof listRegisters>> = await machines.finish(
       listRegisters(all[3].council, { prefix: "", after, limit: 9 }),
     );
     listed.push(...page.items.map(({ key }) => key));

@@ -91,6 +91,7 @@ test("a command runs for each file of a folder, and their results become one fol
   expect(await run(...words)).toMatchObject({ code: 0 });
   expect(readFileSync(join(out, "all/a b.jpg"), "utf8")).toBe("a b.png");
   rmSync(join(out, "all/c.jpg"));
+  writeFileSync(join(out, "all/a b.jpg"), "edited");
   const again = await run(...words);
   expect(again.code).toBe(exitCodes.partial);
   expect(again.err).toMatch(/a b.jpg" already exists; .* share get/);

@@ -10,6 +10,7 @@ import { silentLog } from "../../support/silent-log.ts";
 import { skipAllFor } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { createJob } from "./run-job.ts";
+import { hopelessReasons, usableNodes } from "../../../src/features/jobs/executors/slurm.ts";
 
 skipAllFor(fakeProgramsProblem);
 
@@ -43,4 +44,26 @@ test("neither a hidden partition nor the user's variables hide a job", async () 
   const queue = new SlurmQueue({ ...systemClock, sleep: async () => undefined }, silentLog);
   expect((await queue.next())?.get("ours")?.state).toBe("RUNNING");
   expect(await runSlurmCommand("scancel", [])).toBe("SBATCH_ACCOUNT\n");
+});
+
+test("a job is given back at once only if waiting cannot help", () => {
+  const hopeless = [
+    "QOSMaxMemoryPerJob",
+    "AssocMaxMemPerJob",
+    "QOSMaxCpuPerNode",
+    "QOSMinGRES",
+    "MaxMemPerLimit",
+    "AccountNotAllowed",
+    "AssocMaxCpuPerJobLimit",
+  ];
+  const passing = ["Priority", "Resources", "QOSMaxJobsPerUserLimit", "AssocGrpCpuLimit", "None"];
+  expect([...hopeless, ...passing].filter((reason) => hopelessReasons.test(reason))).toEqual(
+    hopeless,
+  );
+});
+
+test("only the nodes of the partitions that jobs go to are lent, each once", () => {
+  const lines = "n1|4|1|short*\nn1|4|1|long\nn2|8|1|long\nn3|16|1|gpu\n";
+  const cpus = (chosen?: string) => usableNodes(lines, chosen).map((node) => node.cpus);
+  expect([cpus(), cpus("short,long"), cpus("typo")]).toEqual([[4], [4, 8], []]);
 });

@@ -60,6 +60,10 @@ async function* withinQuota(
   }
 }
 
+export function isCid(input: string): boolean {
+  return /^(?:Qm|ba)\w{40,}$/.test(input);
+}
+
 async function inputOf(
   { client }: CommandContext,
   input: string,
@@ -67,12 +71,24 @@ async function inputOf(
 ): Promise<Input> {
   if (input === stdinName && stdin !== undefined) return { path: stdin, name: stdinName };
   if (existsSync(input)) return { path: resolve(input) };
-  if (/^(?:Qm|ba)\w{40,}$/.test(input)) return { share: input };
+  if (isCid(input)) return { share: input };
   await client.request("GET /v1/shares/{name}", { name: input }).catch((error: unknown) => {
     if (toCoterieError(error).code !== "NOT_FOUND") throw error;
     throw new CoterieError("NOT_FOUND", `there is no file ${JSON.stringify(input)}, and no share`);
   });
   return { share: input };
+}
+
+const skippedShown = 5;
+/** What macOS and Windows leave in folders. */
+const fileManagerFiles = /^(?:\.DS_Store|\._.+|Thumbs\.db|desktop\.ini)$/;
+
+function whySkipped(entry: Dirent, path: string): string | undefined {
+  if (entry.isSymbolicLink() && !existsSync(path)) return "broken symbolic links";
+  const kind = entry.isSymbolicLink() ? statSync(path) : entry;
+  if (kind.isDirectory()) return "folders";
+  if (!kind.isFile()) return "special files";
+  return fileManagerFiles.test(entry.name) ? "files of file managers" : undefined;
 }
 
 /** One job, or one for each file of a folder. Throws `USAGE`, `BAD_FILE` or `NOT_FOUND`. */
@@ -99,18 +115,19 @@ export async function requestsOf(
     throw pathError("read", each, error, "BAD_FILE");
   });
   const guard = new DataDirGuard();
-  const isFile = (entry: Dirent): boolean => {
+  const names: string[] = [];
+  const skipped: Record<string, string[]> = {};
+  for (const entry of entries) {
     const path = join(each, entry.name);
-    if (!entry.isDirectory() && guard.covers(path)) {
-      call.out.note(leftOutWarning(path));
-      return false;
-    }
-    if (!entry.isSymbolicLink()) return entry.isFile();
-    if (existsSync(path)) return statSync(path).isFile();
-    call.out.note(`warning: skipping ${quotePath(path)}, a broken symbolic link`);
-    return false;
-  };
-  const names = entries.filter(isFile).map(({ name }) => name);
+    const why = whySkipped(entry, path);
+    if (!entry.isDirectory() && guard.covers(path)) call.out.note(leftOutWarning(path));
+    else if (why === undefined) names.push(entry.name);
+    else (skipped[why] ??= []).push(quotePath(path));
+  }
+  for (const [why, paths] of Object.entries(skipped)) {
+    const more = paths.length > skippedShown ? ` and ${paths.length - skippedShown} more` : "";
+    call.out.note(`warning: skipping ${why}: ${paths.slice(0, skippedShown).join(", ")}${more}`);
+  }
   if (names.length === 0) throw new CoterieError("BAD_REQUEST", `there are no files in ${each}`);
   return names.toSorted().map((name) => ({
     ...common,

@@ -6,6 +6,7 @@ import type { NameOf } from "../../../cli/member-names.ts";
 import { requestNames } from "../../../cli/request-names.ts";
 import { limitOption } from "../../../cli/options.ts";
 import { type Column, timeColumn } from "../../../cli/table.ts";
+import { limitAdvice } from "./limit-advice.ts";
 import { printStreams } from "./print-job.ts";
 import type { ResultPart } from "../submitter/job.ts";
 import type { JobView } from "../submitter/routes.ts";
@@ -112,6 +113,8 @@ async function show(call: CommandContext, id: string): Promise<void> {
       return ["attempt", problem === null ? text : `${text}: ${problem}`];
     }),
   ];
+  const advice = job.state === "failed" ? limitAdvice(job.outcome?.reason) : undefined;
+  if (advice !== undefined) lines.push(["hint", advice]);
   for (const [label = "", text = ""] of lines) {
     await out.printWrapped(`${label.padEnd(11)}${escapeText(text)}`);
   }

@@ -1,53 +1,124 @@
-import { lstat, mkdtemp, readdir, rm } from "node:fs/promises";
+/** Puts the files of results into the folder of `--out`, which may have others. */
+import { lstat, mkdtemp, readdir, readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { CommandContext } from "../../../cli/context.ts";
+import type { Client } from "../../../client/client.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import { refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { errnoOf } from "../../../host/files.ts";
 import { rename } from "../../../host/platform/rename.ts";
+import { identify } from "../../../host/process/process-tree.ts";
+import type { JobView } from "../submitter/routes.ts";
+import type { BatchRecord, Hashes } from "./batch-record.ts";
+import { hashOf, hashOfFile } from "./job-keys.ts";
 
-type PlaceOptions = {
-  readonly folder: string;
-  /** Replace files of the same name, but no folders. */
-  readonly replaces: boolean;
+export type OutFolder = {
+  readonly path: string;
+  readonly record: BatchRecord;
+  /** Which good files a successful job replaces: `own` are the unedited results of earlier jobs for the same input. */
+  readonly replaces: "none" | "own" | "all";
 };
 
-/** Puts the files of a result into a folder that may have others. Rejects with `BAD_FILE` if a name is taken. */
-export async function placeFiles(
-  { client }: CommandContext,
-  cid: string,
-  { folder, replaces }: PlaceOptions,
-): Promise<void> {
-  const temporary = await mkdtemp(join(folder, ".coterie-"));
+/** Paths are relative, with slashes. `moves` are files or whole folders. */
+type Plan = {
+  readonly files: Record<string, string>;
+  readonly moves: string[];
+  readonly taken: string[];
+};
+
+const temporaryName = /^\.coterie-run-(\d+)-\w+$/;
+
+/** Removes the downloads of commands that were killed. */
+export async function removeLeftovers(folder: string): Promise<void> {
+  for (const name of await readdir(folder)) {
+    const pid = temporaryName.exec(name)?.[1];
+    if (pid !== undefined && identify(Number(pid)) === undefined)
+      await rm(join(folder, name), { recursive: true, force: true });
+  }
+}
+
+/**
+ * Resolves with the hashes of the job's files. An equal file is no conflict, and a failed job's file gives way to any other. Rejects with
+ * `BAD_FILE` if a name is taken, after it has placed the other files.
+ */
+export async function placeFiles(client: Client, job: JobView, out: OutFolder): Promise<Hashes> {
+  const temporary = await mkdtemp(join(out.path, `.coterie-run-${process.pid}-`));
   try {
     const found = join(temporary, "files");
     const query = { path: found, links: "skip" } as const;
-    const progress = client.stream("POST /v1/files/{what}/get", { what: cid, query });
+    const progress = client.stream("POST /v1/files/{what}/get", {
+      what: job.outcome!.files!.cid,
+      query,
+    });
     for await (const { result } of progress) if (result !== undefined) break;
-    await merge(found, { folder, replaces });
+    const plan: Plan = { files: Object.create(null), moves: [], taken: [] };
+    await planFolder("", { found, job, out, plan });
+    const isGood = job.state === "succeeded";
+    const lines = Object.entries(plan.files).map(([placed, hash]) => ({
+      placed,
+      hash,
+      name: job.name,
+      isGood,
+    }));
+    out.record.add(lines);
+    for (const path of plan.moves) await rename(join(found, path), join(out.path, path));
+    if (plan.taken.length === 0) return plan.files;
+    throw new CoterieError(
+      "BAD_FILE",
+      `${quotePath(join(out.path, plan.taken[0]!))} already exists`,
+    );
   } finally {
     await rm(temporary, { recursive: true, force: true });
   }
 }
 
-/** Folders of the same name become one. */
-async function merge(from: string, { folder, replaces }: PlaceOptions): Promise<void> {
-  for (const name of await readdir(from)) {
-    const [source, target] = [join(from, name), join(folder, name)];
-    const [kind, present] = [await kindOf(source), await kindOf(target)];
-    if (present !== undefined) refuseDataDir("write", target);
-    const isReplaced = replaces && kind === "other" && present === "other";
-    if (present === undefined || isReplaced) await rename(source, target);
-    else if (kind === "folder" && present === "folder") {
-      await merge(source, { folder: target, replaces });
-    } else throw new CoterieError("BAD_FILE", `${quotePath(target)} already exists`);
+type Planning = {
+  readonly found: string;
+  readonly job: JobView;
+  readonly out: OutFolder;
+  readonly plan: Plan;
+};
+
+/** Folders of the same name become one. `isMoved` is true inside a folder that moves as a whole. */
+async function planFolder(folder: string, planning: Planning, isMoved = false): Promise<void> {
+  const { found, job, out, plan } = planning;
+  for (const name of await readdir(join(found, folder))) {
+    const path = folder + name;
+    const hash = (await contentOf(join(found, path)))!;
+    const present = isMoved ? undefined : await contentOf(join(out.path, path));
+    if (present !== undefined) refuseDataDir("write", join(out.path, path));
+    if (present === undefined && !isMoved) plan.moves.push(path);
+    if (hash === "folder" && (present ?? hash) === "folder") {
+      await planFolder(`${path}/`, planning, present === undefined);
+    } else if (present === undefined) {
+      plan.files[path] = hash;
+    } else if (present === hash) {
+      // A failed job must not mark a good file as its own.
+      if (job.state !== "succeeded") continue;
+      plan.files[path] = hash;
+      if (out.replaces === "all") plan.moves.push(path);
+    } else if (hash !== "folder" && present !== "folder" && mayReplace(path, present, planning)) {
+      plan.files[path] = hash;
+      plan.moves.push(path);
+    } else plan.taken.push(path);
   }
 }
 
-async function kindOf(path: string): Promise<"folder" | "other" | undefined> {
+function mayReplace(path: string, present: string, { job, out }: Planning): boolean {
+  const origin = out.record.originOf(path, present);
+  if (origin?.isGood === false) return true;
+  if (job.state !== "succeeded") return false;
+  return out.replaces === "all" || (out.replaces === "own" && origin?.name === job.name);
+}
+
+/** A hash of the content, or a word such as `folder`. Undefined if nothing is there. */
+async function contentOf(path: string): Promise<string | undefined> {
   try {
-    return (await lstat(path)).isDirectory() ? "folder" : "other";
+    const found = await lstat(path);
+    if (found.isDirectory()) return "folder";
+    if (found.isSymbolicLink()) return hashOf(await readlink(path));
+    return found.isFile() ? await hashOfFile(path) : "special";
   } catch (error) {
+    if (errnoOf(error) === "EACCES") return "unreadable";
     if (errnoOf(error) !== "ENOENT") throw error;
     return undefined;
   }

@@ -4,10 +4,34 @@ import { memberNames } from "../../../cli/member-names.ts";
 import type { JobView } from "../submitter/routes.ts";
 import { acceptsNoJobs } from "../submitter/why.ts";
 
-/** What the program of a job that has ended wrote, to stdout and stderr as it did. */
-export async function printOutput(call: CommandContext, { id, outcome }: JobView): Promise<void> {
-  if (outcome?.stdout) await printStream(call, id, { stream: "stdout" });
-  if (outcome?.stderr) await printStream(call, id, { stream: "stderr" });
+/** What the program of a job that has ended wrote, to stdout and stderr as it did. With a label, each line begins with it and a tab. */
+export async function printOutput(
+  call: CommandContext,
+  { id, outcome }: JobView,
+  label?: string,
+): Promise<void> {
+  for (const stream of ["stdout", "stderr"] as const) {
+    const output = outcome?.[stream];
+    if (!output) continue;
+    const chunks =
+      "base64" in output ? [Buffer.from(output.base64, "base64")] : outputOf(call, id, { stream });
+    await printChunks(call, stream, label === undefined ? chunks : labelled(chunks, label));
+  }
+}
+
+type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+/** A last line gets its line feed, or the next label would continue it. */
+async function* labelled(chunks: Chunks, label: string): AsyncGenerator<Uint8Array> {
+  const prefix = Buffer.from(`${escapeText(label)}\t`).toString("latin1");
+  let isLineStart = true;
+  for await (const chunk of chunks) {
+    const text = Buffer.from(chunk).toString("latin1");
+    const lines = text.replaceAll(/\n(?!$)/g, () => `\n${prefix}`);
+    yield Buffer.from(isLineStart ? prefix + lines : lines, "latin1");
+    isLineStart = text.endsWith("\n");
+  }
+  if (!isLineStart) yield Buffer.from("\n");
 }
 
 /** Both streams. With `follow` until the job has ended. */
@@ -16,10 +40,9 @@ export async function printStreams(
   id: string,
   options: Omit<StreamOptions, "stream">,
 ): Promise<void> {
-  await Promise.all([
-    printStream(call, id, { stream: "stdout", ...options }),
-    printStream(call, id, { stream: "stderr", ...options }),
-  ]);
+  const print = (stream: StreamOptions["stream"]): Promise<void> =>
+    printChunks(call, stream, outputOf(call, id, { stream, ...options }));
+  await Promise.all([print("stdout"), print("stderr")]);
 }
 
 type StreamOptions = {
@@ -28,15 +51,24 @@ type StreamOptions = {
   readonly signal?: AbortSignal;
 };
 
-async function printStream(
-  { client, io, out }: CommandContext,
+function outputOf(
+  { client }: CommandContext,
   id: string,
   { signal, ...query }: StreamOptions,
-): Promise<void> {
+): Chunks {
   const given = { id, query, ...(signal === undefined ? {} : { signal }) };
-  for await (const chunk of client.streamBytes("GET /v1/jobs/{id}/output", given)) {
-    if (query.stream === "stdout") await out.write(chunk);
-    else io.stderr.write(chunk);
+  return client.streamBytes("GET /v1/jobs/{id}/output", given);
+}
+
+async function printChunks(
+  { io, out }: CommandContext,
+  stream: StreamOptions["stream"],
+  chunks: Chunks,
+): Promise<void> {
+  for await (const chunk of chunks) {
+    if (stream === "stderr") io.stderr.write(chunk);
+    else if (out.readerGone) return;
+    else await out.write(chunk);
   }
 }
 
@@ -46,7 +78,8 @@ const reasonsShown = 4;
 export async function waitingText(call: CommandContext, { id, on }: JobView): Promise<string> {
   const { members, state } = await call.client.request("GET /v1/jobs/{id}/why", { id });
   const delaying = members.filter(({ isDelaying }) => isDelaying);
-  if (state === "running" && delaying.length === 0) return "";
+  // The job may have started or ended since the caller looked.
+  if (state !== "queued" && delaying.length === 0) return "";
   const nameOf = memberNames(members.map(({ peerId, name }) => ({ peerId, name: name ?? "" })));
   const reasons = delaying
     .filter(({ reason }) => reason !== acceptsNoJobs)

@@ -5,6 +5,7 @@
 import { chmod, chown, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errnoOf } from "../../../host/files.ts";
+import { jobLimits } from "../limits.ts";
 import type { JobToRun } from "./executor.ts";
 import { outputScript, scriptWords } from "./output-files.ts";
 import { systemCallFilter } from "./system-calls.ts";
@@ -23,10 +24,14 @@ export type SandboxedJob = Pick<
 
 export const holdDescriptor = 5;
 
-/** Threads count as processes. */
-export const processesMax = 512;
+export const { processesMax } = jobLimits;
 /** Of the user `nobody`, who runs the jobs of a daemon that runs as root. */
 const nobody = 65_534;
+
+/** Who must own what a job is to read or write; undefined if that is the daemon's own user. */
+export function sandboxOwner(): number | undefined {
+  return process.getuid?.() === 0 ? nobody : undefined;
+}
 
 /** What programs need to start, to find their libraries, and to draw text. Nothing here is about this machine or its users. */
 const systemFiles = [
@@ -47,6 +52,7 @@ const systemFiles = [
   "/etc/localtime",
   "/etc/magic",
   "/etc/mime.types",
+  "/etc/os-release",
   "/etc/perl",
   "/etc/python3.11",
   "/etc/python3.12",
@@ -55,13 +61,17 @@ const systemFiles = [
   "/etc/protocols",
   "/etc/R",
   "/etc/services",
+  "/etc/ssl/openssl.cnf",
   "/etc/texmf",
 ];
 
 const syntheticFiles: Readonly<Record<string, string>> = {
-  passwd: "job:x:1000:1000::/tmp:/bin/sh\n",
+  passwd: "job:x:1000:1000:job:/tmp:/bin/sh\n",
   group: "job:x:1000:\n",
-  hosts: "127.0.0.1 localhost\n::1 localhost\n",
+  hostname: "job\n",
+  // Git makes up an address for the user only if the host's full name has a dot.
+  hosts: "127.0.0.1 localhost\n::1 localhost\n127.0.1.1 job.localdomain job\n",
+  "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files\n",
 };
 
 /** Creates what the sandbox needs in the job's folder: the working directory `work`, `tmp`, and files of the system. */
@@ -73,7 +83,7 @@ export async function prepareSandbox(folder: string): Promise<void> {
     await chmod(join(folder, "etc", name), 0o444);
   }
   await writeFile(join(folder, "filter"), systemCallFilter());
-  if (process.getuid?.() !== 0) return;
+  if (sandboxOwner() === undefined) return;
   for (const path of [folder, join(folder, "etc")]) await chmod(path, 0o711);
   for (const name of ["work", "tmp"]) await chown(join(folder, name), nobody, nobody);
 }
@@ -155,6 +165,7 @@ function environmentOptions(programFolders: readonly string[], cpus: number): st
     PATH: [...path, "/usr/local/bin", "/usr/bin", "/bin", "/usr/sbin", "/sbin"].join(":"),
     HOME: "/tmp",
     USER: "job",
+    LOGNAME: "job",
     LANG: "C.UTF-8",
     OMP_NUM_THREADS: String(cpus), // otherwise many programs start a thread for each core
   };

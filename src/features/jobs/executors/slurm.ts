@@ -34,7 +34,8 @@ export type SlurmExecutorOptions = {
 /** A job that has to wait longer may find a faster member. */
 const pendingMsMax = 3_600_000;
 /** Such a job would also delay others. https://slurm.schedmd.com/job_reason_codes.html */
-const hopelessReasons = /^(?:BadConstraints|Invalid|JobHeld|Partition)|PerJobLimit$| held$/;
+export const hopelessReasons =
+  /^(?:AccountNotAllowed|BadConstraints|Invalid|JobHeld|MaxMemPerLimit|Partition|QOSMin|QOSNotAllowed)|Per(?:Job|Node)(?:Limit)?$| held$/;
 /** Slurm knows best how a job ended, but learns it late if its controller was down. */
 const endedPollsMax = 3;
 /** How the cluster can end a job that has done nothing wrong. */
@@ -94,7 +95,8 @@ class SlurmExecutor implements Executor {
   async #examine(): Promise<ExecutorReport> {
     try {
       const nodes = await findNodes();
-      if (nodes.length === 0) return refusal("no node of the cluster is up");
+      if (nodes.length === 0)
+        return refusal("no node of the cluster is up in the partition for jobs");
       const cpus = nodes.reduce((sum, node) => sum + node.cpus, 0);
       const memoryBytes = nodes.reduce((sum, node) => sum + node.memoryBytes, 0);
       return { problem: null, cpus, memoryBytes, limits: clusterLimits };
@@ -201,15 +203,29 @@ class SlurmExecutor implements Executor {
   }
 }
 
-async function findNodes(): Promise<{ cpus: number; memoryBytes: number }[]> {
+async function findNodes(): Promise<ClusterNode[]> {
   const states = "--states=idle,mixed,allocated";
-  const words = ["--Node", "--noheader", "--responding", states, "--format=%N|%c|%m"];
-  const text = await runSlurmCommand("sinfo", words);
-  const lines = new Set(text.split("\n").filter(Boolean)); // a node has a line for each partition
-  return Array.from(lines, (line) => {
-    const [, cpus, mebibytes] = line.split("|");
-    return { cpus: Number(cpus), memoryBytes: Number(mebibytes) * 2 ** 20 };
-  });
+  const words = ["--Node", "--noheader", "--responding", states, "--format=%N|%c|%m|%P"];
+  return usableNodes(await runSlurmCommand("sinfo", words), process.env["SBATCH_PARTITION"]);
+}
+
+type ClusterNode = { readonly cpus: number; readonly memoryBytes: number };
+
+/** `sinfo` has a line for each node and partition. Jobs go to the chosen partitions, or else to the one that is marked with a star. */
+export function usableNodes(lines: string, chosen: string | undefined): ClusterNode[] {
+  const rows = lines
+    .split("\n")
+    .filter(Boolean)
+    .map((line) => line.split("|"));
+  const isUsed = ([, , , partition = ""]: readonly string[]): boolean =>
+    chosen ? chosen.split(",").includes(partition.replace(/\*$/, "")) : partition.endsWith("*");
+  // Without a default, a plugin of the cluster chooses the partition.
+  const used = chosen || rows.some(isUsed) ? rows.filter(isUsed) : rows;
+  const nodes = used.map(
+    ([name, cpus, mebibytes]) =>
+      [name, { cpus: Number(cpus), memoryBytes: Number(mebibytes) * 2 ** 20 }] as const,
+  );
+  return [...new Map(nodes).values()];
 }
 
 function refusal(problem: string): ExecutorReport {

@@ -76,7 +76,11 @@ export async function* submitJobs(
     if (!isAbsolute(path) || path.includes("\0")) {
       throw new CoterieError("BAD_REQUEST", `${quotePath(path)} is not an absolute path`);
     }
-    const content = await deps.content.add(path, signal, { followsLinks: true, onLeftOut });
+    const content = await deps.content.add(path, signal, {
+      followsLinks: true,
+      keepsMetadata: true,
+      onLeftOut,
+    });
     deps.uses.add([content]);
     return content;
   };

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { raceSignal } from "../../../core/concurrency.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import type { ContentStore } from "../../content-store.ts";
+import { sandboxOwner } from "../executors/sandbox.ts";
 import { roomOnDisk } from "../executors/usage.ts";
 import type { JobSpec } from "../protocol.ts";
 
@@ -79,7 +80,12 @@ export class InputCache {
       entry.bytes += bytes;
       roomOnDisk(folder);
     };
-    entry.ready = content.write(cid, join(folder, cid), { holders: [holder], onWritten, signal });
+    entry.ready = content.write(cid, join(folder, cid), {
+      holders: [holder],
+      onWritten,
+      owner: sandboxOwner(),
+      signal,
+    });
     entry.ready.then(
       () => entry.uses--,
       () => this.#entries.get(cid) === entry && this.#entries.delete(cid),

@@ -1,6 +1,7 @@
 import { type Static, Type } from "typebox";
 import { jsonReply } from "../../../api/reply.ts";
 import { defineRoute, type Reply } from "../../../api/route.ts";
+import { humanBytes } from "../../../cli/format.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { type Lending, LendingSettings } from "./lending.ts";
 import type { LocalWorker } from "./local-worker.ts";
@@ -56,12 +57,15 @@ export function lendingRoutes(
 ) {
   const reply = async (): Promise<Reply> => {
     const { limits, problem } = await localWorker.examine();
+    const diskText = `${humanBytes(Math.max(0, localWorker.resultBytesLeft()))} for each job, from a quarter of files.quota`;
     const view: LendingView = {
       settings: lending.settings ?? null,
       ...localWorker.capacity(),
       problem: lending.problem ?? problem,
       pause: localWorker.pauseReason,
-      limits: [...limits],
+      limits: limits.map((one) =>
+        one.limit === "disk" ? { ...one, detail: `${diskText}; ${one.detail}` } : one,
+      ),
       jobs: localWorker.running().map(({ report, spec, startedAt, submitter }) => {
         const { command, cpus, memoryBytes } = spec;
         const name = members.name(submitter) ?? null;

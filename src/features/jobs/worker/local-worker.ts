@@ -257,7 +257,7 @@ export class LocalWorker {
         id,
         spec,
         submitter,
-        diskBytes: this.#resultBytesLeft(),
+        diskBytes: this.resultBytesLeft(),
         isUnsandboxed: this.#report.problem !== null && lending.isUnsandboxedFor(submitter),
         onRunning: () => this.#update(id, runningState(this.pauseReason)),
       };
@@ -354,7 +354,7 @@ export class LocalWorker {
   #problem(submitter: PeerId): string | null {
     if (this.#isDraining) return "its daemon is stopping";
     if (this.#pause !== undefined) return this.#pause.reason;
-    if (this.#resultBytesLeft() <= 0) return "its disk is full of uncollected results";
+    if (this.resultBytesLeft() <= 0) return "its disk is full of uncollected results";
     const waiting = [...this.#attempts.values()].filter((one) => {
       return one.submitter === submitter && one.endedAt !== undefined;
     });
@@ -362,7 +362,8 @@ export class LocalWorker {
     return null;
   }
 
-  #resultBytesLeft(): number {
+  /** How much the next job may write. */
+  resultBytesLeft(): number {
     const quota = parseByteSize(this.#deps.config().files.quota) ?? 0;
     const results = [...this.#attempts.values()].flatMap(({ report }) => {
       const { files, stderr, stdout } = report.outcome ?? {};

@@ -11,6 +11,7 @@ import { errnoOf } from "../../../host/files.ts";
 import type { Content, ContentStore } from "../../content-store.ts";
 import type { Executor, ExecutorReport, JobExit, JobToRun } from "../executors/executor.ts";
 import { removeJobFolder } from "../executors/job-folder.ts";
+import { diskReason } from "../executors/usage.ts";
 import { InputCache } from "./input-cache.ts";
 import { jobLimits } from "../limits.ts";
 import { followFile } from "./output-reader.ts";
@@ -32,6 +33,8 @@ type WorkplaceDeps = {
 };
 
 export const inputsFolder = "inputs";
+/** The exit code of a program that SIGXFSZ has ended. */
+const fileTooLarge = 153;
 
 export class Workplace {
   readonly #deps: WorkplaceDeps;
@@ -95,7 +98,10 @@ export class Workplace {
       if (stdin >= 0) await linkStdin(inputs.splice(stdin, 1)[0]!.path, folder);
       onRunning();
       const exit = await executor.run({ ...job, ...spec, id, folder, inputs }, signal);
-      return await collect(content, folder, exit, signal);
+      // The kernel ends a program that makes one file too large, before any measurement sees that.
+      const reason =
+        exit.reason ?? (exit.exitCode === fileTooLarge ? diskReason(job.diskBytes) : null);
+      return await collect(content, folder, { ...exit, reason }, signal);
     } finally {
       await this.#cleanUp(() => removeFolder(folder));
       await this.#cleanUp(() => this.#inputs.release(used));

@@ -1,0 +1,66 @@
+/** A job's key says what it computes: it is the hash of its command and of the content of its inputs. Limits and file times are no part of it. */
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { readdir, realpath, stat } from "node:fs/promises";
+import { basename, join } from "node:path";
+import type { Client } from "../../../client/client.ts";
+import { DataDirGuard } from "../../../host/data-dir/guard.ts";
+import { errnoOf, pathError } from "../../../host/files.ts";
+import type { JobRequest } from "../submitter/submit.ts";
+import { isCid } from "./job-requests.ts";
+
+export function hashOf(value: unknown): string {
+  return createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 32);
+}
+
+export async function hashOfFile(path: string): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
+  return hash.digest("hex").slice(0, 32);
+}
+
+/** Inputs that several jobs have in common are read once. Throws `BAD_FILE`. */
+export async function keysOf(client: Client, requests: readonly JobRequest[]): Promise<string[]> {
+  const guard = new DataDirGuard();
+  const known = new Map<string, string>();
+  const hashOfInput = async (input: NonNullable<JobRequest["inputs"]>[number]): Promise<string> => {
+    if ("path" in input)
+      return hashOf([input.name ?? basename(input.path), await describe(input.path, guard, [])]);
+    if (isCid(input.share)) return input.share;
+    const { shares } = await client.request("GET /v1/shares/{name}", { name: input.share });
+    return hashOf([input.share, shares.map(({ root }) => root)]);
+  };
+  const keys: string[] = [];
+  for (const { command, inputs = [] } of requests) {
+    const hashes: string[] = [];
+    for (const input of inputs) {
+      const id = JSON.stringify(input);
+      if (!known.has(id)) known.set(id, await hashOfInput(input));
+      hashes.push(known.get(id)!);
+    }
+    keys.push(hashOf([command, hashes]));
+  }
+  return keys;
+}
+
+/** It follows links, as the daemon does. What that leaves out or refuses is described as null. */
+async function describe(
+  path: string,
+  guard: DataDirGuard,
+  above: readonly string[],
+): Promise<unknown> {
+  try {
+    const found = await stat(path);
+    if (guard.covers(path)) return null;
+    if (found.isFile()) return [await hashOfFile(path), found.mode & 0o100];
+    const real = await realpath(path);
+    if (!found.isDirectory() || above.includes(real)) return null;
+    const entries: unknown[] = [];
+    for (const name of (await readdir(path)).toSorted())
+      entries.push([name, await describe(join(path, name), guard, [...above, real])]);
+    return hashOf(entries);
+  } catch (error) {
+    if (errnoOf(error) === "ENOENT" || errnoOf(error) === "ELOOP") return null;
+    throw pathError("read", path, error, "BAD_FILE");
+  }
+}

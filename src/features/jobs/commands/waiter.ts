@@ -1,0 +1,219 @@
+/** Waits for the jobs of one `coterie run`. Prints the output of each, and places its files, once it has ended. */
+import type { CommandContext } from "../../../cli/context.ts";
+import { plural } from "../../../cli/format.ts";
+import { ProgressLine } from "../../../cli/output.ts";
+import { requestNames } from "../../../cli/request-names.ts";
+import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts";
+import { type ResultPart, storedParts } from "../submitter/job.ts";
+import type { JobView } from "../submitter/routes.ts";
+import type { Batch } from "./batch.ts";
+import type { Hashes } from "./batch-record.ts";
+import { limitAdvice } from "./limit-advice.ts";
+import { type OutFolder, placeFiles } from "./place-files.ts";
+import { printOutput, printStreams, waitingText } from "./print-job.ts";
+
+export type Delivery = {
+  readonly batch: Batch | undefined;
+  readonly folder: OutFolder | undefined;
+  readonly label?: boolean;
+  readonly keepOrder?: boolean;
+};
+
+/** Resolves with false if what was written has not left this process, as when the reader of a pipe has gone. */
+function isFlushed(stream: NodeJS.WriteStream): Promise<boolean> {
+  return new Promise((done) => stream.write("", (error) => done(!error)));
+}
+
+const reasonsEveryMs = 2_000;
+
+export class Waiter {
+  readonly #call: CommandContext;
+  readonly #delivery: Delivery;
+  /** In the order of their inputs. */
+  readonly #jobs: Map<string, JobView>;
+  /** The ids of the jobs that have yet to be delivered, in the same order. */
+  readonly #undelivered: Set<string>;
+  readonly #progress: ProgressLine;
+  /** Jobs that failed, or whose files could not be put into the folder. */
+  #failures = 0;
+  /** What a single job writes is printed at once on a terminal. */
+  #live: Promise<void> | undefined;
+  /** What was said last about jobs that wait. */
+  #waitingFor = "";
+
+  constructor(call: CommandContext, jobs: readonly JobView[], delivery: Delivery) {
+    this.#call = call;
+    this.#delivery = delivery;
+    this.#jobs = new Map(jobs.map((job) => [job.id, job]));
+    this.#undelivered = new Set(this.#jobs.keys());
+    this.#progress = new ProgressLine(call.io.stderr);
+  }
+
+  /** True if a batch has nothing to deliver but output, and nobody reads that any more. */
+  get isPointless(): boolean {
+    const { batch, folder } = this.#delivery;
+    return batch !== undefined && folder === undefined && this.#call.out.readerGone;
+  }
+
+  unfinished(): JobView[] {
+    return [...this.#jobs.values()].filter(({ endedAt }) => endedAt === null);
+  }
+
+  /** Resolves early if the signal aborts, or once it is pointless. */
+  async wait(stopped: AbortSignal): Promise<void> {
+    const [first] = this.#jobs.values();
+    // elsewhere the output must not begin again if the job does
+    if (this.#jobs.size === 1 && this.#call.out.tty && !this.#delivery.label)
+      this.#live = printStreams(this.#call, first!.id, { follow: true, signal: stopped });
+    this.#live?.catch(() => undefined); // awaited when the job has ended
+    const reasons = setInterval(() => void this.#sayWhyWaiting(), reasonsEveryMs);
+    try {
+      await this.#deliverEnded([...this.#jobs.values()], stopped);
+      for (const [group, jobs] of Map.groupBy(this.unfinished(), (job) => job.group))
+        await this.#follow(group, new Set(jobs.map(({ id }) => id)), stopped);
+    } catch (error) {
+      if (!stopped.aborted) throw error;
+    } finally {
+      clearInterval(reasons);
+      this.#progress.clear();
+    }
+  }
+
+  /** Returns the exit code: that of the program, or one for all of them. `doneBefore` counts what an earlier command delivered. */
+  async finish(doneBefore: number): Promise<number> {
+    const { out } = this.#call;
+    const jobs = [...this.#jobs.values()];
+    if (out.json) await out.printJson({ jobs });
+    if (out.json && this.#delivery.folder === undefined) {
+      // The document is the only delivery.
+      for (const job of jobs)
+        if (job.state === "succeeded") this.#delivery.batch?.onDelivered(job, {});
+    }
+    if (this.#delivery.batch === undefined) return jobs[0]?.outcome?.exitCode || this.#failures;
+    if (this.#failures === 0) return exitCodes.ok;
+    const count = jobs.length + doneBefore;
+    out.note(`${this.#failures} of ${plural(count, "job")} failed`);
+    return this.#failures < count ? exitCodes.partial : exitCodes.error;
+  }
+
+  /** The group of an earlier command may have other jobs besides the awaited ones. */
+  async #follow(group: string, awaited: Set<string>, stopped: AbortSignal): Promise<void> {
+    if (this.isPointless) return;
+    const changes = this.#call.client.stream("GET /v1/job-groups/{group}", {
+      group,
+      signal: stopped,
+    });
+    for await (const job of changes) {
+      if (!awaited.has(job.id)) continue;
+      await this.#sayWhereAgain(job);
+      this.#jobs.set(job.id, job);
+      if (job.endedAt !== null) awaited.delete(job.id);
+      await this.#deliverEnded([job], stopped);
+      if (awaited.size === 0 || this.isPointless) return;
+      this.#showProgress();
+    }
+    throw new CoterieError("SHUTTING_DOWN", "the daemon stopped before the jobs had ended");
+  }
+
+  async #deliverEnded(changed: readonly JobView[], stopped: AbortSignal): Promise<void> {
+    const { keepOrder } = this.#delivery;
+    for (const id of keepOrder ? this.#undelivered : changed.map((job) => job.id)) {
+      const job = this.#jobs.get(id)!;
+      if (this.isPointless || (keepOrder && job.endedAt === null)) return;
+      stopped.throwIfAborted();
+      if (job.endedAt !== null && this.#undelivered.delete(id)) await this.#deliver(job);
+    }
+  }
+
+  async #deliver(job: JobView): Promise<void> {
+    const { io, out } = this.#call;
+    const { batch, label } = this.#delivery;
+    this.#progress.clear();
+    if (this.#live !== undefined) await this.#live;
+    else if (!out.json) await printOutput(this.#call, job, label ? job.name! : undefined);
+    const files = await this.#place(job);
+    const isPrinted = this.#live !== undefined || !out.json;
+    const hasArrived = {
+      files: this.#delivery.folder !== undefined && files !== undefined,
+      stdout: isPrinted && (await isFlushed(io.stdout)) && !out.readerGone,
+      stderr: isPrinted && (await isFlushed(io.stderr)),
+    };
+    if (job.state !== "succeeded" || files === undefined) this.#failures++;
+    else if (hasArrived.stdout || this.#delivery.folder !== undefined)
+      batch?.onDelivered(job, files);
+    await this.#confirmDelivery(job, hasArrived);
+    if (job.state !== "succeeded") await this.#sayWhyFailed(job);
+  }
+
+  /** Resolves with the files that are in the folder now, or with undefined if not all are. */
+  async #place(job: JobView): Promise<Hashes | undefined> {
+    const { client, out } = this.#call;
+    const { folder } = this.#delivery;
+    const files = job.outcome?.files;
+    if (!files) return {};
+    const command = this.#call.commandLine(`share get ${files.cid} -o FOLDER`);
+    if (folder === undefined) {
+      out.noteOnTerminal(`files: ${command}`);
+      return {};
+    }
+    return placeFiles(client, job, folder).catch((error: unknown) => {
+      const { code, message } = toCoterieError(error);
+      const isKeptOut = job.state !== "succeeded" && code === "BAD_FILE";
+      const problem = isKeptOut ? `${message}, and a failed job replaces nothing` : message;
+      out.note(`error: ${prefixOf(job)}${problem}; get its files with: ${command}`);
+      return undefined;
+    });
+  }
+
+  async #sayWhyFailed(job: JobView): Promise<void> {
+    const accepted = job.attempts.findLast(({ state }) => state === "accepted");
+    // the program's own last words are above
+    const problem = accepted?.problem?.replace(/^(exit code \d+): .*/s, "$1") ?? job.state;
+    const where = accepted === undefined ? "" : ` on ${await this.#workerOf(accepted)}`;
+    const advice = limitAdvice(accepted?.problem);
+    this.#call.out.note(`error: ${prefixOf(job)}${problem}${where}${advice ? `; ${advice}` : ""}`);
+  }
+
+  /** Tells the daemon which parts of the result have reached the user, so that it may evict them. */
+  async #confirmDelivery(job: JobView, hasArrived: Record<ResultPart, boolean>): Promise<void> {
+    const parts = storedParts(job).flatMap(({ part }) => (hasArrived[part] ? part : []));
+    if (parts.length === 0) return;
+    // If this fails, as with an older daemon, the result is merely kept for longer.
+    await this.#call.client
+      .request("POST /v1/jobs/{id}/delivered", { id: job.id, json: { parts } })
+      .catch(() => undefined);
+  }
+
+  #showProgress(): void {
+    const { size } = this.#jobs;
+    if (size === 1) return;
+    this.#progress.show(() => {
+      const unfinished = this.unfinished();
+      const running = unfinished.filter(({ state }) => state === "running").length;
+      return `${size - unfinished.length} of ${size} done, ${running} running`;
+    });
+  }
+
+  /** The output of a program that runs again begins again. */
+  async #sayWhereAgain({ attempts, id }: JobView): Promise<void> {
+    const [before, now] = [this.#jobs.get(id)?.attempts.length ?? 0, attempts.length];
+    if (this.#live === undefined || before === 0 || now <= before) return;
+    this.#call.out.note(`the job is being retried on ${await this.#workerOf(attempts.at(-1)!)}`);
+  }
+
+  async #workerOf({ peerId, name }: JobView["attempts"][number]): Promise<string> {
+    return (await requestNames(this.#call))(peerId, name ?? peerId);
+  }
+
+  async #sayWhyWaiting(): Promise<void> {
+    const [job, ...others] = this.unfinished();
+    if (job === undefined || others.some(({ state }) => state !== job.state)) return;
+    const text = await waitingText(this.#call, job).catch(() => this.#waitingFor);
+    if (text !== "" && text !== this.#waitingFor) this.#call.out.noteUnlessJson(text);
+    this.#waitingFor = text;
+  }
+}
+
+function prefixOf({ name }: JobView): string {
+  return name === null ? "" : `${name}: `;
+}
