@@ -126,7 +126,7 @@ async function* measure(one: DaemonProcess, other: DaemonProcess): AsyncGenerato
 
 await withTemporaryFolder(async (folder) => {
   const { one, other } = await launchPair(folder);
-  await report(measure(one, other), { json: false }).finally(() =>
-    Promise.all([one.kill(), other.kill()]),
-  );
+  await using stack = new AsyncDisposableStack();
+  for (const daemon of [one, other]) stack.defer(() => daemon.kill());
+  await report(measure(one, other), { json: false });
 });

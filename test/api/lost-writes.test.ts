@@ -33,9 +33,11 @@ let writes: RouteName[] = [];
 beforeAll(async () => {
   using folder = folderOfFile();
   const daemon = await launchDaemon({ dataDir: join(folder.path, "node") });
-  const { paths } = (await daemon.client
-    .request("GET /v1/openapi.json")
-    .finally(() => daemon.kill())) as { paths: Record<string, object> };
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => daemon.kill());
+  const { paths } = (await daemon.client.request("GET /v1/openapi.json")) as {
+    paths: Record<string, object>;
+  };
   const names = Object.entries(paths).flatMap(([path, operations]) =>
     Object.keys(operations).map((method) => `${method.toUpperCase()} ${path}` as RouteName),
   );

@@ -248,8 +248,7 @@ export class Machines {
   /** Lets time pass until the work has ended. */
   async finish<T>(work: Promise<T>): Promise<T> {
     let isDone = false;
-    const done = (): boolean => (isDone = true);
-    work.then(done, done);
+    void Promise.allSettled([work]).then(() => (isDone = true));
     await this.time.runUntil(this.time.nowMs + 600_000, () => isDone);
     if (!isDone) throw new Error("a command has not ended in ten minutes");
     return work;

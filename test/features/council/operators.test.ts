@@ -19,7 +19,7 @@ async function foundCouncil<const Names extends readonly string[]>(
   context: TestContext,
   names: Names,
   build?: string,
-) {
+): Promise<{ [Index in keyof Names]: Laptop }> {
   const group = await foundGroup(context, names, { ...ports, ...(build && { build }) });
   const [first, ...others] = (group as readonly Laptop[]).map(({ daemon }) => daemon);
   await createCouncil(first!, ...others);

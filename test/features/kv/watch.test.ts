@@ -184,9 +184,7 @@ describe("watch", () => {
   });
 
   test("passes an overwritten change only once a power failure cannot bring it back", async () => {
-    const put = (key: string) =>
-      client.request("PUT /v1/kv/{ns}/{key}", { ns, key, ...valueBody(text("v")) });
-    for (const key of ["a", "b", "a"]) await put(key);
+    for (const key of ["a", "b", "a"]) await put(key, 1);
     const flushed = vi.spyOn(fixture.context.state.signed as Store, "flushed");
     onTestFinished(() => flushed.mockRestore());
     const options = { prefix: "", cursor: "0", types: undefined };
@@ -196,7 +194,7 @@ describe("watch", () => {
 
     const events = watch();
     expect((await events.next()).value).toHaveLength(2);
-    await put("a");
+    await put("a", 2);
     // A reader that has seen what a change overwrites does not wait for the disk.
     fixture.context.state.seal();
     const waits = vi.spyOn(fixture.context.state, "flushSuperseded");

@@ -122,7 +122,7 @@ function resumeWords(call: CommandContext, words: readonly string[], options: Ru
     out: options.out,
     on: options.on,
     cpus: options.cpus,
-    memory: options.memory,
+    memory: options.memory && `${options.memory}B`,
     retries: options.retries,
     timeout: timeout && `${timeout}ms`,
   };
