@@ -118,6 +118,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   folders: ["files", "losses", "namespaces", "sync"],
   health: ["folders", "sync"],
   hooks: ["events", "folders", "health"],
+  council: ["losses"],
   jobs: ["council", "files"],
   kv: ["sync"],
   losses: ["sync"],
@@ -169,7 +170,7 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
 
 /** Where clocks, timers and randomness may be touched: in the host, in programs of their own, and in the browser. */
 const impure =
-  /^(?:src\/host\/|src\/cli\/|src\/api\/client|src\/(?:client\/follow|yjs)\.ts|src\/(?:pages\/shared|features\/ui\/page)\/|testnet\/)|^src\/features\/[\w-]+\/(?:commands\/)?(?:[\w-]*commands?|lifecycle|status|doctor)\.ts$/;
+  /^(?:src\/host\/|src\/cli\/|src\/api\/client|src\/(?:client\/follow|yjs)\.ts|src\/(?:pages\/shared|features\/ui\/page)\/|testnet\/)|^src\/features\/[\w-]+\/(?:commands\/)?(?:[\w-]*commands?|lifecycle|status|doctor|waiter)\.ts$/;
 const impurities =
   /\bDate\.now\b|\bnew Date\(\)|\bDate\(\)|\bset(?:Timeout|Interval|Immediate)\b|\bperformance\b|\bMath\.random\b|\brandom(?:Bytes|UUID|Int|Fill\w*)\b|\bgetRandomValues\b|\bgenerateKey\w*|\bAbortSignal\.timeout\b|\bhrtime\b|["']node:(?:timers|perf_hooks)\b/g;
 

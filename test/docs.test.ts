@@ -87,3 +87,21 @@ test("the pages in docs/reference are what npm run reference writes", async () =
     expect(readFileSync(join(root, "docs/reference", name), "utf8"), name).toBe(text);
   }
 });
+
+test("the page of dependencies says which of them are in the bundle", () => {
+  const read = (path: string): string => readFileSync(join(root, path), "utf8");
+  const { components } = JSON.parse(read("dist/sbom.cdx.json")) as {
+    components: { name: string }[];
+  };
+  const { devDependencies } = JSON.parse(read("package.json")) as { devDependencies: object };
+  const [, runTime = "", development = ""] = read("docs/internals/dependencies.md").split(
+    /^## (?:Run time|Development)$/m,
+  );
+  const isIn = (section: string, name: string): boolean =>
+    section.split("\n").some((line) => line.split("|")[1]?.includes(`\`${name}\``));
+  const misplaced = Object.keys(devDependencies).filter((name) => {
+    const isBundled = components.some((component) => component.name === name);
+    return isBundled ? !isIn(runTime, name) : !isIn(runTime + development, name);
+  });
+  expect(misplaced).toEqual([]);
+});

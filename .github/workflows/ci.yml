@@ -19,6 +19,8 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0 # The long tests build earlier releases from their commits.
       - uses: actions/setup-node@v7
         with:
           node-version: 20 # the oldest that can install Coterie; npm ci adds the pinned one

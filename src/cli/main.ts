@@ -70,10 +70,11 @@ export function createProgram({ groups, synonyms }: CommandList, io: Io): Comman
       "coterie up",
       "coterie invite",
       "coterie join",
-      "coterie status",
       "coterie kv put hello world",
       "coterie folder add ~/notes",
       "coterie testnet up",
+      "coterie status",
+      "coterie testnet partition-test",
       "coterie help kv put",
     )
     .synonyms(synonyms)

@@ -145,6 +145,16 @@ export const commands: CommandList = {
       ],
     },
     {
+      title: "Testnets and partition tests",
+      commands: [
+        {
+          name: "testnet",
+          summary: "run a local test network and inject faults",
+          load: async () => (await import("../../testnet/main.ts")).testnetCommands,
+        },
+      ],
+    },
+    {
       title: "Shared state",
       commands: [
         {
@@ -287,11 +297,6 @@ export const commands: CommandList = {
     {
       title: "More",
       commands: [
-        {
-          name: "testnet",
-          summary: "run a local test network and inject faults",
-          load: async () => (await import("../../testnet/main.ts")).testnetCommands,
-        },
         {
           name: "version",
           summary: "print the version",

@@ -45,7 +45,12 @@ export function councilCommands(council: Command): void {
     .option("-y, --yes", "do not ask, even if changes may be lost")
     .examples("coterie council recover main --voters falcon,robin,wren")
     .run(async (call, name: string, { voters, ...options }: RecoverOptions) => {
-      const recovered = await recover(call, name, votersOption("recover", name, voters), options);
+      const recovered = await recover(
+        call,
+        name,
+        votersOption(`coterie council recover ${name}`, voters),
+        options,
+      );
       if (recovered !== null && !call.out.json) await printCouncils(call.out, [recovered]);
     });
   council
@@ -57,9 +62,9 @@ export function councilCommands(council: Command): void {
 
 const membersOf = (text: string): string[] => text.split(",").map((word) => word.trim());
 
-function votersOption(verb: string, council: string, voters: string | undefined): string[] {
+function votersOption(command: string, voters: string | undefined): string[] {
   if (voters !== undefined) return membersOf(voters);
-  const hint = `for example: coterie council ${verb} ${council} --voters falcon,owl,heron`;
+  const hint = `for example: ${command} --voters falcon,owl,heron`;
   throw new CoterieError("USAGE", "--voters is missing", { hint });
 }
 
@@ -68,7 +73,7 @@ async function create(
   council: string,
   { voters, replace = false }: { readonly voters?: string; readonly replace?: boolean },
 ): Promise<void> {
-  const json = { voters: votersOption("create", council, voters), replace };
+  const json = { voters: votersOption(`coterie council create ${council}`, voters), replace };
   await printCouncils(out, [
     await client.request("POST /v1/councils/{council}", { council, json }),
   ]);
@@ -172,7 +177,7 @@ async function listRegisters(
       "GET /v1/councils/{council}/registers",
       { council, query },
     );
-    registers.push(...page.items);
+    for (const item of page.items) registers.push(item);
     after = page.next;
   } while (after !== null);
   if (out.json) return out.printJson({ registers });

@@ -58,7 +58,7 @@ export async function keysOf(
   for (;;) {
     const listed = await links.ask(peer, "list", { ...question, after: keys.at(-1) ?? "" });
     if (listed.length === 0) return keys;
-    keys.push(...listed);
+    for (const key of listed) keys.push(key);
   }
 }
 
@@ -70,7 +70,7 @@ export async function mapRegisters<T>(
   const results: T[] = [];
   for (let at = 0; at < keys.length; at += councilLimits.registersAtOnce) {
     const batch = keys.slice(at, at + councilLimits.registersAtOnce);
-    results.push(...(await Promise.all(batch.map(work))));
+    for (const result of await Promise.all(batch.map(work))) results.push(result);
   }
   return results;
 }

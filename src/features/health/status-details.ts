@@ -14,6 +14,7 @@ import { summaryText } from "../folders/summary-text.ts";
 import { namesText } from "../sync/text.ts";
 import { copyLines } from "./copies-text.ts";
 import { problemsOf } from "./status-problems.ts";
+import { summaryStyle } from "./summary-style.ts";
 
 const titleColumns = 10;
 const itemsMax = 2;
@@ -189,7 +190,7 @@ export function statusPage(health: Health, status: Status, look: PageLayout): st
     ),
   ];
   return [
-    look.paint(health.healthy ? "green" : "red", verdict),
+    look.paint(summaryStyle(health), verdict),
     look.paint("bold", truncate(head, look.columns)),
     ...lines,
   ];

@@ -10,6 +10,7 @@ import { ownCopyLines, standingText } from "./copies-text.ts";
 import type { Health, MemberStanding, Status } from "./schema.ts";
 import type { PageLayout } from "./status-details.ts";
 import { problemsOf } from "./status-problems.ts";
+import { summaryStyle } from "./summary-style.ts";
 
 export type Overview = {
   readonly health: Health;
@@ -33,9 +34,7 @@ export function overviewLines(overview: Overview, look: Layout): string[] {
   const { name, network, uptimeMs, version } = status;
   const about = `${name} in network ${network.name}, up ${humanDuration(uptimeMs)}, coterie ${version}`;
   const head = [
-    ...wrap(escapeText(health.summary), columns).map((line) =>
-      paint(health.healthy ? "green" : "red", line),
-    ),
+    ...wrap(escapeText(health.summary), columns).map((line) => paint(summaryStyle(health), line)),
     ...wrap(escapeText(about), columns).map((line) => paint("dim", line)),
   ];
   const copies = ownCopyLines(health.copies)

@@ -64,7 +64,9 @@ async function exportLines(
   if (file === undefined || file === "-") return exportToStdout(out, chunks);
   const bytes = await writeChunksToFile(call, chunks, file);
   if (out.json) await out.printJson({ file, bytes });
-  else out.noteOnTerminal(`wrote ${humanBytes(bytes)} to ${file}`);
+  else if (/\.(?:csv|tsv|env|properties)$/i.test(file))
+    out.note(`warning: ${file} has JSON lines, the only format that kv export writes`);
+  else out.noteOnTerminal(`wrote ${humanBytes(bytes)} of JSON lines to ${file}`);
 }
 
 const otherTypes = {

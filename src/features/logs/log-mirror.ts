@@ -12,7 +12,7 @@ export class LogMirror {
   readonly #items: UpdateItems;
   /** The application's updates that wait, and the items that are being appended. */
   #updates: Uint8Array[] = [];
-  readonly #appending: Uint8Array[] = [];
+  #appending: Uint8Array[] = [];
 
   constructor({ gc }: Y.Doc) {
     this.#mirror = new Y.Doc({ gc });
@@ -56,7 +56,7 @@ export class LogMirror {
   /** The item to append next, until `confirm` is called. All updates that wait are merged into it. */
   next(): Uint8Array | undefined {
     if (this.#appending.length === 0 && this.#updates.length > 0) {
-      this.#appending.push(...this.#items.encode(mergeAll(this.#updates)));
+      this.#appending = this.#items.encode(mergeAll(this.#updates));
       this.#updates = [];
     }
     return this.#appending[0];

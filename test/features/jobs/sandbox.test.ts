@@ -56,7 +56,9 @@ describe("a job in a sandbox cannot", () => {
 
   test("see other processes, users or names of the machine", async () => {
     expect(await printed("cat /proc/[0-9]*/comm")).toBe("bwrap\nsh\n");
-    expect(await printed("cat /etc/passwd; uname -n")).toBe("job:x:1000:1000::/tmp:/bin/sh\njob\n");
+    expect(await printed("cat /etc/passwd; uname -n")).toBe(
+      "job:x:1000:1000:job:/tmp:/bin/sh\njob\n",
+    );
     const places = "/home /root /run /var /sys /boot /etc/shadow /etc/hostname /etc/machine-id";
     expect(await printed(`ls -d ${places} 2>/dev/null`)).toBe("");
   });

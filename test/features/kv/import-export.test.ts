@@ -370,7 +370,9 @@ test("an export whose store fails midway breaks off instead of looking complete"
   const range = store.range.bind(store);
   let reads = 0;
   vi.spyOn(store, "range").mockImplementation((options) => {
-    if (++reads > 3) throw new Error("disk gone");
+    // Background work reads the store too.
+    const isOfExport = Buffer.from(options.from).includes("n\0");
+    if (isOfExport && ++reads > 3) throw new Error("disk gone");
     return range(options);
   });
   await expect(dump()).rejects.toMatchObject({ code: "UNREACHABLE" });

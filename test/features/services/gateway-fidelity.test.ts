@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
+import { networkInterfaces } from "node:os";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { servicesSummary } from "../../../src/features/services/status.ts";
@@ -93,13 +94,18 @@ test("a program that does not answer a GET is asked once more, not for ever", as
   expect(program.seen.connections).toBe(2);
 });
 
-test.each(["127.0.0.1", "::1"])("localhost leads to a program that listens on %s", async (host) => {
-  const server = createServer((_request, response) => response.end("here")).listen(0, host);
-  onTestFinished(() => void server.close());
-  await once(server, "listening");
-  const { provider, gateway } = await web(() => undefined);
-  const tcp = `localhost:${(server.address() as AddressInfo).port}`;
-  await provider.expose("vite", { tcp, http: true, allow: ["all"], health: "http:/" });
-  expect((await fetchBy(gateway, "vite")).body).toBe("here");
-  expect(provider.provider.isUp("vite")).toBe(true);
-});
+test.for(["127.0.0.1", "::1"])(
+  "localhost leads to a program that listens on %s",
+  async (host, { skip }) => {
+    const addresses = Object.values(networkInterfaces()).flat();
+    skip(!addresses.some((each) => each?.address === host), `this machine has no address ${host}`);
+    const server = createServer((_request, response) => response.end("here")).listen(0, host);
+    onTestFinished(() => void server.close());
+    await once(server, "listening");
+    const { provider, gateway } = await web(() => undefined);
+    const tcp = `localhost:${(server.address() as AddressInfo).port}`;
+    await provider.expose("vite", { tcp, http: true, allow: ["all"], health: "http:/" });
+    expect((await fetchBy(gateway, "vite")).body).toBe("here");
+    expect(provider.provider.isUp("vite")).toBe(true);
+  },
+);

@@ -18,7 +18,7 @@ import {
 } from "../../../src/host/process/process-tree.ts";
 import { fromPs } from "../../../src/host/platform/unix-process-table.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { failsUnderWine, needsUnix } from "../../support/skipping.ts";
+import { failsUnderWine, needsProgram, needsUnix } from "../../support/skipping.ts";
 import { isWindows } from "../../../src/host/platform/os.ts";
 import { nodeCommand } from "../../support/fake-programs.ts";
 
@@ -110,11 +110,12 @@ test("a process that has ended does not run, even while nobody collects it", asy
 
 test("no process is found under an id that none has", () => {
   expect(identify(2 ** 30)).toBeUndefined();
-  if (!isWindows) expect(fromPs(["-p", String(2 ** 30)])).toEqual([]);
 });
 
-test("where there is no /proc, ps tells when a process started", () => {
+test("where there is no /proc, ps tells when a process started", (context) => {
   needsUnix("process groups");
+  needsProgram(context, "ps");
+  expect(fromPs(["-p", String(2 ** 30)])).toEqual([]);
   const { identity } = startScript("");
   const startedAt = (pid: number) => fromPs(["-p", String(pid)])[0]?.startedAt;
   const first = startedAt(identity.pid);
@@ -123,8 +124,9 @@ test("where there is no /proc, ps tells when a process started", () => {
   expect(startedAt(process.ppid)).not.toBe(first);
 });
 
-test("where there is no /proc, ps tells which processes carry a mark", async () => {
+test("where there is no /proc, ps tells which processes carry a mark", async (context) => {
   needsUnix("process groups");
+  needsProgram(context, "ps");
   const command = [process.execPath, "-e", "console.log(); setTimeout(() => {}, 60000)"];
   const { child, tree } = startRecorded(
     command,

@@ -68,7 +68,6 @@ const systemFiles = [
 const syntheticFiles: Readonly<Record<string, string>> = {
   passwd: "job:x:1000:1000:job:/tmp:/bin/sh\n",
   group: "job:x:1000:\n",
-  hostname: "job\n",
   // Git makes up an address for the user only if the host's full name has a dot.
   hosts: "127.0.0.1 localhost\n::1 localhost\n127.0.1.1 job.localdomain job\n",
   "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files\n",

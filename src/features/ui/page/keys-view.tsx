@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { humanAgo } from "../../../cli/format.ts";
+import { escapeText, humanAgo, humanDuration } from "../../../cli/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
 import { replaceAddress, type ViewProps } from "./address.ts";
 import { Contents, hasContents } from "./contents.tsx";
@@ -162,12 +162,12 @@ type KeyRowProps = {
 };
 
 function KeyRow({ item, members, isOpen, toggle }: KeyRowProps): JSX.Element {
-  const { key, type, value, author, writtenAt } = item;
+  const { key, type, value, author, writtenAt, expiresAt } = item;
   return (
     <tr>
       <th scope="row">
         <button type="button" aria-expanded={isOpen} onClick={toggle}>
-          {key}
+          {escapeText(key)}
         </button>
       </th>
       <td>
@@ -178,6 +178,9 @@ function KeyRow({ item, members, isOpen, toggle }: KeyRowProps): JSX.Element {
       <td>
         {author !== null && nameOf(author, members)}
         {writtenAt !== null && <small>{humanAgo(writtenAt)}</small>}
+        {expiresAt !== undefined && (
+          <small>expires in {humanDuration(Math.max(0, expiresAt - Date.now()))}</small>
+        )}
       </td>
     </tr>
   );

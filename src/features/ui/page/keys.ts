@@ -1,4 +1,5 @@
 /** Lists the keys of a namespace with their values, whatever their type. */
+import { escapeBlock } from "../../../cli/format.ts";
 import type { MemberView } from "../messages.ts";
 import { client } from "./client.ts";
 
@@ -12,6 +13,7 @@ export type Key = {
   readonly author: string | null;
   /** Unix ms. */
   readonly writtenAt: number | null;
+  readonly expiresAt?: number | undefined;
 };
 
 /** What it takes to show the details of a key. */
@@ -30,6 +32,7 @@ export type Written = {
   readonly valueBase64?: string;
   readonly author: string;
   readonly writtenAt: number;
+  readonly expiresAt?: number;
 };
 type WrittenRecord = Omit<Written, "value"> & {
   readonly key: string;
@@ -73,8 +76,8 @@ export async function listKeys(
 }
 
 function writtenKey(key: string, type: string, written: Written): Key {
-  const { author, writtenAt } = written;
-  return { key, type, value: valueText(written), author, writtenAt };
+  const { author, expiresAt, writtenAt } = written;
+  return { key, type, value: valueText(written), author, writtenAt, expiresAt };
 }
 
 function concurrentKey({ key, values }: { key: string; values: readonly Written[] }): Key {
@@ -86,7 +89,7 @@ function concurrentKey({ key, values }: { key: string; values: readonly Written[
 
 function recordKey(record: WrittenRecord): Key {
   const fields = Object.entries(record.fields).map(
-    ([name, field]) => `${name}=${valueText(field)}`,
+    ([name, field]) => `${escapeBlock(name)}=${valueText(field)}`,
   );
   return writtenKey(record.key, "record", { ...record, value: fields.join("  ") });
 }
@@ -97,5 +100,5 @@ function namedKey(key: string, type: string): Key {
 
 export function valueText({ value, valueBase64 }: Written): string {
   const text = typeof value === "string" ? value : (JSON.stringify(value) ?? `${valueBase64}`);
-  return text.length > valueCharsMax ? `${text.slice(0, valueCharsMax)}...` : text;
+  return escapeBlock(text.length > valueCharsMax ? `${text.slice(0, valueCharsMax)}...` : text);
 }

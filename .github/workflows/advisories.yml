@@ -1,0 +1,21 @@
+# A user's `npm audit` does not see the packages that Coterie bundles, but the lockfile has them all.
+name: Advisories
+
+on:
+  schedule:
+    - cron: "17 4 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  audit:
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 24
+      - run: npm audit --package-lock-only --include=dev
