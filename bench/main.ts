@@ -40,6 +40,7 @@ const measurements: Readonly<Record<string, string>> = {
   "job-overhead": "a command for each file of a folder, on members and here",
   batch: "100 and 1,000 small jobs beside GNU parallel over ssh",
   council: "histories of councils and leases in virtual time, with planted bugs",
+  "council-lives": "restarts, moves, changes of voters and recoveries of councils in virtual time",
   "council-speed": "a council next to etcd: swaps, and writes after a member is killed",
   schedules: "runs of a nightly schedule at the changes of daylight saving time, simulated",
   histories: "the checker of registers, against published verdicts on etcd",

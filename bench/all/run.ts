@@ -103,6 +103,7 @@ const faults: Readonly<Record<string, Step>> = {
   healing: bench("healing"),
   scale: bench("scale"),
   council: bench("council"),
+  "council-lives": bench("council-lives"),
   jobs: bench("jobs --seed 1226"),
   schedules: bench("schedules"),
   "sim-sharded": sim("--sharded --from 40300001 --seeds 5000"),

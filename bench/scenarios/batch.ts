@@ -40,9 +40,14 @@ await withTemporaryFolder(async (folder) => {
     run(process.execPath, [program, "--data-dir", join(folder, name), ...words], { cwd });
   await coterie("other", folder, "lend", "--to", "one", "--cpus", "2", "--when", "always");
   await run("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", join(folder, "key")]);
-  const server = spawn("sh", ["-c", `exec ${sshd} -D -o ListenAddress=127.0.0.1:${sshPort}`], {
-    cwd: folder,
-  });
+  // With another home, the user's shell profile does not slow each session down.
+  const server = spawn(
+    "sh",
+    ["-c", `exec ${sshd} -D -o SetEnv=HOME="$PWD" -o ListenAddress=127.0.0.1:${sshPort}`],
+    {
+      cwd: folder,
+    },
+  );
   stack.defer(() => void server.kill());
   const options = "-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=error";
   const shared = `-o ControlMaster=auto -o ControlPath=${folder}/master -o ControlPersist=5`;
@@ -53,7 +58,8 @@ await withTemporaryFolder(async (folder) => {
       () => false,
     ),
   );
-  mkdirSync(join(folder, "remote"));
+  // The clean-up of each job would remove an empty folder while the next one uses it.
+  mkdirSync(join(folder, "remote", "kept"), { recursive: true });
   printLoad("before");
   for (const count of values.jobs.split(",").map(Number)) {
     const ours = await timed(count, async (cwd) => {

@@ -1,12 +1,11 @@
 /**
- * Checks histories and whole lives of councils in virtual time, and how many it takes to find each planted bug:
+ * Checks histories of councils in virtual time, and how many it takes to find each planted bug:
  * `npm run bench -- council [--histories 1000] [--operations 200] [--voters 5] [--first 1]`. The exit code is 1 if a history is wrong, or if
  * a bug is not found.
  */
 import { parseArgs } from "node:util";
 import { runHistory } from "../../test/features/council/histories.ts";
 import { runLeaseHistory } from "../../test/features/council/lease-histories.ts";
-import { runLife } from "../../test/features/council/lives.ts";
 import { type PlantedBug, plantedBugs } from "../../test/features/council/machines.ts";
 
 const { values } = parseArgs({
@@ -72,19 +71,10 @@ for (const seed of seeds) {
 print(`${count} histories of leases: ${leases.wrong} wrong`);
 print(`programs that ran under a lease: ${leases.runs}, ended because it was lost: ${leases.lost}`);
 
-const lives = { wrong: 0, happened: {} as Record<string, number> };
-for (const seed of seeds) {
-  const { happened, problem } = await runLife(seed);
-  lives.wrong += check(seed, problem);
-  for (const [event, times] of Object.entries(happened))
-    lives.happened[event] = (lives.happened[event] ?? 0) + times;
-}
-print(`${count} lives: ${lives.wrong} wrong, with ${JSON.stringify(lives.happened)}`);
-
 let isFound = true;
 for (const bug of plantedBugs) {
   const histories = await find(bug);
   isFound &&= histories !== undefined;
   print(`planted bug "${bug}": ${histories === undefined ? "not found" : `history ${histories}`}`);
 }
-process.exitCode = total.wrong + leases.wrong + lives.wrong === 0 && isFound ? 0 : 1;
+process.exitCode = total.wrong + leases.wrong === 0 && isFound ? 0 : 1;

@@ -4,7 +4,6 @@
  * measured too. Its one server only relays, while two daemons sign, flush and verify each update.
  */
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,6 +13,7 @@ import { percentile } from "../../src/core/percentile.ts";
 import { DocProvider } from "../../src/yjs.ts";
 import { launchPair } from "../../test/support/daemon-pair.ts";
 import { type DaemonProcess, until } from "../../test/support/daemon-process.ts";
+import { firstLine } from "../../testnet/processes/background-process.ts";
 import {
   type Measurement,
   report,
@@ -85,7 +85,7 @@ async function peerTypingMs(folder: string): Promise<Record<string, number>> {
   const program = join(folder, "node_modules/.bin/y-websocket-server");
   const server = spawn(process.execPath, [program], { env: { HOST: "127.0.0.1", PORT: "17234" } });
   try {
-    await once(server.stdout, "data");
+    requireThat((await firstLine(server)) !== undefined, "the server of y-websocket has started");
     const options = { WebSocketPolyfill: require("ws"), disableBc: true };
     const { WebsocketProvider } = require("y-websocket");
     const open = () =>

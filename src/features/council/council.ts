@@ -46,6 +46,8 @@ export class Council {
     };
     this.proposer = new Proposer({
       ...deps,
+      isConnected: (voter) =>
+        deps.isConnected(voter) && this.health.get(voterId(voter)) !== "refuses",
       voters: () => this.#voters,
       ask: this.#ask.bind(this),
     });

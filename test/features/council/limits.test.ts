@@ -94,12 +94,17 @@ test("a voter whose disk was rolled back in place retires when a member that has
   expect(bob.node.health.problems()[0]?.message).toContain("this node was restored");
 });
 
-test.for([true, false])(
-  "a write succeeds after others have made many (all voters on: %s)",
-  async (isWhole) => {
-    const { put, all } = await startCouncil();
+test.for(["on", "off", "moved"])(
+  "a write succeeds after others have made many, with the third voter %s",
+  async (third) => {
+    const { machines, put, all } = await startCouncil();
     const [ann, bob, cy] = all;
-    if (!isWhole) cy.shutDown();
+    if (third !== "on") cy.shutDown();
+    if (third === "moved") {
+      cy.move();
+      machines.start(cy);
+      await machines.pass(1_000);
+    }
     await put(ann, "x", "first");
     for (let count = 0; count < 20; count++) await put(bob, "x", `${count}`);
     expect(await put(ann, "x", "last")).toMatchObject({ version: 22 });
