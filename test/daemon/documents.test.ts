@@ -1,5 +1,5 @@
 /** Two people edit one file, each on a machine of their own, while the machines cannot reach one another. */
-import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -127,6 +127,17 @@ test("a file that takes the place of a vanished one deletes nothing", async () =
   expect(await shared()).toBe("one\ntwo\n");
   await exchange("c", "--moved-from", pathOf("b"));
   expect(await shared()).toBe("one\n");
+});
+
+test("a script that fetches into temporary files leaves few records behind", async () => {
+  const { pathOf, exchange } = await startDocument("fetched");
+  const count = (): number => readdirSync(join(one.info.dataDir, "edits")).length;
+  const before = count();
+  for (let run = 0; run < 6; run++) {
+    await exchange(`${run}`);
+    rmSync(pathOf(`${run}`));
+  }
+  expect(count() - before).toBe(4);
 });
 
 test("a renamed file continues, and what either side loses is kept", async () => {

@@ -11,6 +11,8 @@ import { writeFileAtomic } from "../../host/files.ts";
 
 /** The folder in the data directory. */
 export const mergeBaseFolder = "edits";
+/** Records that are kept of a document's files which are gone. A script that uses temporary files leaves one with each run. */
+const vanishedMax = 3;
 
 type BaseRecord = {
   readonly path: string;
@@ -61,11 +63,27 @@ export async function openMergeBase(dataDir: string, pair: Pair): Promise<MergeB
     async save(base) {
       const record: BaseRecord = { path, namespace, key, base, identity: identityOf(path) };
       await mkdir(folder, { recursive: true, mode: 0o700 });
+      const isNew = !existsSync(recordOf(path));
       await writeFileAtomic(recordOf(path), `${JSON.stringify(record)}\n`);
       if (moved !== undefined && !existsSync(moved.path))
         await rm(recordOf(moved.path), { force: true });
+      if (!isNew) return;
+      const vanished = (await recordsOf(folder, pair)).filter((each) => !existsSync(each.path));
+      for (const old of vanished.slice(vanishedMax)) await rm(recordOf(old.path), { force: true });
     },
   };
+}
+
+/** Returns those of one document, the latest first. */
+async function recordsOf(folder: string, { namespace, key }: Pair): Promise<BaseRecord[]> {
+  const records: { record: BaseRecord; savedMs: number }[] = [];
+  for (const name of existsSync(folder) ? await readdir(folder) : []) {
+    const path = join(folder, name);
+    const record = name.endsWith(".json") ? await readRecord(path) : undefined;
+    if (record?.namespace !== namespace || record.key !== key) continue;
+    records.push({ record, savedMs: statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0 });
+  }
+  return records.toSorted((a, b) => b.savedMs - a.savedMs).map(({ record }) => record);
 }
 
 /** The record of the file that this one was before. Without `movedFrom` that is a guess, on which no text is deleted. */
@@ -74,12 +92,8 @@ async function findMoved(
   pair: Pair,
   text: string,
 ): Promise<BaseRecord | undefined> {
-  const { namespace, key, file, movedFrom } = pair;
-  const records: BaseRecord[] = [];
-  for (const name of existsSync(folder) ? await readdir(folder) : []) {
-    const found = name.endsWith(".json") ? await readRecord(join(folder, name)) : undefined;
-    if (found?.namespace === namespace && found.key === key) records.push(found);
-  }
+  const { file, movedFrom } = pair;
+  const records = await recordsOf(folder, pair);
   if (movedFrom !== undefined) {
     // Its folder may be gone too.
     const former = await canonicalPath(movedFrom).catch(() => resolve(movedFrom));

@@ -3,6 +3,8 @@ import { readFileSync } from "node:fs";
 import { request } from "node:http";
 import { connect as connectSocket, type Socket } from "node:net";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { WebSocket } from "ws";
+import { streamProtocol } from "../../../src/api/client/socket-stream.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { connect } from "../../../src/browser.ts";
 import { loadConfig } from "../../../src/config/config.ts";
@@ -261,4 +263,51 @@ test("browsers could not send a key of dots, so the client refuses it", async ()
   await expect(read).rejects.toMatchObject(coded("BAD_KEY"));
   const nobody = connect({ url: "http://127.0.0.1:1", token });
   await expect(nobody.put("board", "a", "")).rejects.toMatchObject(coded("NOT_RUNNING"));
+});
+
+describe("streams over WebSockets", () => {
+  /** Resolves with all messages when the socket has closed. */
+  function read(
+    path: string,
+    secret: string,
+    origin = page,
+    onMessage = (): unknown => undefined,
+  ): Promise<string> {
+    const socket = new WebSocket(`ws://${url.host}${path}`, [streamProtocol, secret], { origin });
+    let text = "";
+    socket.on("message", (data: Buffer) => {
+      text += `${data.toString()} `;
+      onMessage();
+    });
+    socket.on("error", ({ message }) => void (text += message));
+    return new Promise((resolve) => void socket.once("close", () => resolve(text)));
+  }
+
+  test("need a token for that origin and namespace", async () => {
+    expect(await read("/v1/snapshot/board", token)).toMatch(/^200 [^]*public/);
+    expect(await read("/v1/snapshot/other", token)).toMatch(/^403 .*REFUSED/);
+    expect(await read("/v1/snapshot/board", "wrong")).toBe("Unexpected server response: 403");
+    expect(await read("/v1/snapshot/board", token, "http://localhost:1")).toBe(
+      "Unexpected server response: 403",
+    );
+  });
+
+  test("end with their token", async () => {
+    const secret = await createToken("socket", { namespace: "board", origins: [page] });
+    const opened = Promise.withResolvers<void>();
+    const text = read("/v1/watch/board", secret, page, opened.resolve);
+    await opened.promise;
+    await fixture.client.request("DELETE /v1/tokens/{name}", { name: "socket" });
+    expect(await text).toContain("the token was removed");
+  });
+
+  test("leave other upgrades alone, and a browser keeps no connection", async () => {
+    const upgrade = await ask("GET", "/v1/kv/board/a", { connection: "upgrade", upgrade: "h2c" });
+    expect(upgrade.status).toBe(200);
+    const kept = async (headers: Headers) =>
+      (await ask("GET", "/v1/kv/board/a", { connection: "keep-alive", ...headers })).headers[
+        "connection"
+      ];
+    expect([await kept({}), await kept({ origin: page })]).toEqual(["keep-alive", "close"]);
+  });
 });
