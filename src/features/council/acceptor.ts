@@ -3,6 +3,7 @@
  * Machines without logs", arXiv:1802.07000). It answers once that is on the disk.
  */
 import { type Static, Type } from "typebox";
+import { setBounded } from "../../core/bounded-map.ts";
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { Clock, Store } from "../../core/ports.ts";
@@ -83,6 +84,8 @@ export class Acceptor {
   readonly #opened: Promise<void>;
   /** The last flush of each register. Answers wait for it: what others read must not vanish in a power cut. */
   readonly #flushes = new Map<string, Promise<void>>();
+  /** When registers were promised to a proposer whose change may still come. */
+  readonly #preparedMs = new Map<string, number>();
 
   constructor(deps: AcceptorDeps) {
     this.#deps = deps;
@@ -175,7 +178,11 @@ export class Acceptor {
     const after = this.#apply(before, action);
     if (after !== before && stored === undefined) this.#checkRoom(key, action);
     if (after !== before) this.#keep(key, after, stored === undefined);
-    else if (stored !== undefined && this.#isCollected(stored, action)) this.#collect(key, stored);
+    else if (stored !== undefined && this.#isCollected(key, stored, action))
+      this.#collect(key, stored);
+    if (action.kind === "accept" && after !== before) this.#preparedMs.delete(key);
+    if (action.kind === "prepare")
+      setBounded(this.#preparedMs, key, this.#deps.clock.monotonicMs(), councilLimits.registersMax);
     const ageMs = this.#ageMs(after);
     await this.#opened;
     await this.#flushes.get(key);
@@ -221,9 +228,14 @@ export class Acceptor {
     this.#flush(key);
   }
 
-  /** While the voters are changed, a new one may not have heard of the deletion. */
-  #isCollected({ accepted, register }: Row, action: VoterAction): boolean {
+  /**
+   * While the voters are changed, a new one may not have heard of the deletion. A register that is about to change stays too, or its
+   * proposer could not find out whether the change took effect.
+   */
+  #isCollected(key: string, { accepted, register }: Row, action: VoterAction): boolean {
     if (action.kind !== "collect" || this.#voters?.replaced !== undefined) return false;
+    const preparedMs = this.#preparedMs.get(key) ?? Number.NEGATIVE_INFINITY;
+    if (this.#deps.clock.monotonicMs() - preparedMs < councilLimits.changeMs) return false;
     return register.value === null && accepted === action.ballot;
   }
 
