@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import * as Y from "yjs";
 import type { Client } from "../src/client/client.ts";
+import { docClientsMax } from "../src/crdt/text.ts";
 import { type BindingStatus, TextBinding } from "../src/yjs.ts";
 import { type Fixture, startFixture } from "./support/api-server.ts";
 import { until } from "./support/daemon-process.ts";
@@ -207,3 +208,52 @@ test("two bindings whose editors also share a provider keep one text, and stop a
     "once!",
   ]);
 });
+
+test("editors that share a client id merge their own edits only, and not what others wrote meanwhile", async () => {
+  const first = openEditor("crowd", { initial: "keep drop." });
+  await untilAllShow("crowd", [first]);
+  const gate = Promise.withResolvers<void>();
+  const slow = {
+    stream: fixture.client.stream.bind(fixture.client),
+    request: async (...call: Parameters<Client["request"]>) => {
+      await gate.promise;
+      return fixture.client.request(...call);
+    },
+  } as Client;
+  const late = openEditor("crowd", { client: slow });
+  await late.binding.synced;
+  // The ids are given out in turn, so the last of these gets that of the late editor.
+  const others = [];
+  for (let count = 1; count < docClientsMax; count++) {
+    others.push(openEditor("crowd"));
+    await others.at(-1)!.binding.synced;
+  }
+  late.text.delete(4, 5);
+  late.text.insert(0, "<late>");
+  first.text.insert(0, "<first>");
+  await until("the late editor sees it", () => shown(late).includes("<first>"));
+  others.at(-1)!.text.insert(0, "<same id>");
+  await untilAllShow("crowd", [first, ...others]);
+  gate.resolve();
+
+  const text = await untilAllShow("crowd", [first, late, ...others]);
+  expect(text.match(/<[^<>]*>|[^<]+/g)!.toSorted()).toEqual([
+    "<first>",
+    "<late>",
+    "<same id>",
+    "keep.",
+  ]);
+});
+
+test("thirty editors that type at once have each word once", async () => {
+  const editors = Array.from({ length: 30 }, () => openEditor("hall", { initial: "." }));
+  await untilAllShow("hall", editors);
+  const random = seededRandom(83);
+  const words = Array.from({ length: 90 }, (_, index) => `<${index}>`);
+  for (const [index, word] of words.entries()) {
+    editors[index % editors.length]!.text.insert(0, word);
+    if (random.float() < 0.2) await sharedText("hall");
+  }
+  const text = await untilAllShow("hall", editors);
+  expect(text.match(/<[^<>]*>|[^<]+/g)!.toSorted()).toEqual([".", ...words].toSorted());
+}, 60_000);

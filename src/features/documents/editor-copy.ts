@@ -10,9 +10,11 @@
  * Editors count CRLF as one character, so they get the text with line feeds, and the copy loses its returns at the first edit.
  */
 import * as Y from "yjs";
+import { CoterieError } from "../../core/errors.ts";
 import { hunksBetween, mergeTexts } from "../../crdt/merge-text.ts";
 import { portions, type Splice } from "../../crdt/splices.ts";
 import { findReturns, withLineFeeds } from "./line-breaks.ts";
+import { textWithout } from "./text-without.ts";
 
 /** As in `crdt/text.ts`, which needs Node. */
 const docRoot = "text";
@@ -39,7 +41,7 @@ export class EditorCopy {
   readonly #listeners: EditorListeners;
   #copy: Y.Doc | undefined;
   #queue: UpdateQueue = { updates: [], sent: 0 };
-  /** What the text was before the edits in the queue. */
+  /** What the text was before the edits that were made without a copy. */
   #base: string;
   /** True while the copy has returns that the editor lacks. */
   #hidesReturns = false;
@@ -80,10 +82,21 @@ export class EditorCopy {
     this.#base = text;
   }
 
+  /** Throws `CONFLICT` if the whole document is needed again. */
   receive({ client, isWhole, update }: RemoteChange): void {
     if (this.#copy === undefined) this.#replace(client, update);
     else if (isWhole && !this.#isContinuedBy(client, update)) this.#replace(client, update);
-    else Y.applyUpdate(this.#copy, update);
+    else this.#apply(this.#copy, update);
+  }
+
+  /** More than 15 editors share client ids. Yjs would take the start of another editor's text for the unsent one, and add the rest. */
+  #apply(copy: Y.Doc, update: Uint8Array): void {
+    const end = Y.parseUpdateMeta(update).to.get(copy.clientID) ?? 0;
+    if (this.hasUnsent && end > Y.getState(copy.store, copy.clientID)) {
+      this.distrust();
+      throw new CoterieError("CONFLICT", "another editor has written under this client id");
+    }
+    Y.applyUpdate(copy, update);
   }
 
   /** Makes the next whole document replace the copy. */
@@ -120,7 +133,6 @@ export class EditorCopy {
       const splices = splicesOf(event);
       if (splices.length === 0) return;
       if (!transaction.local) return this.#takeForeign(splices, transaction);
-      if (!this.hasUnsent) this.#base = this.#sharedText();
       this.#edit(splices);
     }
     this.#listeners.onEdit();
@@ -203,13 +215,13 @@ export class EditorCopy {
   /** Edits that the daemon lacks are merged into its document. If that was deleted, they create it again with the whole text. */
   #replace(client: number, update: Uint8Array): void {
     const mine = textOf(this.#text);
-    const copy = new Y.Doc();
+    const copy = new Y.Doc({ gc: false });
     Y.applyUpdate(copy, update);
     const shared = withLineFeeds(textOf(copy.getText(docRoot)));
     const isForeign = this.#copy === undefined && this.hasForeignText;
     if (isForeign && mine !== shared) return this.#listeners.onOtherProvider();
-    const edited = isNew(copy) ? "" : this.#base;
-    const base = this.hasUnsent && !isForeign ? edited : mine;
+    let base = mine;
+    if (this.hasUnsent && !isForeign) base = isNew(copy) ? "" : this.#textWithoutUnsent();
     this.#copy?.destroy();
     copy.clientID = client;
     const text = copy.getText(docRoot);
@@ -219,13 +231,18 @@ export class EditorCopy {
     });
     this.#copy = copy;
     this.#queue = queue;
-    this.#base = shared;
     this.#hidesReturns = shared.length < text.length;
     this.#edit(mergeTexts(base, mine, shared));
     this.#write(hunksBetween(mine, this.#sharedText()).toReversed());
     text.observe(({ delta }, { origin }) => {
       if (origin !== "edit") this.#show(text, delta);
     });
+  }
+
+  /** It includes what others wrote since the unsent edits began, which a merge would otherwise insert again. */
+  #textWithoutUnsent(): string {
+    if (this.#copy === undefined) return this.#base;
+    return withLineFeeds(textWithout(this.#copy.getText(docRoot), this.#queue.updates));
   }
 
   #write(hunks: ReturnType<typeof hunksBetween>): void {
