@@ -122,8 +122,9 @@ export type ClientOptions = {
  */
 export function createClient<Routes extends Route>(
   socketPath: string | (() => string),
-  { exactJson = false, onWarning, onWrite }: ClientOptions = {},
+  settings: ClientOptions = {},
 ): Client<Routes> {
+  const { exactJson = false, onWarning, onWrite } = settings;
   const currentPath = typeof socketPath === "string" ? () => socketPath : socketPath;
   const parse: Parse = exactJson ? parseExactly : JSON.parse;
   const keeping = new Agent({ keepAlive: true, maxSockets: 64 });
