@@ -1,6 +1,6 @@
 /**
  * What happens when the reader of stdout leaves, as in `coterie … | head`. Exit code 0 must mean that a command has done its work, so a
- * command goes on without output unless it is listed here.
+ * command continues without output unless it is listed here.
  */
 import { exitCodes } from "../core/errors.ts";
 import { isBrokenPipe } from "../host/platform/os.ts";
@@ -16,7 +16,7 @@ const printing =
 /** What these print is their work, and a part of it is no success. */
 const cutShort = /^(?:backup|export|share export|ping)$/;
 
-/** Returns the exit code with which the command ends at once, or undefined if it goes on. */
+/** Returns the exit code with which the command ends at once, or undefined if it continues. */
 function codeAfterClosedOutput(command: Command, builtIn: ReadonlySet<string>): number | undefined {
   if (command.outlivesReader) return undefined;
   const { path } = command;

@@ -102,7 +102,7 @@ export class Council {
     );
   }
 
-  /** Asks this node if it votes, and otherwise all voters, of which the first answer counts. */
+  /** A voter asks itself. Any other node asks all voters and takes the first answer. */
   #askNearest<T>(ask: (voter: Voter, epoch: number) => Promise<T>): Promise<T> {
     const { isConnected, self } = this.#deps;
     const all = votersOf(this.#voters);

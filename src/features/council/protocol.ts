@@ -14,7 +14,7 @@ const assumed = {
   voter: Voter.properties.store,
   /** The stamp of the voter's latest vote that the proposer has seen. */
   votedAt: Type.Optional(Type.Integer({ minimum: 0 })),
-  /** A recovery reads what the voter holds, whatever its epoch, and also if it no longer votes. */
+  /** A recovery reads what the voter holds, in any epoch, even if it no longer votes. */
   salvage: Type.Optional(Type.Boolean()),
 };
 

@@ -213,7 +213,7 @@ export function councilRoutes(
         schema: Type.Object({
           items: Type.Array(RegisterView),
           next: Type.Union([Type.String(), Type.Null()], {
-            description: "`after` of the next page, also if this one is empty; null on the last",
+            description: "`after` for the next page, even if this one is empty; null on the last",
           }),
         }),
       },
