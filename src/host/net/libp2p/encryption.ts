@@ -18,8 +18,6 @@ import { hostOfConnection } from "../addresses.ts";
 import type { HandshakeMode } from "../types.ts";
 import { passGate } from "./gate.ts";
 import { noiseCrypto } from "./noise-crypto.ts";
-import { withJoinedWrites } from "./patches/joined-writes.ts";
-import { withoutCopies, withQuietDecoder } from "./patches/noise-frames.ts";
 
 /** The error of a dial to a peer with another secret. `dialError` recognizes it by its text, since libp2p keeps only that. */
 export const handshakeRefusedMessage =
@@ -75,8 +73,7 @@ function encrypterOf(handshake: Handshake, { metrics, gate }: EncrypterDeps): En
     stream: MessageStream,
     signal?: AbortSignal,
   ): Promise<SecuredConnection> => {
-    if (!handshake.isDowngrade?.(secured))
-      return passGate(gate, withoutCopies(withQuietDecoder(secured)), hostOf(stream), signal);
+    if (!handshake.isDowngrade?.(secured)) return passGate(gate, secured, hostOf(stream), signal);
     // the peer is not at fault, so it is not banned
     metrics.count("net.handshakes_downgraded");
     throw new Error("something on the path blocks the standard handshake");
@@ -87,7 +84,7 @@ function encrypterOf(handshake: Handshake, { metrics, gate }: EncrypterDeps): En
       protocol: handshake.protocol,
       secureInbound: (stream, options) =>
         inner
-          .secureInbound(withJoinedWrites(stream), options)
+          .secureInbound(stream, options)
           .then((secured) => admit(secured, stream, options?.signal))
           .catch((error: unknown) => {
             metrics.count("net.handshakes_failed_inbound");
@@ -95,7 +92,7 @@ function encrypterOf(handshake: Handshake, { metrics, gate }: EncrypterDeps): En
           }),
       secureOutbound: (stream, options) =>
         inner
-          .secureOutbound(withJoinedWrites(stream), options)
+          .secureOutbound(stream, options)
           .then((secured) => admit(secured, stream, options?.signal))
           .catch((error: unknown) => {
             metrics.count("net.handshakes_failed_outbound");

@@ -10,7 +10,7 @@ import {
 import { defaultCrypto, nodeCrypto } from "@libp2p/noise/crypto";
 
 /** Smaller messages are encrypted in JavaScript. */
-export const nodeCryptoBytesMin = 1_200;
+const nodeCryptoBytesMin = 1_200;
 const keyObjects = new WeakMap<Uint8Array, KeyObject>();
 
 /** Returns a cached key object. Creating one for each message takes a third of the time of a large one (Node 24). */

@@ -21,7 +21,6 @@ const reviewed = [
   ["peer-records.ts", "@libp2p/peer-store", "index.js", "740aa83df1fd"],
   ["peer-tagger.ts", "@libp2p/kad-dht", "routing-table/index.js", "bd230f4ca252"],
   ["table-refresh.ts", "@libp2p/kad-dht", "routing-table/refresh.js", "81ed5f461b83"],
-  ["joined-writes.ts", "@libp2p/tcp", "socket-to-conn.js", "59243626b85b"],
   ["intercept-reads.ts", "@libp2p/tcp", "tcp.js", "ba287da9bcab"],
   ["intercept-reads.ts", "@libp2p/utils", "abstract-multiaddr-connection.js", "f379b445c7ef"],
   ["gossip-streams.ts", "@chainsafe/libp2p-gossipsub", "gossipsub.js", "df57184bd84d"],
@@ -32,8 +31,6 @@ const reviewed = [
   ["responding-upgrader.ts", "libp2p", "upgrader.js", "6b30d30ffc8e"],
   ["tcp.ts", "@libp2p/tcp", "tcp.js", "ba287da9bcab"],
   ["tcp.ts", "@libp2p/tcp", "listener.js", "9025b07e44ff"],
-  ["noise-frames.ts", "@libp2p/noise", "utils.js", "202c6ccd163e"],
-  ["noise-frames.ts", "@libp2p/utils", "length-prefixed-decoder.js", "c608cbb3c4d8"],
 ] as const;
 
 test.each(reviewed)("%s was written for this %s/%s", (_patch, library, file, expected) => {

@@ -1,9 +1,7 @@
 /** Real muxers and byte streams, on a line that takes 25 ms of virtual time each way. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Logger, Stream } from "@libp2p/interface";
-import { AbstractMessageStream } from "@libp2p/utils";
+import type { Stream } from "@libp2p/interface";
 import { yamux } from "@libp2p/yamux";
-import type { Uint8ArrayList } from "uint8arraylist";
 import { expect, test } from "vitest";
 import { Libp2pByteStream } from "../../../../../src/host/net/channels/byte-stream.ts";
 import { initialWindowBytes } from "../../../../../src/host/net/connections/receive-window.ts";
@@ -11,34 +9,17 @@ import { setJoining } from "../../../../../src/host/net/libp2p/patches/joined-fr
 import { patchedYamux } from "../../../../../src/host/net/libp2p/patches/yamux.ts";
 import { netLimits } from "../../../../../src/host/net/limits.ts";
 import { virtualClock } from "../../fixture.ts";
+import { LineEnd } from "./line-end.ts";
 
 const MiB = 2 ** 20;
 const block = new Uint8Array(64 * 1024);
 const ignore = (): void => undefined;
-const log: Logger = Object.assign(() => undefined, {
-  enabled: false,
-  error: ignore,
-  trace: ignore,
-  newScope: () => log,
-});
-
-class LineEnd extends AbstractMessageStream {
-  readonly sent: Uint8ArrayList[] = [];
-  sendData(data: Uint8ArrayList) {
-    this.sent.push(data);
-    return { sentBytes: data.length, canSendMore: true };
-  }
-  sendReset(): void {}
-  sendPause(): void {}
-  sendResume(): void {}
-  async close(): Promise<void> {}
-}
 
 /** The far end sends `streamBytes` on each stream. The line carries `framesPerTrip` at a time. */
 function line({ streamBytes = Infinity, framesPerTrip = Infinity } = {}) {
   const clock = virtualClock();
-  const near = new LineEnd({ log, direction: "outbound" });
-  const far = new LineEnd({ log, direction: "inbound" });
+  const near = new LineEnd("outbound");
+  const far = new LineEnd("inbound");
   const init = { enableKeepAlive: false };
   const muxer = patchedYamux(init, clock)().createStreamMuxer(near);
   const send = async (stream: Stream) => {
