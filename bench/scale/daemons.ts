@@ -5,7 +5,7 @@ import { availableParallelism, loadavg } from "node:os";
 import type { Status } from "../../src/features/health/schema.ts";
 import { readRecord } from "../../testnet/record/testnet.ts";
 import { connect, type LiveNode } from "../../testnet/processes/nodes.ts";
-import { MembershipObservers } from "../scenarios/membership-observers.ts";
+import { MembershipObservers } from "./membership-observers.ts";
 import type { TemporaryTestnet } from "../../testnet/commands/temporary-testnet.ts";
 import { percentile } from "../../src/core/percentile.ts";
 import { createTestnet, rounded } from "../measurement.ts";

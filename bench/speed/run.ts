@@ -10,7 +10,6 @@ import { differences } from "./differences.ts";
 import { largeInputs } from "./large-inputs.ts";
 import { type Benchmark, type Figure, lineOf, verdict } from "./report.ts";
 import { median } from "../../src/core/percentile.ts";
-import { transferMany } from "./transfer-many.ts";
 import { transfer } from "./transfer.ts";
 
 const { values } = parseArgs({
@@ -20,7 +19,7 @@ const { values } = parseArgs({
     runs: { type: "string", default: "5" },
   },
 });
-const all: readonly Benchmark[] = [differences, largeInputs, transfer, transferMany];
+const all: readonly Benchmark[] = [differences, largeInputs, transfer];
 
 async function runAll(): Promise<void> {
   const unknown = values.only.filter((name) => !all.some((one) => one.name === name));

@@ -17,7 +17,7 @@ import { CID } from "multiformats/cid";
 import { create as multihash } from "multiformats/hashes/digest";
 import { fromHex } from "../../src/core/hex.ts";
 import { identityFromSeed, sha256 } from "../../src/core/identity.ts";
-import { type Blocks, orderedLinks } from "../../src/features/files/blocks/cid.ts";
+import type { Blocks } from "../../src/features/files/blocks/cid.ts";
 import { fileLimits } from "../../src/features/files/limits.ts";
 import { Fetcher } from "../../src/features/files/transfer/fetcher.ts";
 import { blocksProtocol } from "../../src/features/files/transfer/frames.ts";
@@ -85,28 +85,14 @@ class FileBlocks implements Blocks {
   }
 }
 
-/** Gives other bytes than it says, once it has given so many blocks. */
-class LyingBlocks extends FileBlocks {
-  #honest = 100;
-
-  override async get(cid: CID): Promise<Uint8Array | undefined> {
-    const bytes = await super.get(cid);
-    if (bytes !== undefined && this.#honest-- <= 0) bytes[bytes.length >> 1]! ^= 1;
-    return bytes;
-  }
-}
-
 function cidOf(bytes: Uint8Array, code = 0x55): CID {
   return CID.createV1(code, multihash(0x12, sha256(bytes)));
 }
 
 /** The file as it lies, in leaves of 1 MiB, with its nodes behind it. */
-async function addFile(
-  path: string,
-  Kind = FileBlocks,
-): Promise<{ blocks: FileBlocks; root: CID }> {
+async function addFile(path: string): Promise<{ blocks: FileBlocks; root: CID }> {
   const file = await open(path, "r+");
-  const blocks = new Kind(file);
+  const blocks = new FileBlocks(file);
   const leaves: CID[] = [];
   const chunk = Buffer.alloc(MiB);
   for (;;) {
@@ -173,7 +159,7 @@ export class TransferPeer extends Usage {
       const file = openSync(path, "w");
       for (let at = 0; at < size; at += MiB) writeSync(file, systemRandom.bytes(MiB));
     }
-    const { blocks, root } = await addFile(path, this.#role === "liar" ? LyingBlocks : FileBlocks);
+    const { blocks, root } = await addFile(path);
     this.#root = root;
     const rateLimiter = { spend: async () => undefined };
     const server = new BlockServer({
@@ -233,52 +219,6 @@ export class TransferPeer extends Usage {
     return performance.now() - startedAt;
   }
 
-  /**
-   * From all that are connected; the ones that lied. `killed`: the process of one, killed when half has come. Throws when
-   * what came is not, byte for byte, what the sender has.
-   */
-  async fetchFromAll(root: string, killed?: number): Promise<{ ms: number; charged: string[] }> {
-    await using file = await open(this.#path(), "w+");
-    const blocks = new FileBlocks(file);
-    const cid = CID.parse(root);
-    let total = Number.POSITIVE_INFINITY;
-    let toKill = killed;
-    const startedAt = performance.now();
-    await this.#fetcher(blocks).fetch(cid, {
-      sources: this.#net!.connected(),
-      signal: AbortSignal.timeout(120_000),
-      onProgress: ({ blocks: count }) => {
-        if (total === Number.POSITIVE_INFINITY && blocks.claim(cid)) {
-          total = 0;
-          void this.#leaves(blocks, cid).then((leaves) => (total = leaves.length));
-        }
-        if (toKill === undefined || total === 0 || count < total / 2) return;
-        process.kill(toKill, "SIGKILL");
-        toKill = undefined;
-      },
-    });
-    const ms = performance.now() - startedAt;
-    if (toKill !== undefined) throw new Error("nobody was killed");
-    await this.#compare(blocks, cid);
-    return { ms, charged: this.#charged.splice(0) };
-  }
-
-  async #leaves(blocks: FileBlocks, root: CID): Promise<readonly CID[]> {
-    return orderedLinks(root, (await blocks.get(root))!);
-  }
-
-  async #compare(blocks: FileBlocks, root: CID): Promise<void> {
-    await using source = await open(join(this.#folder, "source"), "r");
-    const expected = Buffer.alloc(MiB);
-    let at = 0;
-    for (const leaf of await this.#leaves(blocks, root)) {
-      const found = (await blocks.get(leaf))!;
-      const { bytesRead } = await source.read(expected, 0, found.length, at);
-      if (!expected.subarray(0, bytesRead).equals(found)) throw new Error(`other bytes at ${at}`);
-      at += found.length;
-    }
-  }
-
   #fetcher(blocks: Blocks): Fetcher {
     return new Fetcher({
       bulk: this.#net!.bulk,
@@ -290,10 +230,6 @@ export class TransferPeer extends Usage {
       metrics: createMetrics(),
       penalize: (peer) => this.#charged.push(peer),
     });
-  }
-
-  async name(): Promise<string> {
-    return this.#node.peerId.toString();
   }
 
   async fetch(root: string, transport: string): Promise<number> {

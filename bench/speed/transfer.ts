@@ -11,11 +11,11 @@ import type { Benchmark, Figure } from "./report.ts";
 import type { TransferPeer } from "./transfer-peer.ts";
 
 const MiB = 1024 * 1024;
-export const sizeMiB = Number(process.env["COTERIE_BENCH_TRANSFER_MIB"] ?? 512);
+const sizeMiB = Number(process.env["COTERIE_BENCH_TRANSFER_MIB"] ?? 512);
 
-export type Calls = CallsTo<TransferPeer>;
+type Calls = CallsTo<TransferPeer>;
 
-export function start(folder: string, role: string): { child: ChildProcess; peer: Calls } {
+function start(folder: string, role: string): { child: ChildProcess; peer: Calls } {
   return startPeer<TransferPeer>(join(import.meta.dirname, "transfer-peer.ts"), [folder, role]);
 }
 
