@@ -11,7 +11,7 @@ export function memoryStore(): Store {
   let isOpen = true;
 
   const nameOf = (key: Uint8Array): string => Buffer.from(key).toString("latin1");
-  const bytesOf = (name: string): Uint8Array => Uint8Array.from(Buffer.from(name, "latin1"));
+  const bytesOf = (name: string): Uint8Array => new Uint8Array(Buffer.from(name, "latin1"));
 
   /** Place of the first key that is not below the name. */
   const placeOf = (name: string): number => {
@@ -60,7 +60,7 @@ export function memoryStore(): Store {
   const writer: StoreWriter = {
     get: (key) => values.get(nameOf(key))?.slice(),
     range,
-    put: (key, value) => change(key, Uint8Array.from(value)),
+    put: (key, value) => change(key, new Uint8Array(value)),
     remove: (key) => change(key, undefined),
   };
 

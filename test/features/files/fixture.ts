@@ -18,9 +18,9 @@ export type Block = { readonly cid: CID; readonly bytes: Uint8Array };
 /** Incompressible bytes that follow from the seed, quickly. */
 export function bytesOf(seed: number, length: number): Uint8Array {
   const words = new Uint32Array(Math.ceil(length / 4));
-  let state = seed * 0x9e3779b1 + 1;
+  let state = (seed * 0x9e3779b1 + 1) | 0;
   for (let index = 0; index < words.length; index++) {
-    state = Math.imul(state ^ (state >>> 15), 0x2c1b3c6d) + index;
+    state = (Math.imul(state ^ (state >>> 15), 0x2c1b3c6d) + index) | 0;
     words[index] = state;
   }
   return new Uint8Array(words.buffer, 0, length);

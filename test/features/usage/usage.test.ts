@@ -112,25 +112,28 @@ test("each namespace has its live data, deletions and history, and its quota", a
   await follow("ann", "@pay/live data", { KEY: "kept" });
 });
 
-test("folder status counts the history that a folder keeps, and usage also its deleted paths", async () => {
-  const { folder, partsAt, rewrite, run, untilOver } = await network(["ann", "bob"]);
-  const times = bySuite(3, 20);
-  await rewrite(times, 4 * MiB);
-  await run("bob", "folder status notes --wait");
-  expect(await run("bob", "folder status notes")).toMatch(
-    new RegExp(`on disk +${4 * times}.0 MiB, with ${4 * (times - 1)}.0 MiB of history`),
-  );
-  expect(await run("ann", "folder status notes")).not.toContain("on disk");
-  expect(await partsAt("bob", "notes/history")).toMatchObject([{ place: "folder" }]);
+slowTest(
+  "folder status counts the history that a folder keeps, and usage also its deleted paths",
+  async () => {
+    const { folder, partsAt, rewrite, run, untilOver } = await network(["ann", "bob"]);
+    const times = bySuite(3, 20);
+    await rewrite(times, 4 * MiB);
+    await run("bob", "folder status notes --wait");
+    expect(await run("bob", "folder status notes")).toMatch(
+      new RegExp(`on disk +${4 * times}.0 MiB, with ${4 * (times - 1)}.0 MiB of history`),
+    );
+    expect(await run("ann", "folder status notes")).not.toContain("on disk");
+    expect(await partsAt("bob", "notes/history")).toMatchObject([{ place: "folder" }]);
 
-  expect(await partsAt("ann", "notes/deleted paths")).toEqual([]);
-  renameSync(join(folder, "notes", "file"), join(folder, "moved out"));
-  await untilOver("ann", "notes/deleted paths", 256);
-  const [deleted] = await partsAt("ann", "notes/deleted paths");
-  await run("ann", commandsIn(deleted!.advice!, {})[0]!.line);
-  expect(await partsAt("ann", "notes/deleted paths")).toEqual([]);
-  expect(await partsAt("ann", "notes/deletions")).toHaveLength(1);
-});
+    expect(await partsAt("ann", "notes/deleted paths")).toEqual([]);
+    renameSync(join(folder, "notes", "file"), join(folder, "moved out"));
+    await untilOver("ann", "notes/deleted paths", 256);
+    const [deleted] = await partsAt("ann", "notes/deleted paths");
+    await run("ann", commandsIn(deleted!.advice!, {})[0]!.line);
+    expect(await partsAt("ann", "notes/deleted paths")).toEqual([]);
+    expect(await partsAt("ann", "notes/deletions")).toHaveLength(1);
+  },
+);
 
 slowTest(
   "the total of a mix is that of du, and each printed command frees its part",
