@@ -12,13 +12,14 @@ import { expectedIn, surfaceOf, unpack } from "./fixture.ts";
 import { memberNames, readNode, untilEqual } from "./network.ts";
 import { hasPrivateData, notesOf, privateData, untilFileHas } from "./private-data.ts";
 
+/** The member that starts first may stand in for an absent holder, until it has handed that copy off. */
 async function expectRecorded(
   daemons: readonly DaemonProcess[],
   folder: string,
   part: keyof typeof privateData,
 ): Promise<void> {
-  const found = await Promise.all(daemons.map(({ client }) => privateData[part](client)));
-  expect(found).toMatchObject(expectedIn(folder, `${part}.json`));
+  const read = () => Promise.all(daemons.map(({ client }) => privateData[part](client)));
+  await expect.poll(read, { timeout: 90_000 }).toMatchObject(expectedIn(folder, `${part}.json`));
 }
 
 /** Before the upgrade, Ann wrote "first" and then "second". */
