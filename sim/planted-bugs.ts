@@ -41,7 +41,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/state/put-stream.ts",
     from: "await state.flushSigned();",
     to: "",
-    found: { mode: [], seed: 95, seedsMax: 400, violation: /^fork: /, needs: "stream" },
+    found: { mode: [], seed: 136, seedsMax: 400, violation: /^fork: /, needs: "stream" },
   },
   /** Of two entries of one stamp each node keeps the one it had first. */
   "no-tie-break": {
@@ -367,7 +367,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/reconciliation/reconcile.ts",
     from: "for (const range of open) {",
     to: "for (const range of open.slice(0, -1)) {",
-    found: { mode: [], seed: 137, seedsMax: 1000, violation: divergence, needs: "keys" },
+    found: { mode: [], seed: 480, seedsMax: 1000, violation: divergence, needs: "keys" },
   },
 };
 
