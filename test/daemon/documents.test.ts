@@ -5,19 +5,21 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import * as Y from "yjs";
 import { DocProvider } from "../../src/yjs.ts";
+import { testedBuild } from "../releases/build.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { connected, joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
+const build = testedBuild();
 let one: DaemonProcess;
 let other: DaemonProcess;
 
 beforeAll(async () => {
   const words = ["--enable-faults"];
-  one = await launchDaemon({ dataDir: join(folder, "one"), words });
+  one = await launchDaemon({ build, dataDir: join(folder, "one"), words });
   const more = [...words, ...(await joining(one))];
-  other = await launchDaemon({ dataDir: join(folder, "other"), words: more });
+  other = await launchDaemon({ build, dataDir: join(folder, "other"), words: more });
   await connected(one, other);
 });
 
@@ -30,7 +32,7 @@ const fileOf = (at: DaemonProcess): string => join(folder, `${at === one ? "one"
 
 async function edit(at: DaemonProcess): Promise<string> {
   const words = ["doc", "edit", "paper", fileOf(at)];
-  const { code, err } = await coterie(words, { dataDir: at.info.dataDir });
+  const { code, err } = await coterie(words, { build, dataDir: at.info.dataDir });
   expect({ code, err }).toEqual({ code: 0, err: "" });
   return readFileSync(fileOf(at), "utf8");
 }
@@ -87,14 +89,15 @@ test("after the heal both files hold both edits, and a restart changes nothing",
 
   const { dataDir } = one.info;
   await one.kill();
-  one = await launchDaemon({ dataDir, words: ["--enable-faults"] });
+  one = await launchDaemon({ build, dataDir, words: ["--enable-faults"] });
   expect(await text(one)).toBe(files[0]);
 });
 
 /** Exchanges a new file with a document of its own. */
 async function startDocument(key: string) {
   const pathOf = (name: string): string => join(folder, `${key}-${name}`);
-  const run = (...words: string[]) => coterie(["doc", ...words], { dataDir: one.info.dataDir });
+  const run = (...words: string[]) =>
+    coterie(["doc", ...words], { build, dataDir: one.info.dataDir });
   const exchange = (name: string, ...words: string[]) => run("edit", key, pathOf(name), ...words);
   const shared = async () =>
     (await one.client.request("GET /v1/doc/{ns}/{key}", { ns: "default", key })).text;

@@ -12,6 +12,12 @@ export const fixtureOf = (release: string, ...path: string[]): string =>
 export const recordedReleases = (): string[] =>
   readdirSync(fixtureOf("")).filter((name) => /^[0-9a-f]+$/.test(name));
 
+/** Returns this checkout, or the release in `COTERIE_TEST_BUILDS`, on which a test can be seen to fail. */
+export function testedBuild(): string {
+  const release = process.env["COTERIE_TEST_BUILDS"];
+  return release === undefined ? root : buildRelease(release);
+}
+
 /** Returns the folder of the built release. Only the first call needs the npm registry. */
 export function buildRelease(release: string): string {
   const folder = join(root, ".releases", release);

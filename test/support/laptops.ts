@@ -4,22 +4,19 @@ import { join } from "node:path";
 import { expect, type TestContext } from "vitest";
 import { storeFiles } from "../../src/host/store/store-folder.ts";
 import { findClockLibrary } from "../../testnet/faults/clock.ts";
-import { buildRelease } from "../releases/build.ts";
+import { testedBuild } from "../releases/build.ts";
 import { untilEqual } from "../releases/network.ts";
 import { coterie, coterieJson, type Outcome } from "./coterie-command.ts";
 import { daemonOfTest } from "./daemon-of-test.ts";
 import { joining } from "./daemon-pair.ts";
-import { type DaemonProcess, root, until } from "./daemon-process.ts";
+import { type DaemonProcess, until } from "./daemon-process.ts";
 import { needsLinux, needsProgram } from "./skipping.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
-
-/** `COTERIE_TEST_BUILDS=2b4864b` runs the stories on that release. */
-const release = process.env["COTERIE_TEST_BUILDS"];
 
 export class Laptop {
   readonly dataDir: string;
   /** What its next start runs. */
-  build = release === undefined ? root : buildRelease(release);
+  build = testedBuild();
   daemon!: DaemonProcess;
   readonly #words: string[];
   readonly #library: string;

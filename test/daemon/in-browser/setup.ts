@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
 import { build } from "rolldown";
 import { expect } from "vitest";
-import { buildRelease } from "../../releases/build.ts";
+import { testedBuild } from "../../releases/build.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { connected, joining } from "../../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, root } from "../../support/daemon-process.ts";
@@ -69,8 +69,7 @@ export async function addApplication(
 ): Promise<void> {
   const input = join(folder, `${name}.js`);
   writeFileSync(input, program);
-  const release = process.env["COTERIE_TEST_BUILDS"];
-  const web = join(release === undefined ? root : buildRelease(release), "dist/web");
+  const web = join(testedBuild(), "dist/web");
   const alias = {
     "coterie/browser": join(web, "browser.js"),
     "coterie/yjs": join(web, "yjs.js"),

@@ -6,21 +6,20 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Prng } from "../../../sim/prng.ts";
 import { lendingRefusal } from "../../../src/host/platform/refusals.ts";
-import { buildRelease } from "../../releases/build.ts";
+import { buildRelease, testedBuild } from "../../releases/build.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { daemonOfTest } from "../../support/daemon-of-test.ts";
 import { launchPair } from "../../support/daemon-pair.ts";
-import { plainEnvironment, programIn, root, until } from "../../support/daemon-process.ts";
+import { plainEnvironment, programIn, until } from "../../support/daemon-process.ts";
 import { skipAllFor } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 skipAllFor(lendingRefusal);
-const release = process.env["COTERIE_TEST_BUILDS"];
 
 /** A submitter, with the folder `in`, and a lender. */
 async function startBatches(names: readonly string[], lenderBuild?: string) {
   const folder = realpathSync(temporaryFolder());
-  const build = release === undefined ? root : buildRelease(release);
+  const build = testedBuild();
   const pair = await launchPair(folder, [], lenderBuild ?? build);
   onTestFinished(async () => void (await Promise.all([pair.one.kill(), pair.other.kill()])));
   const lent = ["lend", "--to", "one", "--unsandboxed", "one", "--when", "always"];

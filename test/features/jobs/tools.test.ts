@@ -13,17 +13,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { sandboxRefusal } from "../../../src/host/platform/refusals.ts";
-import { buildRelease } from "../../releases/build.ts";
+import { testedBuild } from "../../releases/build.ts";
 import { coterie } from "../../support/coterie-command.ts";
-import { type DaemonProcess, launchDaemon, root } from "../../support/daemon-process.ts";
+import { type DaemonProcess, launchDaemon } from "../../support/daemon-process.ts";
 import { needsProgram, skipAllFor } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 skipAllFor(sandboxRefusal);
-const release = process.env["COTERIE_TEST_BUILDS"];
 const folder = mkdtempSync(join(realpathSync(tmpdir()), "coterie-tools-"));
 const [project, dataDir] = [join(folder, "proj"), join(folder, "node")];
-let build = root;
+const build = testedBuild();
 let daemon: DaemonProcess | undefined;
 
 /** The source is half a second newer than its target, which sorts after it. */
@@ -49,7 +48,6 @@ beforeAll(async () => {
     chmodSync(join(project, name), mode);
     utimesSync(join(project, name), seconds, seconds);
   }
-  if (release !== undefined) build = buildRelease(release);
   daemon = await launchDaemon({ dataDir, build });
   await coterie(["lend", "--to", "all", "--when", "always"], { dataDir, build });
 });
