@@ -48,7 +48,9 @@ async function stockNode(options: Partial<GossipsubOpts> = {}) {
 /** `stream` carries the gossip of `near`, which has dialled `far`. */
 async function gossipPair(optionsOfFar: Partial<GossipsubOpts> = {}) {
   const [near, far] = [await stockNode(), await stockNode(optionsOfFar)];
-  await near.node.dial(far.node.getMultiaddrs());
+  // A late identification would open another stream.
+  const identified = [near, far].map(({ node }) => once(node, "peer:identify"));
+  await Promise.all([near.node.dial(far.node.getMultiaddrs()), ...identified]);
   await until("both are subscribed", () =>
     [near, far].every(({ router }) => router.getSubscribers("topic").length === 1),
   );
