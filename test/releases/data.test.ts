@@ -6,20 +6,27 @@ import { restoreBackup, verifyBackup } from "../../src/features/backup/restore.t
 import { runPiped } from "../support/cli-terminal.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import type { DaemonProcess } from "../support/daemon-process.ts";
+import { type DaemonProcess, until } from "../support/daemon-process.ts";
 import { recordedReleases } from "./build.ts";
 import { expectedIn, surfaceOf, unpack } from "./fixture.ts";
 import { memberNames, readNode, untilEqual } from "./network.ts";
 import { hasPrivateData, notesOf, privateData, untilFileHas } from "./private-data.ts";
 
-/** The member that starts first may stand in for an absent holder, until it has handed that copy off. */
 async function expectRecorded(
   daemons: readonly DaemonProcess[],
   folder: string,
   part: keyof typeof privateData,
 ): Promise<void> {
-  const read = () => Promise.all(daemons.map(({ client }) => privateData[part](client)));
-  await expect.poll(read, { timeout: 90_000 }).toMatchObject(expectedIn(folder, `${part}.json`));
+  // The member that starts first may stand in for an absent holder, until it has handed that copy off.
+  const hasNoSurplusCopy = async (): Promise<boolean> => {
+    const asked = daemons.map(({ client }) =>
+      client.request("GET /v1/namespaces/{ns}", { ns: "@metrics" }),
+    );
+    return (await Promise.all(asked)).some(({ digest }) => digest === null);
+  };
+  await until("@metrics has no surplus copy", hasNoSurplusCopy, 90_000);
+  const found = await Promise.all(daemons.map(({ client }) => privateData[part](client)));
+  expect(found).toMatchObject(expectedIn(folder, `${part}.json`));
 }
 
 /** Before the upgrade, Ann wrote "first" and then "second". */

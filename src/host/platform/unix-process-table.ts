@@ -1,6 +1,6 @@
 /** Reads the system's process table: from /proc on Linux (proc_pid_stat(5)), and from `ps` elsewhere. Zombies are left out. */
 import { execFileSync } from "node:child_process";
-import { closeSync, openSync, readdirSync, readFileSync, readSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { ifPresent } from "../files.ts";
 import { isLinux, isMacOs } from "./os.ts";
 
@@ -65,22 +65,9 @@ function readProc(pid: number | string, file: string): string {
   return ifPresent(() => readFileSync(`/proc/${pid}/${file}`, "latin1"), "");
 }
 
-/** It holds the 52 numbers and the name in a `stat` file. */
-const statBuffer = Buffer.alloc(2_048);
-
-/** The end of each job scans all processes, for which `readFileSync` would allocate 64 KiB each. */
-function readStat(pid: number | string): string {
-  const file = openSync(`/proc/${pid}/stat`, "r");
-  try {
-    return statBuffer.toString("latin1", 0, readSync(file, statBuffer));
-  } finally {
-    closeSync(file);
-  }
-}
-
 /** The fields from the third on, or none if the process is gone. The name in field 2 may hold spaces and parentheses. */
 function statFields(pid: number | string): string[] {
-  const stat = ifPresent(() => readStat(pid), "");
+  const stat = readProc(pid, "stat");
   return stat === "" ? [] : stat.slice(stat.lastIndexOf(")") + 2).split(" ");
 }
 
