@@ -1,10 +1,13 @@
 /**
  * Releases up to 0.4.0 exchanged no version vectors in scopes, so nobody vouches for the writers that had gone by the upgrade, and their
  * deleted values would pass for unsent ones. Once all holders have confirmed a copy, none of them has an entry that it lacks. It then
- * vouches for every writer that its entries name, up to the latest timestamp that they give. A store does this once.
+ * vouches for every writer that its entries name, up to the latest timestamp that they give.
+ *
+ * Only a copy that was ready before the upgrade does this, and only once. Any other learns its vector from a writer: it may have been
+ * filled from a repaired copy, whose lost entries come back when a removed member is readmitted.
  */
 import { bytesKey } from "../core/codec.ts";
-import type { Store, StoreReader } from "../core/ports.ts";
+import type { Store, StoreReader, StoreWriter } from "../core/ports.ts";
 import { changesAfter } from "../state/change-feed.ts";
 import type { Confirmation } from "../state/confirmations.ts";
 import { decodeEntry } from "../state/entry.ts";
@@ -16,8 +19,12 @@ import type { WriterStamp } from "../state/write.ts";
 const doneKey = metaKey("vouched/1");
 const changesPerPage = 512;
 
-export function hasVouchedForFormerWriters(store: StoreReader): boolean {
-  return store.get(doneKey) !== undefined;
+export function mustVouchForFormerWriters(store: StoreReader): boolean {
+  return store.get(doneKey) === undefined;
+}
+
+export function endVouching(tx: StoreWriter): void {
+  tx.put(doneKey, Uint8Array.of(1));
 }
 
 /** Rejects with errors of the store, and of `breathe`. */
@@ -43,5 +50,5 @@ export async function vouchForFormerWriters(
     after = page.at(-1)!.revision;
   }
   versions.merge([...latest.values()], confirmed.stamp);
-  store.transaction((tx) => tx.put(doneKey, Uint8Array.of(1)));
+  store.transaction(endVouching);
 }

@@ -10,6 +10,7 @@ import type { HistoryLimits } from "../state/history.ts";
 import type { Replication } from "../state/local-writes.ts";
 import { State } from "../state/state.ts";
 import { metaKey } from "../state/tables.ts";
+import { endVouching } from "./former-writers.ts";
 import { type Genesis, type ScopeId, scopeNamespace } from "./genesis.ts";
 import { parseFields } from "./policies.ts";
 import type { Policy } from "./policy.ts";
@@ -105,6 +106,7 @@ export class ScopeCopy {
     this.store.transaction((tx) => {
       tx.put(genesisKey, encodeUtf8(JSON.stringify(genesis)));
       tx.put(readyKey, Uint8Array.of(1));
+      endVouching(tx);
     });
     this.#isReady = true;
   }

@@ -22,7 +22,7 @@ import { horizonAt, readHorizon } from "../state/deletions.ts";
 import type { Replication } from "../state/local-writes.ts";
 import { VersionVector } from "../state/version-vector.ts";
 import type { WriterStamp } from "../state/write.ts";
-import { hasVouchedForFormerWriters, vouchForFormerWriters } from "./former-writers.ts";
+import { mustVouchForFormerWriters, vouchForFormerWriters } from "./former-writers.ts";
 import type { Policy } from "./policy.ts";
 import type { ScopeCopy } from "./scope-copy.ts";
 
@@ -101,7 +101,7 @@ export class ScopeDeletions implements SessionRecency {
   #mayCollect(): boolean {
     const { copy, policy, self } = this.#deps;
     if (!copy.isReady || policy()?.legacyHolders().length !== 0 || this.#isVouching) return false;
-    if (hasVouchedForFormerWriters(copy.store)) return true;
+    if (!mustVouchForFormerWriters(copy.store)) return true;
     const others = policy()!
       .holders()
       .filter((peer) => peer !== self);

@@ -1,14 +1,18 @@
 /** Whom a copy of a private namespace believes about deletions. `npm run sim -- --years --private` has whole lives. */
 import { expect, test } from "vitest";
+import { toHex } from "../../src/core/hex.ts";
 import { getRegister } from "../../src/crdt/register.ts";
+import { scopeNamespace as namespace } from "../../src/scopes/genesis.ts";
 import type { Access } from "../../src/scopes/policy.ts";
+import { readyRow, ScopeCopy } from "../../src/scopes/scope-copy.ts";
 import { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
 import { oldestDeletions, readHorizon } from "../../src/state/deletions.ts";
+import { metaKey } from "../../src/state/tables.ts";
 import { Prng } from "../../sim/prng.ts";
 import { ProcessClock, VirtualTime } from "../../sim/virtual-clock.ts";
 import {
   makeBatch,
-  openState,
+  network,
   register,
   somePeer,
   stampOf,
@@ -22,33 +26,49 @@ import { silentLog } from "../support/silent-log.ts";
 const dayMs = 86_400_000;
 const nowMs = wallMs + 40 * dayMs;
 const gone = testWriter("a member that is gone");
-const oldValue = makeBatch({ writer: gone, entries: [register("k", "old")] }).bundle();
+const oldValue = makeBatch({ writer: gone, namespace, entries: [register("k", "old")] }).bundle();
+const genesis = { name: "pay", creator: "ann", nonce: "" };
 
 /** Ann's copy on day 40, with a deletion of day 1. Bob holds the other copy. */
-function annsCopy(bob: Access, legacyHolders: string[] = []) {
+function annsCopy(bob: Access, { legacyHolders = [] as string[], isUpgraded = false } = {}) {
   const time = new VirtualTime(new Prng(1));
+  const clock = new ProcessClock(time, () => nowMs);
+  const policy = {
+    genesis,
+    holders: () => ["ann", "bob"],
+    accessOf: (peer: string) => (peer === "bob" ? bob : "write"),
+    legacyHolders: () => legacyHolders,
+  };
   const store = memoryStore();
-  const state = openState(store);
-  state.write([{ namespace: "default", entries: [register("other")] }], wallMs + dayMs);
+  const deps = {
+    clock,
+    random: new Prng(1),
+    identity: testWriter("here").identity,
+    stores: { open: () => ({ store, origin: "here" }) },
+    id: toHex(network),
+    policy: () => policy,
+  };
+  const open = () => new ScopeCopy(deps as never, 1);
+  // Releases up to 0.4.0 marked a copy as ready with this row.
+  if (isUpgraded) open().store.transaction((tx) => tx.put(metaKey(readyRow), Uint8Array.of(1)));
+  else open().markReady(genesis);
+  const copy = open();
+  const { state } = copy;
+  state.write([{ namespace, entries: [register("other")] }], wallMs + dayMs);
   const saved: string[] = [];
   const deletions = new ScopeDeletions({
-    clock: new ProcessClock(time, () => nowMs),
+    clock,
     log: silentLog,
     self: "ann",
-    copy: { state, store, isReady: true },
+    copy,
     members: { list: () => [{ peer: "bob", status: "failed" }] as never },
-    policy: () => ({
-      genesis: { name: "pay", creator: "ann", nonce: "" },
-      holders: () => ["ann", "bob"],
-      accessOf: (peer) => (peer === "bob" ? bob : "write"),
-      legacyHolders: () => legacyHolders,
-    }),
+    policy: () => policy,
     gracePeriodMs: () => 30 * dayMs,
     replication: {
-      write: async (namespace, entries) => state.write([{ namespace, entries }], nowMs)[0]!.stamp,
+      write: async (_, entries) => state.write([{ namespace, entries }], nowMs)[0]!.stamp,
     },
     saveDropped: async (values) =>
-      void saved.push(...values.map(({ namespace, entry }) => `${namespace} ${entry.key}`)),
+      void saved.push(...values.map((value) => `${value.namespace} ${value.entry.key}`)),
     onCollected: () => undefined,
     reconcile: () => undefined,
     onCommitResult: (error) => expect.fail(error?.message),
@@ -71,7 +91,7 @@ function annsCopy(bob: Access, legacyHolders: string[] = []) {
     async keepsOldValue() {
       state.ingestSifted([oldValue], somePeer, nowMs, deletions.sieve("carl"));
       await pass();
-      return getRegister(state, "default", "k") !== undefined;
+      return getRegister(state, namespace, "k") !== undefined;
     },
   };
 }
@@ -85,7 +105,7 @@ test("a deletion waits until the other holder has confirmed it", async () => {
 });
 
 test("nothing is collected beside a holder that never collects", async () => {
-  const ann = annsCopy("write", ["bob"]);
+  const ann = annsCopy("write", { legacyHolders: ["bob"] });
   await ann.isEqual();
   expect(ann.waiting()).toBe(1);
 });
@@ -110,11 +130,24 @@ test("a reader cannot bring the horizon into the grace period", () => {
   expect([byReader.horizon(), byWriter.horizon()]).toEqual([0n, early]);
 });
 
-test("a copy that all holders have confirmed vouches for writers that were gone before the upgrade", async () => {
-  const ann = annsCopy("write");
+// A new, restored or repaired copy cannot tell a deleted value from one that a repair lost, and that only a removed member still has.
+test.for([
+  [
+    "an upgraded copy vouches for the writers that are gone, once all holders have confirmed it",
+    true,
+  ],
+  ["a copy that this release has filled vouches for no writer that is gone", false],
+] as const)("%s", async ([, isUpgraded]) => {
+  const ann = annsCopy("write", { isUpgraded });
   const position = { stamp: stampOf(wallMs + 1), seq: 2n, prev: new Uint8Array(32).fill(1) };
-  const later = makeBatch({ writer: gone, ...position, entries: [register("later", "v")] });
+  const later = makeBatch({
+    writer: gone,
+    namespace,
+    ...position,
+    entries: [register("later", "v")],
+  });
   ann.state.ingest(later.bundle(), somePeer, nowMs);
   await ann.isEqual();
-  expect(await ann.keepsOldValue()).toBe(false);
+  expect(ann.waiting()).toBe(0);
+  expect(await ann.keepsOldValue()).toBe(!isUpgraded);
 });
