@@ -124,13 +124,15 @@ export class ObsoleteEntries {
 
   #judge(received: ReceivedEntry, horizon: bigint, holderEqualMs: number): Verdict {
     const { store, versions } = this.#deps;
-    const comparison = this.#compare(received);
-    if (comparison === "covered") return "keep"; // and the merge ignores it
+    if (this.#compare(received) === "covered") return "keep"; // and the merge ignores it
+    // A deletion also covers the writer's earlier values, such as the same write after its timestamp was corrected.
+    const deletion = deletionOf(received);
     const witness = {
       horizon,
       version: versions.get(received.writer),
       archived: archivedDeletion(store, keyRefOf(received.namespace, received.entry)),
-      hasOlder: comparison === "newer",
+      hasOlder:
+        deletion !== undefined && this.#compare({ ...received, entry: deletion }) === "newer",
     };
     return verdictOn(received, witness, holderEqualMs);
   }

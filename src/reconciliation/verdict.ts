@@ -10,7 +10,7 @@
  * |4| It is about membership or access, or no copy can be saved    | keep     | A mistake could not be undone.                   |
  * |5| The holder was in sync after the horizon, or is new          | keep     | It has missed no collected deletion.             |
  * |6| The witness's version vector does not cover it               | keep     | It never arrived.                                |
- * |7| The witness has an entry that it supersedes                  | keep     | Its deletion would have removed that one too.    |
+ * |7| The witness has an entry that its deletion would supersede   | keep     | That entry would be gone too.                    |
  * |8| Otherwise                                                    | presumed | The witness took it in, and has lost it since.   |
  *
  * Why this is right:

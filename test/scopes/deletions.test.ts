@@ -2,11 +2,13 @@
 import { expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import { getRegister } from "../../src/crdt/register.ts";
+import { createMetrics } from "../../src/host/metrics.ts";
 import { scopeNamespace as namespace } from "../../src/scopes/genesis.ts";
 import type { Access } from "../../src/scopes/policy.ts";
 import { readyRow, ScopeCopy } from "../../src/scopes/scope-copy.ts";
 import { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
 import { oldestDeletions, readHorizon } from "../../src/state/deletions.ts";
+import { mergeClasses } from "../../src/state/entry.ts";
 import { metaKey } from "../../src/state/tables.ts";
 import { Prng } from "../../sim/prng.ts";
 import { ProcessClock, VirtualTime } from "../../sim/virtual-clock.ts";
@@ -43,6 +45,7 @@ function annsCopy(bob: Access, { legacyHolders = [] as string[], isUpgraded = fa
   const deps = {
     clock,
     random: new Prng(1),
+    metrics: createMetrics(),
     identity: testWriter("here").identity,
     stores: { open: () => ({ store, origin: "here" }) },
     id: toHex(network),
@@ -76,6 +79,10 @@ function annsCopy(bob: Access, { legacyHolders = [] as string[], isUpgraded = fa
   deletions.start();
   const hello = { equalMs: 0, outdated: false, horizon: 0n, versions: [], isWhole: true };
   const pass = () => time.runUntil(time.nowMs + 120_000);
+  const receives = (bundle: Uint8Array) => {
+    state.ingestSifted([bundle], somePeer, nowMs, deletions.sieve("carl"));
+    return pass();
+  };
   return {
     state,
     saved,
@@ -88,9 +95,9 @@ function annsCopy(bob: Access, { legacyHolders = [] as string[], isUpgraded = fa
       deletions.onEqual("bob", { ...hello, versions }, compared, nowMs);
       await pass();
     },
+    receives,
     async keepsOldValue() {
-      state.ingestSifted([oldValue], somePeer, nowMs, deletions.sieve("carl"));
-      await pass();
+      await receives(oldValue);
       return getRegister(state, namespace, "k") !== undefined;
     },
   };
@@ -122,6 +129,20 @@ test.for([
     expect(ann.saved).toEqual(saved);
   },
 );
+
+test("a backup's write from before its timestamp was corrected does not erase the corrected one", async () => {
+  const ann = annsCopy("write");
+  const entry = { ...register("m", "v"), class: mergeClasses.multiValue, type: "multi" };
+  const writtenAt = (ms: number) =>
+    makeBatch({ writer: gone, namespace, stamp: stampOf(ms), entries: [entry] }).bundle();
+  await ann.receives(writtenAt(wallMs));
+  await ann.isEqual([{ writer: writerBytesOf(gone), stamp: stampOf(nowMs) }]);
+  await ann.receives(writtenAt(wallMs + 1_000));
+  const live = [...ann.state.live({ ...entry, namespace })];
+  expect(live.map(({ stamp }) => stamp)).toContain(stampOf(wallMs));
+  expect(ann.saved).toEqual([]);
+  expect(await ann.keepsOldValue(), "another value of that writer counts as deleted").toBe(false);
+});
 
 test("a reader cannot bring the horizon into the grace period", () => {
   const early = stampOf(nowMs - 2 * dayMs);

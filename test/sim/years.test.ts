@@ -6,7 +6,8 @@ import { bySuite } from "../support/suite.ts";
 // In 79420085 a peer overwrites an entry that it has listed. In 79420120 a node drops a value that had replaced a deletion.
 const seeds = bySuite([97], [34, 52, 69, 97, 112, 79420085, 79420120]);
 // In 183977607 a restored copy is filled from a repaired one, while a removed member has what the repair lost.
-const privateSeeds = bySuite([], [183977607]);
+// In 183981099 a backup has a multi-value write from before its timestamp was corrected.
+const privateSeeds = bySuite([], [183977607, 183981099]);
 
 test.each([
   ...seeds.map((seed) => [seed, false] as const),
