@@ -74,19 +74,23 @@ test("members do not agree while a file has no other copy", async () => {
   await eventually(nas, "folder join wages", join(folder, "disk")).toMatch(/^0/);
   await allAgree();
   const limit = async (rate: string) => {
-    expect(await run(ann, `config set files.uploadRate ${rate}`)).toMatch(/^0/);
+    for (const command of [`config set files.uploadRate ${rate}`, "config reload"])
+      expect(await run(ann, command)).toMatch(/^0/);
   };
   await limit("100KiB");
   writeFileSync(join(folder, "wages", "big"), randomBytes(40 * 2 ** 20));
   expect(await run(ann, "status --check")).not.toContain("agree");
-  await eventually(ann, "status").toMatch(/Only on this machine: .*\(40\.0 MiB\) of folder wages/);
+  // The chunks that have arrived do not count.
+  await eventually(ann, "status").toMatch(
+    /Only on this machine: .*\((3\d|40)\.\d MiB\) of folder wages/,
+  );
   const { verdict } = JSON.parse((await run(ann, "status --json")).slice(2));
   expect(verdict).toMatchObject({ healthy: true, summary: expect.not.stringContaining("agree") });
   await expect
     .poll(async () => (await ann.client.request("GET /v1/health")).copies?.members, soon)
     .toContainEqual(expect.objectContaining({ name: "nas", state: "behind" }));
   const metrics = (await ann.client.requestBytes("GET /v1/metrics")).bytes.toString();
-  expect(metrics).toMatch(/^coterie_only_here_bytes 4\d{7}$/m);
+  expect(metrics).toMatch(/^coterie_only_here_bytes [34]\d{7}$/m);
   expect(metrics).not.toContain("wages");
   await limit("0");
   await allAgree();
