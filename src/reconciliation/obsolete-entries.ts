@@ -124,15 +124,16 @@ export class ObsoleteEntries {
 
   #judge(received: ReceivedEntry, horizon: bigint, holderEqualMs: number): Verdict {
     const { store, versions } = this.#deps;
-    if (this.#compare(received) === "covered") return "keep"; // and the merge ignores it
-    // A deletion also covers the writer's earlier values, such as the same write after its timestamp was corrected.
-    const deletion = deletionOf(received);
+    // The entry's deletion is compared, since it would also remove the writer's earlier values, such as the same write with a
+    // corrected timestamp. Whatever covers the entry covers that deletion too.
+    const entry = deletionOf(received) ?? received.entry;
+    const comparison = this.#compare({ ...received, entry });
+    if (comparison === "covered") return "keep"; // and the merge ignores it
     const witness = {
       horizon,
       version: versions.get(received.writer),
       archived: archivedDeletion(store, keyRefOf(received.namespace, received.entry)),
-      hasOlder:
-        deletion !== undefined && this.#compare({ ...received, entry: deletion }) === "newer",
+      hasOlder: comparison === "newer",
     };
     return verdictOn(received, witness, holderEqualMs);
   }

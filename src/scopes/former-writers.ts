@@ -23,6 +23,7 @@ export function mustVouchForFormerWriters(store: StoreReader): boolean {
   return store.get(doneKey) === undefined;
 }
 
+/** Call this when the copy has vouched, or when it becomes ready and so must never do it. */
 export function endVouching(tx: StoreWriter): void {
   tx.put(doneKey, Uint8Array.of(1));
 }
