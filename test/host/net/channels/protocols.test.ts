@@ -139,6 +139,8 @@ test("reading and sending fail when the connection dies", async () => {
   await outcome;
   await codedError(() => near.send(new Uint8Array(1)), "UNREACHABLE");
   await codedError(() => collect(far), "UNREACHABLE");
+  // A stream opens without an answer from the peer, so the second node must neither hold nor dial a connection.
+  await second.setBlocked([first.self]);
   await codedError(() => second.openSync(first.self, signal()), "UNREACHABLE");
 });
 
