@@ -1,0 +1,40 @@
+/** What a workload consists of. A workload does no I/O of its own, and takes all its choices from the seed. */
+import type { Random } from "../../../src/core/random.ts";
+
+export type Body = Readonly<Record<string, unknown>>;
+
+/**
+ * Sends a request to the client's node, and resolves with the body of its `TYPE_ok` reply. It rejects after an error reply or a timeout,
+ * which the client then records as the outcome of the action.
+ */
+export type Ask = (request: Body & { readonly type: string }) => Promise<Body>;
+
+/** One operation of the history. `f`, `key` and `value` are those of its `invoke` event. */
+export type Action = {
+  readonly f: string;
+  readonly key?: number;
+  readonly value?: unknown;
+  /** Resolves with the value of the `ok` event. */
+  perform(ask: Ask): Promise<unknown>;
+};
+
+/** The actions of one client, which performs one at a time. */
+export type Script = {
+  next(): Action;
+  /** Yields the final reads, each after the previous one has ended. They follow the last write and the last fault. */
+  finalReads?(): Iterable<Action>;
+};
+
+/** The numbers are Maelstrom's flags. Each workload has its own defaults for them. */
+export type ScriptOptions = {
+  readonly random: Random;
+  readonly keyCount?: number | undefined;
+  readonly maxTxnLength?: number | undefined;
+  readonly maxWritesPerKey?: number | undefined;
+};
+
+/** Is called once for a run. The result is called once for each client, so scripts can share state such as the next unique value. */
+export type Scripts = (options: ScriptOptions) => () => Script;
+
+/** An action throws this for a reply that Maelstrom would refuse, which ends the test. The client adds the node and the reply. */
+export class MalformedReply extends Error {}
