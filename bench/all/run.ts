@@ -66,6 +66,8 @@ const speed: Readonly<Record<string, Step>> = {
   "one-author": reading("automerge-paper.json.gz", bench("replay INPUT")),
   "two-authors": reading("friendsforever.json.gz", bench("replay INPUT")),
   histories: reading("jepsen", bench("histories INPUT")),
+  transactions: bench("transactions"),
+  elle: reading("elle", bench("transactions INPUT")),
   tunnels: bench("tunnels"),
   batch: bench("batch"),
   yjs: bench("yjs"),

@@ -17,17 +17,35 @@ import { type Order, putInOrder } from "./order.ts";
 import { checkRegister } from "./register.ts";
 import { checkEcho, checkUniqueIds } from "./replies.ts";
 import { checkSet } from "./set.ts";
+import { checkRequests, type WriteName } from "./transactions/accesses.ts";
+import {
+  checkTransactions,
+  transactionsNote,
+  whyTransactionsProveNothing,
+} from "./transactions/check.ts";
+import { type ConsistencyModel, strongestOf } from "./transactions/consistency-models.ts";
 
 type Shape = "anything" | "number" | "pair" | "list";
 
 type Model = {
   /** Returns what is wrong with the operations of one key, or undefined. */
-  check(operations: readonly Operation[]): string | undefined;
+  check(operations: readonly Operation[], consistency: ConsistencyModel): string | undefined;
   /** What the operations take; `read` returns that. */
   readonly operations: Readonly<Record<string, Shape>>;
   /** The state before the first change, as JSON. */
   readonly empty: string;
+  /** For a model of transactions, the micro-operation that changes a key. */
+  readonly write?: WriteName;
 };
+
+function transactionModel(write: WriteName): Model {
+  return {
+    check: (operations, consistency) => checkTransactions(operations, write, consistency),
+    empty: "null",
+    operations: { txn: "list" },
+    write,
+  };
+}
 
 const models = {
   register: {
@@ -45,10 +63,18 @@ const models = {
   leader: { check: checkLeader, empty: "null", operations: { lead: "anything" } },
   echo: { check: checkEcho, empty: "null", operations: { echo: "anything" } },
   "unique-ids": { check: checkUniqueIds, empty: "null", operations: { generate: "anything" } },
+  "txn-rw-register": transactionModel("w"),
+  "txn-list-append": transactionModel("append"),
 } as const satisfies Record<string, Model>;
 
 export type ModelName = keyof typeof models;
 export const modelNames = Object.keys(models) as ModelName[];
+
+/** Returns undefined unless the model is one of transactions. */
+export function transactionWriteOf(name: ModelName): WriteName | undefined {
+  const model: Model = models[name];
+  return model.write;
+}
 
 export type HistoryVerdict = {
   readonly operations: number;
@@ -58,7 +84,7 @@ export type HistoryVerdict = {
   readonly problems: readonly string[];
   /** Why the history proves nothing; null if it does, or if it has problems. */
   readonly inconclusive: string | null;
-  /** What was assumed about the order of the events, if that was not obvious. */
+  /** What was assumed about the order of the events, if that was not obvious, and what a check of transactions leaves open. */
   readonly note?: string;
 };
 
@@ -69,6 +95,8 @@ export type CheckOptions = {
   readonly independent?: boolean;
   /** What orders the events. The default, `lines`, is right for a file that all clients append to. */
   readonly order?: Order;
+  /** What transactions must satisfy; by default `strict-serializable`. Other models ignore it. */
+  readonly consistencyModels?: readonly ConsistencyModel[] | undefined;
 };
 
 /**
@@ -78,7 +106,7 @@ export type CheckOptions = {
 export function checkHistory(
   text: string,
   name: ModelName,
-  { lastReads = false, independent = false, order = "lines" }: CheckOptions = {},
+  { lastReads = false, independent = false, order = "lines", consistencyModels }: CheckOptions = {},
 ): HistoryVerdict {
   const parsed = parseHistory(text);
   const operations = independent ? parsed.map(withIndependentKey) : parsed;
@@ -92,15 +120,19 @@ export function checkHistory(
   const advice = looksIndependent ? "; if each value is [key, value], use --independent" : "";
   const ordering = putInOrder(operations, order);
   const considered = lastReads ? withoutEarlierReads(ordering.operations) : ordering.operations;
-  const problems = problemsIn(considered, name, advice);
+  const problems = problemsIn(considered, name, { advice, consistencyModels });
   const hasProblems = problems.length > 0;
-  const note = ordering.note ?? (hasProblems ? ordering.doubt : undefined);
+  const write = transactionWriteOf(name);
+  const caveat = hasProblems
+    ? ordering.doubt
+    : write && transactionsNote(considered, write, strongestOf(consistencyModels));
+  const note = [ordering.note, caveat].filter((part) => part !== undefined).join("; ");
   return {
     operations: operations.length,
     counts: countOperations(operations),
     problems,
     inconclusive: hasProblems ? null : (ordering.doubt ?? whyInconclusiveAs(considered, name)),
-    ...(note !== undefined && { note }),
+    ...(note !== "" && { note }),
   };
 }
 
@@ -108,11 +140,14 @@ export function checkHistory(
 export function problemsIn(
   operations: readonly Operation[],
   name: ModelName,
-  advice = "",
+  {
+    advice = "",
+    consistencyModels,
+  }: Pick<CheckOptions, "consistencyModels"> & { readonly advice?: string } = {},
 ): string[] {
   const model: Model = models[name];
   return [...Map.groupBy(operations, ({ key }) => key)].flatMap(([key, ofKey]) => {
-    const problem = model.check(ofKey);
+    const problem = model.check(ofKey, strongestOf(consistencyModels));
     if (problem === undefined) return [];
     return [
       key === "" ? problem.replace("\n", `${advice}\n`) : `key ${escapeText(key)}: ${problem}`,
@@ -124,6 +159,8 @@ export function whyInconclusiveAs(
   operations: readonly Operation[],
   name: ModelName,
 ): string | null {
+  const write = transactionWriteOf(name);
+  if (write !== undefined) return whyTransactionsProveNothing(operations, write);
   return whyInconclusive(operations, models[name].empty);
 }
 
@@ -131,6 +168,8 @@ export function whyInconclusiveAs(
 export function checkShapes(operations: readonly Operation[], name: ModelName): void {
   for (const operation of operations) checkShape(operation, name, models[name]);
   checkValuesPresent(operations);
+  const write = transactionWriteOf(name);
+  if (write !== undefined) checkRequests(operations, write);
 }
 
 function checkShape(operation: Operation, name: ModelName, { operations }: Model): void {

@@ -121,7 +121,9 @@ function parseEvent(text: string, unit: Unit, at: number): Omit<HistoryEvent, "l
   } catch {
     throw historyError(unit, at, "this is not JSON or EDN");
   }
-  const { type, f, value, key: givenKey = "" } = event ?? {};
+  const { type, value, key: givenKey = "" } = event ?? {};
+  // Elle's histories of transactions may omit "f".
+  const f = event?.f ?? (hasMicroOperation(value, ["r", "w", "append"]) ? "txn" : undefined);
   const process = nameOf(event?.process);
   if (process === undefined) throw historyError(unit, at, '"process" must be a number or a string');
   if (type === undefined || !["invoke", "ok", "fail", "info"].includes(type)) {
@@ -157,6 +159,13 @@ export function isPair(value: unknown): value is [unknown, unknown] {
   return Array.isArray(value) && value.length === 2;
 }
 
+/** True for a transaction that has a step with one of these names. */
+export function hasMicroOperation(value: unknown, names: readonly unknown[]): boolean {
+  return (
+    Array.isArray(value) && value.some((step) => Array.isArray(step) && names.includes(step[0]))
+  );
+}
+
 /** Unpacks values of the form `[key, value]`, as `jepsen.independent` writes them. Throws `BAD_REQUEST` for others. */
 export function withIndependentKey(operation: Operation): Operation {
   const { input, output, name, outcome, unit, startedAt, endedAt } = operation;
@@ -173,15 +182,20 @@ export function historyError(unit: Unit, at: number, problem: string): CoterieEr
 }
 
 const valueCharsMax = 48;
+const transactionCharsMax = 160;
 
 /** Shortens long JSON in the middle, since lists and generated values tend to differ at the end. */
-export function abridge(json: string): string {
-  if (json.length <= valueCharsMax) return json;
-  return `${json.slice(0, valueCharsMax / 2)}…${json.slice(-valueCharsMax / 2)}`.toWellFormed();
+export function abridge(json: string, charsMax = valueCharsMax): string {
+  if (json.length <= charsMax) return json;
+  return `${json.slice(0, charsMax / 2)}…${json.slice(-charsMax / 2)}`.toWellFormed();
 }
 
 /** Such as `read 5`. */
 export function operationLabel({ name, input, output, outcome }: Operation): string {
+  if (name === "txn") {
+    const steps = outcome === "ok" ? output : input;
+    return `txn ${abridge(JSON.stringify(steps ?? null), transactionCharsMax)}`;
+  }
   if (name === "read" && outcome !== "ok") return name;
   const value = name === "read" ? (output ?? null) : input;
   return value === undefined ? name : `${name} ${abridge(JSON.stringify(value))}`;

@@ -1,6 +1,6 @@
 /** Recognizes histories that even a program which does nothing could have produced. */
 import { humanCount, plural } from "../../src/cli/format.ts";
-import type { Operation } from "./history.ts";
+import { hasMicroOperation, type Operation } from "./history.ts";
 
 export type OperationCounts = {
   readonly ok: number;
@@ -14,7 +14,8 @@ export function hasSucceeded({ name, outcome }: Operation): boolean {
 }
 
 /** True for an answer that shows something of the program's state. */
-export function isObservation({ name, outcome }: Operation): boolean {
+export function isObservation({ name, outcome, output }: Operation): boolean {
+  if (name === "txn") return outcome === "ok" && hasMicroOperation(output, ["r"]);
   return outcome === "ok" && ["read", "echo", "generate"].includes(name);
 }
 

@@ -5,9 +5,19 @@ import { plural } from "../../src/cli/format.ts";
 import { readChunks, readInput } from "../../src/cli/input.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { decodeTextFile } from "../../src/core/text-file.ts";
-import { checkHistory, type CheckOptions, type ModelName, modelNames } from "../checkers/check.ts";
+import {
+  checkHistory,
+  type CheckOptions,
+  type ModelName,
+  modelNames,
+  transactionWriteOf,
+} from "../checkers/check.ts";
 import { countsText } from "../checkers/inconclusive.ts";
 import { orders } from "../checkers/order.ts";
+import {
+  consistencyModelNames,
+  parseConsistencyModels,
+} from "../checkers/transactions/consistency-models.ts";
 import { testnetLimits } from "../limits.ts";
 import { historyPath } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";
@@ -21,6 +31,11 @@ export function checkCommand(testnet: Command): void {
     )
     .addArgument(new Argument("<model>", "consistency model").choices(modelNames))
     .argument("[file]", "the history; - reads it from stdin; by default, that of the testnet")
+    .option(
+      "--consistency-models <models>",
+      `what transactions must satisfy, separated by commas: ${consistencyModelNames.join(", ")} (the default)`,
+      parseConsistencyModels,
+    )
     .option("--last-reads", "only the last read of each process must be right")
     .option("--independent", "each value is [key, value], as jepsen.independent writes it")
     .addOption(
@@ -36,12 +51,27 @@ export function checkCommand(testnet: Command): void {
 
 type CommandOptions = CheckOptions & { readonly dir: string; readonly allowInconclusive?: boolean };
 
+function checkOptionsApply(model: ModelName, options: CheckOptions): void {
+  const hasTransactions = transactionWriteOf(model) !== undefined;
+  if (hasTransactions && options.lastReads === true) {
+    throw new CoterieError("USAGE", "--last-reads does not apply to transactions", {
+      hint: "choose a weaker model with --consistency-models",
+    });
+  }
+  if (!hasTransactions && options.consistencyModels !== undefined) {
+    throw new CoterieError("USAGE", `--consistency-models does not apply to the model ${model}`, {
+      hint: "leave it out, or check txn-rw-register or txn-list-append",
+    });
+  }
+}
+
 async function check(
   { io, out }: CommandContext,
   model: ModelName,
   file: string | undefined,
   { dir, allowInconclusive = false, ...options }: CommandOptions,
 ): Promise<number> {
+  checkOptionsApply(model, options);
   const chunks = readChunks(file ?? historyPath(readRecord(dir).dir), io.stdin);
   const history = await readInput(chunks, testnetLimits.historyBytesMax, "a history");
   // A testnet's clients append to one file, and their clocks may be skewed on purpose.

@@ -4,7 +4,7 @@ import type { Command } from "../../src/cli/command.ts";
 import { currentDuration, currentStatus } from "../../src/compat/words.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { parseDuration } from "../../src/core/units.ts";
-import { type ModelName, modelNames } from "../checkers/check.ts";
+import { type ModelName, modelNames, transactionWriteOf } from "../checkers/check.ts";
 import { chaosCommand } from "../commands/chaos.ts";
 import { parseDirections } from "../faults/faults.ts";
 import { parsePartition } from "../faults/partition.ts";
@@ -374,6 +374,8 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
     const model = table.choice("model", modelNames) ?? "register";
     const lastReads = table.flag("last-reads");
     const repetition = parseRepetition(table, mayBranch);
+    if (lastReads && transactionWriteOf(model) !== undefined)
+      table.fail("last-reads does not apply to transactions", "last-reads");
     if (repetition.always && lastReads)
       table.fail("the last reads are known only at the end, so always cannot check them", "always");
     return { action: { kind: "model", model, lastReads, ...repetition }, text: `model ${model}` };

@@ -1,9 +1,10 @@
 /** Says why a history that fits its model still shows too little for a test of several nodes under faults. */
-import type { ModelName } from "../checkers/check.ts";
+import { type ModelName, transactionWriteOf } from "../checkers/check.ts";
 import { clientsOf } from "../checkers/clients.ts";
 import { exchangesIn, unseenWriters } from "../checkers/exchanges.ts";
 import type { Operation } from "../checkers/history.ts";
 import { hasSucceeded } from "../checkers/inconclusive.ts";
+import { sightings } from "../checkers/transactions/accesses.ts";
 import type { Stage } from "./judge.ts";
 
 const replicatedModels: readonly ModelName[] = ["register", "counter", "set", "log"];
@@ -18,11 +19,18 @@ export function whyUnproven(
   if (model === "leader") return undefined;
   if (countAtFault !== undefined && !operations.slice(countAtFault).some(hasSucceeded))
     return "no operation succeeded after the first fault";
-  if (nodes < 2 || !replicatedModels.includes(model)) return undefined;
+  const write = transactionWriteOf(model);
+  if (nodes < 2 || (write === undefined && !replicatedModels.includes(model))) return undefined;
   const clients = clientsOf(operations, nodes);
   // The commands of a scenario can send one client to any node.
   if (drivesClients && new Set(clients.values()).size === 1) return undefined;
   const clientOf = ({ process }: Operation): string => clients.get(process)!;
+  if (write !== undefined) {
+    const isShared = sightings(operations, write).some(
+      ({ reader, writer }) => clientOf(reader) !== clientOf(writer),
+    );
+    return isShared ? undefined : noExchange;
+  }
   const [exchange] = exchangesIn(operations, clientOf);
   if (exchange === undefined) return noExchange;
   if (drivesClients) return undefined;

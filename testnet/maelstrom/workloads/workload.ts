@@ -1,5 +1,5 @@
 /** What a workload consists of. A workload does no I/O of its own, and takes all its choices from the seed. */
-import type { Random } from "../../../src/core/random.ts";
+import type { Random } from "../../../src/core/ports.ts";
 
 export type Body = Readonly<Record<string, unknown>>;
 

@@ -1,0 +1,81 @@
+/** Infers from the reads and writes of a key which transactions must precede which. */
+import { abridge } from "../history.ts";
+import {
+  firstReads,
+  type KeyHistory,
+  lastWriteBy,
+  longestRead,
+  type Read,
+  sourceOf,
+  type Write,
+} from "./accesses.ts";
+
+/**
+ * Each access in `from` precedes each in `to`: a write precedes the next write (`ww`) and the reads that saw it (`wr`), and a read
+ * precedes the writes that it missed (`rw`).
+ */
+export type Dependency = {
+  readonly kind: "ww" | "wr" | "rw";
+  readonly key: KeyHistory;
+  readonly from: readonly (Read | Write)[];
+  readonly to: readonly (Read | Write)[];
+};
+
+/**
+ * A register forgets its past, so only two orders are known: null comes first, and a write follows the value that its transaction read.
+ * As in Maelstrom, only successful transactions count.
+ */
+export function* registerDependencies(key: KeyHistory): Generator<Dependency> {
+  const isInstalled = ({ by, next }: Write): boolean => by.outcome === "ok" && next === undefined;
+  for (const [value, reads] of Map.groupBy(firstReads(key), (read) => read.value)) {
+    const source = sourceOf(key, reads[0]!);
+    const successors =
+      value === "null"
+        ? [...key.writes.values()].filter(isInstalled)
+        : reads.flatMap(({ by }) => lastWriteBy(key, by) ?? []).filter((write) => write !== source);
+    yield* around(key, source && isInstalled(source) ? [source] : [], reads, successors);
+  }
+}
+
+/** The longest read of a list shows the order of its appends, and the appends that it lacks came later. */
+export function* listDependencies(key: KeyHistory): Generator<Dependency> {
+  const order = (longestRead(key)?.items ?? []).map((item) => key.writes.get(item)!);
+  const unseen = [...new Set(key.writes.values()).difference(new Set(order))];
+  const readsOf = Map.groupBy(key.reads, (read) => sourceOf(key, read));
+  const mayCount = ({ by }: Write): boolean => by.outcome !== "fail";
+  for (const [at, source] of [undefined, ...order].entries()) {
+    const successors = (at < order.length ? [order[at]!] : unseen).filter(mayCount);
+    yield* around(
+      key,
+      source && mayCount(source) ? [source] : [],
+      readsOf.get(source) ?? [],
+      successors,
+    );
+  }
+}
+
+/** Returns the dependencies around one state of a key. */
+function around(
+  key: KeyHistory,
+  source: Write[],
+  reads: Read[],
+  successors: Write[],
+): Dependency[] {
+  return [
+    { kind: "wr", key, from: source, to: reads },
+    { kind: "ww", key, from: source, to: successors },
+    { kind: "rw", key, from: reads, to: successors },
+  ];
+}
+
+/** A transaction's name in an explanation, and the value that it read or wrote. */
+type Party = { readonly name: string; readonly value: string };
+
+export function dependencyText({ kind, key }: Dependency, from: Party, to: Party): string {
+  const earlier = abridge(from.value);
+  const later = abridge(to.value);
+  if (kind === "wr") return `${to.name} saw ${from.name}'s write of ${earlier} to ${key.name}`;
+  if (kind === "ww")
+    return `${to.name}'s write of ${later} to ${key.name} followed ${from.name}'s write of ${earlier}`;
+  return `${from.name} read ${earlier} from ${key.name}, and so missed ${to.name}'s write of ${later}`;
+}
