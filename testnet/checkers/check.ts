@@ -11,6 +11,7 @@ import {
   withIndependentKey,
 } from "./history.ts";
 import { countOperations, type OperationCounts, whyInconclusive } from "./inconclusive.ts";
+import { checkKafka, whyKafkaInconclusive } from "./kafka.ts";
 import { checkLeader } from "./leader.ts";
 import { checkLog } from "./log.ts";
 import { type Order, putInOrder } from "./order.ts";
@@ -63,6 +64,11 @@ const models = {
   leader: { check: checkLeader, empty: "null", operations: { lead: "anything" } },
   echo: { check: checkEcho, empty: "null", operations: { echo: "anything" } },
   "unique-ids": { check: checkUniqueIds, empty: "null", operations: { generate: "anything" } },
+  kafka: {
+    check: checkKafka,
+    empty: "null",
+    operations: { send: "anything", poll: "anything", assign: "anything", crash: "anything" },
+  },
   "txn-rw-register": transactionModel("w"),
   "txn-list-append": transactionModel("append"),
 } as const satisfies Record<string, Model>;
@@ -161,6 +167,7 @@ export function whyInconclusiveAs(
 ): string | null {
   const write = transactionWriteOf(name);
   if (write !== undefined) return whyTransactionsProveNothing(operations, write);
+  if (name === "kafka") return whyKafkaInconclusive(operations);
   return whyInconclusive(operations, models[name].empty);
 }
 

@@ -196,8 +196,9 @@ export function operationLabel({ name, input, output, outcome }: Operation): str
     const steps = outcome === "ok" ? output : input;
     return `txn ${abridge(JSON.stringify(steps ?? null), transactionCharsMax)}`;
   }
-  if (name === "read" && outcome !== "ok") return name;
-  const value = name === "read" ? (output ?? null) : input;
+  const isRead = name === "read" || name === "poll";
+  if (isRead && outcome !== "ok") return name;
+  const value = isRead ? (output ?? null) : input;
   return value === undefined ? name : `${name} ${abridge(JSON.stringify(value))}`;
 }
 

@@ -16,7 +16,7 @@ export function hasSucceeded({ name, outcome }: Operation): boolean {
 /** True for an answer that shows something of the program's state. */
 export function isObservation({ name, outcome, output }: Operation): boolean {
   if (name === "txn") return outcome === "ok" && hasMicroOperation(output, ["r"]);
-  return outcome === "ok" && ["read", "echo", "generate"].includes(name);
+  return outcome === "ok" && ["read", "poll", "echo", "generate"].includes(name);
 }
 
 export function countOperations(operations: readonly Operation[]): OperationCounts {

@@ -26,7 +26,7 @@ function scriptsOf(write: WriteName): Scripts {
 }
 
 /** Each of the active keys has a slot. A key that has had all its writes leaves its slot to a new one. */
-function* microOperations(
+export function* microOperations(
   write: WriteName,
   { random, keyCount = 10, maxWritesPerKey = 16 }: ScriptOptions,
 ): Generator<MicroOperation, never> {

@@ -1,0 +1,140 @@
+/** The clients of Maelstrom's `kafka` workload. Each sends to any log, and polls the logs that it was last assigned. */
+import { parseLine } from "../../checkers/history-line.ts";
+import { entriesOf, isObject, offsetOf } from "../../checkers/kafka-history.ts";
+import { microOperations } from "./transactions.ts";
+import { type Action, type Ask, type Body, MalformedReply, type Scripts } from "./workload.ts";
+
+type Offsets = Map<string, bigint>;
+/** The highest offsets that any client has been told of, and that any has polled. */
+type Progress = { readonly known: Offsets; readonly polled: Offsets };
+
+const assignChance = 1 / 64;
+/** This share of the assignments adds every key with messages that nobody has polled. */
+const catchUpChance = 1 / 3;
+/** Maelstrom crashes a client about every 30 s, but scripts have no clock. */
+const crashChance = 1 / 2_000;
+/** Maelstrom's final phase has time for about 50 polls. Longer logs get one for each message. */
+const finalPollsMax = 50;
+/** Each failure may take a whole timeout, so the final polls end after this many in a row. */
+const finalFailuresMax = 4;
+
+export const kafkaScripts: Scripts = (options) => {
+  const { random } = options;
+  const steps = microOperations("append", options);
+  const progress: Progress = { known: new Map(), polled: new Map() };
+  return () => {
+    const client = new KafkaClient(progress);
+    return {
+      next(): Action {
+        if (random.float() < crashChance) return client.crash();
+        const [f, key, message] = steps.next().value;
+        if (random.float() < assignChance) {
+          const behind = random.float() < catchUpChance ? unpolledKeys(progress) : [];
+          return client.assign([...new Set([...behind, String(key)])]);
+        }
+        return f === "r" ? client.poll() : client.send(String(key), message);
+      },
+      finalReads: () =>
+        client.pollEverything(Math.max(finalPollsMax, options.maxWritesPerKey ?? 0)),
+    };
+  };
+};
+
+class KafkaClient {
+  readonly #progress: Progress;
+  /** The next offset to poll for each assigned key. */
+  #positions: Offsets = new Map();
+  #pollsSinceSuccess = 0;
+
+  constructor(progress: Progress) {
+    this.#progress = progress;
+  }
+
+  send(key: string, msg: unknown): Action {
+    const perform = async (ask: Ask): Promise<unknown> => {
+      const reply = await ask({ type: "send", key, msg });
+      const offset = offsetOf(reply.offset);
+      if (offset === undefined) throw new MalformedReply('"offset" must be an integer');
+      raise(this.#progress.known, key, offset);
+      return [["send", key, [reply.offset, msg]]];
+    };
+    return { f: "send", value: [["send", key, msg]], perform };
+  }
+
+  poll(): Action {
+    return { f: "poll", value: [["poll"]], perform: (ask) => this.#pollAndCommit(ask) };
+  }
+
+  /** Like Maelstrom's client, this asks for the committed offsets, but starts each new key at zero. */
+  assign(keys: readonly string[]): Action {
+    const perform = async (ask: Ask): Promise<unknown> => {
+      const { offsets } = await ask({ type: "list_committed_offsets", keys });
+      if (!isObject(offsets) || Object.values(offsets).map(offsetOf).includes(undefined)) {
+        throw new MalformedReply(
+          '"offsets" must map keys to integers; omit a key that has none, and use {} for no keys',
+        );
+      }
+      return this.#take(keys);
+    };
+    return { f: "assign", value: keys, perform };
+  }
+
+  crash(): Action {
+    return { f: "crash", perform: () => Promise.resolve(this.#positions.clear()) };
+  }
+
+  *pollEverything(pollsMax: number): Iterable<Action> {
+    const targets = [...this.#progress.known];
+    if (targets.length === 0) return;
+    const keys = targets.map(([key]) => key);
+    yield this.crash();
+    yield { f: "assign", value: keys, perform: () => Promise.resolve(this.#take(keys)) };
+    this.#pollsSinceSuccess = 0;
+    for (let polls = 0; polls < pollsMax; polls++) {
+      yield this.poll();
+      if (this.#pollsSinceSuccess >= finalFailuresMax) return;
+      if (targets.every(([key, offset]) => (this.#positions.get(key) ?? 0n) > offset)) return;
+    }
+  }
+
+  #take(keys: readonly string[]): readonly string[] {
+    this.#positions = new Map(keys.map((key) => [key, this.#positions.get(key) ?? 0n]));
+    return keys;
+  }
+
+  async #pollAndCommit(ask: Ask): Promise<unknown> {
+    this.#pollsSinceSuccess += 1;
+    const { msgs } = await ask({ type: "poll", offsets: bodyOf(this.#positions) });
+    const polled = entriesOf(msgs);
+    if (polled === undefined) {
+      throw new MalformedReply(
+        '"msgs" must map keys to lists of [offset, message] with integer offsets; use {} for no keys',
+      );
+    }
+    const highest: Offsets = new Map();
+    for (const [key, entries] of polled) {
+      for (const { offset } of entries) raise(highest, key, offset);
+    }
+    if (highest.size > 0) await ask({ type: "commit_offsets", offsets: bodyOf(highest) });
+    // A failed commit keeps the messages out of the history, so advancing any earlier would look like a skip by the program.
+    for (const [key, offset] of highest) {
+      raise(this.#positions, key, offset + 1n);
+      raise(this.#progress.known, key, offset);
+      raise(this.#progress.polled, key, offset);
+    }
+    this.#pollsSinceSuccess = 0;
+    return [["poll", msgs]];
+  }
+}
+
+function unpolledKeys({ known, polled }: Progress): string[] {
+  return [...known.keys()].filter((key) => polled.get(key) !== known.get(key));
+}
+
+function raise(offsets: Offsets, key: string, offset: bigint): void {
+  if (offset >= (offsets.get(key) ?? offset)) offsets.set(key, offset);
+}
+
+function bodyOf(offsets: Offsets): Body {
+  return Object.fromEntries([...offsets].map(([key, offset]) => [key, parseLine(String(offset))]));
+}
