@@ -1,6 +1,7 @@
 /** `coterie testnet`: a network of real daemons on this machine, with faults that need no root. */
 import type { Command } from "../src/cli/command.ts";
 import { choiceOption, countTo } from "../src/cli/options.ts";
+import { CoterieError } from "../src/core/errors.ts";
 import { chaosCommand } from "./commands/chaos.ts";
 import { checkCommand } from "./commands/check.ts";
 import { exec, logs } from "./commands/inspect.ts";
@@ -13,7 +14,7 @@ import { nodesMax } from "./processes/launch.ts";
 import { runDriver } from "./library/driver.ts";
 import { runReaper } from "./processes/reaper.ts";
 import { runForwarder } from "./loopback/forwarder.ts";
-import { runMaelstromNode } from "./maelstrom/node.ts";
+import { runRouter } from "./maelstrom/router/main.ts";
 import { parseNat } from "./netns/nat.ts";
 import { netKinds } from "./netns/namespaces.ts";
 import { runSwitch } from "./netns/switch.ts";
@@ -113,7 +114,8 @@ export function testnetCommands(testnet: Command): void {
     .command("maelstrom-node", { hidden: true })
     .argument("<workload>")
     .argument("<command>")
-    .run(runMaelstromNode);
+    .run(refuseAdapter);
+  testnet.command("router", { hidden: true }).argument("<settings>").run(runRouter);
   testnet.command("switch", { hidden: true }).run(runSwitch);
   testnet
     .command("forwarder", { hidden: true })
@@ -125,4 +127,11 @@ export function testnetCommands(testnet: Command): void {
     .run((call, options: { readonly dir: string }) =>
       down(call, { ...options, keepsHistory: true }),
     );
+}
+
+/** Only a testnet that 0.5.0 has left running calls this, when it restarts a node. */
+async function refuseAdapter(): Promise<never> {
+  throw new CoterieError("REFUSED", "this Maelstrom testnet was started by Coterie 0.5.0", {
+    hint: "stop it with `coterie testnet down`, and run its scenario again",
+  });
 }

@@ -48,6 +48,7 @@ export function currentWords(words: readonly string[]): readonly string[] {
 /** Warnings about plain numbers that were probably meant as milliseconds or as a percentage. */
 export function unitWarnings(words: readonly string[]): string[] {
   if (currentWords(words) === words) return []; // newer commands refuse plain numbers
+  if (words.includes("--maelstrom") && words.includes("--latency")) return []; // refused with advice
   const own = words.includes("--") ? words.slice(0, words.indexOf("--")) : words;
   return own.flatMap((word, index) => {
     const [, option = own[index - 1] ?? "", value = word] = /^(--\w+)=(.*)$/s.exec(word) ?? [];

@@ -157,6 +157,11 @@ export const commands: CommandList = {
           summary: "run a local test network and inject faults",
           load: async () => (await import("../../testnet/main.ts")).testnetCommands,
         },
+        {
+          name: "maelstrom",
+          summary: "test programs that were written for Maelstrom",
+          load: async () => (await import("../../testnet/maelstrom/command.ts")).maelstromCommands,
+        },
       ],
     },
     {

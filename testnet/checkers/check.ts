@@ -112,9 +112,17 @@ export type CheckOptions = {
 export function checkHistory(
   text: string,
   name: ModelName,
+  options: CheckOptions = {},
+): HistoryVerdict {
+  return checkOperations(parseHistory(text), name, options);
+}
+
+/** As `checkHistory`, for a history that has been parsed. */
+export function checkOperations(
+  parsed: readonly Operation[],
+  name: ModelName,
   { lastReads = false, independent = false, order = "lines", consistencyModels }: CheckOptions = {},
 ): HistoryVerdict {
-  const parsed = parseHistory(text);
   const operations = independent ? parsed.map(withIndependentKey) : parsed;
   if (operations.length === 0) {
     throw new CoterieError("NOT_FOUND", "the history is empty, so nothing was checked", {

@@ -9,7 +9,21 @@ const { rawJSON } = JSON as unknown as { rawJSON: (digits: string) => LargeInteg
 /** Throws if the line is neither. */
 export function parseLine(line: string): unknown {
   const edn = /^(?:#[\w.]+\s*)?(\{\s*:.*\})$/s.exec(line)?.[1];
-  return JSON.parse(edn === undefined ? line : ednToJson(edn), canonical);
+  return parseJson(edn === undefined ? line : ednToJson(edn));
+}
+
+/** A reviver is several times slower, and only numbers that may be large need one. */
+export function parseJson(json: string): unknown {
+  return /\d{16}|\d[eE]/.test(json)
+    ? JSON.parse(json, canonical)
+    : withSortedKeys(JSON.parse(json));
+}
+
+function withSortedKeys(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(withSortedKeys);
+  const entries = Object.entries(value).map(([key, each]) => [key, withSortedKeys(each)] as const);
+  return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 function ednToJson(edn: string): string {

@@ -110,7 +110,7 @@ export async function logs(
   { dir, follow = false }: DirOption & { readonly follow?: boolean },
 ): Promise<void> {
   await using file = await openLog(selectedNode(node, readRecord(dir).record));
-  for await (const lines of newLines(file, follow)) {
+  for await (const lines of newLines(file, () => follow)) {
     const shown = out.json ? lines : lines.map((line) => logText(line, out));
     await out.write(`${shown.join("\n")}\n`);
     if (out.readerGone) break;
@@ -127,7 +127,10 @@ async function openLog(node: NodeRecord): Promise<FileHandle> {
 }
 
 /** Whole lines, as many as there are at a time. */
-async function* newLines(file: FileHandle, follow: boolean): AsyncGenerator<string[]> {
+export async function* newLines(
+  file: FileHandle,
+  follows: () => boolean,
+): AsyncGenerator<string[]> {
   const buffer = Buffer.alloc(chunkBytes);
   const decoder = new StringDecoder("utf8");
   let begun = "";
@@ -139,7 +142,7 @@ async function* newLines(file: FileHandle, follow: boolean): AsyncGenerator<stri
     begun = lines.pop() ?? "";
     if (lines.length > 0) yield lines;
     if (bytesRead > 0) continue;
-    if (!follow) break;
+    if (!follows()) break;
     await sleep(pollMs);
   }
   if (begun !== "") yield [begun];

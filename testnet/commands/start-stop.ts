@@ -49,6 +49,9 @@ type DownOptions = DirOption & { readonly keepsHistory?: boolean };
 
 /** Removes the files only when all processes have ended: without the record, the others could not be found again. */
 export async function down(call: CommandContext, options: DownOptions): Promise<number> {
+  // The router goes first, since it may still be starting programs.
+  const { router } = readRecord(options.dir).record;
+  if (router !== undefined) await killProcess(router.process);
   const { dir, record } = readRecord(options.dir);
   const running = record.nodes.filter(hasProcess);
   const progress = new ProgressLine(call.io.stderr);
@@ -115,7 +118,7 @@ export async function kill(
   if (hasSignals && (options.power || record.program !== undefined))
     await Promise.all(running.map((node) => changeAll(node, pauseProcess)));
   // a suspended client can add nothing to the history, and the others notice its end only after that
-  if (record.program !== undefined) recordKilled(dir, running);
+  if (record.program !== undefined && record.router === undefined) recordKilled(dir, running);
   const files = options.power ? await mapFiles(dir, nodeIndexes(chosen)) : undefined;
   await Promise.all(running.map((node) => changeAll(node, killProcess)));
   const left = chosen.filter(hasProcess);

@@ -21,6 +21,8 @@ import {
 } from "../processes/launch.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { startForwarder } from "../loopback/forwarder-control.ts";
+import { startRouter } from "../maelstrom/router-control.ts";
+import type { MaelstromSettings } from "../maelstrom/settings.ts";
 import { findFirewallTool } from "../netns/firewall.ts";
 import { holdNamespaces, namespaceAddresses, type NetKind } from "../netns/namespaces.ts";
 import type { NatKind } from "../netns/nat.ts";
@@ -55,6 +57,8 @@ export type UpOptions = {
   readonly net?: NetKind;
   readonly nat?: readonly NatKind[];
   readonly program?: string;
+  /** If set, a router owns the program's stdin and stdout. */
+  readonly maelstrom?: MaelstromSettings | undefined;
   /** False for `--no-daemon`. */
   readonly daemon?: boolean;
   /** Whether `testnet clock` works. */
@@ -95,6 +99,7 @@ export async function up(call: CommandContext, options: UpOptions): Promise<numb
       await ensureReaper(call, dir);
       const found = options.daemon === false ? undefined : await startDaemons();
       signal.throwIfAborted();
+      if (options.maelstrom !== undefined) await startRouter(call, dir, options.maelstrom);
       await startPrograms(dir, readRecord(dir).record.nodes, { env, waits: wait });
       signal.throwIfAborted();
       changeRecord(dir, (record) => ({ ...record, phase: "up" }));
@@ -151,7 +156,8 @@ async function createTestnet(
     throw new CoterieError("USAGE", `${clocks ? "--clocks" : "--nat"} requires --net netns`);
   }
   const isForced = net !== undefined || nat !== undefined || clocks;
-  if (net === "loopback" || (!isForced && command === undefined)) {
+  const hasSockets = command !== undefined && options.maelstrom === undefined;
+  if (net === "loopback" || (!isForced && !hasSockets)) {
     return createOnLoopback(call, count, options);
   }
   try {
@@ -188,7 +194,8 @@ async function createOnLoopback(
 ): Promise<CreatedTestnet> {
   const { dir, program, daemon = true, baseAddress } = options;
   const listen = await listenAddresses(nodes, baseAddress);
-  if (program === undefined) return { dir: createRecord(dir, listen) };
+  if (program === undefined || options.maelstrom !== undefined)
+    return { dir: createRecord(dir, listen, programRecord(options)) };
   checkLoopbackCommand(program);
   const holder = await startForwarder({ dir, nodes, launcher, env });
   try {
@@ -241,7 +248,8 @@ async function cleanUpFailedStart(
 ): Promise<void> {
   call.out.noteUnlessJson("stopping what has been started");
   await launches.stop();
-  const { nodes, netns } = readRecord(dir).record;
+  const { nodes, netns, router } = readRecord(dir).record;
+  if (router !== undefined) await killProcess(router.process);
   const killed = await Promise.all(nodes.flatMap(processesOf).map(killProcess));
   if (netns?.switch !== undefined) await killProcess(netns.switch);
   if (signal.aborted) return removeFiles(dir, readRecord(dir).record);

@@ -33,6 +33,11 @@ export function parseFaultKinds(text: string): RandomFaultKind[] {
   });
 }
 
+/** As `parseFaultKinds`, for a test that can also run without faults. */
+export function parseFaultKindsOrNone(text: string): RandomFaultKind[] {
+  return text === "none" ? [] : parseFaultKinds(text.replaceAll(" ", ""));
+}
+
 /** `--faults` of the commands that test Coterie's own daemons. */
 export function daemonFaultsOption(): Option {
   const help = `all, or some of ${usualFaultKinds.join(",")} (the default) and outage,power,ring`;

@@ -5,7 +5,8 @@ import type { InjectedFaults, LinkFaults } from "../../src/client/client.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { parseByteRate } from "../../src/core/units.ts";
 import { applyForwardedFaults } from "../loopback/forwarder-control.ts";
-import { applyPartition } from "../netns/firewall.ts";
+import { callRouter } from "../maelstrom/router-control.ts";
+import { applyPartition, blockedSendersOf } from "../netns/firewall.ts";
 import { parseNodeSet } from "../record/node-set.ts";
 import { changeRecord } from "../record/testnet.ts";
 import { type LiveNode, liveNodes } from "../processes/nodes.ts";
@@ -39,6 +40,16 @@ export function faultsForNode(plan: FaultPlan, index: number): InjectedFaults {
       ),
     ],
   };
+}
+
+/** What happens to what one node sends to another. */
+export function shapeOfLink(
+  record: TestnetRecord,
+  from: number,
+  to: number,
+): LinkShape | undefined {
+  if (blockedSendersOf(record, to).includes(from)) return { stall: true };
+  return record.links.find((link) => link.from === from && link.to === to)?.shape;
 }
 
 /** For a node that is about to start again. Nobody else enforces a one-way cut for it. */
@@ -83,6 +94,7 @@ export async function changeFaults(
   const record = changeRecord(dir, (before) => ({ ...before, ...change(before) }));
   await applyPartition(record, process.env);
   if (record.forwarder !== undefined) await applyForwardedFaults(record.forwarder);
+  if (record.router !== undefined) await callRouter(dir, "applyFaults");
   const nodes = liveNodes(record.nodes);
   const failures = await applyFaults(nodes, record);
   if (failures.length === 0) return;

@@ -10,9 +10,9 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { watchParentProcess } from "../../src/host/process/signals.ts";
 import { canBind, sharedAddress } from "../processes/launch.ts";
-import { blockedSendersOf } from "../netns/firewall.ts";
+import { shapeOfLink } from "../faults/faults.ts";
 import { readRecord } from "../record/testnet.ts";
-import type { LinkShape, TestnetRecord } from "../record/schema.ts";
+import type { TestnetRecord } from "../record/schema.ts";
 import { ForwardedConnection, type LinkShapes } from "./forwarded-connection.ts";
 
 /** For each pair of nodes. Each holds at most about 1 MiB. */
@@ -73,12 +73,6 @@ async function findProgramPorts(count: number): Promise<number[]> {
     if (await canBind(sharedAddress, port)) found.add(port);
   }
   return [...found];
-}
-
-/** What happens to what one node sends to another. */
-function shapeOfLink(record: TestnetRecord, from: number, to: number): LinkShape | undefined {
-  if (blockedSendersOf(record, to).includes(from)) return { stall: true };
-  return record.links.find((link) => link.from === from && link.to === to)?.shape;
 }
 
 type ForwardOptions = {

@@ -1,51 +1,90 @@
-/** What authors of gossip protocols tune: how many messages an operation takes, and how long a value takes to reach all nodes. */
-import { median } from "../../src/core/percentile.ts";
-import { type Operation, parseHistory } from "../checkers/history.ts";
+/** What authors of gossip protocols tune, by Maelstrom's definitions. */
+import { isOpen, nodeOf } from "../checkers/clients.ts";
+import type { Operation } from "../checkers/history.ts";
+import type { RouterStatus } from "./router-control.ts";
 
-export type GossipFigures = {
-  /** Between nodes, including those that were lost. */
+export type GossipFigures = Omit<RouterStatus, "problem"> & {
+  /** The share of operations that succeeded. */
+  readonly availability: number;
+  /** Between nodes and services, including those that were lost. */
   readonly messagesPerOperation: number;
   /**
-   * From the acknowledgement of a value to the start of the last read that lacked it, as Maelstrom's stable latency. A counter does not
+   * Stable latencies: from when a value was first acknowledged or read, to the start of the last read that lacked it. A counter does not
    * show single values, so only its last addition is timed. Null if no value was seen to reach all nodes.
    */
-  readonly spreadMs: { readonly median: number; readonly max: number } | null;
+  readonly spreadMs: Readonly<Record<"min" | "median" | "p95" | "p99" | "max", number>> | null;
 };
 
-/** The history must have an operation. */
-export function gossipFigures(history: string): GossipFigures {
-  const operations = parseHistory(history);
-  const counts = history.matchAll(/"messages":(\d+),"time":\d+\}$/gm);
-  const messages = counts.reduce((sum, [, count]) => sum + Number(count), 0);
-  const times = spreadTimes(operations.filter(({ outcome }) => outcome === "ok"));
-  const max = times.reduce((most, ms) => Math.max(most, ms), 0);
-  return {
-    messagesPerOperation: Number((messages / operations.length).toFixed(2)),
-    spreadMs: times.length === 0 ? null : { median: Math.round(median(times)), max },
-  };
+/** An operation that is still open does not count. */
+export function availabilityOf(operations: readonly Operation[]): number {
+  const ended = operations.filter((each) => !isOpen(each));
+  return ended.filter(({ outcome }) => outcome === "ok").length / Math.max(1, ended.length);
 }
 
-function spreadTimes(operations: readonly Operation[]): number[] {
-  const additions = operations.filter(({ name }) => name === "add");
-  const reads = operations.filter(({ name }) => name === "read");
-  const lastReads = [...new Map(reads.map((read) => [read.process, read])).values()];
-  const timeOf = (addition: Operation, has: (read: Operation) => boolean): number[] => {
-    if (!lastReads.every(has)) return [];
-    const stale = reads.findLast((read) => !has(read));
-    return [Math.max(0, (stale?.startTime ?? 0) - addition.endTime!)];
-  };
-  if (additions.length === 0 || reads.length === 0) return [];
-  const { output: total } = reads.at(-1)!;
-  if (!Array.isArray(total)) return timeOf(additions.at(-1)!, ({ output }) => output === total);
-  const elements = new Map(reads.map((read) => [read, new Set(read.output as unknown[])]));
-  return additions.flatMap((addition) =>
-    timeOf(addition, (read) => elements.get(read)!.has(addition.input)),
+/** `operations` are those of the history. */
+export function gossipFigures(
+  history: string,
+  operations: readonly Operation[],
+  { notes, requestsPerSecond, lagMs }: RouterStatus,
+): GossipFigures {
+  const counts = Array.from(history.matchAll(/"messages":(\d+),"time":\d+\}$/gm), ([, count]) =>
+    Number(count),
   );
+  const messages = counts.reduce((sum, count) => sum + count, 0);
+  const times = stableLatencies(operations).toSorted((a, b) => a - b);
+  const at = (share: number): number =>
+    times[Math.min(times.length - 1, Math.floor(share * times.length))]!;
+  return {
+    availability: availabilityOf(operations),
+    messagesPerOperation: Number((messages / Math.max(1, counts.length)).toFixed(2)),
+    spreadMs:
+      times.length === 0
+        ? null
+        : { min: at(0), median: at(0.5), p95: at(0.95), p99: at(0.99), max: at(1) },
+    requestsPerSecond,
+    lagMs,
+    notes,
+  };
 }
 
-export function gossipText({ messagesPerOperation, spreadMs }: GossipFigures): string {
-  const spread =
-    spreadMs &&
-    `; until all nodes had a value: median ${spreadMs.median} ms, longest ${spreadMs.max} ms`;
-  return `${messagesPerOperation} messages per operation${spread ?? ""}`;
+function stableLatencies(operations: readonly Operation[]): number[] {
+  const additions = operations.filter(({ name, outcome }) => name === "add" && outcome !== "fail");
+  const reads = operations.filter(({ name, outcome }) => name === "read" && outcome === "ok");
+  const lastReads = new Set(
+    new Map(reads.map((read) => [nodeOf(read.process, Infinity), read])).values(),
+  );
+  const total = reads.at(-1)?.output;
+  if (total === undefined) return [];
+  const isSet = Array.isArray(total);
+  const values = (isSet ? additions : additions.slice(-1)).map(({ input, endTime = Infinity }) => {
+    return { value: isSet ? input : total, knownMs: endTime, missedMs: 0, isLost: false };
+  });
+  for (const read of reads) {
+    const shown = new Set(isSet ? (read.output as unknown[]) : [read.output]);
+    for (const each of values) {
+      if (shown.has(each.value)) each.knownMs = Math.min(each.knownMs, read.endTime!);
+      else if (lastReads.has(read)) each.isLost = true;
+      else each.missedMs = read.startTime!;
+    }
+  }
+  return values
+    .filter(({ isLost }) => !isLost)
+    .map(({ knownMs, missedMs }) => Math.max(0, missedMs - knownMs));
+}
+
+/** Returns several lines. */
+export function gossipText(figures: GossipFigures): string {
+  const { messagesPerOperation, spreadMs: ms, requestsPerSecond, lagMs, notes } = figures;
+  // Rounding up would show 100% although a request failed.
+  const percent = Math.floor(10_000 * figures.availability) / 100;
+  return [
+    `${messagesPerOperation} messages per operation`,
+    ...(ms
+      ? [
+          `stable latency: median ${ms.median} ms, 95% ${ms.p95} ms, 99% ${ms.p99} ms, longest ${ms.max} ms`,
+        ]
+      : []),
+    `availability ${percent}% at ${requestsPerSecond} requests a second; the router lagged by at most ${lagMs} ms`,
+    ...notes.map((note) => `note: ${note}`),
+  ].join("\n");
 }

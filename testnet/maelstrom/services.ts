@@ -13,7 +13,7 @@ const errorCodes = { notSupported: 10, malformed: 12, noSuchKey: 20, preconditio
 /** `seq-kv` answers from one of this many latest states. */
 const statesMax = 32;
 
-export function createServices(random: Random): ReadonlyMap<string, Service> {
+export function createServices(random: Pick<Random, "float">): ReadonlyMap<string, Service> {
   const storeTypes = ["read", "write", "cas"];
   return new Map([
     ["lin-kv", accepting(storeTypes, linearizableStore())],
@@ -47,7 +47,7 @@ function linearizableStore(): Service {
  * Tries a request on a random state that is no older than the caller's last one, and runs it on the newest only if it would change that
  * state. Reads, failing compare-and-swaps and writes of an unchanged value can therefore all be stale, however much time has passed.
  */
-function sequentialStore(random: Random): Service {
+function sequentialStore(random: Pick<Random, "float">): Service {
   const values = new Map<string, unknown>();
   const undoLog: { version: number; key: string; previous: unknown }[] = [];
   const positions = new Map<string, number>();
@@ -75,7 +75,7 @@ function sequentialStore(random: Random): Service {
 }
 
 /** Each request goes to one of two replicas. Before that, one of them may pass its writes to the other. */
-function lastWriteWinsStore(random: Random): Service {
+function lastWriteWinsStore(random: Pick<Random, "float">): Service {
   type Entries = Map<string, { readonly timestamp: number; readonly value: unknown }>;
   type Replica = { clock: number; readonly entries: Entries; readonly unsent: Entries };
   const first: Replica = { clock: 0, entries: new Map(), unsent: new Map() };

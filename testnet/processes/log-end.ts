@@ -10,6 +10,7 @@ import { logPath } from "./launch.ts";
 import type { NodeRecord } from "../record/schema.ts";
 
 const lineCharsMax = 300;
+const stackLinesMax = 300;
 
 /** The last 64 KiB that the node has logged. */
 export function logEnd({ dataDir }: Pick<NodeRecord, "dataDir">): string {
@@ -21,15 +22,24 @@ export function lastLogLine(node: Pick<NodeRecord, "dataDir">): string {
   return (logEnd(node).trimEnd().split("\n").at(-1) ?? "").slice(0, lineCharsMax);
 }
 
+/** How Go, Rust, Python, Node.js and Java begin the line that names a fatal error. */
+const errorLine = /^(?:panic: |fatal error: |thread .* panicked|Exception in |[\w.]*Error\b)/;
+
+/** As `lastLogLine`, but prefers the error to the stack trace that follows it. */
+export function lastWords(node: Pick<NodeRecord, "dataDir">): string {
+  const lines = logEnd(node).split("\n").slice(-stackLinesMax);
+  return lines.findLast((line) => errorLine.test(line)) ?? lastLogLine(node);
+}
+
 /**
  * Shell code that does for a program's output what `limitLogFile` does for a daemon's: `cat` fails at the file size limit, the log is
- * truncated, and `cat` starts again. The write that hit the limit is lost.
+ * truncated, and `cat` starts again. The write that hit the limit is lost. With `fd` 2, stdout stays as it is.
  */
-export function limitedLogScript({ dataDir }: Pick<NodeRecord, "dataDir">): string {
+export function limitedLogScript({ dataDir }: Pick<NodeRecord, "dataDir">, fd: 1 | 2 = 1): string {
   const log = quote(logPath(dataDir));
   const copy = `until (ulimit -f ${logFileBytesMax / 512}; exec cat) || [ $? != 1 ]; do
     end=$(tail -c ${logEndBytes} ${log})
     printf '%s\\n' ${quote(truncationNote)} "$end" >${log}
   done`;
-  return `${pipeToFile(1, copy)}\nexec 2>&1`;
+  return fd === 2 ? pipeToFile(2, copy) : `${pipeToFile(1, copy)}\nexec 2>&1`;
 }

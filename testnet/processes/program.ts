@@ -26,6 +26,8 @@ import { checkLoopbackCommand, checkVariables, fillPlaceholders } from "./placeh
 import { hasMembers } from "../../src/host/process/process-tree.ts";
 import { changeNodes, nodeDir, programDir, readRecord } from "../record/testnet.ts";
 import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
+import { callRouter } from "../maelstrom/router-control.ts";
+import type { StartedTree } from "../../src/host/platform/processes.ts";
 import { isWindows } from "../../src/host/platform/os.ts";
 import { shellCommand } from "../../src/host/platform/shell.ts";
 
@@ -124,28 +126,17 @@ export async function startPrograms(
   nodes: readonly NodeRecord[],
   { env, waits = true }: { readonly env: Env; readonly waits?: boolean },
 ): Promise<void> {
-  const { program, netns } = readRecord(dir).record;
+  const { program, router } = readRecord(dir).record;
   if (program === undefined) return;
-  const children = nodes.map((node) => {
-    for (const path of [node.dataDir, programFolder(dir, node)]) {
-      mkdirSync(path, { recursive: true, mode: 0o700 });
-    }
-    if (program.clockLibrary !== undefined) prepareClock(node, program.clockLibrary);
-    rmSync(exitPath(node), { force: true });
-    const log = openSync(logPath(node.dataDir), "a", 0o600);
-    const { words, env: variables } = programCommand(dir, node, program.command, env, (filled) => {
-      const command = netns === undefined ? filled : withoutRoot(filled);
-      const script = isWindows ? command : `${limitedLogScript(node)}\n${command}`;
-      // this process will not be there to learn the exit code
-      return shellCommand(script, exitPath(node));
-    });
-    const place = { cwd: program.folder, env: variables, stdio: ["ignore", log, log] } as const;
-    const { child, tree } = startRecorded(words, place, (started) =>
-      changeNodes(dir, [node.index], { program: started }),
+  if (router !== undefined) {
+    await callRouter(
+      dir,
+      "start",
+      nodes.map(({ index }) => index),
     );
-    closeSync(log);
-    return { node, child, tree };
-  });
+    return;
+  }
+  const children = nodes.map((node) => ({ node, ...spawnProgram(dir, node, env, "log") }));
   const findEnded = () => children.find(({ child }) => hasEnded(child));
   if (waits) await waitUntil(() => findEnded() !== undefined, { timeoutMs: startMs });
   const ended = waits ? findEnded() : undefined;
@@ -154,6 +145,38 @@ export async function startPrograms(
     throw endedAtOnce(ended.node, ended.child);
   }
   for (const { child } of children) child.unref();
+}
+
+/** Starts the testnet's program on a node, and puts it on record. With `pipes`, the caller gets its stdin and stdout. */
+export function spawnProgram(
+  dir: string,
+  node: NodeRecord,
+  env: Env,
+  streams: "log" | "pipes",
+): StartedTree {
+  const { record } = readRecord(dir);
+  const program = record.program!;
+  for (const path of [node.dataDir, programFolder(dir, node)]) {
+    mkdirSync(path, { recursive: true, mode: 0o700 });
+  }
+  if (program.clockLibrary !== undefined) prepareClock(node, program.clockLibrary);
+  rmSync(exitPath(node), { force: true });
+  const log = openSync(logPath(node.dataDir), "a", 0o600);
+  const { words, env: variables } = programCommand(dir, node, program.command, env, (filled) => {
+    const command = record.netns === undefined ? filled : withoutRoot(filled);
+    const script = isWindows
+      ? command
+      : `${limitedLogScript(node, streams === "log" ? 1 : 2)}\n${command}`;
+    // this process will not be there to learn the exit code
+    return shellCommand(script, exitPath(node));
+  });
+  const stdio =
+    streams === "log" ? (["ignore", log, log] as const) : (["pipe", "pipe", log] as const);
+  const started = startRecorded(words, { cwd: program.folder, env: variables, stdio }, (tree) =>
+    changeNodes(dir, [node.index], { program: tree }),
+  );
+  closeSync(log);
+  return started;
 }
 
 function hasEnded({ exitCode, signalCode }: ChildProcess): boolean {

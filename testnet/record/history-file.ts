@@ -7,6 +7,7 @@ import { renameSync } from "../../src/host/platform/rename.ts";
 import { testnetLimits } from "../limits.ts";
 
 export const historyFileName = "history.jsonl";
+export const journalFileName = "messages.jsonl";
 export const stopWritesFileName = "stop-writes";
 /** Histories of testnets that were in the folder before. */
 export const keptHistory = /^history-.*\.jsonl$/;
@@ -18,6 +19,11 @@ export function historyPath(dir: string): string {
 /** While this file exists, the clients of an eventually consistent program should only read. */
 export function stopWritesPath(dir: string): string {
   return join(dir, stopWritesFileName);
+}
+
+/** The messages of Maelstrom programs; see `maelstrom/journal.ts`. */
+export function journalPath(dir: string): string {
+  return join(dir, journalFileName);
 }
 
 export function hasHistory(dir: string): boolean {

@@ -106,6 +106,10 @@ export const TestnetRecord = Type.Object({
   netns: Type.Optional(Netns),
   /** Absent unless programs are on loopback. */
   forwarder: Type.Optional(Forwarder),
+  /** Absent unless the programs speak Maelstrom's protocol. The token keeps other users of the machine from calling it. */
+  router: Type.Optional(
+    Type.Object({ process: ProcessIdentity, port: Port, token: Type.String() }),
+  ),
   program: Type.Optional(Program),
 });
 export type TestnetRecord = Static<typeof TestnetRecord>;

@@ -19,7 +19,12 @@ import { Check } from "typebox/schema";
 import { quote } from "../../src/cli/next-steps.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
-import { historyFileName, keptHistory, stopWritesFileName } from "./history-file.ts";
+import {
+  historyFileName,
+  journalFileName,
+  keptHistory,
+  stopWritesFileName,
+} from "./history-file.ts";
 import { NodeRecord, TestnetRecord } from "./schema.ts";
 import { openDatabase } from "../../src/host/sqlite.ts";
 import { renameSync } from "../../src/host/platform/rename.ts";
@@ -216,7 +221,12 @@ export function removeFiles(dir: string, record: TestnetRecord): void {
     }
   }
   for (const name of readdirSync(dir)) {
-    const isOurs = [historyFileName, stopWritesFileName, appliedLinksFileName].includes(name);
+    const isOurs = [
+      historyFileName,
+      journalFileName,
+      stopWritesFileName,
+      appliedLinksFileName,
+    ].includes(name);
     if (isOurs || remains.test(name)) rmSync(join(dir, name));
   }
   rmSync(recordPath(dir));

@@ -8,13 +8,20 @@ import { type ModelName, modelNames, transactionWriteOf } from "../checkers/chec
 import { chaosCommand } from "../commands/chaos.ts";
 import { parseDirections } from "../faults/faults.ts";
 import { parsePartition } from "../faults/partition.ts";
-import { type WorkloadName, workloadNames } from "../maelstrom/workloads.ts";
+import { type MaelstromSettings, parseFlags } from "../maelstrom/settings.ts";
+import { workloadNames } from "../maelstrom/workloads/workloads.ts";
 import { formatNodeSet, parseNodeSet } from "../record/node-set.ts";
 import { nodesMax } from "../processes/launch.ts";
 import { type DataType, dataTypes } from "../model/snapshot.ts";
 import { type NetKind, netKinds } from "../netns/namespaces.ts";
 import { parseStep as parseTestnetWords, stepCommands } from "../commands/steps.ts";
-import { injectsFault, type RecoveryAction, withRecoveryStep } from "./recovery-step.ts";
+import {
+  finishes,
+  injectsFault,
+  needsNamespaces,
+  type RecoveryAction,
+  withRecoveryStep,
+} from "./recovery-step.ts";
 import { parseTable, type TomlTable } from "./toml-table.ts";
 
 export const memberStatuses = ["alive", "suspect", "failed", "offline"] as const;
@@ -75,6 +82,10 @@ export type StepAction =
   /** Waits until an operation of a client has succeeded. */
   | { readonly kind: "ready" }
   | RecoveryAction
+  /** Ends a Maelstrom test as Maelstrom does, and checks its workload. */
+  | { readonly kind: "finish"; readonly recoveryMs: number }
+  /** This share of the history's operations must have succeeded. */
+  | { readonly kind: "availability"; readonly share: number }
   | { readonly kind: "parallel"; readonly steps: readonly Step[] };
 
 export type ModelAction = Extract<StepAction, { kind: "model" }>;
@@ -101,7 +112,7 @@ export type Scenario = {
   /** Runs on each node. */
   readonly program: string | undefined;
   /** If set, the program speaks Maelstrom's protocol, and the tester is its client. */
-  readonly maelstrom?: WorkloadName | undefined;
+  readonly maelstrom?: MaelstromSettings | undefined;
   /** False if the nodes have no daemons, only the program. */
   readonly daemon: boolean;
   /** Whether a step changes clocks. */
@@ -204,6 +215,7 @@ const fileKeys = [
   "net",
   "program",
   "maelstrom",
+  "maelstrom-flags",
   "daemon",
   "timeout",
   "recovery",
@@ -219,6 +231,8 @@ const stepKeys: Readonly<Record<string, readonly string[]>> = {
   load: [],
   wait: [],
   ready: [],
+  finish: [],
+  availability: [],
   expect: ["type", "key", "value", "missing", "who", "are", ...commonKeys],
   run: ["always", "eventually", ...commonKeys],
   model: ["last-reads", "always", "eventually"],
@@ -232,6 +246,7 @@ type ParseContext = {
   readonly nodes: number;
   readonly daemon: boolean;
   readonly hasProgram: boolean;
+  readonly maelstrom: MaelstromSettings | undefined;
 };
 
 /** The commands of `coterie testnet` that a step may use. */
@@ -247,20 +262,25 @@ export function parseScenario(file: string, text: string): Scenario {
   if (nodes === undefined)
     return table.fail("nodes is missing: the number of nodes in the testnet");
   const program = table.text("program");
-  const maelstrom = table.choice("maelstrom", workloadNames);
+  const maelstrom = parseMaelstrom(table);
   if (maelstrom !== undefined && program === undefined)
     table.fail("maelstrom needs a program", "maelstrom");
   const daemon = table.flag("daemon") || program === undefined;
-  const context = { nodes, daemon, hasProgram: program !== undefined };
+  const context = { nodes, daemon, hasProgram: program !== undefined, maelstrom };
   const steps = table.tables("step").map((step) => parseStep(step, context, true));
   const recoveryMs = readDuration(table, "recovery");
   const recovers = recoveryMs !== undefined || (context.hasProgram && steps.some(injectsFault));
-  const all = recovers ? withRecoveryStep(steps, recoveryMs ?? withinDefaultMs) : steps;
+  const all =
+    recovers && !steps.some(finishes)
+      ? withRecoveryStep(steps, recoveryMs ?? withinDefaultMs)
+      : steps;
   const scenario = {
     file,
     title: table.text("title") ?? basename(file, ".toml"),
     nodes,
-    net: table.choice("net", netKinds),
+    net:
+      table.choice("net", netKinds) ??
+      (maelstrom && steps.some(needsNamespaces) ? "netns" : undefined),
     program,
     maelstrom,
     daemon,
@@ -273,6 +293,19 @@ export function parseScenario(file: string, text: string): Scenario {
   if (steps.length === 0) return table.fail("there is no [[step]]");
   if (steps.length > stepsMax) return table.fail(`more than ${stepsMax} steps`);
   return scenario;
+}
+
+function parseMaelstrom(table: TomlTable): MaelstromSettings | undefined {
+  const workload = table.choice("maelstrom", workloadNames);
+  const flags = table.text("maelstrom-flags");
+  if (workload !== undefined)
+    return {
+      ...table.take("maelstrom-flags", () => parseFlags(shellWords(flags ?? ""))),
+      workload,
+    };
+  return flags === undefined
+    ? undefined
+    : table.fail("maelstrom-flags needs maelstrom", "maelstrom-flags");
 }
 
 function programStep(line: number): Step {
@@ -358,6 +391,22 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
     return { action: { kind: "wait", ms }, text: `wait ${ms / 1_000} s` };
   },
   ready: () => ({ action: { kind: "ready" }, text: "wait for the clients" }),
+  finish: (table, { maelstrom, mayBranch }) => {
+    if (maelstrom === undefined) return table.fail("finish needs maelstrom", "finish");
+    if (!mayBranch) table.fail("finish needs a step of its own", "finish");
+    const recoveryMs = readDuration(table, "finish") ?? 0;
+    return { action: { kind: "finish", recoveryMs }, text: `workload ${maelstrom.workload}` };
+  },
+  availability: (table) => {
+    const share = table.take("availability", (value) => {
+      if (typeof value === "number" && value >= 0 && value <= 1) return value;
+      return table.fail("availability must be a number from 0 to 1", "availability");
+    });
+    return {
+      action: { kind: "availability", share },
+      text: `availability ${share === 1 ? "total" : share}`,
+    };
+  },
   expect: (table, { nodes }) => {
     const that = table.choice("expect", ["converged", "value", "members", "nothing lost"]);
     const { expectation, text } = expectationParsers[that ?? "converged"](table, nodes);

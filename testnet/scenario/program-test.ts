@@ -19,7 +19,7 @@ const laterMs = 2_000;
 
 export type ProgramTestOptions = Schedule & {
   readonly test: ProgramTest;
-  /** Runs of the reduced test. */
+  /** Runs of the reduced test. With 0, a failure is not reduced. */
   readonly repeat: number;
   /** How many testnets of the reduction run at the same time. */
   readonly jobs: number;
@@ -69,7 +69,9 @@ export async function testProgram(
   if (failure === undefined || failure.inconclusive) return { report };
 
   const begunMs = report.steps.find(({ kind }) => kind === "wait")?.fromMs ?? 0;
-  const lastedMs = (failure.kind === "recovery" ? failure.fromMs : failure.toMs) - begunMs;
+  const finish = report.steps.find(({ kind }) => kind === "finish");
+  const lastedMs =
+    (finish?.fromMs ?? (failure.kind === "recovery" ? failure.fromMs : failure.toMs)) - begunMs;
   const controlMs = Math.max(0, lastedMs) + laterMs;
   const schedule = { faults: injected, forMs: Math.min(options.forMs, controlMs) };
   const otherMs = performance.now() - startedAt - Math.min(options.forMs, lastedMs);
@@ -120,9 +122,9 @@ export class FailedTest {
 
   /** Looks for the fewest faults. The last failure remains as scenario and report. */
   async reduce(): Promise<Failure> {
-    const { signal, file, onProgress } = this.#options;
+    const { signal, file, repeat, onProgress } = this.#options;
     try {
-      if (this.#fewest.faults.length > 0) await this.#search();
+      if (this.#fewest.faults.length > 0 && repeat > 0) await this.#search();
     } catch (error) {
       // the failure is known all the same
       if (!signal.aborted) await onProgress(`the search ended: ${toCoterieError(error).message}`);

@@ -1,14 +1,21 @@
 /** Writes a scenario that tests a program under random faults. The same text is run, reported and kept for later. */
 import { stringify } from "smol-toml";
 import type { ModelName } from "../checkers/check.ts";
-import type { WorkloadName } from "../maelstrom/workloads.ts";
+import { flagsText, type MaelstromSettings } from "../maelstrom/settings.ts";
 import type { NetKind } from "../netns/namespaces.ts";
 import { faultCommandText, type ScheduledFault } from "../faults/random-faults.ts";
 
 export type ProgramTest = {
   readonly nodes: number;
   readonly program: string | undefined;
-  readonly maelstrom?: WorkloadName | undefined;
+  readonly maelstrom?: MaelstromSettings | undefined;
+  /**
+   * By default, the program must show a `recovery` from at least one fault. A test that asked for no faults has `none`. With `finish`,
+   * a Maelstrom program gets `eventuallyMs` before its final reads.
+   */
+  readonly ending?: "recovery" | "none" | "finish";
+  /** The share of operations that must succeed. */
+  readonly availability?: number | undefined;
   readonly daemon: boolean;
   /** If undefined, `testnet up` chooses. */
   readonly net?: NetKind | undefined;
@@ -29,7 +36,7 @@ export function randomScenario(
 ): string {
   const { nodes, program, daemon, net, always, model, lastReads = false } = test;
   const eventually = durationText(test.eventuallyMs);
-  const ready = durationText(Math.max(test.eventuallyMs, test.maelstrom ? maelstromStartMs : 0));
+  const { maelstrom, availability, ending = "recovery" } = test;
   const healthy = test.eventually.map((run) => ({ run, eventually }));
   const times = [0, ...faults.map(({ atMs }) => atMs), forMs];
   // no wait is 0, also if two faults begin at once
@@ -40,11 +47,11 @@ export function randomScenario(
     nodes,
     ...(net !== undefined && { net }),
     ...(program !== undefined && { program, daemon }),
-    ...(test.maelstrom !== undefined && { maelstrom: test.maelstrom }),
+    ...(maelstrom && { maelstrom: maelstrom.workload, "maelstrom-flags": flagsText(maelstrom) }),
     timeout: durationText(
       forMs + (2 * healthy.length + always.length + 1) * test.eventuallyMs + marginMs,
     ),
-    recovery: eventually,
+    ...(ending === "recovery" && { recovery: eventually }),
     ...(test.allowInconclusive === true && { "allow-inconclusive": true }),
     step: [
       ...healthy,
@@ -52,13 +59,15 @@ export function randomScenario(
       ...always.map((run) => ({ run, eventually, always: true })),
       ...(model === undefined
         ? []
-        : [lastReads ? { ready } : { model, eventually: ready, always: true }]),
+        : [lastReads ? { ready: eventually } : { model, eventually, always: true }]),
+      ...(ending === "finish" ? [{ ready: eventually }] : []),
       ...faults.flatMap(({ command }, index) => [
         waits[index]!,
         { testnet: faultCommandText(command) },
       ]),
       waits.at(-1)!,
-      { testnet: "heal --all" },
+      ending === "finish" ? { finish: eventually } : { testnet: "heal --all" },
+      ...(availability === undefined ? [] : [{ availability }]),
       ...healthy,
       ...(lastReads ? [{ model, "last-reads": true, eventually }] : []),
     ],
@@ -71,5 +80,3 @@ function durationText(ms: number): string {
 
 /** For commands that take longer than planned. */
 const marginMs = 120_000;
-/** A shorter wait would end before a node can say why its program did not answer `init` or `topology`. */
-const maelstromStartMs = 30_000;

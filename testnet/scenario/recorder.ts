@@ -9,6 +9,7 @@ import { blockedSenders, partitionedFrom } from "../faults/partition.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { historyPath } from "../record/history-file.ts";
 import type { GossipFigures } from "../maelstrom/figures.ts";
+import type { JournalEntry } from "../maelstrom/journal.ts";
 import type { DataType } from "../model/snapshot.ts";
 import type { NetKind } from "../netns/namespaces.ts";
 import { readRecord } from "../record/testnet.ts";
@@ -66,14 +67,15 @@ export type StepResult = {
 
 /** True for steps that say something about the network or the program, and not only do something. */
 export function isCheck({ kind }: Pick<StepResult, "kind">): boolean {
-  return ["expect", "run", "model", "program", "recovery"].includes(kind);
+  return ["expect", "run", "model", "program", "recovery", "finish", "availability"].includes(kind);
 }
 
 /** What failed, if anything. If a program has ended, that explains what else did. */
 export function findFailure(steps: readonly StepResult[]): StepResult | undefined {
   const failed = steps.filter(({ ok }) => !ok);
   const wrong = failed.filter(({ inconclusive }) => !inconclusive);
-  return wrong.find(({ kind }) => kind === "program") ?? wrong[0] ?? failed[0];
+  const worst = wrong.length > 0 ? wrong : failed;
+  return worst.find(({ kind }) => kind === "program") ?? worst[0];
 }
 
 export type ScenarioReport = Omit<Recording, "historySizes"> & {
@@ -93,6 +95,8 @@ export type ScenarioReport = Omit<Recording, "historySizes"> & {
   readonly operations: readonly OperationSpan[];
   /** Only for a Maelstrom program. */
   readonly gossip?: GossipFigures;
+  /** The messages around the failure of a Maelstrom program. */
+  readonly messages?: readonly JournalEntry[];
   /** The end of each node's log. */
   readonly logs: readonly string[];
   /** Acknowledged writes of `write` and `load`. */

@@ -34,6 +34,15 @@ export function injectsFault(step: Step): boolean {
   return commandsOf(step).some((words) => effectOf(words) === "fault");
 }
 
+export function needsNamespaces(step: Step): boolean {
+  return commandsOf(step).some(([verb]) => verb === "sleep" || verb === "roam");
+}
+
+/** True for the step that ends a Maelstrom test, which checks the recovery itself. */
+export function finishes({ action }: Step): boolean {
+  return action.kind === "finish";
+}
+
 function changesFaults(step: Step): boolean {
   return commandsOf(step).some((words) => effectOf(words) !== "none");
 }

@@ -4,6 +4,7 @@ import { plural } from "../../src/cli/format.ts";
 import { gossipText } from "../maelstrom/figures.ts";
 import { activityOf } from "./activity.ts";
 import { marksOf, markText } from "./picture/marks.ts";
+import { messagesSvg } from "./picture/messages.ts";
 import { element, escapeXml, seconds, type Span } from "./picture/svg.ts";
 import { findFailure, historyMs, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { recoveryCriterion, type RecoveryTime, recoveryTimes } from "./recovery-times.ts";
@@ -36,8 +37,9 @@ export function reportPage(report: ScenarioReport): string {
     facts(`${basename(file)}, ${plural(nodes, "node")}, ${seconds(tookMs)}`),
     verdict(report),
     ...[idleFaultsText(steps), gossip && gossipText(gossip)].flatMap((text) =>
-      text ? facts(text) : [],
+      text ? text.split("\n").map(facts) : [],
     ),
+    ...messagesSection(report),
     timelineSvg(report),
     ...(moment === undefined
       ? []
@@ -69,6 +71,18 @@ function banner(kind: string, headline: string, details: string): string {
     element("strong", {}, escapeXml(headline)),
     details === "" ? "" : element("pre", {}, escapeXml(details)),
   );
+}
+
+function messagesSection({ messages = [], faults }: ScenarioReport): string[] {
+  if (messages.length === 0) return [];
+  return [
+    element("h2", {}, "Messages around the failure"),
+    facts(
+      "The first messages after each operation that is named above, or else the last of the run. Hover over one to read it.",
+    ),
+    messagesSvg(messages, faults),
+    element("h2", {}, "Timeline"),
+  ];
 }
 
 function recoverySection(report: ScenarioReport): string[] {

@@ -5,8 +5,8 @@ import { down } from "../commands/start-stop.ts";
 import { up } from "../commands/up.ts";
 import { fullMembershipMs, waitForFullMembership } from "../checkers/convergence.ts";
 import { hasHistory, readHistory } from "../record/history-file.ts";
-import { gossipFigures } from "../maelstrom/figures.ts";
-import { maelstromCommand } from "../maelstrom/node.ts";
+import { printLogs } from "../maelstrom/print-logs.ts";
+import { maelstromReport } from "../maelstrom/report.ts";
 import { countByType } from "../model/key-load.ts";
 import { logEnd } from "../processes/log-end.ts";
 import type { NetKind } from "../netns/namespaces.ts";
@@ -36,13 +36,10 @@ export async function runScenario(
   options: ScenarioOptions,
 ): Promise<ScenarioReport> {
   const { dir, signal, keep = false } = options;
-  const { nodes: n, net, daemon, clocks, maelstrom } = scenario;
-  const program = maelstrom
-    ? maelstromCommand(call.io.script, maelstrom, scenario.program!)
-    : scenario.program;
+  const { nodes: n, net, daemon, clocks, program, maelstrom } = scenario;
   const startedAt = performance.now();
   const parts = { ...(net !== undefined && { net }), ...(program !== undefined && { program }) };
-  const wanted = { dir, n, daemon, clocks, wait: false, isTemporary: !keep, ...parts };
+  const wanted = { dir, n, daemon, clocks, maelstrom, wait: false, isTemporary: !keep, ...parts };
   const code = await up(silent(call), wanted);
   if (code !== exitCodes.ok) {
     signal.throwIfAborted();
@@ -80,7 +77,7 @@ export async function runInTestnet(
     upMs = 0,
   }: ScenarioOptions & { readonly upMs?: number },
 ): Promise<ScenarioReport> {
-  const { file, title, nodes, steps, timeoutMs } = scenario;
+  const { file, title, nodes, steps, timeoutMs, maelstrom } = scenario;
   const { dir, record } = readRecord(folder);
   const late = new AbortController();
   const timer = setTimeout(() => {
@@ -90,12 +87,14 @@ export async function runInTestnet(
   const context = new ScenarioContext(call, dir, scenario);
   const startedAt = performance.now();
   const recorder = new Recorder(dir, startedAt, () => context.killsUnderWay > 0);
+  const done = new AbortController();
+  const printing = maelstrom && printLogs(call, dir, maelstrom, done.signal);
   const results = await runSteps(steps, {
     context,
     startedAt,
     signal: AbortSignal.any([interrupted, late.signal]),
     onBegin: ({ action }) => {
-      if (action.kind === "recovery") clearTimeout(timer); // it has a deadline of its own
+      if (action.kind === "recovery" || action.kind === "finish") clearTimeout(timer); // it has a deadline of its own
     },
     onDone: async (result) => {
       recorder.recordFaults();
@@ -104,12 +103,17 @@ export async function runInTestnet(
     onNotYet: async ({ text }, seen) => onNotYet?.(text, seen),
   });
   clearTimeout(timer);
+  done.abort();
+  await printing;
   await context.workload.stop();
   const { historySizes, ...recording } = await recorder.stop();
-  const problems = results.filter(({ kind }) => kind === "model").map(({ seen }) => seen);
+  const problems = results
+    .filter(({ kind }) => kind === "model" || kind === "finish")
+    .map(({ seen }) => seen);
   const history = hasHistory(dir) ? readHistory(dir) : null;
   const operations = operationsOf(history ?? "", historySizes, problems, nodes);
-  const gossip = scenario.maelstrom && operations.length > 0 ? gossipFigures(history!) : undefined;
+  const ofMaelstrom =
+    maelstrom && (await maelstromReport(dir, history ?? "", findFailure(results), startedAt));
   const logs = readRecord(dir).record.nodes.map(logEnd);
   const ok = results.every((each) => each.ok);
   const tookMs = Math.round(performance.now() - startedAt);
@@ -118,7 +122,7 @@ export async function runInTestnet(
   const run = { title, file, ok, nodes, net, tookMs, upMs, steps: results, writes };
   const decisive = findFailure(results) ?? results.find((each) => each.inconclusive);
   const verdict = decisive?.inconclusive && { inconclusive: decisive.seen };
-  return { ...run, ...verdict, ...(gossip && { gossip }), history, operations, logs, ...recording };
+  return { ...run, ...verdict, ...ofMaelstrom, history, operations, logs, ...recording };
 }
 
 /** None if the history is invalid, which the checks of models report. */

@@ -7,6 +7,8 @@ import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { daemonCrashText } from "../processes/crashes.ts";
 import { nodeEnvironment } from "../processes/launch.ts";
+import { callRouter } from "../maelstrom/router-control.ts";
+import { checkAvailability, checkRouter, checkWorkload } from "../maelstrom/verdict.ts";
 import type { KeyLoad } from "../model/key-load.ts";
 import { publicSpace } from "../model/spaces.ts";
 import { Workload } from "../model/workload.ts";
@@ -21,6 +23,7 @@ import { Evidence } from "./evidence.ts";
 import { checkExpectation, type CheckResult, inconclusive } from "./expect.ts";
 import { type Scenario, scenarioCommands, type Step, type StepAction } from "./parse.ts";
 import type { StepResult } from "./recorder.ts";
+import { finishes } from "./recovery-step.ts";
 import { runUserCheck } from "./user-check.ts";
 import { watchRecovery } from "./watch-recovery.ts";
 
@@ -36,6 +39,7 @@ const runFile = promisify(execFile);
 export class ScenarioContext {
   readonly call: CommandContext;
   readonly dir: string;
+  readonly scenario: Scenario;
   readonly testnet: LiveTestnet;
   readonly workload: Workload<KeyLoad>;
   killsUnderWay = 0;
@@ -44,6 +48,7 @@ export class ScenarioContext {
   constructor(call: CommandContext, dir: string, scenario: Scenario) {
     this.call = call;
     this.dir = dir;
+    this.scenario = scenario;
     this.evidence = new Evidence(dir, scenario);
     this.testnet = new LiveTestnet(dir);
     this.workload = new Workload(this.testnet, publicSpace("workload"), {
@@ -110,10 +115,31 @@ const actionRunners: {
   },
   ready: (_action, doing) => waitUntilReady(doing),
   recovery: (action, doing) => watchRecovery(action, doing.context.evidence, doing),
+  finish: finishMaelstrom,
+  availability: async ({ share }, { context }) =>
+    checkAvailability(context.evidence.operations(), share),
 };
 
-function waitUntilReady(doing: StepContext): Promise<CheckResult> {
-  return runEventually(async () => doing.context.evidence.checkReady(), doing);
+async function waitUntilReady(doing: StepContext): Promise<CheckResult> {
+  const { dir, scenario, evidence } = doing.context;
+  if (scenario.maelstrom !== undefined) await callRouter(dir, "waitUntilStarted");
+  // Maelstrom's time limit runs from the first request, whatever its outcome.
+  if (scenario.steps.some(finishes)) return { ok: true, seen: "" };
+  return runEventually(async () => evidence.checkReady(), doing);
+}
+
+/** The faults last until the open requests have ended, so that a request which they block counts against availability. */
+async function finishMaelstrom(
+  { recoveryMs }: ActionOf<"finish">,
+  doing: StepContext,
+): Promise<CheckResult> {
+  const { dir, scenario, evidence } = doing.context;
+  const finalFrom = await callRouter(dir, "stopLoad");
+  doing.signal.throwIfAborted();
+  await runTestnetCommand({ kind: "testnet", words: ["heal", "--all"] }, doing);
+  const silent = await callRouter(dir, "finish", recoveryMs);
+  if (!(await checkRouter(dir)).ok) return inconclusive("the test ended early");
+  return checkWorkload(evidence.operations(), scenario.maelstrom!, { finalFrom, silent });
 }
 
 /** Rejects, or resolves with `ok: false`, when it fails. */
@@ -289,7 +315,9 @@ export async function runSteps(
     if (check === undefined) continue;
     const work = runAlways(check, options.context.dir, done.signal);
     const ended = reportStep(step, work, options).then((result) => {
-      if (!result.ok) broken.abort(checkFailed);
+      // A router that has halted ends the run, even if that is excused.
+      if (!result.ok || (result.inconclusive && step.action.kind === "program"))
+        broken.abort(checkFailed);
       return result;
     });
     always.push(ended);
@@ -318,6 +346,8 @@ function repeatedCheck(
   { action, on, withinMs }: Step,
   { context, signal, startedAt }: RunStepsOptions,
 ): RepeatedCheck | undefined {
+  if (action.kind === "program" && context.scenario.maelstrom)
+    return () => checkRouter(context.dir);
   if (action.kind === "program") return programCheck(context.dir, startedAt);
   if (!("always" in action) || !action.always) return undefined;
   if (action.kind === "model") return growingHistoryCheck(action, context.evidence);
@@ -347,8 +377,10 @@ async function reportStep(
   const checked = await raceSignal(work, signal).catch((error: unknown): CheckResult => {
     const isInterrupted = signal.aborted && !(signal.reason instanceof CoterieError);
     if (isInterrupted) return inconclusive("interrupted");
-    const { message } = toCoterieError(signal.aborted ? signal.reason : error);
-    return { ok: false, seen: message };
+    const { code, message } = toCoterieError(signal.aborted ? signal.reason : error);
+    // A broken router or an exhausted search says nothing about the program.
+    const isUndecided = context.scenario.maelstrom && ["INCONCLUSIVE", "TOO_LARGE"].includes(code);
+    return isUndecided ? inconclusive(message) : { ok: false, seen: message };
   });
   const isExcused = checked.inconclusive === true && context.evidence.isOptional && !signal.aborted;
   const result: StepResult = {

@@ -66,14 +66,14 @@ export function writeReport(dir: string, report: ScenarioReport): ReportPaths {
   return paths;
 }
 
-type Figures = Omit<ScenarioReport, "operations" | "logs" | "history"> & {
+type Figures = Omit<ScenarioReport, "operations" | "logs" | "history" | "messages"> & {
   readonly activity: readonly Activity[];
   readonly recoveries: readonly RecoveryTime[];
 };
 
 /** Without what the other files have. */
 export function figuresOf(report: ScenarioReport): Figures {
-  const { operations, logs: _logs, history: _history, ...figures } = report;
+  const { operations, logs: _logs, history: _history, messages: _messages, ...figures } = report;
   const activity = activityOf(operations, report.nodes);
   return { ...figures, activity, recoveries: recoveryTimes(report) };
 }

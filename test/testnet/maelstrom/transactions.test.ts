@@ -11,7 +11,7 @@ import {
 } from "../../../testnet/maelstrom/workloads/workload.ts";
 
 function seeded(): ScriptOptions {
-  return { random: { float: seededRandom(1), bytes: (length) => new Uint8Array(length) } };
+  return { random: { float: seededRandom(1) } };
 }
 
 /** Each transaction comes from a new client. */

@@ -2,12 +2,13 @@
 import type { Random } from "../../../src/core/ports.ts";
 
 export type Body = Readonly<Record<string, unknown>>;
+export type Request = Body & { readonly type: string };
 
 /**
  * Sends a request to the client's node, and resolves with the body of its `TYPE_ok` reply. It rejects after an error reply or a timeout,
  * which the client then records as the outcome of the action.
  */
-export type Ask = (request: Body & { readonly type: string }) => Promise<Body>;
+export type Ask = (request: Request) => Promise<Body>;
 
 /** One operation of the history. `f`, `key` and `value` are those of its `invoke` event. */
 export type Action = {
@@ -27,7 +28,7 @@ export type Script = {
 
 /** The numbers are Maelstrom's flags. Each workload has its own defaults for them. */
 export type ScriptOptions = {
-  readonly random: Random;
+  readonly random: Pick<Random, "float">;
   readonly keyCount?: number | undefined;
   readonly maxTxnLength?: number | undefined;
   readonly maxWritesPerKey?: number | undefined;
@@ -36,5 +37,15 @@ export type ScriptOptions = {
 /** Is called once for a run. The result is called once for each client, so scripts can share state such as the next unique value. */
 export type Scripts = (options: ScriptOptions) => () => Script;
 
-/** An action throws this for a reply that Maelstrom would refuse, which ends the test. The client adds the node and the reply. */
+/** An action throws this for a reply that Maelstrom would refuse. The client adds the node and the reply. */
 export class MalformedReply extends Error {}
+
+/** `Ask` rejects with this for a reply of the type `error`. */
+export class ErrorReply extends Error {
+  readonly code: unknown;
+
+  constructor(code: unknown) {
+    super();
+    this.code = code;
+  }
+}

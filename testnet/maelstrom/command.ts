@@ -1,0 +1,150 @@
+/** `coterie maelstrom test`: Maelstrom's command line, translated into a scenario. */
+import { accessSync, constants, statSync } from "node:fs";
+import { resolve } from "node:path";
+import { InvalidArgumentError } from "commander";
+import type { Command } from "../../src/cli/command.ts";
+import type { CommandContext } from "../../src/cli/context.ts";
+import { escapeText } from "../../src/cli/format.ts";
+import { countTo } from "../../src/cli/options.ts";
+import { CoterieError } from "../../src/core/errors.ts";
+import { quote, scriptOf } from "../../src/host/platform/shell.ts";
+import { runsMax, testSeeds } from "../commands/test-seeds.ts";
+import { parseFaultKindsOrNone, type RandomFaultKind } from "../faults/fault-kinds.ts";
+import { nodesMax } from "../processes/launch.ts";
+import { allowInconclusiveHelp } from "../scenario/summary.ts";
+import { nemesisFaults } from "./nemesis.ts";
+import { flagOptions, type MaelstromFlags, numberOf } from "./settings.ts";
+import { parseWorkload, type WorkloadName, workloadNames } from "./workloads/workloads.ts";
+
+const maelstromDefaults = { rate: 5, concurrency: "1n", requestTimeout: 5 };
+
+export function maelstromCommands(maelstrom: Command): void {
+  maelstrom.ignoresClosedOutput = true; // What was started must be stopped.
+  const seconds = numberOf("seconds", 0.1, 86_400);
+  const command = maelstrom
+    .command("test")
+    .summary("test a program that speaks Maelstrom's protocol, with Maelstrom's flags")
+    .description(
+      "The exit code is 1 if a check fails or the run is inconclusive. A failure is reduced to the fewest faults that cause it, and written as a scenario file, which `testnet run` repeats.",
+    )
+    .argument("[args...]", "arguments of the program, after --")
+    .option("-w, --workload <name>", `${workloadNames.join(", ")} (lin-kv)`, parseWorkload)
+    .requiredOption("--bin <file>", "required: the executable that runs a node")
+    .option("--node-count <n>", "how many nodes (5)", countTo(nodesMax))
+    .option("--time-limit <seconds>", "how long the clients send requests (60)", seconds)
+    .option(
+      "--nemesis <kinds>",
+      "faults to inject: partition, or those of testnet test --faults (none)",
+      parseFaultKindsOrNone,
+    )
+    .option(
+      "--nemesis-interval <seconds>",
+      "mean length of a fault, and of the pause after it (10)",
+      seconds,
+    )
+    .option(
+      "--availability <share>",
+      "share of requests that must succeed: total, or 0 to 1",
+      parseAvailability,
+    );
+  for (const option of flagOptions()) command.addOption(option);
+  command
+    .option("--recovery-time <seconds>", "pause before the final reads (10)", seconds)
+    .option(
+      "--test-count <n>",
+      "how many seeds to test, from --seed on, until a check fails (1)",
+      countTo(runsMax),
+    )
+    .option("--no-shrink", "do not look for the fewest faults that cause a failure")
+    .option("--allow-inconclusive", allowInconclusiveHelp)
+    .option("--report <dir>", "folder of the reports and scenario files", "./coterie-report")
+    .examples(
+      "coterie maelstrom test -w echo --bin ./node --node-count 1 --time-limit 10",
+      "coterie maelstrom test -w broadcast --bin ./node --time-limit 20 --rate 10 --nemesis partition",
+    )
+    .run(test);
+}
+
+function parseAvailability(text: string): number {
+  if (text === "total") return 1;
+  if (/^\d*\.?\d+$/.test(text) && Number(text) <= 1) return Number(text);
+  throw new InvalidArgumentError("It must be total, or a number from 0 to 1.");
+}
+
+type TestOptions = MaelstromFlags & {
+  readonly workload?: WorkloadName;
+  readonly bin: string;
+  readonly nodeCount?: number;
+  readonly timeLimit?: number;
+  readonly nemesis?: readonly RandomFaultKind[];
+  readonly nemesisInterval?: number;
+  readonly availability?: number;
+  readonly recoveryTime?: number;
+  readonly testCount?: number;
+  readonly shrink: boolean;
+  readonly allowInconclusive?: boolean;
+  readonly report: string;
+};
+
+function test(
+  call: CommandContext,
+  args: readonly string[],
+  options: TestOptions,
+): Promise<number> {
+  const { workload = "lin-kv", nodeCount: nodes = 5, nemesis = [] } = options;
+  const { timeLimit = 60, nemesisInterval = 10, recoveryTime = 10 } = options;
+  const forMs = Math.round(1_000 * timeLimit);
+  const kinds = nemesis.filter((kind) => nodes > 1 || kind !== "partition");
+  if (kinds.length < nemesis.length) call.out.noteUnlessJson("a single node cannot be partitioned");
+  // The published command of exercise 6c has an en dash, and Maelstrom silently runs it without faults.
+  for (const word of args.filter((each) => /^[–—]/.test(each))) {
+    const flag = escapeText(word.replace(/^[–—-]+/, "--"));
+    call.out.note(
+      `warning: a typographic dash makes ${flag} an argument of the program; retype it with two hyphens`,
+    );
+  }
+  return testSeeds(call, {
+    program: {
+      nodes,
+      program: scriptOf([executablePath(options.bin), ...args]),
+      maelstrom: { ...maelstromDefaults, ...options, workload },
+      // Maelstrom fails an echo that gets no answer.
+      availability:
+        options.availability ?? (workload === "echo" && kinds.length === 0 ? 1 : undefined),
+      ending: "finish",
+      eventuallyMs: Math.round(1_000 * recoveryTime),
+      allowInconclusive: options.allowInconclusive,
+      daemon: false,
+      always: [],
+      eventually: [],
+      model: undefined,
+    },
+    faultsOf: (seed) =>
+      nemesisFaults({ seed, nodes, kinds, forMs, intervalMs: 1_000 * nemesisInterval }),
+    forMs,
+    seed: options.seed,
+    runs: options.testCount ?? 1,
+    repeat: options.shrink ? 1 : 0,
+    // Tests that share the machine would distort each other's latencies.
+    jobs: 1,
+    report: options.report,
+  });
+}
+
+/** Throws `USAGE`. */
+function executablePath(file: string): string {
+  const path = resolve(file);
+  if (statSync(path, { throwIfNoEntry: false })?.isFile() !== true) {
+    throw new CoterieError("USAGE", `--bin: ${path} is not a file`, {
+      hint: "give the path of the built program or script, and put its arguments after --",
+    });
+  }
+  try {
+    accessSync(path, constants.X_OK);
+  } catch {
+    throw new CoterieError("USAGE", `--bin: ${path} is not executable`, {
+      hint: `run: chmod +x ${quote(path)}`,
+    });
+  }
+  return path;
+}

@@ -1,0 +1,80 @@
+/** Starts the process of `router/main.ts`, and calls it: one connection on loopback for each call. */
+import { connect } from "node:net";
+import { json } from "node:stream/consumers";
+import type { CommandContext } from "../../src/cli/context.ts";
+import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
+import { startInBackground } from "../processes/background-process.ts";
+import { sharedAddress } from "../processes/launch.ts";
+import { readRecord } from "../record/testnet.ts";
+import type { MaelstromSettings } from "./settings.ts";
+
+/** Why a test cannot continue. It has `failed` if a program is to blame. */
+export type RouterProblem = { readonly verdict: "failed" | "inconclusive"; readonly text: string };
+
+export type RouterStatus = {
+  readonly problem: RouterProblem | null;
+  /** Examples of requests that did not succeed. */
+  readonly notes: readonly string[];
+  /** The rate that the clients achieved. */
+  readonly requestsPerSecond: number;
+  /** The longest delay that the router added. */
+  readonly lagMs: number;
+};
+
+export type RouterApi = {
+  /** Resolves when the programs of these nodes are on record. They are initialized afterwards. */
+  start(indexes: readonly number[]): Promise<null>;
+  /** Resolves when the clients have begun, and never after a problem. */
+  waitUntilStarted(): Promise<null>;
+  /** Applies the partitions and link faults on record. */
+  applyFaults(): null;
+  /** Lets the open requests end, and resolves with the number of operations so far. */
+  stopLoad(): Promise<number>;
+  /** See `Load.finish`. Nothing is routed afterwards. */
+  finish(recoveryMs: number): Promise<string[]>;
+  status(): RouterStatus;
+};
+
+export type RouterCall = {
+  readonly token: string;
+  readonly method: keyof RouterApi;
+  readonly argument: unknown;
+};
+export type RouterAnswer = { readonly value: unknown } | { readonly error: string };
+
+/** The router puts itself on record. */
+export async function startRouter(
+  { io }: CommandContext,
+  dir: string,
+  settings: MaelstromSettings,
+): Promise<void> {
+  const words = [io.script, "testnet", "router", "--dir", dir, JSON.stringify(settings)];
+  const router = await startInBackground([process.execPath, ...words], io.env);
+  if (router === undefined) throw new CoterieError("INTERNAL", "the router did not start");
+  await router.release();
+}
+
+/** Throws `INCONCLUSIVE`, since a broken router says nothing about the program. */
+export async function callRouter<Method extends keyof RouterApi>(
+  dir: string,
+  method: Method,
+  ...[argument]: Parameters<RouterApi[Method]>
+): Promise<Awaited<ReturnType<RouterApi[Method]>>> {
+  const { port, token } = readRecord(dir).record.router!;
+  const socket = connect({ host: sharedAddress, port });
+  socket.end(JSON.stringify({ token, method, argument } satisfies RouterCall));
+  const answer = (await json(socket).catch((error: unknown) => ({
+    error: `its process has ended (${toCoterieError(error).message})`,
+  }))) as RouterAnswer;
+  if ("error" in answer)
+    throw new CoterieError("INCONCLUSIVE", `the router failed: ${answer.error}`);
+  return answer.value as Awaited<ReturnType<RouterApi[Method]>>;
+}
+
+/** A router that has ended is a problem too. */
+export function routerStatus(dir: string): Promise<RouterStatus> {
+  return callRouter(dir, "status").catch((error: unknown) => {
+    const problem = { verdict: "inconclusive", text: toCoterieError(error).message } as const;
+    return { problem, notes: [], requestsPerSecond: 0, lagMs: 0 };
+  });
+}

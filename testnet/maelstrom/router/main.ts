@@ -1,0 +1,56 @@
+/** The router's process. It is apart from the tester, so that checking a history delays no message. */
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import type { CommandContext } from "../../../src/cli/context.ts";
+import { readInput } from "../../../src/cli/input.ts";
+import { toCoterieError } from "../../../src/core/errors.ts";
+import { identify } from "../../../src/host/process/process-tree.ts";
+import { sharedAddress } from "../../processes/launch.ts";
+import { changeRecord } from "../../record/testnet.ts";
+import type { RouterAnswer, RouterCall } from "../router-control.ts";
+import type { MaelstromSettings } from "../settings.ts";
+import { Router } from "./router.ts";
+
+const callBytesMax = 4_096;
+
+/** `settings` is JSON. The process runs until `testnet down` stops it. */
+export async function runRouter(
+  { io, out }: CommandContext,
+  settings: string,
+  { dir }: { readonly dir: string },
+): Promise<void> {
+  const router = new Router(dir, JSON.parse(settings) as MaelstromSettings, io.env);
+  // Nobody reads this process's stderr, so the tester reports errors such as a full disk.
+  process.removeAllListeners("uncaughtException").on("uncaughtException", (error) => {
+    router.halt("inconclusive", `the router failed: ${toCoterieError(error).message}`);
+  });
+  const token = randomUUID();
+  const server = createServer({ allowHalfOpen: true }, (socket) => {
+    socket.on("error", () => undefined); // The caller was interrupted.
+    void answer(router, socket, token).then((result) => socket.end(JSON.stringify(result)));
+  });
+  await once(server.listen(0, sharedAddress), "listening");
+  const { port } = server.address() as AddressInfo;
+  changeRecord(dir, (record) => ({
+    ...record,
+    router: { process: identify(process.pid)!, port, token },
+  }));
+  await out.printLine("ready");
+  await once(server, "close");
+}
+
+async function answer(router: Router, socket: Socket, token: string): Promise<RouterAnswer> {
+  try {
+    const bytes = await readInput(
+      socket.iterator({ destroyOnReturn: false }),
+      callBytesMax,
+      "a call",
+    );
+    const call = JSON.parse(Buffer.from(bytes).toString()) as RouterCall;
+    if (call.token !== token) return { error: "it belongs to another testnet" };
+    return { value: await router[call.method](call.argument as never) };
+  } catch (error) {
+    return { error: toCoterieError(error).message };
+  }
+}

@@ -1,0 +1,39 @@
+/** A message of Maelstrom's protocol (doc/protocol.md there). */
+import { escapeText } from "../../../src/cli/format.ts";
+import { parseJson } from "../../checkers/history-line.ts";
+import type { Body } from "../workloads/workload.ts";
+
+export type Message = {
+  readonly dest: string;
+  readonly body: Body;
+  readonly hasId: boolean;
+  /** The message as its sender wrote it. Passing this on keeps the form of its numbers, such as `1.0`. */
+  readonly line: string;
+};
+
+const excerptCharsMax = 200;
+
+export function excerpt(text: string): string {
+  return text.length > excerptCharsMax ? `${text.slice(0, excerptCharsMax)}…` : text;
+}
+
+/** Makes a program's text safe for a terminal. */
+export const shown = (text: string): string => escapeText(excerpt(text));
+
+export function createMessage(src: string, dest: string, body: Body): Message {
+  return { dest, body, hasId: false, line: JSON.stringify({ src, dest, body }) };
+}
+
+/** Returns what the line is instead, if it is no message. */
+export function parseMessage(line: string): Message | string {
+  let parsed: { id?: unknown; dest?: unknown; body?: Body | null } | null;
+  try {
+    parsed = parseJson(line) as typeof parsed;
+  } catch {
+    return "a line that is not JSON, but stdout is only for messages, one on each line; log to stderr";
+  }
+  const { id, dest, body } = parsed ?? {};
+  if (typeof dest !== "string" || typeof body !== "object" || body === null)
+    return 'a message without "dest" or "body"';
+  return { dest, body, hasId: id !== undefined, line };
+}
