@@ -10,7 +10,11 @@ export function usedCpuSeconds(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
 }
 
-export function rssMiBOf(pid: number): number {
+export const rssMiBOf = (pid: number): number => memoryMiB(pid, "Rss");
+/** Shared pages are divided among their processes, so these sizes can be added up. */
+export const pssMiBOf = (pid: number): number => memoryMiB(pid, "Pss");
+
+function memoryMiB(pid: number, field: string): number {
   const text = readFileSync(`/proc/${pid}/smaps_rollup`, "utf8");
-  return Number(/^Rss:\s*(\d+)/m.exec(text)?.[1]) / 1_024;
+  return Number(new RegExp(`^${field}:\\s*(\\d+)`, "m").exec(text)?.[1]) / 1_024;
 }

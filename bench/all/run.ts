@@ -68,6 +68,7 @@ const speed: Readonly<Record<string, Step>> = {
   histories: reading("jepsen", bench("histories INPUT")),
   transactions: bench("transactions"),
   elle: reading("elle", bench("transactions INPUT")),
+  maelstrom: reading("glomers", bench("maelstrom INPUT")),
   tunnels: bench("tunnels"),
   batch: bench("batch"),
   yjs: bench("yjs"),

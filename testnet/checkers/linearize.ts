@@ -102,7 +102,7 @@ function takeEffect(
         continue;
       }
       if (ending.operation.isOptional) found.add(next);
-      for (const { operation, bit, after } of pending) {
+      for (const { operation, bit, after } of candidatesIn(next, pending)) {
         const { done, unknown } = next;
         if (((done | unknown) & bit) !== 0n || (unknown & after) !== after) continue;
         const value = valueAfter(next.value, operation);
@@ -114,6 +114,19 @@ function takeEffect(
     level = nextLevel;
   }
   return found.all();
+}
+
+/** A read that fits changes nothing, so it loses nothing by going first. Otherwise n concurrent reads would give 2^n configurations. */
+function candidatesIn(
+  { value, done }: Configuration,
+  pending: readonly Pending[],
+): readonly Pending[] {
+  const read = pending.find(({ operation, bit }) => {
+    return (
+      operation.name === "read" && (done & bit) === 0n && valueAfter(value, operation) !== undefined
+    );
+  });
+  return read === undefined ? pending : [read];
 }
 
 /** Of the whole check so far. */

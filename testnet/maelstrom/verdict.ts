@@ -1,15 +1,18 @@
 /** The checks of a Maelstrom test. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { plural } from "../../src/cli/format.ts";
 import { checkOperations } from "../checkers/check.ts";
 import { cite, contradictionText } from "../checkers/contradiction.ts";
 import type { Operation } from "../checkers/history.ts";
 import { outcomesText } from "../checkers/inconclusive.ts";
+import type { RepeatedCheck } from "../scenario/always.ts";
 import { type CheckResult, inconclusive } from "../scenario/expect.ts";
 import { availabilityOf } from "./figures.ts";
 import { routerStatus } from "./router-control.ts";
 import type { MaelstromSettings } from "./settings.ts";
 import { workloads } from "./workloads/workloads.ts";
 
+const askEveryMs = 400;
 const isOk = ({ outcome }: Operation): boolean => outcome === "ok";
 
 /** Holds while the programs run and keep to the protocol, and the router keeps up. */
@@ -19,6 +22,14 @@ export async function checkRouter(dir: string): Promise<CheckResult> {
   return problem.verdict === "failed"
     ? { ok: false, seen: problem.text }
     : inconclusive(problem.text);
+}
+
+/** The router remembers its problem, so it need not be asked often. */
+export function routerCheck(dir: string): RepeatedCheck {
+  return async (isLast) => {
+    if (!isLast) await sleep(askEveryMs);
+    return checkRouter(dir);
+  };
 }
 
 type Ending = {

@@ -150,8 +150,15 @@ export function readRecord(folder: string): { dir: string; record: TestnetRecord
       hint: "start one with: coterie testnet up -n 5; or name its folder with --dir",
     });
   }
-  return { dir, record: parseRecord(dir, text) };
+  if (text === lastValid?.text && dir === lastValid.dir)
+    return { dir, record: JSON.parse(text) as TestnetRecord };
+  const record = parseRecord(dir, text);
+  lastValid = { dir, text };
+  return { dir, record };
 }
+
+/** A scenario reads its record many times a second, and checking it takes ten times as long as parsing it. */
+let lastValid: { readonly dir: string; readonly text: string } | undefined;
 
 function parseRecord(dir: string, text: string): TestnetRecord {
   let record: unknown;

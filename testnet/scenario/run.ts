@@ -8,7 +8,12 @@ import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { daemonCrashText } from "../processes/crashes.ts";
 import { nodeEnvironment } from "../processes/launch.ts";
 import { callRouter } from "../maelstrom/router-control.ts";
-import { checkAvailability, checkRouter, checkWorkload } from "../maelstrom/verdict.ts";
+import {
+  checkAvailability,
+  checkRouter,
+  checkWorkload,
+  routerCheck,
+} from "../maelstrom/verdict.ts";
 import type { KeyLoad } from "../model/key-load.ts";
 import { publicSpace } from "../model/spaces.ts";
 import { Workload } from "../model/workload.ts";
@@ -346,8 +351,7 @@ function repeatedCheck(
   { action, on, withinMs }: Step,
   { context, signal, startedAt }: RunStepsOptions,
 ): RepeatedCheck | undefined {
-  if (action.kind === "program" && context.scenario.maelstrom)
-    return () => checkRouter(context.dir);
+  if (action.kind === "program" && context.scenario.maelstrom) return routerCheck(context.dir);
   if (action.kind === "program") return programCheck(context.dir, startedAt);
   if (!("always" in action) || !action.always) return undefined;
   if (action.kind === "model") return growingHistoryCheck(action, context.evidence);

@@ -1,0 +1,140 @@
+/**
+ * `npm run bench -- maelstrom FOLDER`: what the tester costs in two Gossip Glomers exercises. FOLDER has the solutions `2` and `3e` of
+ * github.com/teivah/gossip-glomers, built. 0.5.0 runs 3e from a scenario, at its fixed 30 requests a second instead of 100. Needs Linux.
+ */
+import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { readdirSync, readFileSync, readlinkSync, realpathSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { stringify } from "smol-toml";
+import { errnoOf } from "../../src/host/files.ts";
+import { scriptOf } from "../../src/host/platform/shell.ts";
+import { buildRelease } from "../../test/releases/build.ts";
+import { root } from "../../test/support/daemon-process.ts";
+import type { ScenarioReport } from "../../testnet/scenario/recorder.ts";
+import { type Measurement, report, withTemporaryFolder } from "../measurement.ts";
+import { withOwnLoopback } from "../own-loopback.ts";
+import { pssMiBOf, usedCpuSeconds } from "../process-usage.ts";
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { json: { type: "boolean", default: false } },
+});
+const solution = (exercise: string): string => realpathSync(join(positionals[0] ?? ".", exercise));
+const release = "db03673";
+const sampleMs = 200;
+
+type Cost = { readonly code: number | null; readonly cpuSeconds: number; readonly peakMB: number };
+
+/** Samples all processes that the command starts. The CPU time leaves out those of `program`, and the memory includes them. */
+async function costOf(
+  build: string,
+  words: readonly string[],
+  cwd: string,
+  program: string,
+): Promise<Cost> {
+  const mark = randomUUID();
+  const env = { ...process.env, BENCH_MARK: mark };
+  const child = spawn(process.execPath, [join(build, "bin/coterie.js"), ...words], {
+    cwd,
+    env,
+    stdio: "ignore",
+  });
+  const cpu = new Map<number, number>();
+  let peakMiB = 0;
+  while (child.exitCode === null && child.signalCode === null) {
+    let miB = 0;
+    for (const pid of readdirSync("/proc").map(Number).filter(Boolean)) {
+      try {
+        if (!readFileSync(`/proc/${pid}/environ`, "latin1").includes(mark)) continue;
+        miB += pssMiBOf(pid) || 0;
+        if (readlinkSync(`/proc/${pid}/exe`) !== program) cpu.set(pid, usedCpuSeconds(pid));
+      } catch (error) {
+        if (!["ENOENT", "ESRCH", "EACCES"].includes(errnoOf(error) ?? "")) throw error;
+      }
+    }
+    peakMiB = Math.max(peakMiB, miB);
+    await sleep(sampleMs);
+  }
+  const cpuSeconds = Number(
+    cpu
+      .values()
+      .reduce((sum, each) => sum + each, 0)
+      .toFixed(1),
+  );
+  return { code: child.exitCode, cpuSeconds, peakMB: Math.round((peakMiB * 2 ** 20) / 1e6) };
+}
+
+async function runExercise(
+  folder: string,
+  exercise: string,
+  flags: string,
+): Promise<Cost & Pick<ScenarioReport, "gossip">> {
+  const program = solution(exercise);
+  const words = `maelstrom test ${flags} --seed 1 --report . --bin`.split(" ");
+  const cost = await costOf(root, [...words, program], folder, program);
+  if (cost.code !== 0) throw new Error(`exercise ${exercise} did not pass`);
+  return {
+    ...(JSON.parse(readFileSync(join(folder, "seed-1.json"), "utf8")) as ScenarioReport),
+    ...cost,
+  };
+}
+
+function runOnRelease(folder: string): Promise<Cost> {
+  const step = [
+    { ready: "60s" },
+    { testnet: "link 0-24 0-24 --latency 100ms" },
+    { wait: "20s" },
+    { model: "set", "last-reads": true, eventually: "10s" },
+  ];
+  const program = solution("3e");
+  writeFileSync(
+    join(folder, "3e.toml"),
+    stringify({ nodes: 25, maelstrom: "broadcast", program: scriptOf([program]), step }),
+  );
+  return costOf(buildRelease(release), ["testnet", "run", "3e.toml"], folder, program);
+}
+
+async function* measure(folder: string): AsyncGenerator<Measurement> {
+  const ours = await runExercise(
+    folder,
+    "3e",
+    "-w broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100",
+  );
+  const theirs = await runOnRelease(folder);
+  yield {
+    what: `3e: the tester's CPU, to that of ${release}`,
+    wanted: 0.1,
+    value: Number((ours.cpuSeconds / theirs.cpuSeconds).toFixed(3)),
+    unit: "times",
+    details: {
+      seconds: ours.cpuSeconds,
+      [`seconds on ${release}`]: theirs.cpuSeconds,
+      "its exit code": theirs.code ?? -1,
+    },
+  };
+  yield {
+    what: "3e: peak memory with the programs",
+    wanted: 250,
+    value: ours.peakMB,
+    unit: "MB",
+    details: { [release]: theirs.peakMB },
+  };
+  const flags =
+    "-w unique-ids --time-limit 30 --rate 1000 --node-count 3 --availability total --nemesis partition";
+  const { requestsPerSecond, lagMs } = (await runExercise(folder, "2", flags)).gossip!;
+  yield {
+    // The pauses between requests are random, so the rate varies by about 0.3%.
+    what: "2: shortfall from 1,000 requests a second",
+    wanted: 1,
+    value: Number(Math.max(0, 100 - requestsPerSecond / 10).toFixed(2)),
+    unit: "%",
+    details: { "requests a second": requestsPerSecond, "lag in ms": lagMs },
+  };
+}
+
+const exitCode = withOwnLoopback();
+if (exitCode === undefined) await withTemporaryFolder((folder) => report(measure(folder), values));
+else process.exitCode = exitCode;
