@@ -21,7 +21,7 @@ export type Measurement = {
     | "files"
     | "faults"
     | "jobs"
-    | "MB a day"
+    | "MB" | "MB a day"
     | "MB more"
     | "% more"
     | "%";

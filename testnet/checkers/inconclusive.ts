@@ -8,8 +8,10 @@ export type OperationCounts = {
   readonly unknown: number;
 };
 
+type Attempt = Pick<Operation, "name" | "outcome">;
+
 /** A leader has succeeded as soon as it leads, although its `ok` comes only when it steps down. */
-export function hasSucceeded({ name, outcome }: Operation): boolean {
+export function hasSucceeded({ name, outcome }: Attempt): boolean {
   return name === "lead" ? outcome !== "fail" : outcome === "ok";
 }
 
@@ -19,7 +21,7 @@ export function isObservation({ name, outcome, output }: Operation): boolean {
   return outcome === "ok" && ["read", "poll", "echo", "generate"].includes(name);
 }
 
-export function countOperations(operations: readonly Operation[]): OperationCounts {
+export function countOperations(operations: readonly Attempt[]): OperationCounts {
   const ok = operations.filter(hasSucceeded).length;
   const failed = operations.filter(({ outcome }) => outcome === "fail").length;
   return { ok, failed, unknown: operations.length - ok - failed };
@@ -31,7 +33,7 @@ export function countsText({ ok, failed, unknown }: OperationCounts): string {
   return `${plural(ok + failed + unknown, "operation")} (${outcomes})`;
 }
 
-export function outcomesText(operations: readonly Operation[]): string {
+export function outcomesText(operations: readonly Attempt[]): string {
   return countsText(countOperations(operations));
 }
 

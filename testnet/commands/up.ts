@@ -96,10 +96,10 @@ export async function up(call: CommandContext, options: UpOptions): Promise<numb
       });
     };
     try {
+      if (options.maelstrom !== undefined) await startRouter(call, dir, options.maelstrom);
       await ensureReaper(call, dir);
       const found = options.daemon === false ? undefined : await startDaemons();
       signal.throwIfAborted();
-      if (options.maelstrom !== undefined) await startRouter(call, dir, options.maelstrom);
       await startPrograms(dir, readRecord(dir).record.nodes, { env, waits: wait });
       signal.throwIfAborted();
       changeRecord(dir, (record) => ({ ...record, phase: "up" }));

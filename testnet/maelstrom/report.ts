@@ -1,6 +1,6 @@
 /** What a Maelstrom test adds to the report of its scenario. */
 import { citedLines } from "../checkers/contradiction.ts";
-import { parseHistory } from "../checkers/history.ts";
+import type { Operation } from "../checkers/history.ts";
 import type { ScenarioReport, StepResult } from "../scenario/recorder.ts";
 import { gossipFigures } from "./figures.ts";
 import { monotonicMs, readJournal } from "./journal.ts";
@@ -11,10 +11,10 @@ import { routerStatus } from "./router-control.ts";
 export async function maelstromReport(
   dir: string,
   history: string,
+  operations: readonly Operation[],
   failure: StepResult | undefined,
   startedAt: number,
 ): Promise<Pick<ScenarioReport, "gossip" | "messages">> {
-  const operations = parseHistory(history);
   const figures =
     operations.length === 0
       ? {}

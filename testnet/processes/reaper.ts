@@ -38,9 +38,8 @@ export async function runReaper(
   const { dir, record } = readRecord(options.dir);
   process.chdir(parse(dir).root); // Windows cannot delete a process's working folder
   await out.printLine("ready");
-  const { nodes, netns, forwarder, router } = await lastRecord(dir, record);
-  const shared = [forwarder?.process, router?.process, netns?.switch, netns?.holder];
-  const all = [...nodes.flatMap(processesOf), ...shared];
+  const { nodes, netns, forwarder } = await lastRecord(dir, record);
+  const all = [...nodes.flatMap(processesOf), forwarder?.process, netns?.switch, netns?.holder];
   // A graceful stop could write into a new testnet at the same path.
   await Promise.all(all.filter((each) => each !== undefined).map(killProcess));
 }

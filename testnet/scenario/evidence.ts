@@ -1,7 +1,7 @@
 /** Decides whether the clients' operations prove anything: a history without answers fits every model. */
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { plural } from "../../src/cli/format.ts";
-import { checkHistory } from "../checkers/check.ts";
+import { checkOperations } from "../checkers/check.ts";
 import { type Operation, parseHistory } from "../checkers/history.ts";
 import { hasSucceeded, outcomesText } from "../checkers/inconclusive.ts";
 import { hasHistory, historyPath, readHistory, stopWritesPath } from "../record/history-file.ts";
@@ -16,6 +16,8 @@ import { whyUnproven } from "./unproven.ts";
 /** A moment of the run, on the clock of `performance.now` and as the size of the history. */
 export type Moment = { readonly at: number; readonly historyBytes: number };
 
+const noHistory = "no client has written to the file COTERIE_HISTORY";
+
 export class Evidence {
   readonly dir: string;
   /** Whether the scenario passes without evidence, and so does not wait for any. */
@@ -24,20 +26,17 @@ export class Evidence {
   /** When a fault last began or ended. */
   lastChange: Moment;
   readonly #lastModel: ModelAction | undefined;
-  readonly #noHistory: string;
   readonly #scenario: Pick<Stage, "nodes" | "drivesClients">;
+  #parsed: { readonly text: string; readonly operations: readonly Operation[] } = { text: "", operations: [] };
 
   constructor(
     dir: string,
-    scenario: Pick<Scenario, "nodes" | "steps" | "allowInconclusive" | "maelstrom">,
+    scenario: Pick<Scenario, "nodes" | "steps" | "allowInconclusive">,
   ) {
     this.dir = dir;
     this.isOptional = scenario.allowInconclusive;
     this.lastChange = this.#now();
     this.#lastModel = lastModel(scenario.steps);
-    this.#noHistory = scenario.maelstrom
-      ? "no program has answered init"
-      : "no client has written to the file COTERIE_HISTORY";
     this.#scenario = { nodes: scenario.nodes, drivesClients: drivesClients(scenario.steps) };
   }
 
@@ -49,8 +48,9 @@ export class Evidence {
   }
 
   /** All operations so far, in the order of their beginnings. */
-  operations(): Operation[] {
-    return parseHistory(this.#history());
+  operations(text = this.#history()): readonly Operation[] {
+    if (text !== this.#parsed.text) this.#parsed = { text, operations: parseHistory(text) };
+    return this.#parsed.operations;
   }
 
   stage(withinMs: number): Stage {
@@ -72,17 +72,16 @@ export class Evidence {
   /** Holds once faults may begin. */
   checkReady(): CheckResult {
     const operations = this.operations();
-    if (operations.length === 0) return inconclusive(this.#noHistory);
+    if (operations.length === 0) return inconclusive(noHistory);
     if (this.isOptional || operations.some(hasSucceeded)) return { ok: true, seen: "" };
     return inconclusive(`no operation succeeded among ${outcomesText(operations)}`);
   }
 
   /** Only the scenario's last model needs evidence: an earlier one may precede the first read. */
   checkModel(action: ModelAction): CheckResult {
-    const history = this.#history();
-    const operations = parseHistory(history);
-    if (operations.length === 0) return inconclusive(this.#noHistory);
-    const verdict = checkHistory(history, action.model, { lastReads: action.lastReads });
+    const operations = this.operations();
+    if (operations.length === 0) return inconclusive(noHistory);
+    const verdict = checkOperations(operations, action.model, { lastReads: action.lastReads });
     if (verdict.problems.length > 0) return { ok: false, seen: verdict.problems.join("\n") };
     const held = { ok: true, seen: plural(operations.length, "operation") };
     if (action !== this.#lastModel) return held;

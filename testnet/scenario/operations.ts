@@ -34,12 +34,12 @@ export function operationSpans(
   sizes: readonly HistorySize[],
   problems: readonly string[],
   nodes = 0,
+  operations: readonly Operation[] = parseHistory(history),
 ): OperationSpan[] {
   const times = lineTimes(history, sizes);
   const endMs = sizes.at(-1)?.atMs ?? 0;
   const wrong = new Set(problems.flatMap(citedLines));
   const goesOnAtMs = new Map<string, number>();
-  const operations = parseHistory(history);
   const clients = clientsOf(operations, nodes);
   const spans = operations.toReversed().map((operation): OperationSpan => {
     const { process, name, outcome, startedAt, endedAt } = operation;

@@ -127,6 +127,8 @@ export class Recorder {
   readonly #holding = new Map<string, OngoingFault>();
   readonly #ended: (OngoingFault & { readonly toMs: number })[] = [];
   readonly #historySizes: HistorySize[] = [];
+  /** The record and the states of its nodes, as `recordFaults` last saw them. */
+  #record: TestnetRecord;
   #states: NodeState[] = [];
   readonly #stopping = new AbortController();
 
@@ -135,7 +137,8 @@ export class Recorder {
     this.#dir = dir;
     this.#isKilling = isKilling;
     this.#startedAt = startedAt;
-    const { nodes } = readRecord(dir).record;
+    this.#record = readRecord(dir).record;
+    const { nodes } = this.#record;
     this.#everyMs = Math.max(recordMsMin, recordMsPerNode * nodes.length);
     this.#stretches = nodes.map(() => []);
     this.recordFaults();
@@ -151,6 +154,7 @@ export class Recorder {
     // The victims of a kill look paused, and then crashed, until it has finished.
     if (this.#isKilling()) return;
     const { record } = readRecord(this.#dir);
+    this.#record = record;
     this.#states = record.nodes.map(nodeState);
     const found = new Map(
       activeFaults(record, this.#states).map((fault) => [`${fault.kind} ${fault.label}`, fault]),
@@ -234,7 +238,7 @@ export class Recorder {
   }
 
   async #shownBy(index: number): Promise<ShownState> {
-    const { record } = readRecord(this.#dir);
+    const record = this.#record;
     const node = record.nodes[index];
     const state = this.#states[index];
     const nothing = { digest: null, entries: null, group: null };

@@ -12,7 +12,9 @@ import { logEnd } from "../processes/log-end.ts";
 import type { NetKind } from "../netns/namespaces.ts";
 import { readRecord } from "../record/testnet.ts";
 import { liveNodes } from "../processes/nodes.ts";
-import { type HistorySize, operationSpans, type OperationSpan } from "./operations.ts";
+import type { Operation } from "../checkers/history.ts";
+import type { Evidence } from "./evidence.ts";
+import { operationSpans } from "./operations.ts";
 import type { Scenario } from "./parse.ts";
 import { findFailure, Recorder, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { runSteps, ScenarioContext } from "./run.ts";
@@ -111,9 +113,10 @@ export async function runInTestnet(
     .filter(({ kind }) => kind === "model" || kind === "finish")
     .map(({ seen }) => seen);
   const history = hasHistory(dir) ? readHistory(dir) : null;
-  const operations = operationsOf(history ?? "", historySizes, problems, nodes);
+  const parsed = operationsOf(context.evidence, history ?? "");
+  const operations = operationSpans(history ?? "", historySizes, problems, nodes, parsed);
   const ofMaelstrom =
-    maelstrom && (await maelstromReport(dir, history ?? "", findFailure(results), startedAt));
+    maelstrom && (await maelstromReport(dir, history ?? "", parsed, findFailure(results), startedAt));
   const logs = readRecord(dir).record.nodes.map(logEnd);
   const ok = results.every((each) => each.ok);
   const tookMs = Math.round(performance.now() - startedAt);
@@ -126,14 +129,9 @@ export async function runInTestnet(
 }
 
 /** None if the history is invalid, which the checks of models report. */
-function operationsOf(
-  history: string,
-  sizes: readonly HistorySize[],
-  problems: readonly string[],
-  nodes: number,
-): OperationSpan[] {
+function operationsOf(evidence: Evidence, history: string): readonly Operation[] {
   try {
-    return operationSpans(history, sizes, problems, nodes);
+ return evidence.operations(history);
   } catch (error) {
     if (["BAD_REQUEST", "TOO_LARGE"].includes(toCoterieError(error).code)) return [];
     throw error;

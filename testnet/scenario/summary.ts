@@ -21,11 +21,11 @@ export async function printText({ out }: CommandContext, text: string): Promise<
   if (!out.json) await out.printWrapped(escapeBlock(text));
 }
 
-export function operationsText({ history, gossip }: ScenarioReport): string {
+export function operationsText({ history, operations, gossip }: ScenarioReport): string {
+  if (operations.length > 0) return outcomesText(operations) + (gossip === undefined ? "" : `; ${gossipText(gossip)}`);
   try {
-    const operations = parseHistory(history ?? "");
-    if (operations.length === 0) return "no operations recorded";
-    return outcomesText(operations) + (gossip === undefined ? "" : `; ${gossipText(gossip)}`);
+    parseHistory(history ?? ""); // A report has no operations if this throws.
+    return "no operations recorded";
   } catch (error) {
     return `operations not counted: ${toCoterieError(error).message}`;
   }
@@ -68,7 +68,8 @@ export async function printLogEnds(call: CommandContext, report: ScenarioReport)
     log.trimEnd().split(/\r?\n/).slice(-logLinesMax).join("\n"),
   );
   const groups = Map.groupBy(ends.keys(), (node) => ends[node] ?? "");
-  for (const [end, nodes] of [...groups].slice(0, logsMax)) {
+  // Maelstrom's libraries log every message, which would bury the reason.
+  for (const [end, nodes] of [...groups].slice(0, report.messages ? 1 : logsMax)) {
     const log = `log of ${nodes.length === 1 ? "node" : "nodes"} ${formatNodeSet(nodes)}`;
     const lines = end.split("\n").map((line) => `  ${line.slice(0, logLineCharsMax)}`);
     await printText(call, end === "" ? `${log}: empty` : [`${log}:`, ...lines].join("\n"));

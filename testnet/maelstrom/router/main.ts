@@ -7,6 +7,7 @@ import { readInput } from "../../../src/cli/input.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";
 import { identify } from "../../../src/host/process/process-tree.ts";
 import { sharedAddress } from "../../processes/launch.ts";
+import { runReaper } from "../../processes/reaper.ts";
 import { changeRecord } from "../../record/testnet.ts";
 import type { RouterAnswer, RouterCall } from "../router-control.ts";
 import type { MaelstromSettings } from "../settings.ts";
@@ -14,13 +15,13 @@ import { Router } from "./router.ts";
 
 const callBytesMax = 4_096;
 
-/** `settings` is JSON. The process runs until `testnet down` stops it. */
+/** `settings` is JSON. The process is also the testnet's reaper, which saves the memory of another. */
 export async function runRouter(
-  { io, out }: CommandContext,
+  call: CommandContext,
   settings: string,
   { dir }: { readonly dir: string },
 ): Promise<void> {
-  const router = new Router(dir, JSON.parse(settings) as MaelstromSettings, io.env);
+  const router = new Router(dir, JSON.parse(settings) as MaelstromSettings, call.io.env);
   // Nobody reads this process's stderr, so the tester reports errors such as a full disk.
   process.removeAllListeners("uncaughtException").on("uncaughtException", (error) => {
     router.halt("inconclusive", `the router failed: ${toCoterieError(error).message}`);
@@ -32,12 +33,12 @@ export async function runRouter(
   });
   await once(server.listen(0, sharedAddress), "listening");
   const { port } = server.address() as AddressInfo;
+  const self = identify(process.pid)!;
   changeRecord(dir, (record) => ({
     ...record,
-    router: { process: identify(process.pid)!, port, token },
+    id: randomUUID(), reaper: self, router: { process: self, port, token },
   }));
-  await out.printLine("ready");
-  await once(server, "close");
+  await runReaper(call, { dir });
 }
 
 async function answer(router: Router, socket: Socket, token: string): Promise<RouterAnswer> {

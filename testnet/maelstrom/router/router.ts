@@ -57,7 +57,7 @@ export class Router implements RouterApi {
     this.#settings = settings;
     this.#nodes = readRecord(dir).record.nodes.map(({ index }) => nodeId(index));
     this.#history = appenderTo(historyPath(dir));
-    this.#journal = appenderTo(journalPath(dir));
+    this.#journal = appenderTo(journalPath(dir), tickMs);
     const random = seededRandom(settings.seed ?? 1);
     const network = new Network({
       ...settings,
@@ -110,7 +110,6 @@ export class Router implements RouterApi {
 
   async finish(recoveryMs: number): Promise<string[]> {
     const silent = await this.#load.finish(recoveryMs);
-    this.#history.flush();
     this.#end();
     return silent;
   }
@@ -135,6 +134,8 @@ export class Router implements RouterApi {
   #end(): void {
     this.#phase = "ended";
     void this.#load.stop();
+ this.#history.flush();
+ this.#journal.flush();
     for (const program of this.#programs.values()) program.stopReading();
   }
 
@@ -267,7 +268,7 @@ export class Router implements RouterApi {
   }
 }
 
-function appenderTo(path: string): LineWriter {
+function appenderTo(path: string, delayMs?: number): LineWriter {
   const file = openSync(path, "a");
-  return new LineWriter((text) => appendFileSync(file, text));
+  return new LineWriter((text) => appendFileSync(file, text), delayMs);
 }
