@@ -21,7 +21,8 @@ export type Measurement = {
     | "files"
     | "faults"
     | "jobs"
-    | "MB" | "MB a day"
+    | "MB"
+    | "MB a day"
     | "MB more"
     | "% more"
     | "%";

@@ -178,3 +178,20 @@ test("installed, it lets two homes meet through a DHT, as the guide says", async
   const launcher = join(home, "node_modules/coterie/bin/coterie.js");
   await followGuide(await installPackage(launcher, join(folder, "dht")));
 });
+
+test("installed, it tests a Maelstrom program", async (context) => {
+  const cwd = await installOnce(context);
+  const line =
+    "--offline coterie maelstrom test -w broadcast --node-count 2 --time-limit 1 --rate 50 --recovery-time 1";
+  const program = [
+    "--bin",
+    process.execPath,
+    "node_modules/coterie/examples/partition-tests/gossip.js",
+  ];
+  const { stdout } = await run("npx", [...line.split(" "), ...program], {
+    cwd,
+    env,
+    timeout: commandMs,
+  });
+  expect(stdout).toContain("all checks held");
+});

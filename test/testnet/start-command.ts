@@ -7,9 +7,9 @@ import { temporaryFolder } from "../support/temporary-folder.ts";
 import { launcher } from "../support/testnet.ts";
 
 /** `last` is the verdict, and `seed` is the path of the report of seed 1 without its extension. */
-export function start(words: readonly string[]) {
+export function start(words: readonly string[], noun = "testnet", env = process.env) {
   const cwd = temporaryFolder();
-  const child = spawn(process.execPath, [launcher, "testnet", ...words], { cwd });
+  const child = spawn(process.execPath, [launcher, noun, ...words], { cwd, env });
   let said = "";
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding("utf8").on("data", (text: string) => (said += text));

@@ -27,12 +27,12 @@ export class Evidence {
   lastChange: Moment;
   readonly #lastModel: ModelAction | undefined;
   readonly #scenario: Pick<Stage, "nodes" | "drivesClients">;
-  #parsed: { readonly text: string; readonly operations: readonly Operation[] } = { text: "", operations: [] };
+  #parsed: { readonly text: string; readonly operations: readonly Operation[] } = {
+    text: "",
+    operations: [],
+  };
 
-  constructor(
-    dir: string,
-    scenario: Pick<Scenario, "nodes" | "steps" | "allowInconclusive">,
-  ) {
+  constructor(dir: string, scenario: Pick<Scenario, "nodes" | "steps" | "allowInconclusive">) {
     this.dir = dir;
     this.isOptional = scenario.allowInconclusive;
     this.lastChange = this.#now();

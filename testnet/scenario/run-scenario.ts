@@ -116,7 +116,8 @@ export async function runInTestnet(
   const parsed = operationsOf(context.evidence, history ?? "");
   const operations = operationSpans(history ?? "", historySizes, problems, nodes, parsed);
   const ofMaelstrom =
-    maelstrom && (await maelstromReport(dir, history ?? "", parsed, findFailure(results), startedAt));
+    maelstrom &&
+    (await maelstromReport(dir, history ?? "", parsed, findFailure(results), startedAt));
   const logs = readRecord(dir).record.nodes.map(logEnd);
   const ok = results.every((each) => each.ok);
   const tookMs = Math.round(performance.now() - startedAt);
@@ -131,7 +132,7 @@ export async function runInTestnet(
 /** None if the history is invalid, which the checks of models report. */
 function operationsOf(evidence: Evidence, history: string): readonly Operation[] {
   try {
- return evidence.operations(history);
+    return evidence.operations(history);
   } catch (error) {
     if (["BAD_REQUEST", "TOO_LARGE"].includes(toCoterieError(error).code)) return [];
     throw error;

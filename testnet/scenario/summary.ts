@@ -22,7 +22,8 @@ export async function printText({ out }: CommandContext, text: string): Promise<
 }
 
 export function operationsText({ history, operations, gossip }: ScenarioReport): string {
-  if (operations.length > 0) return outcomesText(operations) + (gossip === undefined ? "" : `; ${gossipText(gossip)}`);
+  if (operations.length > 0)
+    return outcomesText(operations) + (gossip === undefined ? "" : `; ${gossipText(gossip)}`);
   try {
     parseHistory(history ?? ""); // A report has no operations if this throws.
     return "no operations recorded";

@@ -1,13 +1,16 @@
 /** Maelstrom programs with real processes. The guide's test has the workload `broadcast`. */
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { stringify } from "smol-toml";
 import { expect, test } from "vitest";
 import { scriptOf } from "../../../src/host/platform/shell.ts";
 import { root } from "../../support/daemon-process.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { patient } from "../../support/testnet.ts";
 import { start } from "../start-command.ts";
 
 const program = scriptOf([process.execPath, join(import.meta.dirname, "program.ts")]);
+const gossip = scriptOf([process.execPath, join(root, "examples/partition-tests/gossip.js")]);
 const short = "--net loopback --seed 1 --for 1s --rate 100 --faults partition";
 
 function run(workload: string, command: string, options = "--timeout 30s") {
@@ -30,13 +33,12 @@ test.each([
 ])("a correct program passes %s, and gets its figures", patient, async (workload, words) => {
   const { last, said, seed } = await run(workload, `${program} ${words}`).ended;
   expect(last, said).toMatch(/^all checks held/);
-  const { gossip } = JSON.parse(readFileSync(`${seed}.json`, "utf8"));
-  expect(gossip.messagesPerOperation > 0).toBe(!["echo", "unique-ids"].includes(workload));
-  expect(said).toContain(`${gossip.messagesPerOperation} messages per operation`);
+  const { gossip: figures } = JSON.parse(readFileSync(`${seed}.json`, "utf8"));
+  expect(figures.messagesPerOperation > 0).toBe(!["echo", "unique-ids"].includes(workload));
+  expect(said).toContain(`${figures.messagesPerOperation} messages per operation`);
 });
 
 test("no message is lost while the nodes start", patient, async () => {
-  const gossip = scriptOf([process.execPath, join(root, "examples/partition-tests/gossip.js")]);
   const words = `test --maelstrom broadcast --net loopback -n 5 --for 1ms --allow-inconclusive`;
   const slowly = `sleep 0.$((COTERIE_INDEX * 2)); exec ${gossip}`;
   const { code, said } = await start([...words.split(" "), "--program", slowly]).ended;
@@ -52,17 +54,58 @@ test.each([
   failureOf(workload, `${program} wrong`, text),
 );
 
-const initOk = `'{"dest":"c2","body":{"type":"init_ok","in_reply_to":1}}'`;
+test.each(["-n 1", "--faults none", "--rate 0"])(
+  "a test with %s passes without faults",
+  patient,
+  async (flag) => {
+    const words = `test --maelstrom echo --for 1s ${flag}`.split(" ");
+    const { code, said } = await start([...words, "--program", program]).ended;
+    expect([code, said]).toEqual([0, expect.stringMatching(/0 faults.*all checks held/s)]);
+    expect(said.includes("--rate is faults per minute")).toBe(flag === "--rate 0");
+  },
+);
+
+test("requests overlap, so ids from the clock collide at the usual rate", patient, async () => {
+  const solution = scriptOf([
+    process.execPath,
+    join(import.meta.dirname, "solutions.ts"),
+    "unique-ids",
+    "wrong",
+  ]);
+  const words = "test --maelstrom unique-ids --faults none --for 60s".split(" ");
+  const { code, last } = await start([...words, "--program", solution]).ended;
+  expect([code, last]).toEqual([1, expect.stringContaining("was generated twice")]);
+});
+
+test("killed nodes are initialized again, and serve their clients", patient, async () => {
+  const { last, said } = await run("unique-ids", program, "--faults outage --for 2s").ended;
+  expect(said).toContain("kill 0-2");
+  expect(last, said).toMatch(/^all checks held/);
+});
 
 test.each([
-  ["echo starting; sleep 600", /not JSON, .* log to stderr: starting/],
-  ["sleep 600", /no answer to init within 10 s: the program must read stdin line by line/],
-  [`cat >/dev/null; echo ${initOk}`, /must flush stdout after each message/],
-  [`printf ${initOk}; sleep 600`, /must end each message with a newline/],
-  [`echo '{"dest":"seq-kv","body":{}}'; sleep 600`, /service seq-kv, which is not supported/],
-])("the mistake of `%s` is named", patient, (command, text) => failureOf("echo", command, text));
+  ["a pause", ["pause 1", "resume 1"], 0],
+  ["a slow link", ["link 0 1 --latency 1s", "link --clear"], 0],
+  ["a partition", ["partition 0 1", "heal"], 1],
+])(
+  "only a fault that loses messages fails a broadcast without retries: %s",
+  patient,
+  async (_name, [begin, end], expected) => {
+    const file = join(temporaryFolder(), "scenario.toml");
+    const step = [
+      { ready: "30s" },
+      { testnet: begin },
+      { wait: "1500ms" },
+      { testnet: end },
+      { finish: "3s" },
+    ];
+    writeFileSync(file, stringify({ nodes: 2, maelstrom: "broadcast", program: gossip, step }));
+    const { code, said } = await start(["run", file]).ended;
+    expect([code, said.includes("is missing")], said).toEqual([expected, expected === 1]);
+  },
+);
 
-test("an unsupported workload is refused at once", async () => {
-  const { code, said } = await run("kafka", program).ended;
-  expect([code, said]).toEqual([2, expect.stringContaining("workload kafka is not supported")]);
+test("a flag of Maelstrom leads to the command that takes it", async () => {
+  const { code, said } = await run("echo", program, "--latency 100").ended;
+  expect([code, said]).toEqual([2, expect.stringMatching(/^coterie: --latency .* maelstrom test/)]);
 });

@@ -47,11 +47,16 @@ export class Client implements Endpoint {
 
   /** Resolves with undefined after the timeout. */
   request(request: Request, timeoutMs: number): Promise<Body | undefined> {
+    const body = { ...request, msg_id: ++this.#lastRequest };
+    this.#network.send(this.name, createMessage(this.#id, this.node, body));
+    return this.nextReply(timeoutMs);
+  }
+
+  /** Waits for the reply to the last request. */
+  nextReply(timeoutMs: number): Promise<Body | undefined> {
     const { promise, resolve } = Promise.withResolvers<Body | undefined>();
     const timer = setTimeout(resolve, timeoutMs, undefined);
     this.#onReply = resolve;
-    const body = { ...request, msg_id: ++this.#lastRequest };
-    this.#network.send(this.name, createMessage(this.#id, this.node, body));
     return promise.finally(() => clearTimeout(timer));
   }
 

@@ -36,7 +36,9 @@ export async function runRouter(
   const self = identify(process.pid)!;
   changeRecord(dir, (record) => ({
     ...record,
-    id: randomUUID(), reaper: self, router: { process: self, port, token },
+    id: randomUUID(),
+    reaper: self,
+    router: { process: self, port, token },
   }));
   await runReaper(call, { dir });
 }

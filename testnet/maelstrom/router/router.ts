@@ -8,6 +8,7 @@ import { seededRandom } from "../../faults/random-faults.ts";
 import { testnetLimits } from "../../limits.ts";
 import type { Env } from "../../netns/namespaces.ts";
 import { lastWords } from "../../processes/log-end.ts";
+import { nodeState } from "../../processes/nodes.ts";
 import { programExit, spawnProgram } from "../../processes/program.ts";
 import { historyPath, journalPath, stopWritesPath } from "../../record/history-file.ts";
 import type { NodeRecord } from "../../record/schema.ts";
@@ -134,8 +135,8 @@ export class Router implements RouterApi {
   #end(): void {
     this.#phase = "ended";
     void this.#load.stop();
- this.#history.flush();
- this.#journal.flush();
+    this.#history.flush();
+    this.#journal.flush();
     for (const program of this.#programs.values()) program.stopReading();
   }
 
@@ -171,6 +172,10 @@ export class Router implements RouterApi {
     return this.#programs.get(program.name) === program;
   }
 
+  #isPaused(name: string): boolean {
+    return nodeState(readRecord(this.#dir).record.nodes[this.#nodes.indexOf(name)]!) === "paused";
+  }
+
   #route(from: string, message: Message): void {
     const { dest } = message;
     if (this.#phase === "ended") return;
@@ -199,6 +204,7 @@ export class Router implements RouterApi {
     for (const program of programs) if (this.#isRunning(program)) this.#serving.add(program.name);
     if (this.#phase !== "starting") return;
     this.#phase = "running";
+    this.#lag.tick(monotonicMs());
     this.#load.start();
     this.#started.resolve(null);
   }
@@ -207,7 +213,10 @@ export class Router implements RouterApi {
     const { name } = program;
     const { type } = request;
     if (!this.#isRunning(program)) return;
-    const reply = await new Client(this.#network, name, "setup").request(request, initMs);
+    const client = new Client(this.#network, name, "setup");
+    let reply = await client.request(request, initMs);
+    // A fault may pause a node that has just been restarted.
+    while (reply === undefined && this.#isPaused(name)) reply = await client.nextReply(initMs);
     if (reply?.["type"] === `${type}_ok` || !this.#isRunning(program)) return;
     if (reply !== undefined)
       return this.halt(
