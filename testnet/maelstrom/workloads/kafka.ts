@@ -15,8 +15,6 @@ const catchUpChance = 1 / 3;
 const crashChance = 1 / 2_000;
 /** Maelstrom's final phase has time for about 50 polls. Longer logs get one for each message. */
 const finalPollsMax = 50;
-/** Each failure may take a whole timeout, so the final polls end after this many in a row. */
-const finalFailuresMax = 4;
 
 export const kafkaScripts: Scripts = (options) => {
   const { random } = options;
@@ -44,7 +42,6 @@ class KafkaClient {
   readonly #progress: Progress;
   /** The next offset to poll for each assigned key. */
   #positions: Offsets = new Map();
-  #pollsSinceSuccess = 0;
 
   constructor(progress: Progress) {
     this.#progress = progress;
@@ -89,10 +86,8 @@ class KafkaClient {
     const keys = targets.map(([key]) => key);
     yield this.crash();
     yield { f: "assign", value: keys, perform: () => Promise.resolve(this.#take(keys)) };
-    this.#pollsSinceSuccess = 0;
     for (let polls = 0; polls < pollsMax; polls++) {
       yield this.poll();
-      if (this.#pollsSinceSuccess >= finalFailuresMax) return;
       if (targets.every(([key, offset]) => (this.#positions.get(key) ?? 0n) > offset)) return;
     }
   }
@@ -103,7 +98,6 @@ class KafkaClient {
   }
 
   async #pollAndCommit(ask: Ask): Promise<unknown> {
-    this.#pollsSinceSuccess += 1;
     const { msgs } = await ask({ type: "poll", offsets: bodyOf(this.#positions) });
     const polled = entriesOf(msgs);
     if (polled === undefined) {
@@ -122,7 +116,6 @@ class KafkaClient {
       raise(this.#progress.known, key, offset);
       raise(this.#progress.polled, key, offset);
     }
-    this.#pollsSinceSuccess = 0;
     return [["poll", msgs]];
   }
 }
