@@ -18,6 +18,12 @@ export function checkSet(operations: readonly Operation[]): string | undefined {
   );
   const elements = new Set([...changes.keys(), ...read.flatMap(({ elements: all }) => [...all])]);
   for (const element of elements) {
+    // Most elements of an eventually consistent set need no search: added once, and then in every read.
+    const [only, another] = changes.get(element) ?? [];
+    const addedAt =
+      only?.name === "add" && only.outcome === "ok" && !another ? only.endedAt : Infinity;
+    if (read.every((each) => each.operation.startedAt > addedAt && each.elements.has(element)))
+      continue;
     const writes = (changes.get(element) ?? []).map((operation) => {
       return { ...operation, name: "write", input: operation.name === "add" ? true : null };
     });

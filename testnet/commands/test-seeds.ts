@@ -81,6 +81,8 @@ type TestedSeed = {
   readonly ok: boolean;
   readonly inconclusive: string | undefined;
   readonly failed: FailedTest | undefined;
+  /** The failure, if it has been printed with its step. */
+  readonly printed: string | undefined;
 };
 
 /** Prints each step if there is only one seed, or else one line. */
@@ -125,6 +127,7 @@ async function testSeed(
     untried: untriedIn(report),
     steps: report.steps,
     failed,
+    printed: isAlone ? failed?.failure.seen : undefined,
   };
 }
 
@@ -169,7 +172,7 @@ async function reportResult(
 /** Reduces it first. Always throws. */
 async function reportFailure(
   call: CommandContext,
-  { seed, file, page }: TestedSeed,
+  { seed, file, page, printed }: TestedSeed,
   failed: FailedTest,
   signal: AbortSignal,
 ): Promise<never> {
@@ -177,7 +180,8 @@ async function reportFailure(
   if (call.out.json) await call.out.printJson({ failure: { seed, file, ...failure } });
   const { check, seen, faults, runs } = failure;
   // these lines refer to the history that is kept, which is that of the last failed run
-  if (seen.includes("\n")) await printText(call, `${check}: ${seen}`);
+  if (seen.includes("\n") && (runs > 0 || seen !== printed))
+    await printText(call, `${check}: ${seen}`);
   const cause = faults.length === 0 ? "without faults" : `with ${faults.join(" and ")}`;
   const repeated = runs === 0 ? "" : `, ${failure.failed} of ${plural(runs, "run")} failed`;
   const message = `seed ${seed}: ${check}: ${headline(seen)}; ${cause}${repeated}`;

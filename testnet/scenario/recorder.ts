@@ -202,6 +202,7 @@ export class Recorder {
   }
 
   async #measureHistory(): Promise<void> {
+    if (this.#record.router !== undefined) return; // Its history has exact times.
     do this.#sampleHistory();
     while (await this.#pause(historyMs));
   }

@@ -106,7 +106,7 @@ function recoveryText({ state, recoveryMs }: RecoveryTime): string {
   return state === "ongoing" ? "still active at the end" : "not before the run ended";
 }
 
-function activitySection({ operations, nodes }: ScenarioReport): string[] {
+function activitySection({ operations, nodes, gossip }: ScenarioReport): string[] {
   if (operations.length === 0) return [];
   const rows = activityOf(operations, nodes).map(
     ({ name, ok, failed, unknown, medianMs, maxMs }) => {
@@ -116,7 +116,9 @@ function activitySection({ operations, nodes }: ScenarioReport): string[] {
   );
   return [
     element("h2", {}, "Operations"),
-    facts(`Latencies are estimates: the history is sampled about every ${historyMs} ms.`),
+    gossip
+      ? ""
+      : facts(`Latencies are estimates: the history is sampled about every ${historyMs} ms.`),
     table(["Clients", "OK", "Failed", "Unknown", "Median latency", "Highest latency"], rows),
   ];
 }

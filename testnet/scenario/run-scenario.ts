@@ -6,7 +6,7 @@ import { up } from "../commands/up.ts";
 import { fullMembershipMs, waitForFullMembership } from "../checkers/convergence.ts";
 import { hasHistory, readHistory } from "../record/history-file.ts";
 import { printLogs } from "../maelstrom/print-logs.ts";
-import { maelstromReport } from "../maelstrom/report.ts";
+import { exactSizes, maelstromReport } from "../maelstrom/report.ts";
 import { countByType } from "../model/key-load.ts";
 import { logEnd } from "../processes/log-end.ts";
 import type { NetKind } from "../netns/namespaces.ts";
@@ -114,7 +114,8 @@ export async function runInTestnet(
     .map(({ seen }) => seen);
   const history = hasHistory(dir) ? readHistory(dir) : null;
   const parsed = operationsOf(context.evidence, history ?? "");
-  const operations = operationSpans(history ?? "", historySizes, problems, nodes, parsed);
+  const sizes = [...(maelstrom ? exactSizes(history ?? "", startedAt) : []), ...historySizes];
+  const operations = operationSpans(history ?? "", sizes, problems, nodes, parsed);
   const ofMaelstrom =
     maelstrom &&
     (await maelstromReport(dir, history ?? "", parsed, findFailure(results), startedAt));

@@ -58,7 +58,7 @@ async function broadcast(
   const finalFrom = load.operations;
   const finishing = load.finish(0);
   await vi.waitUntil(() => load.operations > finalFrom);
-  const [silent] = await Promise.all([finishing, vi.advanceTimersByTimeAsync(3_000)]);
+  const [silent] = await Promise.all([finishing, vi.advanceTimersByTimeAsync(10_000)]);
   const operations = parseHistory(history);
   const status = {
     problem: null,

@@ -14,7 +14,8 @@ const defaults = { seed: 1, rate: 30, concurrency: "4n", requestTimeout: 2 };
 const burstShare = 0.2;
 /** Turns that are overdue by more than this are skipped, since the clients were all waiting. */
 const catchUpMsMax = 250;
-const finalReadsMsMax = 10_000;
+/** A final read may fetch all data of the test from a service, so it gets this many timeouts before its node counts as hung. */
+const finalPatience = 4;
 
 type Worker = {
   /** Such as `2` for the first client of node 2, and `2-1` for the second. */
@@ -86,11 +87,10 @@ export class Load {
   async finish(recoveryMs: number): Promise<string[]> {
     const readers = this.#workers.filter(({ script }) => script.finalReads !== undefined);
     if (readers.length > 0 || this.#silent.size > 0) await sleep(recoveryMs);
-    const deadlineMs = monotonicMs() + finalReadsMsMax;
     const readAll = async (worker: Worker): Promise<void> => {
       for (const action of worker.script.finalReads!()) {
-        await this.#perform(worker, action);
-        if (monotonicMs() > deadlineMs) return;
+        await this.#perform(worker, action, finalPatience);
+        if (this.#silent.has(worker.client.node)) return;
       }
     };
     const askAgain = (node: string): Promise<void> => {
@@ -139,7 +139,7 @@ export class Load {
     this.#busy.set(worker, done);
   }
 
-  async #perform({ process, client }: Worker, action: Action): Promise<void> {
+  async #perform({ process, client }: Worker, action: Action, patience = 1): Promise<void> {
     const { record } = this.#options;
     const { f, key, value } = action;
     const invoke = { process, type: "invoke", f, key, value };
@@ -147,7 +147,7 @@ export class Load {
     record(invoke);
     const { error, ...outcome } = await client.perform(
       action,
-      1_000 * this.#settings.requestTimeout,
+      1_000 * patience * this.#settings.requestTimeout,
     );
     record({ ...invoke, ...outcome, error: error?.text, messages: this.#takeMessages() });
     if (error?.kind === "timeout") this.#silent.add(client.node);

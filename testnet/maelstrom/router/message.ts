@@ -28,7 +28,10 @@ export function createMessage(src: string, dest: string, body: Body): Message {
 export function parseMessage(line: string): Message | string {
   let parsed: { id?: unknown; dest?: unknown; body?: Body | null } | null;
   try {
-    parsed = parseJson(line) as typeof parsed;
+    parsed = JSON.parse(line) as typeof parsed;
+    // Clients and services compare values. Messages between nodes are only passed on, and can be large.
+    if (typeof parsed?.dest === "string" && !parsed.dest.startsWith("n"))
+      parsed = parseJson(line) as typeof parsed;
   } catch {
     return "a line that is not JSON, but stdout is only for messages, one on each line; log to stderr";
   }
