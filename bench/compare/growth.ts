@@ -15,6 +15,8 @@ import { besideRelease, type Comparison } from "./comparison.ts";
 import { idleCpuSeconds, idleInTestnet, settleMs, spreadInTestnet } from "./groups.ts";
 
 const release = "2b4864b";
+/** A thawed member concludes that it slept, and holds all suspicions for 15 s. It would be the last to notice the next fault. */
+const restAfterThawMs = 20_000;
 
 const forty = besideRelease(
   "forty",
@@ -35,6 +37,7 @@ const forty = besideRelease(
       detectionsMs.push(await timed(() => untilListed(others, "failed", 1)));
       frozen.signal("SIGCONT");
       await untilListed(group, "alive", group.length);
+      await sleep(restAfterThawMs);
     }
     await splitGroup(group);
     return [...formed, median(detectionsMs) / 1_000, (await timed(() => healGroup(group))) / 1_000];
