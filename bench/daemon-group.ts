@@ -6,7 +6,7 @@ import { waitUntil } from "../src/host/wait.ts";
 import { type DaemonProcess, launchDaemon, root } from "../test/support/daemon-process.ts";
 import { call } from "./compare/http.ts";
 import { putTo } from "./compare/writes.ts";
-import { halvesOf } from "./healing/split-group.ts";
+import { halvesOf, type Link } from "./healing/split-group.ts";
 import { requireThat } from "./measurement.ts";
 import { hasOwnLoopback } from "./own-loopback.ts";
 import { usedCpuSeconds } from "./process-usage.ts";
@@ -16,6 +16,7 @@ type Place = {
   readonly folder: string;
   readonly stack: AsyncDisposableStack;
   readonly build: string;
+  readonly through?: readonly string[];
 };
 
 /** Asks one after the other, so that asking costs little. */
@@ -40,12 +41,13 @@ export function untilListed(
 }
 
 export async function startMember(
-  { folder, stack, build }: Place,
+  { folder, stack, build, through = [] }: Place,
   name: string,
   ...words: string[]
 ): Promise<DaemonProcess> {
   const daemon = await launchDaemon({
     build,
+    through,
     dataDir: join(folder, name),
     hasDefaultNetwork: hasOwnLoopback,
     words: ["--name", name, "--enable-faults", ...words],
@@ -56,21 +58,24 @@ export async function startMember(
   return daemon;
 }
 
+/** `throughOf` returns the command that puts a member in its network namespace. */
 export async function formGroup(
   folder: string,
   stack: AsyncDisposableStack,
   size: number,
   build = root,
+  throughOf: (index: number) => readonly string[] = () => [],
 ): Promise<DaemonProcess[]> {
-  const start = startMember.bind(undefined, { folder, stack, build });
-  const group = [await start("n0")];
+  const start = (index: number, ...words: string[]): Promise<DaemonProcess> =>
+    startMember({ folder, stack, build, through: throughOf(index) }, `n${index}`, ...words);
+  const group = [await start(0)];
   const { ticket } = await group[0]!.client.request("POST /v1/invite", { query: { uses: size } });
-  while (group.length < size) group.push(await start(`n${group.length}`, "--join", ticket));
+  while (group.length < size) group.push(await start(group.length, "--join", ticket));
   await untilListed(group, "alive", size);
   return group;
 }
 
-export const cpuSecondsOf = (group: Group): number =>
+export const cpuSecondsOf = (group: readonly { readonly pid: number }[]): number =>
   group.reduce((sum, { pid }) => sum + usedCpuSeconds(pid), 0);
 
 export const connectionsOf = (group: Group): Promise<number[]> =>
@@ -95,12 +100,20 @@ function block(side: Group, others: Group): Promise<unknown> {
   return Promise.all(side.map(({ client }) => client.request("PUT /v1/faults", { json })));
 }
 
+/** Cutting this link injects a fault, which closes the connections and refuses dials. */
+export function injectedLink(group: Group): Link {
+  const [left, right] = halvesOf(group);
+  return {
+    cut: () => Promise.all([block(left, right), block(right, left)]),
+    restore: () => block(group, []),
+  };
+}
+
 /** Splits the group in two, and writes on every node. Resolves when each has the writes of its half, and lists the other as failed. */
 export async function splitGroup(group: Group): Promise<void> {
-  const [left, right] = halvesOf(group);
-  await Promise.all([block(left, right), block(right, left)]);
+  await injectedLink(group).cut();
   await writeOn(group, "apart");
-  for (const side of [left, right]) {
+  for (const side of halvesOf(group)) {
     await untilWritten(side, side, "apart");
     await untilListed(side, "failed", group.length - side.length);
   }
@@ -108,7 +121,7 @@ export async function splitGroup(group: Group): Promise<void> {
 
 /** Resolves when each node has all writes of the split, and lists all as alive. */
 export async function healGroup(group: Group): Promise<void> {
-  await block(group, []);
+  await injectedLink(group).restore();
   await untilWritten(group, group, "apart");
   await untilListed(group, "alive", group.length);
 }

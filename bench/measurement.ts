@@ -104,3 +104,12 @@ export function rounded(ms: number): number {
 export function requireThat(holds: boolean, what: string): void {
   if (!holds) throw new Error(`not so: ${what}`);
 }
+
+export function wholeNumber(option: string, text: string, min: number): number {
+  const value = Number(text);
+  requireThat(
+    Number.isInteger(value) && value >= min,
+    `${option} is a whole number of at least ${min}`,
+  );
+  return value;
+}

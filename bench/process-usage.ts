@@ -18,3 +18,8 @@ function memoryMiB(pid: number, field: string): number {
   const text = readFileSync(`/proc/${pid}/smaps_rollup`, "utf8");
   return Number(new RegExp(`^${field}:\\s*(\\d+)`, "m").exec(text)?.[1]) / 1_024;
 }
+
+/** Returns the bytes that have crossed the loopback interface of the process's network namespace, with all headers. */
+export function loopbackBytesOf(pid: number): number {
+  return Number(/\blo:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/net/dev`, "utf8"))?.[1]);
+}

@@ -45,6 +45,8 @@ const speed: Readonly<Record<string, Step>> = {
   peers: bench("compare writes copies spread file status idle testnet --runs 3"),
   growth: bench("compare forty ten --runs 1"),
   "large-group": bench("large-group"),
+  split: bench("split"),
+  overload: bench("overload"),
   folders: bench("compare small-files large-file --runs 3"),
   "idle-folders": bench("compare many-files save quick-save --runs 1"),
   "age-and-http": bench("compare age serve serve-directory --runs 3"),

@@ -1,8 +1,12 @@
-/** Coterie's side of `large-group`. The split is an injected fault, which closes the connections and refuses dials. */
+/** Coterie's side of the benchmarks that split a group. */
+import { randomUUID } from "node:crypto";
 import type { DaemonProcess } from "../../test/support/daemon-process.ts";
-import { call } from "../compare/http.ts";
-import { cpuSecondsOf, healGroup, splitGroup } from "../daemon-group.ts";
-import { cpuSeconds, failureCounts, type SplitGroup } from "./split-group.ts";
+import { call, open } from "../compare/http.ts";
+import { cpuSecondsOf, formGroup, injectedLink, untilEach, writeOn } from "../daemon-group.ts";
+import { requireThat } from "../measurement.ts";
+import { enter, startNamespace } from "../namespaces.ts";
+import { startSilentLink } from "./silent-link.ts";
+import { cpuSeconds, halvesOf, type Link, type Member, type SplitGroup } from "./split-group.ts";
 
 /** Each row adds up these metrics. */
 const rows = {
@@ -23,13 +27,40 @@ const rows = {
   refutations: ["membership_refuted_total"],
 } as const;
 
-export function splitDaemons(group: readonly DaemonProcess[]): SplitGroup {
+/** Forms a group whose split drops packets. */
+export async function formAcrossLink(
+  folder: string,
+  stack: AsyncDisposableStack,
+  size: number,
+  build: string,
+): Promise<SplitGroup> {
+  const link = await startSilentLink(stack, size);
+  const throughOf = (index: number): string[] => enter(link.sideOf(index).pid);
+  return splitDaemons(await formGroup(folder, stack, size, build, throughOf), link);
+}
+
+/** Forms a group whose split is injected. Its own network namespace hides it from other groups. */
+export async function formIsolated(
+  folder: string,
+  stack: AsyncDisposableStack,
+  size: number,
+  build: string,
+): Promise<SplitGroup> {
+  const through = enter(await startNamespace(stack));
+  return splitDaemons(await formGroup(folder, stack, size, build, () => through));
+}
+
+export function splitDaemons(
+  group: readonly DaemonProcess[],
+  link: Link = injectedLink(group),
+): SplitGroup {
   return {
-    split: () => splitGroup(group),
-    heal: () => healGroup(group),
+    members: group.map(memberOf),
+    link,
+    events: [],
+    write: () => writeApart(group),
     async counts() {
       const cpu = cpuSecondsOf(group);
-      const failures = failureCounts(group, ({ info }) => info.peerId, failedAt);
       const pages = await Promise.all(
         group.map(({ info: { socketPath } }) => call({ socketPath }, "GET /v1/metrics")),
       );
@@ -40,13 +71,58 @@ export function splitDaemons(group: readonly DaemonProcess[]): SplitGroup {
           0,
         );
       const sums = Object.entries(rows).map(([row, names]) => [row, sumOf(names)]);
-      return { [cpuSeconds]: cpu, ...failures, ...Object.fromEntries(sums) };
+      return { [cpuSeconds]: cpu, ...Object.fromEntries(sums) };
     },
   };
 }
 
-function failedAt(daemon: DaemonProcess): string[] {
-  return daemon
-    .log()
-    .flatMap(({ fields }) => (fields["status"] === "failed" ? String(fields["peer"]) : []));
+function memberOf({ info, pid, log }: DaemonProcess): Member {
+  return {
+    id: info.peerId,
+    pid,
+    logText: () =>
+      log()
+        .map((record) => `${JSON.stringify(record)}\n`)
+        .join(""),
+    changes: () =>
+      log()
+        .filter(({ message }) => message === "member status changed")
+        .map(({ time, fields }) => ({
+          time,
+          peer: String(fields["peer"]),
+          status: String(fields["status"]),
+        })),
+  };
+}
+
+/** Resolves when each member has the writes of its half. They are watched, since overloaded daemons answer requests late. */
+async function writeApart(group: readonly DaemonProcess[]): Promise<() => Promise<void>> {
+  const ns = `apart-${randomUUID().slice(0, 8)}`;
+  await writeOn(group, ns);
+  const watches = await Promise.all(group.map((daemon) => watch(daemon, ns)));
+  const untilShared = (among: readonly Watch[]): Promise<void> =>
+    untilEach(among, `each node has all of ${ns}`, async ({ has }) =>
+      among.every(({ ownKey }) => has(ownKey)),
+    );
+  for (const half of halvesOf(watches)) await untilShared(half);
+  return async () => {
+    await untilShared(watches);
+    for (const { close } of watches) close();
+  };
+}
+
+type Watch = { readonly ownKey: string; has(key: string): boolean; close(): void };
+
+async function watch({ info }: DaemonProcess, ns: string): Promise<Watch> {
+  const response = await open({ socketPath: info.socketPath }, `GET /v1/watch/${ns}?cursor=0`);
+  let text = "";
+  response.setEncoding("utf8").on("data", (chunk: string) => (text += chunk));
+  return {
+    ownKey: info.peerId,
+    has(key) {
+      requireThat(!response.destroyed, `the watch on ${info.peerId} stays open`);
+      return text.includes(`"key":"${key}"`);
+    },
+    close: () => void response.destroy(),
+  };
 }

@@ -1,95 +1,66 @@
-/**
- * Serf's side of `large-group`, with its default settings. The halves are in two network namespaces, and the split drops the packets
- * between them. Serf stores no data, so each agent changes a tag instead of writing a key.
- */
-import { execFile, type ExecFileException, execFileSync } from "node:child_process";
-import { readlinkSync } from "node:fs";
+/** Serf's side of the benchmarks that split a group, with its default settings. Serf stores no data, so each agent changes a tag. */
+import { execFile, type ExecFileException } from "node:child_process";
+import { createInterface } from "node:readline";
 import { promisify } from "node:util";
-import { waitUntil } from "../../src/host/wait.ts";
 import { startProgram } from "../compare/comparison.ts";
-import { untilEach } from "../daemon-group.ts";
-import { requireThat } from "../measurement.ts";
-import { usedCpuSeconds } from "../process-usage.ts";
-import { cpuSeconds, failureCounts, halvesOf, type SplitGroup } from "./split-group.ts";
+import { cpuSecondsOf, untilEach } from "../daemon-group.ts";
+import { enter } from "../namespaces.ts";
+import { type Side, startSilentLink } from "./silent-link.ts";
+import { cpuSeconds, type Member, type SplitGroup, type StatusChange } from "./split-group.ts";
+import { untilAllAlive } from "./statuses.ts";
 
-type Agent = { readonly name: string; readonly rpc: string; readonly pid: number; log: string };
+type Agent = Member & { readonly rpc: string };
 
-const ips = ["10.0.0.1", "10.0.0.2"] as const;
 const firstPort = 7_000;
 const firstRpcPort = 17_000;
 
-const shell = (script: string): void => void execFileSync("sh", ["-ec", script]);
-
-/** Needs a network namespace of its own, and nftables. */
+/** Forms a group whose split drops packets. */
 export async function formSerf(stack: AsyncDisposableStack, size: number): Promise<SplitGroup> {
-  const holder = await startOtherNamespace(stack);
-  const [near] = halvesOf(Array.from({ length: size }));
+  await promisify(execFile)("serf", ["version"]); // fails at once if Serf is not installed
+  const link = await startSilentLink(stack, size);
   const agents = Array.from({ length: size }, (_, index) =>
-    startAgent(stack, index, index < near.length ? undefined : holder),
+    startAgent(stack, index, link.sideOf(index), link.sideOf(0).ip),
   );
-  await untilListed(agents, size, "-status=alive");
-  const rpcPorts = `${firstRpcPort}-${firstRpcPort + size}`;
-  const onBothSides = (command: string): void =>
-    shell(`${command}; nsenter -t ${holder} -n ${command}`);
+  await untilAllAlive(agents);
   return {
-    async split() {
-      // Packets are dropped on arrival, since Serf suspects nobody if its own send fails.
-      onBothSides(`nft 'add table ip split
-        add chain ip split in { type filter hook input priority 0; }
-        add rule ip split in iifname != lo th sport != ${rpcPorts} th dport != ${rpcPorts} drop'`);
+    members: agents,
+    link,
+    events: [],
+    async write() {
       await Promise.all(agents.map(setTag));
-      for (const half of halvesOf(agents))
-        await untilListed(half, size - half.length, "-status=failed");
+      return () => untilTagged(agents);
     },
-    async heal() {
-      onBothSides("nft delete table ip split");
-      await untilListed(agents, size, "-status=alive", "-tag=apart=1");
-    },
-    counts: async () => ({
-      [cpuSeconds]: agents.reduce((sum, { pid }) => sum + usedCpuSeconds(pid), 0),
-      ...failureCounts(
-        agents,
-        ({ name }) => name,
-        ({ log }) => Array.from(log.matchAll(/EventMemberFailed: (\S+)/g), ([, name]) => name!),
-      ),
-    }),
+    counts: async () => ({ [cpuSeconds]: cpuSecondsOf(agents) }),
   };
 }
 
-/** Resolves with the id of a process in it. */
-async function startOtherNamespace(stack: AsyncDisposableStack): Promise<number> {
-  const pid = startProgram(stack, "unshare", ["-n", "sleep", "infinity"]).pid!;
-  const hasLeft = (): boolean =>
-    readlinkSync(`/proc/${pid}/ns/net`) !== readlinkSync("/proc/self/ns/net");
-  requireThat(await waitUntil(hasLeft, { timeoutMs: 10_000 }), "there is a second namespace");
-  shell(`ip link add near type veth peer name far netns ${pid}
-    ip address add ${ips[0]}/24 dev near; ip link set near up
-    nsenter -t ${pid} -n sh -ec 'ip address add ${ips[1]}/24 dev far; ip link set far up; ip link set lo up'`);
-  stack.defer(() => shell("ip link delete near"));
-  return pid;
+function startAgent(
+  stack: AsyncDisposableStack,
+  index: number,
+  side: Side,
+  founderIp: string,
+): Agent {
+  const id = `n${index}`;
+  const rpc = `-rpc-addr=127.0.0.1:${firstRpcPort + index}`;
+  const own = [`-node=${id}`, `-bind=${side.ip}:${firstPort + index}`, rpc];
+  const joining = [`-retry-join=${founderIp}:${firstPort}`, "-retry-interval=1s"];
+  const [program, ...words] = [...enter(side.pid), "serf", "agent", ...own, ...joining];
+  const child = startProgram(stack, program, words, ["ignore", "pipe", "ignore"]);
+  const changes: StatusChange[] = [];
+  let log = "";
+  createInterface({ input: child.stdout! }).on("line", (line) => {
+    const time = Date.now(); // Serf's own timestamps have whole seconds
+    log += `${time} ${line}\n`;
+    const [, event, peer] = /EventMember(Join|Failed): (\S+)/.exec(line) ?? [];
+    if (peer !== undefined)
+      changes.push({ time, peer, status: event === "Join" ? "alive" : "failed" });
+  });
+  return { id, rpc, pid: child.pid!, logText: () => log, changes: () => changes };
 }
 
-function startAgent(stack: AsyncDisposableStack, index: number, holder: number | undefined): Agent {
-  const ip = ips[holder === undefined ? 0 : 1];
-  const name = `n${index}`;
-  const rpc = `-rpc-addr=${ip}:${firstRpcPort + index}`;
-  const own = [`-node=${name}`, `-bind=${ip}:${firstPort + index}`, rpc];
-  const words = [
-    "serf",
-    "agent",
-    ...own,
-    `-retry-join=${ips[0]}:${firstPort}`,
-    "-retry-interval=1s",
-  ];
-  const within = ["-t", `${holder ?? process.pid}`, "-n"];
-  const child = startProgram(stack, "nsenter", [...within, ...words], ["ignore", "pipe", "ignore"]);
-  const agent = { name, rpc, pid: child.pid!, log: "" };
-  child.stdout!.setEncoding("utf8").on("data", (text: string) => (agent.log += text));
-  return agent;
-}
-
-async function serf({ rpc }: Agent, command: string, ...flags: string[]): Promise<string> {
-  return (await promisify(execFile)("serf", [command, rpc, ...flags])).stdout;
+async function serf({ pid, rpc }: Agent, command: string, ...flags: string[]): Promise<string> {
+  const [program, ...words] = [...enter(pid), "serf", command, rpc, ...flags];
+  return (await promisify(execFile)(program, words)).stdout;
 }
 
 async function setTag(agent: Agent): Promise<void> {
@@ -99,10 +70,10 @@ async function setTag(agent: Agent): Promise<void> {
   });
 }
 
-function untilListed(agents: readonly Agent[], count: number, ...filters: string[]): Promise<void> {
-  return untilEach(agents, `each agent lists ${count} with ${filters.join(" ")}`, async (agent) => {
-    // An agent that has just been started does not answer yet.
-    const listed = await serf(agent, "members", ...filters).catch(() => "");
-    return listed.split("\n").filter(Boolean).length === count;
+/** The agents have to be asked, since their logs show no tags. */
+function untilTagged(agents: readonly Agent[]): Promise<void> {
+  return untilEach(agents, "each agent has every tag", async (agent) => {
+    const listed = await serf(agent, "members", "-tag=apart=1");
+    return listed.split("\n").filter(Boolean).length === agents.length;
   });
 }

@@ -1,33 +1,38 @@
-/** A group that can be cut in two, of Coterie's daemons or of a peer's. */
+/** A group that can be cut in two, of Coterie's daemons or of a peer's. All times are Unix milliseconds. */
 export type SplitGroup = {
-  /** Cuts the group in two and changes something on every member. Resolves when each lists the other half as failed. */
-  split(): Promise<void>;
-  /** Resolves when each member lists all as alive, and has every change. */
-  heal(): Promise<void>;
+  readonly members: readonly Member[];
+  readonly link: Link;
+  /** What the benchmark has done and seen so far, to be kept with the logs. */
+  readonly events: { readonly what: string; readonly time: number }[];
+  /** Changes something on every member. Resolves with a function that waits until all have every change. */
+  write(): Promise<() => Promise<void>>;
   /** Sums over all members since they started, by name. */
-  counts(): Promise<Record<string, number>>;
+  counts(): Promise<Figures>;
 };
 
-export const cpuSeconds = "CPU seconds";
-/** How often a member listed another of its own half, or of the other half, as failed. */
-export const ownFailures = "failures of the own half";
-export const otherFailures = "failures of the other half";
+/** The connection between the halves. */
+export type Link = { cut(): Promise<unknown>; restore(): Promise<unknown> };
 
-export function halvesOf<Member>(members: readonly Member[]): [Member[], Member[]] {
+export type Member = {
+  /** How the logs of the others refer to this member. */
+  readonly id: string;
+  readonly pid: number;
+  logText(): string;
+  /** What this member has logged about the others, oldest first. */
+  changes(): readonly StatusChange[];
+};
+
+export type StatusChange = {
+  readonly time: number;
+  readonly peer: string;
+  readonly status: string;
+};
+
+export type Figures = Record<string, number>;
+
+export const cpuSeconds = "CPU seconds";
+
+export function halvesOf<Item>(members: readonly Item[]): [Item[], Item[]] {
   const middle = Math.floor(members.length / 2);
   return [members.slice(0, middle), members.slice(middle)];
-}
-
-/** `failedAt` returns the names that a member has logged as failed, with repeats. */
-export function failureCounts<Member>(
-  members: readonly Member[],
-  nameOf: (member: Member) => string,
-  failedAt: (member: Member) => readonly string[],
-): Record<string, number> {
-  const areOwn = halvesOf(members).flatMap((half) => {
-    const names = new Set(half.map(nameOf));
-    return half.flatMap(failedAt).map((name) => names.has(name));
-  });
-  const own = areOwn.filter(Boolean).length;
-  return { [ownFailures]: own, [otherFailures]: areOwn.length - own };
 }

@@ -9,11 +9,13 @@ import { median } from "../../src/core/percentile.ts";
 import { checkoutOf } from "../../test/testnet/roaming/builds.ts";
 import { connectionsOf, formGroup, untilListed, untilWritten, writeOn } from "../daemon-group.ts";
 import { splitDaemons } from "../healing/daemons.ts";
+import { splitAndHeal, toDetect, toHeal } from "../healing/faults.ts";
+import { printWork } from "../healing/results.ts";
 import { formSerf } from "../healing/serf.ts";
-import { cpuSeconds, otherFailures, ownFailures, type SplitGroup } from "../healing/split-group.ts";
+import { cpuSeconds, type SplitGroup } from "../healing/split-group.ts";
+import { countFalse } from "../healing/statuses.ts";
 import { printLoad, requireThat, rounded, withTemporaryFolder } from "../measurement.ts";
-import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
-import { markdownTable } from "../scale/markdown-table.ts";
+import { withOwnLoopback } from "../own-loopback.ts";
 import { timed } from "../speed/runs.ts";
 
 const { values } = parseArgs({
@@ -33,32 +35,20 @@ if (code !== undefined) process.exit(code);
 const say = (what: string, value: number): void =>
   void process.stdout.write(`${what}: ${rounded(value)}\n`);
 
-const failuresIn = (counts: Record<string, number>): number =>
-  counts[ownFailures]! + counts[otherFailures]!;
+const failuresIn = ({ members }: SplitGroup): number =>
+  members.flatMap((member) => member.changes()).filter(({ status }) => status === "failed").length;
 
-async function restAndSplit(group: SplitGroup, size: number): Promise<void> {
-  const formed = await group.counts();
-  say("CPU seconds to form", formed[cpuSeconds]!);
-  say("times that a node listed a member as failed meanwhile", failuresIn(formed));
+async function restAndSplit(group: SplitGroup): Promise<void> {
+  say("CPU seconds to form", (await group.counts())[cpuSeconds]!);
+  const whileForming = failuresIn(group);
+  say("times that a node listed a member as failed meanwhile", whileForming);
   await sleep(1_000 * Number(values["rest-seconds"]));
-  const rested = await group.counts();
-  requireThat(failuresIn(rested) === failuresIn(formed), "no member is declared failed at rest");
-  say(
-    "seconds until each half lists the other as failed",
-    (await timed(() => group.split())) / 1_000,
-  );
-  const apart = await group.counts();
-  requireThat(failuresIn(apart) > failuresIn(rested), "the logs show the failures of the split");
-  say("seconds to heal", (await timed(() => group.heal())) / 1_000);
-  const healed = await group.counts();
-  const ownWhileApart = apart[ownFailures]! - rested[ownFailures]!;
-  say("false failures in all", ownWhileApart + failuresIn(healed) - failuresIn(apart));
-  const rows = Object.keys(healed).map((name) => [
-    name,
-    (apart[name]! - rested[name]!) / size,
-    (healed[name]! - apart[name]!) / size,
-  ]);
-  process.stdout.write(`${markdownTable(["Per member", "Split", "Healing"], rows)}\n`);
+  requireThat(failuresIn(group) === whileForming, "no member is declared failed at rest");
+  const { times, work, ...cut } = await splitAndHeal(group);
+  say("seconds until each half lists the other as failed", times[toDetect]!);
+  say(toHeal, times[toHeal]!);
+  say("false failures in all", countFalse(group.members, "failed", cut));
+  printWork(work);
 }
 
 async function runDaemons(
@@ -68,7 +58,7 @@ async function runDaemons(
   checkout: string,
 ): Promise<void> {
   const group = await formGroup(folder, stack, size, checkout);
-  await restAndSplit(splitDaemons(group), size);
+  await restAndSplit(splitDaemons(group));
   const connections = await connectionsOf(group);
   say("median connections afterwards", median(connections));
   const rest = group.slice(1);
@@ -89,8 +79,7 @@ for (const size of values.nodes.split(",").map(Number)) {
     await withTemporaryFolder(async (folder) => {
       await using stack = new AsyncDisposableStack();
       if (checkout !== undefined) return await runDaemons(folder, stack, size, checkout);
-      requireThat(hasOwnLoopback, "this user may create the network namespaces for Serf");
-      await restAndSplit(await formSerf(stack, size), size);
+      await restAndSplit(await formSerf(stack, size));
     });
   }
 }
