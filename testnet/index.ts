@@ -106,6 +106,11 @@ export class Testnet {
     return this.#run("partition", ...groups.map(setText));
   }
 
+  /** Like `partition`, but daemons on loopback notice it only by timeouts, as when packets are dropped. */
+  partitionSilently(...groups: readonly Nodes[]): Promise<void> {
+    return this.#run("partition", ...groups.map(setText), "--silent");
+  }
+
   /** Ends the partition; `{ all: true }` ends all faults. */
   heal({ all = false } = {}): Promise<void> {
     return this.#run("heal", ...(all ? ["--all"] : []));

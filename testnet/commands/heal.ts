@@ -25,7 +25,7 @@ export async function heal(
       if (nodes.length > 0) await command(silent(call), set, { dir });
     }
   }
-  await changeFaults(dir, () => (all ? { ...cut, links: [] } : cut));
+  await changeFaults(dir, () => ({ ...cut, silent: false, ...(all && { links: [] }) }));
   if (all && wrongClocks(record).length > 0) {
     await changeClocks(dir, [...record.nodes.keys()], 0);
   }

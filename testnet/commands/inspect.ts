@@ -151,11 +151,12 @@ export async function* newLines(
 export async function partition(
   { out }: CommandContext,
   sets: readonly string[],
-  options: DirOption,
+  options: DirOption & { readonly silent?: boolean },
 ): Promise<void> {
+  const { silent = false } = options;
   const { dir, record } = openTestnet(options.dir);
-  const cut = parsePartition(sets, record.nodes.length);
-  await changeFaults(dir, () => cut);
+  const cut = { ...parsePartition(sets, record.nodes.length), ...(silent && { silent }) };
+  await changeFaults(dir, () => ({ ...cut, silent }));
   await (out.json ? out.printJson(cut) : out.printWrapped(`cut: ${formatPartition(cut)}`));
 }
 
@@ -177,6 +178,7 @@ export async function status({ out }: CommandContext, options: DirOption): Promi
       net,
       partition: record.partition,
       oneWay,
+      ...(record.silent && { silent: true }),
       links,
       nodes,
       data,

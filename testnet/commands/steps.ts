@@ -32,9 +32,11 @@ export function stepCommands(testnet: Command): void {
       "A single set is cut from all other nodes. A node in two groups is a bridge between them. 'A>B' cuts only what the nodes of set A send to those of set B.",
     )
     .argument("<set...>", "sets of nodes such as 0-4 5-9, or '0-4>5-9'")
+    .option("--silent", "close no connection and let dials time out, as when packets are dropped")
     .examples(
       "coterie testnet partition 0",
       "coterie testnet partition 0-4 5-9",
+      "coterie testnet partition 0-4 5-9 --silent",
       "coterie testnet partition '0-4>5-9'",
     )
     .run(partition);

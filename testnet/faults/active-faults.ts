@@ -27,10 +27,12 @@ function directionsText(links: readonly Link[]): string {
 }
 
 export function activeFaults(record: TestnetRecord, states: readonly NodeState[]): ActiveFault[] {
-  const { partition, oneWay, links } = record;
+  const { partition, oneWay, links, silent = false } = record;
   const cuts = [
-    ...(partition === null ? [] : [formatPartition({ partition, oneWay: [] })]),
-    ...oneWay.map((each) => formatPartition({ partition: null, oneWay: [each] }).replace(">", "→")),
+    ...(partition === null ? [] : [formatPartition({ partition, oneWay: [], silent })]),
+    ...oneWay.map((each) =>
+      formatPartition({ partition: null, oneWay: [each], silent }).replace(">", "→"),
+    ),
   ];
   const shapes = Map.groupBy(links, ({ shape }) => formatShape(shape));
   return [

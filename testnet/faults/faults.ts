@@ -16,7 +16,10 @@ import { parseOneWay, partitionedFrom, blockedSenders } from "./partition.ts";
 /** After an outage, all daemons start at once and answer slowly. */
 const faultsTimeoutMs = 30_000;
 
-type FaultPlan = Pick<TestnetRecord, "nodes" | "partition" | "oneWay" | "links" | "netns">;
+type FaultPlan = Pick<
+  TestnetRecord,
+  "nodes" | "partition" | "oneWay" | "silent" | "links" | "netns"
+>;
 
 const noFaults: Omit<FaultPlan, "nodes" | "netns"> = { partition: null, oneWay: [], links: [] };
 
@@ -27,14 +30,16 @@ export type FaultFailure = { readonly index: number; readonly reason: string };
  * get it; one-way partitions and link faults go to the receiver only.
  */
 export function faultsForNode(plan: FaultPlan, index: number): InjectedFaults {
-  const { partition, oneWay, links } = plan.netns === undefined ? plan : noFaults;
+  const { partition, oneWay, silent, links } = plan.netns === undefined ? plan : noFaults;
   const peerOf = (other: number): string[] => [plan.nodes[other]?.peerId ?? []].flat();
-  const deaf = new Set(blockedSenders(oneWay, index));
+  const deaf = new Set(silent ? blockedSendersOf(plan, index) : blockedSenders(oneWay, index));
   const shaped = links.filter(({ from, to }) => to === index && !deaf.has(from));
   return {
-    blockedPeers: partitionedFrom(partition, index).flatMap(peerOf),
+    blockedPeers: silent ? [] : partitionedFrom(partition, index).flatMap(peerOf),
     links: [
-      ...[...deaf].flatMap(peerOf).map((peerId): LinkFaults => ({ peerId, stall: true })),
+      ...[...deaf]
+        .flatMap(peerOf)
+        .map((peerId): LinkFaults => ({ peerId, stall: true, ...(silent && { silent }) })),
       ...shaped.flatMap(({ from, shape }) =>
         peerOf(from).map((peerId): LinkFaults => ({ peerId, ...shape })),
       ),

@@ -15,7 +15,7 @@ export function parseOneWay(
   return { from, to };
 }
 
-export type Partition = Pick<TestnetRecord, "partition" | "oneWay">;
+export type Partition = Pick<TestnetRecord, "partition" | "oneWay" | "silent">;
 
 /** Indexes of the nodes that `index` cannot reach: those that share no group with it. Empty for a node in no group. */
 export function partitionedFrom(partition: Partition["partition"], index: number): number[] {
@@ -66,8 +66,9 @@ function partitionUsageError(message: string): never {
 }
 
 /** As a person writes it: `0-4 | 5-9, 3 > 4`. */
-export function formatPartition({ partition, oneWay }: Partition): string {
+export function formatPartition({ partition, oneWay, silent }: Partition): string {
   const groups = partition === null ? [] : [partition.map(formatNodeSet).join(" | ")];
   const arrows = oneWay.map(({ from, to }) => `${formatNodeSet(from)} > ${formatNodeSet(to)}`);
-  return [...groups, ...arrows].join(", ");
+  const text = [...groups, ...arrows].join(", ");
+  return silent && text !== "" ? `${text} (silent)` : text;
 }

@@ -44,6 +44,7 @@ export function partitionTestCommand(testnet: Command): void {
     .option("--nodes <n>", "how many nodes, from 4 (5)", countTo(nodesMax))
     .option("--kinds <list>", `kinds of partitions (${partitionKinds.join(",")})`, parseKinds)
     .option("--split <sizes>", "always cut into groups of these sizes, such as 5-5", parseSizes)
+    .option("--silent", "close no connection and let dials time out, as when packets are dropped")
     .option("--for <time>", "how long each partition lasts (4s)", parseDurationOption)
     .option("--writes <n>", "writes on each side, to each kind of data (150)", countTo(1_000_000))
     .addOption(dataOption())
@@ -67,6 +68,7 @@ type PartitionTestOptions = {
   readonly nodes?: number;
   readonly kinds?: readonly PartitionKind[];
   readonly split?: readonly number[];
+  readonly silent?: boolean;
   readonly for?: number;
   readonly writes?: number;
   readonly data?: readonly DataKind[];
@@ -168,7 +170,7 @@ async function runRounds(
       testnet,
       spaces,
       prefix: `r${at}/`,
-      plan,
+      plan: options.silent ? { ...plan, words: [...plan.words, "--silent"] } : plan,
       outage: hasOutage ? outageKinds[Math.floor(random() * outageKinds.length)] : undefined,
       forMs,
       writes,

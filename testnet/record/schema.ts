@@ -101,6 +101,8 @@ export const TestnetRecord = Type.Object({
   /** Nodes in different groups cannot reach each other; null when healed. */
   partition: Type.Union([Type.Array(NodeIndexes), Type.Null()]),
   oneWay: Type.Array(OneWayCut),
+  /** Whether daemons on loopback imitate dropped packets. Other partitions are always silent. */
+  silent: Type.Optional(Type.Boolean()),
   links: Type.Array(Link),
   /** Absent when the nodes are on loopback. */
   netns: Type.Optional(Netns),

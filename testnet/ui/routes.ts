@@ -53,7 +53,8 @@ function wordsOf(action: Action, nodes: readonly number[], record: TestnetRecord
   if (action === "heal") return [action];
   if (nodes.length === 0) throw new CoterieError("USAGE", "select nodes first");
   const chosen = nodes.toSorted((a, b) => a - b);
-  return [action, ...(action === "partition" ? cutOff(chosen, record) : [formatNodeSet(chosen)])];
+  if (action !== "partition") return [action, formatNodeSet(chosen)];
+  return [action, ...cutOff(chosen, record), ...(record.silent ? ["--silent"] : [])];
 }
 
 /** The partition in which these nodes reach only each other. Nodes that are apart already stay apart. */

@@ -23,6 +23,9 @@ export const LinkFaults = Type.Object(
     stall: Type.Optional(
       Type.Boolean({ description: "connections stay open but deliver no bytes" }),
     ),
+    silent: Type.Optional(
+      Type.Boolean({ description: "dials time out, and a close by the peer goes unnoticed" }),
+    ),
     resetPerSecond: Type.Optional(
       Type.Number({ minimum: 0, maximum: 1, description: "probability for each connection" }),
     ),

@@ -71,7 +71,11 @@ export async function createNetComponents(options: NetDeps) {
           overlay.capacity.isFull(direction, peer?.toString())
         );
       },
-      identified: (connection, peer) => shaper?.identified(connection, peer),
+      identified: async (connection, peer) => {
+        shaper?.identified(connection, peer);
+        // A dial without a peer id gets this far even on a silent link.
+        await shaper?.untilReachable(peer);
+      },
     }),
     shaper,
     lookup: () => overlay.budget.lookup(),
@@ -92,7 +96,12 @@ export async function createNetComponents(options: NetDeps) {
   const rendezvous = options.rendezvousPort
     ? new RendezvousPort({ ...base, inner, port, ips })
     : undefined;
-  const swarm = new Libp2pSwarm({ node, log, punch: (relayed) => puncher.punch(relayed) });
+  const swarm = new Libp2pSwarm({
+    shaper,
+    node,
+    log,
+    punch: (relayed) => puncher.punch(relayed),
+  });
   const publicDht =
     options.publicDht &&
     new (await import("./public-dht/transport.ts")).DhtTransport({

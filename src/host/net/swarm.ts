@@ -53,7 +53,7 @@ export interface Swarm<Connection extends PeerConnection = PeerConnection> {
   onClose(handler: (connection: Connection) => void): void;
 
   /** Resolves if anything listens at a bare or named address. Throws `UNREACHABLE` or `TIMEOUT`. */
-  probe(address: string, withinMs?: number): Promise<void>;
+  probe(address: string, withinMs?: number, peer?: PeerId): Promise<void>;
   /** Tries those of the addresses that `DialLimiter` allows, one after the other. They may end in a peer id. */
   dial(addresses: readonly string[], options: DialOptions): Promise<Connection>;
   pendingDials(): number;

@@ -83,6 +83,8 @@ export type LinkShape = {
   readonly bitsPerSecond?: number;
   /** Keeps the connection open but delivers nothing. */
   readonly stall?: boolean;
+  /** @internal Dials time out, and a close by the peer goes unnoticed. */
+  readonly silent?: boolean;
   /** The probability per second that a connection is reset. */
   readonly resetPerSecond?: number;
 };

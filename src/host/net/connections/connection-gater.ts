@@ -33,7 +33,7 @@ type ConnectionGaterDeps = {
   readonly metrics: Metrics;
   isBlocked(peer: PeerId): boolean;
   /** Called when a handshake has authenticated the peer. */
-  identified(connection: object, peer: PeerId): void;
+  identified(connection: object, peer: PeerId): Promise<void> | void;
   /** True at the limit of connections in this direction, in all or with this peer. */
   isFull(direction: "inbound" | "outbound", peer?: Libp2pPeerId): boolean;
 };
@@ -69,8 +69,8 @@ export function connectionGater(deps: ConnectionGaterDeps): ConnectionGater {
   };
   const isCut = (peer: { toString(): string }): boolean =>
     count("net.blocked", deps.isBlocked(peer.toString()));
-  const identified = (peer: { toString(): string }, connection: object): boolean => {
-    deps.identified(connection, peer.toString());
+  const identified = async (peer: Libp2pPeerId, connection: object): Promise<boolean> => {
+    await deps.identified(connection, peer.toString());
     return isCut(peer);
   };
   const isOver = (...of: Parameters<typeof deps.isFull>): boolean =>

@@ -1,7 +1,7 @@
 /**
  * Injected network faults, only for daemons that were started with `--enable-faults`. A blocked peer is disconnected in both
  * directions. A link can also be shaped: delayed, slowed, stalled or reset. Only received bytes are shaped, so the two directions of
- * a link are independent.
+ * a link are independent. A silent link imitates dropped packets: dials time out, and a close by the peer goes unnoticed.
  */
 import { CoterieError } from "../../../core/errors.ts";
 import { isPeerId } from "../../../core/ids.ts";
@@ -11,6 +11,9 @@ import {
   ShapedConnection,
   type ShapedConnectionDeps,
 } from "./shaped-connection.ts";
+import { hideRemoteClose } from "../libp2p/patches/intercept-reads.ts";
+import { netLimits } from "../limits.ts";
+import { timeoutError } from "../timeout-signal.ts";
 import type { LinkShape } from "../types.ts";
 
 export class InjectedFaults {
@@ -64,7 +67,16 @@ export class InjectedFaults {
   }
 }
 
-type ShapedEntry = { readonly shaped: ShapedConnection; peer: PeerId | undefined };
+type ShapedEntry = {
+  readonly connection: Shapeable;
+  readonly shaped: ShapedConnection;
+  peer?: PeerId;
+  /** Present while the link is silent. */
+  revealClose?: () => void;
+};
+
+/** TCP repeats an unanswered SYN after this time. */
+const synRetryMs = 1_000;
 
 export class TrafficShaper {
   readonly #deps: ShapedConnectionDeps;
@@ -83,8 +95,21 @@ export class TrafficShaper {
 
   adopt(connection: Shapeable): void {
     const shaped = new ShapedConnection(connection, this.#deps);
-    this.#connections.set(connection, { shaped, peer: undefined });
-    connection.addEventListener("close", () => this.#connections.delete(connection));
+    const entry: ShapedEntry = { connection, shaped };
+    this.#connections.set(connection, entry);
+    connection.addEventListener("close", () => {
+      this.#connections.delete(connection);
+      entry.revealClose?.();
+    });
+  }
+
+  /** Delays a dial while the peer's link is silent, and times out as a TCP dial does. */
+  async untilReachable(peer: PeerId | undefined, signal?: AbortSignal): Promise<void> {
+    for (let waitedMs = 0; this.#shapeOf(peer)?.silent === true; waitedMs += synRetryMs) {
+      if (waitedMs >= netLimits.dialConnectMs) throw timeoutError();
+      await this.#deps.clock.sleep(synRetryMs);
+      signal?.throwIfAborted();
+    }
   }
 
   /** Called when the handshake has authenticated the peer. */
@@ -95,7 +120,18 @@ export class TrafficShaper {
     this.#shape(entry);
   }
 
-  #shape({ shaped, peer }: ShapedEntry): void {
-    shaped.setShape(peer === undefined ? undefined : this.#shapes.get(peer));
+  #shapeOf(peer: PeerId | undefined): LinkShape | undefined {
+    return peer === undefined ? undefined : this.#shapes.get(peer);
+  }
+
+  #shape(entry: ShapedEntry): void {
+    const shape = this.#shapeOf(entry.peer);
+    entry.shaped.setShape(shape);
+    if (shape?.silent === true) {
+      entry.revealClose ??= hideRemoteClose(entry.connection);
+    } else {
+      entry.revealClose?.();
+      delete entry.revealClose;
+    }
   }
 }

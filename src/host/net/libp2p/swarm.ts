@@ -6,6 +6,8 @@ import { badFormat } from "../../../core/codec.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Log, PeerId } from "../../../core/ports.ts";
 import { bareAddress, dialableAddress, directAddress } from "../addresses.ts";
+import { dialError } from "../connections/dialer.ts";
+import type { TrafficShaper } from "../faults/fault-injection.ts";
 import { netLimits } from "../limits.ts";
 import {
   encodeRelayRequest,
@@ -24,6 +26,7 @@ import { socketOf, trafficOf } from "./socket-counters.ts";
 type Libp2pSwarmDeps = {
   readonly node: Libp2pNode;
   readonly log: Log;
+  readonly shaper: TrafficShaper | undefined;
   punch(relayed: Connection): Promise<void>;
 };
 
@@ -32,13 +35,19 @@ export class Libp2pSwarm implements Swarm<Connection> {
   readonly #node: Libp2pNode;
   /** Of the connected peers. Parsing an id for each stream would be slow. */
   readonly #ids = new Map<PeerId, Libp2pPeerId>();
-  readonly probe = probeAddress;
 
   constructor(deps: Libp2pSwarmDeps) {
     this.#deps = deps;
     this.#node = deps.node;
     this.onOpen(({ remotePeer }) => this.#ids.set(remotePeer.toString(), remotePeer));
     this.onDisconnect((peer) => this.#ids.delete(peer));
+  }
+
+  async probe(address: string, withinMs?: number, peer?: PeerId): Promise<void> {
+    await this.#deps.shaper?.untilReachable(peer).catch((error: unknown) => {
+      throw dialError(error);
+    });
+    await probeAddress(address, withinMs);
   }
 
   connections(peer?: PeerId): Connection[] {
