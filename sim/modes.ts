@@ -1,6 +1,7 @@
 /** Chooses the simulation that the flags of `npm run sim` ask for. */
 import { simulateFolder } from "./folders/simulation.ts";
 import { simulateLifetimes } from "./lifetimes.ts";
+import { isSplitSeed, simulateSilentSplits } from "./network/silent-splits.ts";
 import { simulateNetwork } from "./network/simulation.ts";
 import { drawPlan } from "./plan.ts";
 import { drawScopePlan } from "./scopes/plan.ts";
@@ -31,6 +32,7 @@ export function simulateMode(
   const { absence = false, nodesMax, sync = false } = mode;
   const options = { ...more, sync };
   if (mode.years) return playStory(drawStory(seed, mode.private === true), options);
+  if (mode.network && isSplitSeed(seed)) return simulateSilentSplits(seed, options);
   if (mode.network) return simulateNetwork(seed, options);
   if (mode.folders) return simulateFolder(seed, options);
   if (mode.lifetimes) return simulateLifetimes(seed, options);

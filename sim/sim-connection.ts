@@ -39,10 +39,10 @@ export class Connection {
     this.#out = wires.pipe(direction ?? wires.direction(owner.self, peer));
   }
 
-  /** Returns the dialer's end; neither is open yet. `direction` replaces those of the wires, both ways. */
-  static pair(dialer: SimNet, listener: SimNet, direction?: Direction): Connection {
-    const here = new Connection(dialer, listener.self, direction);
-    const there = new Connection(listener, dialer.self, direction);
+  /** Returns the dialer's end; neither is open yet. The directions replace those of the wires. */
+  static pair(dialer: SimNet, listener: SimNet, onward?: Direction, back?: Direction): Connection {
+    const here = new Connection(dialer, listener.self, onward);
+    const there = new Connection(listener, dialer.self, back);
     here.other = there;
     there.other = here;
     return here;

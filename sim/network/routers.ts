@@ -32,6 +32,8 @@ const lanDelayMs = 1;
 export class Routers {
   /** Grows with each change, so that connections need not look up their routes for each packet. */
   version = 0;
+  /** True if a split drops what one member sends to another. The routes stay as they are. */
+  isCut: (from: number, to: number) => boolean = () => false;
   #world: World;
   #unplugged: readonly number[] = [];
   #tunnelRestarts = 0;

@@ -2,17 +2,15 @@
  * `npm run sim -- --network`: whole nodes find each other with the daemon's own decisions about addresses, paths and neighbours, while
  * they move, sleep and restart behind routers. After each step they must do what the roaming test's oracle requires.
  */
-import { limits } from "../../src/core/limits.ts";
 import { netLimits } from "../../src/host/net/limits.ts";
 import { type Expectation, expectationOf, ticketKnowledge } from "../../testnet/roaming/oracle.ts";
 import { afterStep, type Step, stepText } from "../../testnet/roaming/steps.ts";
 import { worldLines } from "../../testnet/roaming/world.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
-import { nodeIdentity } from "../trust.ts";
-import { World } from "../world.ts";
 import { falseFailure, surplusConnections, unmetExpectation } from "./checks.ts";
-import { type Cpu, Machine } from "./machine.ts";
+import type { Cpu, Machine } from "./machine.ts";
 import { drawNetworkPlan, type NetworkPlan } from "./plan.ts";
+import { RoutedWorld } from "./routed-world.ts";
 import { Routers } from "./routers.ts";
 
 /** As in the roaming tests. */
@@ -35,10 +33,10 @@ export function simulateNetwork(
   return new NetworkSimulation(seed, options, plan).run();
 }
 
-class NetworkSimulation extends World<Outcome> {
+class NetworkSimulation extends RoutedWorld {
   readonly #plan: NetworkPlan;
   readonly #routers: Routers;
-  readonly #machines: Machine[] = [];
+  readonly #machines: Machine[];
   #expected: Expectation;
   #slowestMs = 0;
 
@@ -49,25 +47,7 @@ class NetworkSimulation extends World<Outcome> {
     const uplinksMs = world.places.map(() => this.prng.pick([2, 10, 10, 40, 150]));
     this.#routers = new Routers(world, uplinksMs);
     this.#expected = expectationOf(world, ticketKnowledge(world));
-    const internet = { wires: this.wires, listening: new Map() };
-    for (const index of world.members.keys()) {
-      const machine = new Machine({
-        index,
-        internet,
-        identity: nodeIdentity(index),
-        prng: this.prng.fork(`node ${index}`),
-        connectionsWanted: 0,
-        disk: { flushesEarly: false },
-        recorder: this.model,
-        version: "0.5.0",
-        banned: () => this.report(`n${index} banned a member`),
-        gracePeriodMs: () => limits.gracePeriodMs,
-        routers: this.#routers,
-        all: this.#machines,
-        cpu: this.prng.pick(cpus),
-      });
-      this.#machines.push(machine);
-    }
+    this.#machines = this.createMachines(this.#routers, cpus);
   }
 
   protected async play(): Promise<Outcome> {

@@ -12,6 +12,8 @@ export type Link = {
   readonly delayMs: number;
   /** While this is false, packets wait, and neither end is told. */
   passes(): boolean;
+  /** The members on the way, from the dialler to the listener. */
+  readonly hops: readonly number[];
 };
 
 type SwarmConnectionParts = {

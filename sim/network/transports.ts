@@ -7,6 +7,7 @@ import { relayedProtocol, relayProtocol } from "../../src/host/net/nat/messages.
 import { DhtError } from "../../src/host/net/public-dht/causes.ts";
 import { Connection } from "../sim-connection.ts";
 import { passGates } from "../trust.ts";
+import type { Direction } from "../wires.ts";
 import type { RoutedNet } from "./routed-net.ts";
 import type { Route } from "./routers.ts";
 import { type Link, SwarmConnection } from "./swarm-connection.ts";
@@ -21,6 +22,7 @@ export type Socket = Link & {
 };
 
 const handshakeRoundTrips = 3;
+const firstRetransmitMs = 200;
 const clientPort = 50_000;
 
 /** Throws `UNREACHABLE` or `TIMEOUT`. */
@@ -31,7 +33,8 @@ export async function connectTcp(
   signal?: AbortSignal,
 ): Promise<Socket> {
   const { index, routers, all } = net.machine;
-  const route = routers.find(index, address);
+  const found = routers.find(index, address);
+  const route = found && (routers.isCut(index, found.to) || routers.isCut(found.to, index)) ? undefined : found;
   if (route === undefined && routers.ipsOf(index).length === 0)
     throw new CoterieError("UNREACHABLE", "no route");
   await net.clock.sleep(route === undefined ? withinMs : 2 * route.delayMs, signal);
@@ -85,7 +88,7 @@ function linkOver(net: RoutedNet, route: Route, findAgain: () => Route | undefin
       checked = { version: routers.version, passes: findAgain()?.identity === route.identity };
     return checked.passes;
   };
-  return { delayMs: route.delayMs, passes };
+  return { delayMs: route.delayMs, passes, hops: [net.machine.index, route.to] };
 }
 
 /** Asks the peer of a direct connection to relay, as nat/relay-transport.ts does. Throws `UNREACHABLE`. */
@@ -110,6 +113,7 @@ export async function connectRelayed(
   };
   return {
     delayMs: first.link.delayMs + second.link.delayMs,
+    hops: [first, second, second.other].map(({ end }) => (end.owner as RoutedNet).machine.index),
     passes: () => relay.isRunning && legs.every((leg) => !leg.hasEnded && leg.link.passes()),
     listener: second.other.end.owner as RoutedNet,
     addresses: [relayedAddress(relay.self), relayedAddress(relay.self)],
@@ -183,19 +187,36 @@ async function shakeHands(
   return here;
 }
 
-function createEnds(net: RoutedNet, link: Socket): SwarmConnection {
-  const { delayMs, listener, addresses } = link;
-  const direction = {
-    delayMs,
-    jitterMs: delayMs / 5,
+/** After a split, packets wait for TCP's next retransmission, whose pauses double. So connections resume at different times. */
+function directionOver(net: RoutedNet, link: Link, hops: readonly number[]): Direction {
+  const { routers } = net.machine;
+  const { wires } = net.internet;
+  const isCut = (): boolean => hops.some((to, at) => at > 0 && routers.isCut(hops[at - 1]!, to));
+  let isWaiting = false;
+  const retransmitAfter = (pauseMs: number): void => {
+    isWaiting = true;
+    wires.time.after(pauseMs, () => {
+      if (isCut()) return retransmitAfter(2 * pauseMs);
+      isWaiting = false;
+      wires.flowAll();
+    });
+  };
+  return {
+    delayMs: link.delayMs,
+    jitterMs: link.delayMs / 5,
     resets: 0,
     drops: 0,
     duplicates: 0,
     get blocks(): number {
-      return Number(!link.passes());
+      if (!isWaiting && isCut()) retransmitAfter(firstRetransmitMs + 2 * link.delayMs);
+      return Number(isWaiting || !link.passes());
     },
   };
-  const end = Connection.pair(net, listener, direction);
+}
+
+function createEnds(net: RoutedNet, link: Socket): SwarmConnection {
+  const { listener, addresses, hops } = link;
+  const end = Connection.pair(net, listener, directionOver(net, link, hops), directionOver(net, link, hops.toReversed()));
   const here = new SwarmConnection({ end, link, address: addresses[0], direction: "outbound" });
   const there = new SwarmConnection({
     end: end.other,
