@@ -23,6 +23,8 @@ import { soakCommand } from "./soak/command.ts";
 import { stepCommands } from "./commands/steps.ts";
 import { ui } from "./ui/command.ts";
 
+export { maelstromCommands } from "./maelstrom/command.ts";
+
 export function testnetCommands(testnet: Command): void {
   testnet.ignoresClosedOutput = true; // what was started must be stopped or recorded
   testnet

@@ -160,7 +160,7 @@ export const commands: CommandList = {
         {
           name: "maelstrom",
           summary: "test programs that were written for Maelstrom",
-          load: async () => (await import("../../testnet/maelstrom/command.ts")).maelstromCommands,
+          load: async () => (await import("../../testnet/main.ts")).maelstromCommands,
         },
       ],
     },

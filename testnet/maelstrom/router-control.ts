@@ -28,6 +28,8 @@ export type RouterApi = {
   waitUntilStarted(): Promise<null>;
   /** Applies the partitions and link faults on record. */
   applyFaults(): null;
+  /** While polling, clients only read. Every earlier write is in the history when this returns. */
+  setPolling(isPolling: boolean): null;
   /** Lets the open requests end, and resolves with the number of operations so far. */
   stopLoad(): Promise<number>;
   /** See `Load.finish`. Nothing is routed afterwards. */

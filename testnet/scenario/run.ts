@@ -114,7 +114,7 @@ const actionRunners: {
     // the repeated check that follows finds what is wrong in the history
     if (action.always) return waitUntilReady(doing);
     const { evidence } = doing.context;
-    if (evidence.awaitsLastReads(action)) return evidence.waitForLastReads(action, doing);
+    if (evidence.awaitsLastReads(action)) return waitForLastReads(action, doing);
     const check = async (): Promise<CheckResult> => evidence.checkModel(action);
     return action.eventually ? runEventually(check, doing) : check();
   },
@@ -124,6 +124,18 @@ const actionRunners: {
   availability: async ({ share }, { context }) =>
     checkAvailability(context.evidence.operations(), share),
 };
+
+async function waitForLastReads(
+  action: ActionOf<"model">,
+  doing: StepContext,
+): Promise<CheckResult> {
+  const { dir, scenario, evidence } = doing.context;
+  if (scenario.maelstrom !== undefined) await callRouter(dir, "setPolling", true);
+  const result = await evidence.waitForLastReads(action, doing);
+  const isLastStep = action === scenario.steps.at(-1)?.action;
+  if (scenario.maelstrom !== undefined && !isLastStep) await callRouter(dir, "setPolling", false);
+  return result;
+}
 
 async function waitUntilReady(doing: StepContext): Promise<CheckResult> {
   const { dir, scenario, evidence } = doing.context;

@@ -1,5 +1,5 @@
 /** Owns the pipes of all programs of a testnet, and connects them to the network, the services and the clients. */
-import { appendFileSync, existsSync, openSync } from "node:fs";
+import { appendFileSync, openSync } from "node:fs";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
 import { humanBytes, plural } from "../../../src/cli/format.ts";
@@ -10,7 +10,7 @@ import type { Env } from "../../netns/namespaces.ts";
 import { lastWords } from "../../processes/log-end.ts";
 import { nodeState } from "../../processes/nodes.ts";
 import { programExit, spawnProgram } from "../../processes/program.ts";
-import { historyPath, journalPath, stopWritesPath } from "../../record/history-file.ts";
+import { historyPath, journalPath } from "../../record/history-file.ts";
 import type { NodeRecord } from "../../record/schema.ts";
 import { readRecord } from "../../record/testnet.ts";
 import { monotonicMs } from "../journal.ts";
@@ -101,6 +101,12 @@ export class Router implements RouterApi {
 
   applyFaults(): null {
     this.#network.applyFaults(readRecord(this.#dir).record);
+    return null;
+  }
+
+  setPolling(isPolling: boolean): null {
+    if (this.#load.phase !== "stopped") this.#load.phase = isPolling ? "polling" : "running";
+    this.#history.flush();
     return null;
   }
 
@@ -247,8 +253,6 @@ export class Router implements RouterApi {
 
   #tick(): void {
     limitLogFile(journalPath(this.#dir));
-    if (this.#load.phase !== "stopped")
-      this.#load.phase = existsSync(stopWritesPath(this.#dir)) ? "polling" : "running";
     const programs = [...this.#programs.values()];
     const backlog = programs.reduce(
       (sum, each) => sum + each.bufferedBytes,
