@@ -6,6 +6,7 @@
  * ten times as much.
  */
 import type { Clock } from "../src/core/ports.ts";
+import { Slowdown } from "../src/core/slowdown.ts";
 import { EventHeap } from "./event-heap.ts";
 import type { Prng } from "./prng.ts";
 
@@ -134,6 +135,7 @@ export class ProcessClock implements Clock {
   readonly #timers = new Set<() => void>();
   /** What came due while the process stood still, in order, and behind it what came while that is made up for. */
   readonly #waiting: (() => void)[] = [];
+  readonly #slowdown = new Slowdown();
   #paused = false;
   #ended = false;
   #busyUntilMs = 0;
@@ -171,6 +173,10 @@ export class ProcessClock implements Clock {
     this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#time.nowMs) + cpuMs;
   }
 
+  slowdown(): number {
+    return this.#slowdown.factor;
+  }
+
   wallMs(): number {
     return this.#wallMs();
   }
@@ -185,9 +191,12 @@ export class ProcessClock implements Clock {
       this.#timers.delete(cancel);
       stop();
     };
+    const dueMs = this.monotonicMs() + delayMs;
     const stop = this.#time.after(Math.max(0, delayMs), () => {
       this.whenRunning(() => {
-        if (this.#timers.delete(cancel)) run();
+        if (!this.#timers.delete(cancel)) return;
+        if (delayMs > 0) this.#slowdown.onTimer(this.monotonicMs() - dueMs, this.monotonicMs());
+        run();
       });
     });
     this.#timers.add(cancel);

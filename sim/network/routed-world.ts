@@ -29,6 +29,6 @@ export abstract class RoutedWorld extends World<Outcome> {
       });
       all.push(machine);
     }
-  return all;
-}
+    return all;
+  }
 }

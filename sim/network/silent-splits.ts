@@ -49,7 +49,11 @@ function drawPlan(prng: Prng): SplitPlan {
   return { members, cuts };
 }
 
-export function simulateSilentSplits(seed: number, options: SimulationOptions = {}, plan?: SplitPlan): Promise<Outcome> {
+export function simulateSilentSplits(
+  seed: number,
+  options: SimulationOptions = {},
+  plan?: SplitPlan,
+): Promise<Outcome> {
   return new SilentSplits(seed, options, plan).run();
 }
 
@@ -65,9 +69,21 @@ class SilentSplits extends RoutedWorld {
     super(seed, print);
     this.#plan = plan ?? drawPlan(this.prng.fork("plan"));
     const places = ["a", "b", "c"].map((name) => ({ name, nat: "none" as const }));
-    const members = Array.from({ length: this.#plan.members }, () => ({ role: "server" as const, place: this.prng.below(places.length) }));
-    this.#routers = new Routers(createWorld(places, members), places.map(() => this.prng.pick([2, 2, 10, 40, 150])));
-    this.#machines = this.createMachines(this.#routers, [desktop, desktop, desktop, desktop, board]);
+    const members = Array.from({ length: this.#plan.members }, () => ({
+      role: "server" as const,
+      place: this.prng.below(places.length),
+    }));
+    this.#routers = new Routers(
+      createWorld(places, members),
+      places.map(() => this.prng.pick([2, 2, 10, 40, 150])),
+    );
+    this.#machines = this.createMachines(this.#routers, [
+      desktop,
+      desktop,
+      desktop,
+      desktop,
+      board,
+    ]);
   }
 
   protected async play(): Promise<Outcome> {
@@ -78,8 +94,14 @@ class SilentSplits extends RoutedWorld {
     }
     await this.#settle("forming");
     for (const machine of this.#machines) this.#forbidFalseFailures(machine);
-    for (const cut of this.#plan.cuts) if (this.model.violations.length === 0) await this.#take(cut);
-    return { ...this.finish(), acknowledged: 0, happened: this.happened, agreedMs: this.#slowestMs };
+    for (const cut of this.#plan.cuts)
+      if (this.model.violations.length === 0) await this.#take(cut);
+    return {
+      ...this.finish(),
+      acknowledged: 0,
+      happened: this.happened,
+      agreedMs: this.#slowestMs,
+    };
   }
 
   #forbidFalseFailures(observer: Machine): void {
@@ -100,15 +122,23 @@ class SilentSplits extends RoutedWorld {
     const first = new Set(this.prng.some(all, size));
     const kind = `${isOneWay ? "one-way" : "silent"} ${outageMs === undefined ? "split" : "outage"}`;
     const name = `${kind} of ${size} among ${all.length}`;
-    this.trace.note(this.time.nowMs, `STEP ${name}: ${Array.from(first, ({ index }) => `n${index}`).join(" ")}`);
+    this.trace.note(
+      this.time.nowMs,
+      `STEP ${name}: ${Array.from(first, ({ index }) => `n${index}`).join(" ")}`,
+    );
     this.count(kind);
     this.#firstSide = first;
-    this.#routers.isCut = (from, to) => this.#areApart(all[from]!, all[to]!) && (!isOneWay || first.has(all[from]!));
+    this.#routers.isCut = (from, to) =>
+      this.#areApart(all[from]!, all[to]!) && (!isOneWay || first.has(all[from]!));
     if (outageMs === undefined) {
       await this.#until(`unnoticed ${name}`, (observer, member) => {
-        if (!this.#areApart(observer, member) || statusOf(observer, member) === "failed") return undefined;
+        if (!this.#areApart(observer, member) || statusOf(observer, member) === "failed")
+          return undefined;
         const isFirst = first.has(observer);
-        return detectionMsMax((isFirst ? size : all.length - size) / all.length, isOneWay && isFirst);
+        return detectionMsMax(
+          (isFirst ? size : all.length - size) / all.length,
+          isOneWay && isFirst,
+        );
       });
     }
     await this.pass(outageMs ?? this.prng.pick([0, 5_000, 20_000]));
@@ -119,14 +149,19 @@ class SilentSplits extends RoutedWorld {
 
   async #settle(after: string): Promise<void> {
     const untilAlive = (): Promise<number> =>
-      this.#until(`not alive after ${after}`, (...pair) => (statusOf(...pair) === "alive" ? undefined : healingMsMax));
+      this.#until(`not alive after ${after}`, (...pair) =>
+        statusOf(...pair) === "alive" ? undefined : healingMsMax,
+      );
     this.#slowestMs = Math.max(this.#slowestMs, await untilAlive());
     await this.pass(aftermathMs + this.prng.pick([0, 0, 40_000]));
     await untilAlive();
   }
 
   /** Waits for all pairs, and returns how long that took. `allowedMs` returns undefined for a pair that is done. */
-  async #until(violation: string, allowedMs: (observer: Machine, member: Machine) => number | undefined): Promise<number> {
+  async #until(
+    violation: string,
+    allowedMs: (observer: Machine, member: Machine) => number | undefined,
+  ): Promise<number> {
     for (let waitedMs = 0; ; waitedMs += lookEveryMs) {
       const open = this.#machines.flatMap((observer) =>
         this.#machines.flatMap((member) => {

@@ -34,7 +34,8 @@ export async function connectTcp(
 ): Promise<Socket> {
   const { index, routers, all } = net.machine;
   const found = routers.find(index, address);
-  const route = found && (routers.isCut(index, found.to) || routers.isCut(found.to, index)) ? undefined : found;
+  const route =
+    found && (routers.isCut(index, found.to) || routers.isCut(found.to, index)) ? undefined : found;
   if (route === undefined && routers.ipsOf(index).length === 0)
     throw new CoterieError("UNREACHABLE", "no route");
   await net.clock.sleep(route === undefined ? withinMs : 2 * route.delayMs, signal);
@@ -216,7 +217,12 @@ function directionOver(net: RoutedNet, link: Link, hops: readonly number[]): Dir
 
 function createEnds(net: RoutedNet, link: Socket): SwarmConnection {
   const { listener, addresses, hops } = link;
-  const end = Connection.pair(net, listener, directionOver(net, link, hops), directionOver(net, link, hops.toReversed()));
+  const end = Connection.pair(
+    net,
+    listener,
+    directionOver(net, link, hops),
+    directionOver(net, link, hops.toReversed()),
+  );
   const here = new SwarmConnection({ end, link, address: addresses[0], direction: "outbound" });
   const there = new SwarmConnection({
     end: end.other,

@@ -12,6 +12,8 @@ export interface Clock {
   after(delayMs: number, run: () => void): () => void;
   /** Resolves after `delayMs`, or rejects with the signal's reason. */
   sleep(delayMs: number, signal?: AbortSignal): Promise<void>;
+  /** The factor of `Slowdown`, if this clock measures it. */
+  slowdown?(): number;
 }
 
 export interface Random {

@@ -90,7 +90,7 @@ test("members that vanish together with all their neighbours are failed, and the
   for (const one of gone) cluster.kill(one);
   const knows = (one: ClusterNode): boolean => gone.every((other) => sees(one, other) === "failed");
   expect(cluster.until(knows, 120_000)).toBeLessThan(60_000);
-  cluster.run(1_000);
+  cluster.run(21_000); // The last suspicions are followed by one more roll call.
   for (const one of left) {
     expect(one.kept).toHaveLength(
       left.filter((other) => probes(one, other) || probes(other, one)).length,

@@ -1,0 +1,37 @@
+/**
+ * Measures how starved of CPU time a process is, by the lateness of its timers. A starved node waits longer for others and defers background
+ * work: it would otherwise accuse members for its own delays, and each accusation makes more work.
+ */
+import type { Clock } from "./ports.ts";
+
+/** Timers that are this late on average are normal. Windows rounds them up to 16 ms. */
+const usualLateMs = 20;
+const slowdownMax = 6;
+/** The mean rises quickly and falls slowly, since load comes in waves. */
+const riseMs = 1_000;
+const fallMs = 8_000;
+/** These two limit the effect of a single stall, such as a sleep. */
+const lateMsMax = 2 * slowdownMax * usualLateMs;
+const weightMax = 0.3;
+
+/** From this slowdown on, background work is deferred. */
+export const starvedSlowdown = 1.5;
+
+export const slowdownOf = (clock: Clock): number => clock.slowdown?.() ?? 1;
+
+export class Slowdown {
+  #meanLateMs = 0;
+  #sampledMs = 0;
+
+  /** From 1 on a machine with CPU time to spare, up to 6. */
+  get factor(): number {
+    return Math.max(1, Math.min(slowdownMax, this.#meanLateMs / usualLateMs));
+  }
+
+  onTimer(lateMs: number, nowMs: number): void {
+    const changeMs = Math.min(lateMs, lateMsMax) - this.#meanLateMs;
+    const weight = 1 - Math.exp((this.#sampledMs - nowMs) / (changeMs > 0 ? riseMs : fallMs));
+    this.#meanLateMs += Math.min(weight, weightMax) * changeMs;
+    this.#sampledMs = nowMs;
+  }
+}
