@@ -368,6 +368,13 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "if (!isAnswering(path) || !isSurplus(",
     found: { mode: ["--network"], seed: 1, seedsMax: 100, violation: /^not alive/ },
   },
+  /** With `--network`: nobody calls the roll after a silent split. */
+  "no-roll-call": {
+    file: "src/membership/roll-call.ts",
+    from: "this.#beginMs = Math.max(nowMs, this.#endMs);",
+    to: "this.#beginMs = never;",
+    found: { mode: ["--network"], seed: 5, seedsMax: 100, violation: /^(unnoticed|false failure)/ },
+  },
   /** Reconciliation takes the last range of a message for equal. */
   "range-short": {
     file: "src/reconciliation/reconcile.ts",

@@ -19,11 +19,16 @@ function mark({ events }: SplitGroup, what: string, time = Date.now()): number {
 /**
  * Cuts the group and writes on every member. Restores the link when each lists the other half as failed.
  * The group has healed when each member has every write and lists all as alive.
+ * Reading its metrics makes a daemon audit its neighbours, which `rest` keeps out of the times.
  */
-export async function splitAndHeal(group: SplitGroup): Promise<Split> {
+export async function splitAndHeal(
+  group: SplitGroup,
+  rest?: () => Promise<unknown>,
+): Promise<Split> {
   const { members, link } = group;
   const [left, right] = halvesOf(members);
   const before = await group.counts();
+  await rest?.();
   const cutMs = mark(group, "cut");
   await link.cut();
   const untilWritten = await group.write();
@@ -31,6 +36,7 @@ export async function splitAndHeal(group: SplitGroup): Promise<Split> {
   const rightMs = await untilLogged(right, left, "failed", cutMs);
   const detectedMs = mark(group, "detected", Math.max(leftMs, rightMs));
   const apart = await group.counts();
+  await rest?.();
   const restoredMs = mark(group, "restored");
   await link.restore();
   await untilWritten();

@@ -14,8 +14,8 @@ const fallMs = 8_000;
 const lateMsMax = 2 * slowdownMax * usualLateMs;
 const weightMax = 0.3;
 
-/** From this slowdown on, background work is deferred. */
-export const starvedSlowdown = 1.5;
+/** Background work is then deferred, but each kind only for a limited time. */
+export const isStarved = (slowdown: number): boolean => slowdown >= 1.5;
 
 export const slowdownOf = (clock: Clock): number => clock.slowdown?.() ?? 1;
 

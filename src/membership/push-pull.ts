@@ -25,7 +25,6 @@ type PushPullDeps = {
 };
 
 type Neighbour = {
-  readonly connectedAtMs: number;
   /** Of the next hello. */
   dueMs: number;
   intervalMs: number;
@@ -49,7 +48,6 @@ export class PushPull {
   connected(peer: PeerId, nowMs: number): void {
     const isFirst = this.#early.delete(peer) || this.#self < peer;
     this.#neighbours.set(peer, {
-      connectedAtMs: nowMs,
       dueMs: nowMs + (isFirst ? 0 : retryMsMin),
       intervalMs: retryMsMin,
       owesAnswer: false,
@@ -64,10 +62,6 @@ export class PushPull {
 
   isConnected(peer: PeerId): boolean {
     return this.#neighbours.has(peer);
-  }
-
-  connectedAtMs(peer: PeerId): number | undefined {
-    return this.#neighbours.get(peer)?.connectedAtMs;
   }
 
   /** False for earlier releases, and until the neighbour has sent or answered a hello. */

@@ -21,6 +21,7 @@ type RollCallDeps = {
   readonly pushPull: PushPull;
   readonly prober: Prober;
   readonly aliveNeighbours: () => readonly MemberState[];
+  readonly roundTripMs: (peer: PeerId) => number;
   readonly slowdown: () => number;
 };
 
@@ -103,18 +104,25 @@ export class RollCall {
   tick(nowMs: number): boolean {
     if (nowMs >= this.#roundMs) this.#sendNews();
     if (nowMs < this.#beginMs) return false;
-    const { aliveNeighbours, members, prober, slowdown } = this.#deps;
+    const { aliveNeighbours, members, prober } = this.#deps;
     if (this.#beginMs > this.#endMs && !this.#deps.pushPull.isAlone && !this.#isFullMesh()) {
-      this.regroupedMs = nowMs + membershipLimits.rollCallRegroupMs * slowdown();
+      this.regroupedMs = nowMs + this.#regroupMs();
       members.holdSuspicions(this.regroupedMs);
     }
     this.#beginMs = never;
-    this.#endMs = nowMs + membershipLimits.rollCallMs * slowdown();
+    this.#endMs = nowMs + membershipLimits.rollCallMs;
     this.#sent.clear();
     for (const { peer } of aliveNeighbours()) prober.probeSoon(peer, nowMs);
     for (const { peer, status } of members.suspectedOrFailed())
       if (status === "suspect") this.spread(peer, nowMs);
     return true;
+  }
+
+  #regroupMs(): number {
+    const { pushPull, roundTripMs } = this.#deps;
+    const { rollCallRegroupMs, rollCallRegroupRoundTrips } = membershipLimits;
+    const slowestMs = Math.max(...Array.from(pushPull.neighbours(), roundTripMs));
+    return rollCallRegroupMs + Math.min(rollCallRegroupMs, rollCallRegroupRoundTrips * slowestMs);
   }
 
   #isFullMesh(): boolean {

@@ -12,6 +12,7 @@ import type {
   Replica,
   Store,
 } from "../core/ports.ts";
+import { slowdownOf } from "../core/slowdown.ts";
 import { peekBundle, verifyBundleAhead } from "../state/bundle.ts";
 import type { AsyncVerifier } from "../state/header.ts";
 import type { State } from "../state/state.ts";
@@ -78,6 +79,7 @@ export class SyncRunner {
       isFrozen: deps.isFrozen,
       recency: deps.recency,
       intervalMs: deps.syncIntervalMs,
+      slowdown: () => slowdownOf(deps.clock),
     });
   }
 

@@ -28,6 +28,8 @@ export type ReconnectQueueDeps = {
    * for that, so such peers take turns.
    */
   isSpare?(peer: PeerId): boolean;
+  /** True while the link to a wanted peer can wait. */
+  canWait?(peer: PeerId): boolean;
   /** How long handshakes take at present. */
   handshakeMs?(): number;
   isUp(peer: PeerId): boolean;
@@ -278,6 +280,7 @@ export class ReconnectQueue {
     const { connectionsWanted, connectionsMax } = this.#deps;
     const connected = this.#deps.connected();
     if (this.#deps.isBlocked(peer) || connected >= connectionsMax) return true;
+    if (this.#deps.canWait?.(peer) === true) return true;
     return this.#isOptional(peer, target) && connected >= connectionsWanted;
   }
 

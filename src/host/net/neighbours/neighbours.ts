@@ -4,6 +4,7 @@ import { backoffDelayMs } from "../../../core/backoff.ts";
 import { raceSignal, settledWithin } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { PeerId, Random } from "../../../core/ports.ts";
+import { isStarved, slowdownOf } from "../../../core/slowdown.ts";
 import type { ReconnectQueue } from "../connections/reconnect.ts";
 import { netLimits } from "../limits.ts";
 import type { FailureLog } from "../paths/failure-log.ts";
@@ -48,6 +49,8 @@ type LinkState = {
 const changeMs = 50;
 /** A node that has just met its group dials first, so that the two ends do not both dial. */
 const headStartMs = 1_500;
+/** This leaves time for the dial before the failure detector probes a member that has returned. */
+const returnedWaitMsMax = 15_000;
 /** Streams that every link has, and those that are in use for as long as they are open. */
 const standingProtocols = /^\/(meshsub|ipfs|coterie\/(probe|pull|part))\//;
 const lastingProtocols = /^\/coterie\/(sync|bulk|relay|relayed)\//;
@@ -58,6 +61,8 @@ export class Neighbours {
   /** The oldest first. */
   readonly #links = new Map<PeerId, LinkState>();
   readonly #liveSinceMs = new Map<PeerId, number>();
+  /** The live members of a larger group that were absent before. */
+  readonly #returned = new Set<PeerId>();
   readonly #dials = new Map<PeerId, Promise<void>>();
   /** When this node first had a connection and knew another member. */
   #metAtMs = Infinity;
@@ -87,6 +92,8 @@ export class Neighbours {
     if (peer === self || !members.set(peer, presence)) return;
     if (presence === "live") this.#liveSinceMs.set(peer, this.#nowMs);
     else this.#liveSinceMs.delete(peer);
+    if (presence === "live" && wasReplaced) this.#returned.add(peer);
+    else this.#returned.delete(peer);
     // The member is back through other links, and is dialled again only if it is chosen anew.
     if (presence === "live" && wasReplaced && this.#links.size > 0) redial.forget(peer);
     if (presence === "live") redial.hurry(peer, this.#dialDelayMs(peer));
@@ -98,6 +105,18 @@ export class Neighbours {
   keepConnected(peers: readonly PeerId[], list?: string): void {
     this.#deps.redial.setWanted(peers, list, (peer) => (list ? 0 : this.#dialDelayMs(peer)));
     this.#evaluation.after(changeMs);
+  }
+
+  /**
+   * After a split, nearly all nodes get other partners. The handshakes would take most of a starved node's time, while its present links
+   * already carry what it has missed.
+   */
+  canWait(peer: PeerId): boolean {
+    if (!this.#returned.has(peer) || this.#links.size < netLimits.firstPeersWanted) return false;
+    return (
+      isStarved(slowdownOf(this.#deps.clock)) &&
+      this.#nowMs < this.#liveSinceMs.get(peer)! + returnedWaitMsMax
+    );
   }
 
   /** Spares the link for a while. */

@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import { Slowdown } from "../../src/core/slowdown.ts";
+
+/** One timer fires each second, with these delays. */
+function after(...delaysMs: number[]): number {
+  const slowdown = new Slowdown();
+  for (const [second, lateMs] of delaysMs.entries()) slowdown.onTimer(lateMs, 1_000 * (second + 1));
+  return slowdown.factor;
+}
+
+const times = (count: number, lateMs: number): number[] => Array(count).fill(lateMs);
+
+test("coarse timers, as on Windows, are no sign of load", () => {
+  expect(after(...times(100, 16))).toBe(1);
+});
+
+test("lasting load is noticed within seconds, has a limit, and is forgotten", () => {
+  expect(after(...times(3, 100))).toBeGreaterThan(3);
+  expect(after(...times(100, 5_000))).toBe(6);
+  expect(after(...times(100, 5_000), ...times(25, 1))).toBe(1);
+});
+
+test("a night's sleep counts no more than one short stall", () => {
+  expect(after(30_000_000)).toBe(after(250));
+  expect(after(30_000_000, ...times(12, 1))).toBe(1);
+});
