@@ -180,6 +180,11 @@ export class Node implements Replication {
       syncIntervalMs,
       stores: deps.scopeStores,
       collection: { members: this.members, gracePeriodMs, saveDropped },
+      removal: {
+        saveDropped,
+        flushed: () => deps.store.flushed(),
+        fetchRoster: () => this.#reconcile(),
+      },
       roster: deps.admission?.roster ?? new Roster(network),
       members: this.members,
       replication: this,
@@ -203,8 +208,10 @@ export class Node implements Replication {
       },
       onRosterFetched: (peer) => {
         const behindMs = this.clocks.offsets().get(peer);
-        if (behindMs !== undefined)
-          deps.admission?.onRosterFetched(behindMs <= limits.futureToleranceMs);
+        if (behindMs === undefined) return;
+        const isWhole = behindMs <= limits.futureToleranceMs;
+        deps.admission?.onRosterFetched(isWhole);
+        if (isWhole) this.scopes.remover.onRosterFetched();
       },
       onMemberHeard: (peer, ageMs) => this.members.recordHeard(peer, ageMs, clock.wallMs()),
     });

@@ -1,5 +1,6 @@
 /** The copies of private and sharded namespaces as data sets. */
 import type { Clock, PeerId } from "../core/ports.ts";
+import { nameWithId } from "../scopes/genesis.ts";
 import type { HeldScope } from "../scopes/held-scope.ts";
 import type { Policy } from "../scopes/policy.ts";
 import type { Scopes } from "../scopes/scopes.ts";
@@ -64,8 +65,11 @@ export function writtenScopeData(scopes: Scopes, held: HeldScope, clock: Clock):
   };
 }
 
-const nameOf = (scopes: Scopes, { id }: HeldScope): string =>
-  `@${scopes.policies.get(id)?.genesis.name ?? id.slice(0, 8)}`;
+function nameOf(scopes: Scopes, { id }: HeldScope): string {
+  const policy = scopes.policies.get(id);
+  if (policy?.removal !== undefined) return nameWithId(policy.genesis.name, id);
+  return `@${policy?.genesis.name ?? id.slice(0, 8)}`;
+}
 
 /** Of a sharded scope, a copy that is about to be handed off does not count: it may be handed to this node. */
 function holdersOf(scopes: Scopes, policy: Policy | undefined): Map<PeerId, string> {

@@ -13,9 +13,53 @@ import type { State } from "../state/state.ts";
 
 type NodeContext = Pick<FeatureContext, "node">;
 
-export function noSuchNamespace({ name }: PrivateName, code: ErrorCode): CoterieError {
-  return new CoterieError(code, `there is no private namespace @${name}`, {
-    hint: "list them with: coterie namespace ls",
+export function noSuchNamespace(
+  context: NodeContext,
+  { name, idStart = "" }: PrivateName,
+  code: ErrorCode,
+): CoterieError {
+  const [latest] = context.node.scopes.policies
+    .removed()
+    .filter(({ id, genesis }) => genesis.name === name && id.startsWith(idStart))
+    .toSorted((a, b) => Number(b.removal!.position - a.removal!.position));
+  const message = latest ? removedText(context, latest) : `there is no private namespace @${name}`;
+  return new CoterieError(code, message, {
+    hint: "list the namespaces with: coterie namespace ls",
+  });
+}
+
+export const removedText = (context: NodeContext, { genesis, removal }: Policy): string =>
+  `@${genesis.name} was removed by ${memberName(context, removal!.author)}`;
+
+/** The id keeps advice that is followed late away from a successor. */
+export function removalHint(context: NodeContext, policy: Policy): string {
+  const isManager = policy.isManager(context.node.scopes.self);
+  const ask = isManager ? "" : `ask ${managersText(context, policy)} to `;
+  return `${ask}run: coterie namespace rm ${quote(nameWithId(policy.genesis.name, policy.id))}`;
+}
+
+/** Undefined unless no member has a copy. */
+export function lost(
+  context: NodeContext,
+  policy: Policy,
+): { message: string; hint: string } | undefined {
+  if (policy.memberCopies().length > 0 || context.node.scopes.get(policy.id)) return undefined;
+  return {
+    message: `no member has a copy of @${policy.genesis.name}`,
+    hint: `restore a holder from a backup; or, to give up its data and free the name, ${removalHint(context, policy)}`,
+  };
+}
+
+export function ambiguousName(context: NodeContext, named: readonly Policy[]): CoterieError {
+  const { name } = named[0]!.genesis;
+  const choices = named
+    .slice(0, 4)
+    .map(
+      ({ id, genesis }) =>
+        `${quote(nameWithId(name, id))} of ${memberName(context, genesis.creator)}`,
+    );
+  return new CoterieError("CONFLICT", `${named.length} private namespaces are named @${name}`, {
+    hint: `add the start of the id: ${choices.join(", or ")}`,
   });
 }
 
@@ -99,6 +143,10 @@ export function refusal(
   needed: "read" | "write",
 ): CoterieError {
   const name = `@${policy.genesis.name}`;
+  if (policy.removal !== undefined) {
+    const hint = "see what is left of it with: coterie status";
+    return new CoterieError("REFUSED", removedText(context, policy), { hint });
+  }
   if (!policy.members().includes(context.node.scopes.self)) {
     const hint = "an admin can admit it; see why with: coterie status";
     return new CoterieError("REFUSED", `only members of the network may ${needed} ${name}`, {
@@ -124,7 +172,7 @@ export function notReady(
   const waiting =
     sources.length > 0
       ? `it syncs from a writer with a complete copy: ${names}; if those are gone for good, ${recover}`
-      : `no writer has a complete copy; ${recover}`;
+      : `no writer has a complete copy; to give up its data, ${removalHint(context, policy)}; or ${recover}`;
   const overQuota = `it is far over its quota; ${quotaHint(context, policy)}`;
   const next = current.state.quota.refusals().length > 0 ? overQuota : waiting;
   return new CoterieError("UNREACHABLE", `this node's copy of ${name} is not complete yet`, {
@@ -155,9 +203,10 @@ export function noHolder(
   failures: readonly string[],
 ): CoterieError {
   const name = `@${policy.genesis.name}`;
+  if (policy.removal !== undefined) return refusal(context, policy, "read");
   const holders = policy.holders().filter((peer) => policy.isReadyWriter(peer));
   const why = failures.length === 0 ? "" : ` (${failures.join("; ")})`;
-  const cause = stranded(context, policy);
+  const cause = stranded(context, policy) ?? lost(context, policy);
   if (cause) return new CoterieError("UNREACHABLE", cause.message + why, { hint: cause.hint });
   const names = holders.map((peer) => memberName(context, peer)).join(", ");
   return new CoterieError(
@@ -167,7 +216,7 @@ export function noHolder(
       hint:
         holders.length > 0
           ? `start or reconnect one of these: ${names}`
-          : `see what is left with: coterie namespace show ${quote(name)}`,
+          : `see what is left with: coterie namespace show ${quote(name)}; to give up its data, ${removalHint(context, policy)}`,
     },
   );
 }

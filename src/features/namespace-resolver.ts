@@ -4,13 +4,20 @@ import { CoterieError } from "../core/errors.ts";
 import { parsePrivateName, type PrivateName } from "../core/ids.ts";
 import type { Clock } from "../core/ports.ts";
 import { quote } from "../host/platform/shell.ts";
-import { scopeNamespace } from "../scopes/genesis.ts";
+import { nameWithId, scopeNamespace } from "../scopes/genesis.ts";
 import type { HeldScope } from "../scopes/held-scope.ts";
 import type { Policy } from "../scopes/policy.ts";
 import { checkWritable, type Replication } from "../state/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { FeatureContext } from "./feature.ts";
-import { noSuchCopy, noSuchNamespace, notReady, refusal, roomHint } from "./namespace-errors.ts";
+import {
+  lost,
+  noSuchCopy,
+  noSuchNamespace,
+  notReady,
+  refusal,
+  roomHint,
+} from "./namespace-errors.ts";
 
 export type ResolverContext = Pick<FeatureContext, "node" | "state" | "clock">;
 
@@ -130,11 +137,14 @@ export function findHeld(context: ResolverContext, name: PrivateName) {
   // a copy stays here after the name is no longer bound
   const isLeftOver = ({ id }: Policy): boolean =>
     name.idStart !== undefined && scopes.get(id) !== undefined;
-  const policy = findBound(context, name) ?? named.find(isLeftOver);
+  const removed = (): Policy[] => scopes.policies.removed().filter((each) => hasName(each, name));
+  const policy = findBound(context, name) ?? [...named, ...removed()].find(isLeftOver);
   const held = policy && scopes.get(policy.id);
   if (policy !== undefined && held !== undefined) return { held, policy };
-  if (named.length === 0) throw noSuchNamespace(name, "BAD_NAMESPACE");
+  if (named.length === 0) throw noSuchNamespace(context, name, "BAD_NAMESPACE");
   const shown = `@${name.name}`;
+  const cause = policy && lost(context, policy);
+  if (cause) throw new CoterieError("UNREACHABLE", cause.message, { hint: cause.hint });
   if (policy !== undefined) {
     throw new CoterieError(
       "UNREACHABLE",
@@ -150,9 +160,10 @@ export function findHeld(context: ResolverContext, name: PrivateName) {
 }
 
 /** The names of the copies that get no more updates. Reading one takes its full name, so that nobody does by mistake. */
-export function frozenNames(held: HeldScope, { genesis }: Policy): string[] {
+export function frozenNames(held: HeldScope, { id, genesis, removal }: Policy): string[] {
+  const name = removal ? nameWithId(genesis.name, id) : `@${genesis.name}`;
   const kept = held.access === "none" ? [held.current.generation] : [];
-  return [...held.setAside, ...kept].map((generation) => `@${genesis.name}.old-${generation}`);
+  return [...held.setAside, ...kept].map((generation) => `${name}.old-${generation}`);
 }
 
 function checkFrozen(
@@ -162,7 +173,7 @@ function checkFrozen(
   purpose: Purpose,
 ): void {
   const isIncomplete = setAside === held.current.generation && !held.current.isReady;
-  const isFrozen = frozenNames(held, policy).includes(`@${name}.old-${setAside}`);
+  const isFrozen = frozenNames(held, policy).some((each) => each.endsWith(`.old-${setAside}`));
   if (!isFrozen && !isIncomplete) throw noSuchCopy(name);
   if (purpose === "write") throw new CoterieError("REFUSED", "an old copy is read-only");
 }

@@ -258,6 +258,12 @@ export const problemRegistry = {
     meaning: "This node has a copy of a namespace, but not its access rules.",
     fix: "Connect the node to another member, which will send the rules.",
   },
+  NAMESPACE_REMOVED: {
+    severity: "warning",
+    meaning:
+      "A manager removed a namespace, but this node still has its copy, usually because of unsent writes.",
+    fix: "Export what you need, then run `coterie namespace purge --force` with the name that the message gives.",
+  },
   NAMESPACE_SET_ASIDE: {
     severity: "warning",
     meaning:
@@ -267,7 +273,7 @@ export const problemRegistry = {
   NAMESPACE_UNAVAILABLE: {
     severity: "error",
     meaning: "No member with a copy of a sharded namespace is online.",
-    fix: "Start a member that holds a copy.",
+    fix: "Start a member that holds a copy. If all are gone for good, a manager runs `coterie namespace rm`.",
   },
   NAMESPACE_UNSHARDED: {
     severity: "warning",
@@ -438,7 +444,7 @@ export const problemRegistry = {
   VALUES_DROPPED: {
     severity: "warning",
     meaning:
-      "This node dropped old values because other members had deleted them, and saved a copy in `dropped/` in its data directory.",
+      "This node dropped old values because other members had deleted them or removed their namespace, and saved a copy in `dropped/` in its data directory.",
     fix: "Delete the copy to clear the warning. `coterie import FILE` brings its values back.",
   },
   WRITER_FORKED: {

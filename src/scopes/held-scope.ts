@@ -63,6 +63,11 @@ export class HeldScope {
     return isRefilling ? this.#open(previous) : copy;
   }
 
+  /** @internal True while a write that was let in has not ended. */
+  get isWriting(): boolean {
+    return this.#writing > 0;
+  }
+
   /** The generations of the stores that were set aside. */
   get setAside(): number[] {
     return [...this.#copies.keys()].filter((each) => each < this.current.generation);

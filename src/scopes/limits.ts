@@ -38,4 +38,15 @@ export const scopeLimits = {
   historyAnswerBytesMax: 512 * KiB,
   /** Receipts asked of one peer at a time. */
   receiptsPerPeerMax: 8,
+
+  /** @internal */
+  removal: {
+    /** For a holder to answer the manager, or it counts as away. */
+    answerMs: 3_000,
+    /** Holders that fit in the register. Others count as away. */
+    presentMax: 60,
+    /** A present holder's writes within this time of the removal count as made before it. */
+    spreadMs: 2_000,
+    retryMs: 30_000,
+  },
 } as const;

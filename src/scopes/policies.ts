@@ -35,7 +35,7 @@ export type PolicyPreview = {
   readonly adoptedFrom?: PeerId | undefined;
 };
 
-/** `settings` leaves out what gives access or vouches for a copy, for a manager that is not trusted. */
+/** `settings` leaves out what gives access, vouches for a copy or removes a scope, for a manager that is not trusted. */
 export type Adopted = "all" | "settings";
 
 const afterAllTimestamps = 1n << 64n;
@@ -72,7 +72,17 @@ export class Policies {
     return (this.#policies ??= this.#evaluate()).get(id);
   }
 
+  /** Without the removed ones, which only `get` returns. */
   all(): Policy[] {
+    return this.#known().filter(({ removal }) => removal === undefined);
+  }
+
+  /** @internal */
+  removed(): Policy[] {
+    return this.#known().filter(({ removal }) => removal !== undefined);
+  }
+
+  #known(): Policy[] {
     return [...(this.#policies ??= this.#evaluate()).values()];
   }
 
@@ -127,7 +137,7 @@ export class Policies {
   adoptFrom(manager: PeerId, adopted: Adopted = "all"): Promise<void> {
     const isAdopted = ({ name }: PolicyRegister): boolean =>
       adopted === "all" || !(name.startsWith(rulePrefix) || name === "recovery");
-    return this.write(this.#copiesOf(manager).filter(isAdopted));
+    return this.write(this.#copiesOf(manager, adopted).filter(isAdopted));
   }
 
   /** The policies as they would be. */
@@ -142,10 +152,14 @@ export class Policies {
     );
   }
 
-  #copiesOf(manager: PeerId): PolicyRegister[] {
-    return this.all()
+  #copiesOf(manager: PeerId, adopted: Adopted = "all"): PolicyRegister[] {
+    return this.#known()
       .filter((policy) => policy.isManager(this.#deps.self))
-      .flatMap((policy) => [...policy.inForce.values()])
+      .flatMap(({ inForce, removal }) => {
+        // A scope needs its settings again if its removal lapses.
+        const staysRemoved = removal && (adopted === "all" || removal.author !== manager);
+        return staysRemoved ? [removal] : [...inForce.values()];
+      })
       .filter(({ author, name }) => author === manager && name !== "genesis")
       .map((each) => {
         // an admin's signature must not endorse a plain member's scope

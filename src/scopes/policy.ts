@@ -4,6 +4,7 @@
  *  1. Managers are the creator and the admins. Of their registers for one rule or setting, the latest wins.
  *  2. The rules of a former manager count as `none`, and its settings not at all. So access lapses, and never returns, with it.
  *  3. A rule for a member decides. Without one, the most generous rule that matches does. The creator starts as a writer.
+ *  4. A manager's removal ends all access. It lapses with its author's rank, and a manager can then overrule it for good.
  */
 import { encodeUtf8 } from "../core/codec.ts";
 import { toHex } from "../core/hex.ts";
@@ -11,6 +12,7 @@ import { sha256 } from "../core/identity.ts";
 import { peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import { type AllowRule, matchesRule, parseAllowRule } from "../membership/access.ts";
+import { timestampText } from "../state/hybrid-clock.ts";
 import type { Roster } from "../trust/roster.ts";
 import { ranks } from "../trust/statement.ts";
 import type { Genesis, ScopeId } from "./genesis.ts";
@@ -32,6 +34,10 @@ export type PolicyRegister = {
 };
 
 export const rulePrefix = "rules/";
+/** @internal */
+export const removalName = "removed";
+/** @internal */
+export const overruledPrefix = "overruled/";
 
 /** What a holder says about its copy. `store` is the id of its store. */
 export type CopyRecord = { readonly isReady: boolean; readonly store: string };
@@ -55,6 +61,10 @@ export class Policy {
   readonly joined = new Map<PeerId, { readonly keepsCopy: boolean }>();
   /** The rules and settings that are in force, by name. */
   readonly inForce = new Map<string, PolicyRegister>();
+  /** @internal The earliest removal by a manager. */
+  readonly removal: PolicyRegister | undefined;
+  /** @internal The removals that would count if their authors became managers. */
+  readonly lapsedRemovals: readonly PolicyRegister[];
   readonly #roster: Roster;
   /** The holders that say that they collect deletions. */
   readonly #collecting = new Set<PeerId>();
@@ -75,9 +85,11 @@ export class Policy {
     this.#roster = roster;
     this.#everAdmins = everAdmins;
     this.#setRule(genesis.creator, "write");
+    const removals: PolicyRegister[] = [];
     for (const register of registers.toSorted((a, b) => this.#compare(a, b))) {
       const { author, name, fields } = register;
       if (name === "copy") this.#setCopy(author, fields);
+      else if (name === removalName) removals.push(register);
       else if (name === "joined") {
         if (fields["on"] === true) this.joined.set(author, { keepsCopy: fields["keep"] === true });
       } else if (this.isManager(author)) {
@@ -90,6 +102,12 @@ export class Policy {
         this.#setRule(ruleOf(name), "none");
       }
     }
+    const standing = removals.filter(
+      ({ author, position }) =>
+        this.inForce.get(overruledPrefix + author)?.fields["removal"] !== timestampText(position),
+    );
+    this.removal = standing.find(({ author }) => this.isManager(author));
+    this.lapsedRemovals = standing.filter(({ author }) => !this.isManager(author));
   }
 
   isManager(peer: PeerId): boolean {
@@ -98,7 +116,7 @@ export class Policy {
 
   accessOf(peer: PeerId): Access {
     const roster = this.#roster;
-    if (!roster.isMember(peer)) return "none";
+    if (this.removal !== undefined || !roster.isMember(peer)) return "none";
     const own = this.rules.get(peer);
     if (own !== undefined) return own.access;
     const levels = [...this.rules.values()]
@@ -127,16 +145,19 @@ export class Policy {
     return this.holders().filter((peer) => !this.#collecting.has(peer));
   }
 
+  /** @internal The members that have a copy, with or without access. */
+  memberCopies(): PeerId[] {
+    return [...this.copies.keys()].filter((peer) => this.#roster.isMember(peer)).toSorted();
+  }
+
   isReadyWriter(peer: PeerId): boolean {
     return this.copies.get(peer)?.isReady === true && this.accessOf(peer) === "write";
   }
 
   /** The members with a complete copy, if none of them may write. No other copy can fill then. */
   strandedHolders(): PeerId[] {
-    const ready = [...this.copies.keys()].filter(
-      (peer) => this.copies.get(peer)!.isReady && this.#roster.isMember(peer),
-    );
-    return ready.some((peer) => this.isReadyWriter(peer)) ? [] : ready.toSorted();
+    const ready = this.memberCopies().filter((peer) => this.copies.get(peer)!.isReady);
+    return ready.some((peer) => this.isReadyWriter(peer)) ? [] : ready;
   }
 
   /** Equal on nodes that accept the same entries. 32 hexadecimal digits. */

@@ -16,6 +16,7 @@ import { scopeLimits } from "./limits.ts";
 import { Placer } from "./placer.ts";
 import { type Adopted, Policies, type PolicyWrite } from "./policies.ts";
 import type { Policy } from "./policy.ts";
+import { Remover, type RemoverDeps } from "./remover.ts";
 import { ringPeers } from "./ring.ts";
 import { ScopeStreams } from "./scope-streams.ts";
 
@@ -29,6 +30,8 @@ export type ScopesDeps = Omit<HeldScopeDeps, OfOneScope> & {
   readonly roster: Roster;
   readonly members: MemberList;
   readonly syncIntervalMs: () => number;
+  /** @internal */
+  readonly removal: Pick<RemoverDeps, "fetchRoster" | "flushed" | "saveDropped">;
 };
 
 /** After an error of a store. */
@@ -41,6 +44,8 @@ const joinedRegister = (keep: boolean): Omit<PolicyWrite, "scope"> => ({
 
 export class Scopes {
   readonly self: PeerId;
+  /** @internal */
+  readonly remover: Remover;
   readonly policies: Policies;
   readonly placer: Placer;
   readonly #deps: ScopesDeps;
@@ -68,6 +73,15 @@ export class Scopes {
       take: (policy) => this.#take(policy),
       drop: (id) => this.purge(id),
     });
+    this.remover = new Remover({
+      ...deps,
+      ...deps.removal,
+      self,
+      policies,
+      held: this.#held,
+      purge: (id) => this.purge(id),
+      unjoin: (policy) => this.unjoin(policy),
+    });
     this.#streams = new ScopeStreams({ ...deps, endpointOf: (id) => this.#held.get(id)?.sync });
   }
 
@@ -92,6 +106,7 @@ export class Scopes {
   stop(): void {
     for (const stop of this.#stops.splice(0)) stop();
     this.#cancelUpdate?.();
+    this.remover.stop();
     this.#announcer.stop();
     this.placer.stop();
     for (const { sync } of this.#held.values()) sync.stop();
@@ -192,7 +207,13 @@ export class Scopes {
     this.#updateSoon();
   }
 
+  /** @internal True until the copy of a removed scope is off the disk, or has to stay. */
+  isDeleting(id: ScopeId): boolean {
+    return this.#purging.has(id) || (this.#held.has(id) && !this.remover.obstacleOf(id));
+  }
+
   async #remove(id: ScopeId): Promise<void> {
+    if (this.#purging.has(id)) return; // A handoff and a removal can end together.
     const held = this.#held.get(id);
     this.#held.delete(id);
     this.#purging.add(id);
@@ -256,6 +277,7 @@ export class Scopes {
   #updateSoon(delayMs = 0): void {
     if (this.#stops.length === 0) return;
     this.placer.updateSoon();
+    if (this.#held.size === 0) this.remover.update();
     if (this.#held.size === 0 && this.#ring === "") return void this.#announcer.update();
     this.#isOutdated = true;
     if (this.#isUpdating) return;
@@ -266,6 +288,7 @@ export class Scopes {
   async #update(): Promise<void> {
     this.#isOutdated = false;
     const results = await Promise.allSettled(this.held().map((held) => held.update()));
+    this.remover.update();
     this.#keepRing();
     void this.#announcer.update();
     const failure = results.find((result) => result.status === "rejected");

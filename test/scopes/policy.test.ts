@@ -4,6 +4,7 @@ import { foundingGrant, network, nodeIdentity } from "../../sim/trust.ts";
 import { decodeScopeFrame, encodeScopeFrame } from "../../src/scopes/frames.ts";
 import { genesisOf, scopeIdOf } from "../../src/scopes/genesis.ts";
 import { type Access, Policy, type PolicyRegister } from "../../src/scopes/policy.ts";
+import { overrulingWrites } from "../../src/scopes/removal.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { ranks, signGrant } from "../../src/trust/statement.ts";
 import { nowMs, root } from "../trust/fixture.ts";
@@ -177,4 +178,38 @@ test("frames round-trip, and any other bytes are a frame or BAD_FORMAT", () => {
       ),
     ),
   );
+});
+
+const removalBy = (author = "", position = 1n): PolicyRegister => {
+  return { author, scope: id, name: "removed", position, fields: {} };
+};
+const everAdmins = new Set([owner!, admin!, former!]);
+
+test.each([
+  ["an admin", admin, "none"],
+  ["the creator", creator, "none"],
+  ["a plain member", bob, "write"],
+  ["a demoted admin", former, "write"],
+])("only a manager's removal ends access: %s", (_, author, access) => {
+  const policy = new Policy(id, genesis, [removalBy(author)], { roster, everAdmins });
+  expect(policy.accessOf(creator!)).toBe(access);
+});
+
+test("a lapsed removal that was overruled stays void when its author is promoted again", () => {
+  const lapsed = new Policy(id, genesis, [removalBy(former)], { roster, everAdmins });
+  const overruling = overrulingWrites(lapsed).map((each) => ({
+    ...each,
+    author: owner!,
+    position: 2n,
+  }));
+  const promoted = new Roster(network);
+  const subject = nodeIdentity(6).publicKey;
+  promoted.add([
+    foundingGrant(0),
+    signGrant(root, { subject, rank: ranks.admin, signedAtMs: nowMs }),
+  ]);
+  const removalIn = (...registers: PolicyRegister[]) =>
+    new Policy(id, genesis, registers, { roster: promoted, everAdmins }).removal;
+  expect(removalIn(removalBy(former), ...overruling)).toBeUndefined();
+  expect(removalIn(removalBy(former, 3n), ...overruling)).toBeDefined();
 });

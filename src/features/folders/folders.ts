@@ -40,6 +40,10 @@ const updateDelayMs = 20;
 
 export const isFolder = (policy: Policy): boolean => policy.inForce.has(folderSetting);
 
+/** While the copy is here, the removal may still turn out to be invalid. */
+const isRemoved = ({ held, policy }: Folder): boolean =>
+  held === undefined && policy?.removal !== undefined;
+
 function isJoinedAs(settings: FolderSettings, request: Omit<JoinRequest, "confirm">): boolean {
   const names = Object.keys(JoinRequest.properties) as (keyof typeof request)[];
   const textOf = (value: unknown): string => JSON.stringify([value || []].flat());
@@ -82,6 +86,7 @@ export class Folders {
       members.onChange(update),
       admission.roster.onChange(update),
     ];
+    update();
   }
 
   async stop(): Promise<void> {
@@ -109,6 +114,7 @@ export class Folders {
   add(text: string, { path: given, merge = mergedByDefault, ...who }: AddRequest): Promise<Folder> {
     return this.#file.change(async () => {
       const name = folderName(text);
+      await this.#forgetRemoved();
       const isOpen = (who.write?.length ?? 0) + (who.read?.length ?? 0) === 0;
       const [access, extra] = [
         isOpen ? { write: ["all"] } : who,
@@ -139,6 +145,7 @@ export class Folders {
   join(text: string, { confirm, ...request }: JoinRequest, signal: AbortSignal): Promise<Folder> {
     return this.#file.change(async () => {
       const name = folderName(text);
+      await this.#forgetRemoved();
       const known = this.#folders.get(name.name);
       if (known !== undefined && isMoved(known.settings.path, request.path))
         return this.#move(known, request.path);
@@ -257,13 +264,7 @@ export class Folders {
 
   #create(name: string, settings: FolderSettings): Folder {
     const save = (): void =>
-      void this.#file
-        .change(() => this.#file.write(this.#folders.values()))
-        .catch((error: unknown) => {
-          this.#context.log.warn("could not save the folders", {
-            reason: toCoterieError(error).message,
-          });
-        });
+      this.#changeInBackground(() => this.#file.write(this.#folders.values()));
     const folder = new Folder(this.#context, name, settings, save);
     this.#folders.set(name, folder);
     return folder;
@@ -274,6 +275,30 @@ export class Folders {
     this.#cancelUpdate ??= this.#context.clock.after(updateDelayMs, () => {
       this.#cancelUpdate = undefined;
       for (const folder of this.#folders.values()) void folder.update();
+      if (!this.list().some(isRemoved)) return;
+      this.#changeInBackground(() => this.#forgetRemoved());
+    });
+  }
+
+  /** The directories stay as they are. */
+  async #forgetRemoved(): Promise<void> {
+    for (const folder of this.list().filter(isRemoved)) {
+      const { name, settings } = folder;
+      await folder.stop();
+      this.#folders.delete(name);
+      this.#context.log.warn("a manager removed a folder; its files stay, but no longer sync", {
+        name,
+        path: settings.path,
+      });
+      await this.#file.write(this.#folders.values());
+    }
+  }
+
+  #changeInBackground(change: () => Promise<void>): void {
+    this.#file.change(change).catch((error: unknown) => {
+      this.#context.log.warn("could not save the folders", {
+        reason: toCoterieError(error).message,
+      });
     });
   }
 }

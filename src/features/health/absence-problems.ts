@@ -28,7 +28,8 @@ function droppedValues(folder: string): Problem[] {
   const files = names.filter((name) => name.endsWith(".jsonl"));
   if (files.length === 0) return [];
   const latest = join(folder, files.toSorted().at(-1)!);
-  const what = "this node dropped old values that other members had deleted";
+  const what =
+    "this node dropped old values that other members had deleted, or whose namespace was removed";
   const where = files.length === 1 ? latest : `${plural(files.length, "file")} in ${folder}`;
   const fix = `delete the copy to clear this warning; to bring its values back, run: coterie import ${quote(latest)}`;
   const problem = warning("VALUES_DROPPED", `${what}, and saved a copy: ${where}`, fix);

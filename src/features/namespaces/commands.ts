@@ -18,6 +18,7 @@ import { scopeLimits } from "../../scopes/limits.ts";
 import { findLosses, revoke, warnOrAsk, yesHelp } from "../losses/farewell.ts";
 import { withLosses } from "../losses/losses.ts";
 import { drain } from "./drain-command.ts";
+import { remove } from "./remove-command.ts";
 import type { Placement, PolicyChange, PrivateNamespace } from "./schema.ts";
 
 const whoHelp = "names of members, tag:KEY, tag:KEY=VALUE or all";
@@ -29,7 +30,7 @@ export function namespaceCommands(namespace: Command): void {
     grant: "allow",
     revoke: "deny",
     leave: "purge",
-    rm: "purge",
+    drop: "rm",
   });
   const about = (verb: string, summary: string): Command =>
     namespace.command(verb).summary(summary).argument("<name>", "such as @pay");
@@ -107,6 +108,13 @@ export function namespaceCommands(namespace: Command): void {
     .option("-y, --yes", yesHelp)
     .examples("coterie namespace purge @pay")
     .run(purge);
+  about("rm", "delete a private namespace on all members")
+    .description(
+      "For the creator and the admins. Says what will be lost, and asks. Members that are away follow when they return, and save their unsent writes first. The files of a folder stay. The name can be used again.",
+    )
+    .option("-y, --yes", "do not ask")
+    .examples("coterie namespace rm @metrics")
+    .run((call, name: string, { yes }: YesOption) => remove(call, withAt(name), yes));
 }
 
 /** These commands are only about private namespaces, so the `@` may be left out. PowerShell takes it for its own. */
@@ -239,6 +247,7 @@ async function setCopies(
   throw new CoterieError(
     "USAGE",
     `the number of copies must be from 1 to ${scopeLimits.copiesMax}`,
+    text === "0" ? { hint: `delete it with: coterie namespace rm ${quote(withAt(name))}` } : {},
   );
 }
 

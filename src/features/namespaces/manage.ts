@@ -7,18 +7,21 @@ import { scopeDataId } from "../../durability/scope-data.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { waitUntil } from "../../host/wait.ts";
 import { allowRuleText, parseAllowRule, resolveAllowRule } from "../../membership/access.ts";
-import { nameWithId } from "../../scopes/genesis.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { PolicyWrite } from "../../scopes/policies.ts";
 import { accessLevels, type Policy, rulePrefix, type Sharding } from "../../scopes/policy.ts";
+import { overrulingWrites } from "../../scopes/removal.ts";
 import type { FeatureContext } from "../feature.ts";
 import { reportLosses } from "../losses/own-losses.ts";
 import {
+  ambiguousName,
   checkManager,
+  lost,
   memberName,
   noSuchCopy,
   noSuchNamespace,
   refusal,
+  removalHint,
 } from "../namespace-errors.ts";
 import {
   findBound,
@@ -42,15 +45,9 @@ export function findPolicy(context: ResolverContext, name: PrivateName): Policy 
   const used = inUse(named);
   const joined = named.filter((policy) => scopes.hasJoined(policy));
   const [policy, another] = [joined, used].find(({ length }) => length > 0) ?? named;
-  if (policy === undefined) throw noSuchNamespace(name, "NOT_FOUND");
+  if (policy === undefined) throw noSuchNamespace(context, name, "NOT_FOUND");
   if (another === undefined) return policy;
-  const choices = named.slice(0, 4).map(({ id, genesis }) => {
-    const full = quote(nameWithId(genesis.name, id));
-    return `${full} of ${memberName(context, genesis.creator)}`;
-  });
-  throw new CoterieError("CONFLICT", `${named.length} private namespaces are named @${name.name}`, {
-    hint: `add the start of the id: ${choices.join(", or ")}`,
-  });
+  throw ambiguousName(context, named);
 }
 
 /** `extra` are settings of a feature that is built on the namespace. */
@@ -74,6 +71,7 @@ export function createNamespace(
   const joined = scopes.policies
     .all()
     .find((policy) => hasName(policy, name) && scopes.hasJoined(policy));
+  if (joined) checkNotLost(context, joined);
   if (joined && isCreatedAs(context, joined, change, extra)) return Promise.resolve(joined);
   if (scopes.policies.all().some(isTaken)) {
     throw new CoterieError("CONFLICT", `${shown} already exists`, {
@@ -81,6 +79,11 @@ export function createNamespace(
     });
   }
   return scopes.create(name.name, [...firstSettings(context, change), ...extra]);
+}
+
+function checkNotLost(context: ResolverContext, policy: Policy): void {
+  const cause = lost(context, policy);
+  if (cause) throw new CoterieError("CONFLICT", cause.message, { hint: cause.hint });
 }
 
 /** The creator starts as a writer, even if it is listed as a reader. */
@@ -128,7 +131,7 @@ export function policyWrites(
   }
   const settings = settingsOf(context, change, sharding);
   if (settings.length === 0) throw new CoterieError("BAD_REQUEST", "there is nothing to change");
-  return settings.map((each) => ({ ...each, scope: policy.id }));
+  return [...settings.map((each) => ({ ...each, scope: policy.id })), ...overrulingWrites(policy)];
 }
 
 /** Who is in several lists gets the most generous access. */
@@ -188,6 +191,7 @@ export async function joinNamespace(
   if (policy.accessOf(scopes.self) === "none") throw refusal(context, policy, "read");
   if (keepsCopy && policy.sharding && policy.accessOf(scopes.self) !== "write")
     throw refusal(context, policy, "write");
+  if (keepsCopy && policy.sharding) checkNotLost(context, policy);
   await scopes.join(policy, keepsCopy);
   if (policy.sharding !== undefined && !keepsCopy) return;
   const isReady = (): boolean => scopes.get(policy.id)?.current.isReady ?? !keepsCopy;
@@ -216,12 +220,15 @@ export async function recoverNamespace(context: ManageContext, policy: Policy, m
       : policy.copies.get(peer)?.store;
   if (store === undefined) {
     throw new CoterieError("NOT_FOUND", `${memberName(context, peer)} has no copy of ${name}`, {
-      hint: `choose one of the holders that this shows: coterie namespace show ${quote(name)}`,
+      hint:
+        lost(context, policy)?.hint ??
+        `choose one of the holders that this shows: coterie namespace show ${quote(name)}`,
     });
   }
   await scopes.policies.write([
     { scope: policy.id, name: rulePrefix + peer, fields: { access: "write" } },
     { scope: policy.id, name: "recovery", fields: { peer, store } },
+    ...overrulingWrites(policy),
   ]);
 }
 
@@ -263,12 +270,12 @@ export async function purgeNamespace(
     throw new CoterieError("CONFLICT", `the copies of @${name.name} are placed automatically`, {
       hint: policy.joined.get(scopes.self)?.keepsCopy
         ? `stop keeping an extra one with: coterie namespace join ${quote(`@${name.name}`)}`
-        : "move this node's copies to others with: coterie namespace drain; --force deletes this one at once",
+        : `move this node's copies to others with: coterie namespace drain; --force deletes this one at once; to delete it on all members, ${removalHint(context, policy)}`,
     });
   }
   const frozen = frozenNames(held, policy);
   const { setAside } = name;
-  if (setAside !== undefined && !frozen.includes(`@${name.name}.old-${setAside}`))
+  if (setAside !== undefined && !frozen.some((each) => each.endsWith(`.old-${setAside}`)))
     throw noSuchCopy(name.name);
   const isOld = setAside !== undefined && held.setAside.includes(setAside);
   if (!isOld && held.setAside.length > 0 && (!force || setAside !== undefined)) {

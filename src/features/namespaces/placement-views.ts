@@ -3,14 +3,14 @@ import { humanDuration, plural } from "../../cli/format.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { Policy } from "../../scopes/policy.ts";
-import { memberName, stranded } from "../namespace-errors.ts";
+import { lost, memberName, removalHint, stranded } from "../namespace-errors.ts";
 import { isBound, type ResolverContext } from "../namespace-resolver.ts";
 import type { Draining, Placement } from "./schema.ts";
 
 export function placementOf(context: ResolverContext, policy: Policy): Placement | null {
   const { members, scopes } = context.node;
   const { sharding } = policy;
-  if (sharding === undefined) return null;
+  if (sharding === undefined || policy.removal !== undefined) return null;
   const chosen = scopes.placer.chosen(policy);
   const copyOf = (peer: PeerId): { readonly isReady: boolean } | undefined =>
     peer === scopes.self ? scopes.get(policy.id)?.sync.copy : policy.copies.get(peer);
@@ -24,7 +24,7 @@ export function placementOf(context: ResolverContext, policy: Policy): Placement
     (peer) => copyOf(peer) !== undefined && policy.accessOf(peer) === "write",
   );
   const isAvailable = (peer: PeerId): boolean => copyOf(peer)!.isReady && !members.isDown(peer);
-  const awaited = policy.strandedHolders().length > 0 ? [] : chosen;
+  const awaited = policy.strandedHolders().length > 0 || lost(context, policy) ? [] : chosen;
   return {
     copies: sharding.copies,
     replaceAfterMs: sharding.replaceAfterMs,
@@ -54,7 +54,10 @@ export function* placementProblems(context: ResolverContext) {
       available < copies
         ? `${name} has ${available} of ${plural(copies, "copy", "copies")} online`
         : `${name} has too few members to move its ${plural(copies, "copy", "copies")} to`;
-    const hint = stranded(context, policy)?.hint ?? remedyFor(name, placement);
+    const giveUp =
+      available === 0 ? `; if its data is gone for good, ${removalHint(context, policy)}` : "";
+    const cause = stranded(context, policy) ?? lost(context, policy);
+    const hint = cause?.hint ?? remedyFor(name, placement) + giveUp;
     yield { policy, available, message, hint };
   }
 }

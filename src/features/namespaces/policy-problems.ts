@@ -44,7 +44,7 @@ function sharedName(context: ResolverContext, twins: readonly Policy[]): Problem
   const [from, to] = [quote(`@${name}.OLD_ID`), quote(`@${name}.KEPT_ID`)];
   const move = twins.some(({ inForce }) => inForce.has("folder"))
     ? "copy the files into the folder that you keep; the members of the other then leave it and join that one"
-    : `run coterie export FILE --namespace ${from} on a holder of one, and coterie import FILE on a holder of the other; then deny the writers of ${from}, purge it on its members, and join ${to} there`;
+    : `run coterie export FILE --namespace ${from} on a holder of one, and coterie import FILE on a holder of the other; then run coterie namespace rm ${from}, and join ${to} on its members`;
   return warning(
     "NAMESPACE_NAME_SHARED",
     `${twins.length} separate namespaces are named @${name}: ${shown.toSorted().slice(0, 4).join(", ")}`,

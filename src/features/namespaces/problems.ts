@@ -5,7 +5,14 @@ import { quote } from "../../host/platform/shell.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import { latestWritesMs, stuckMsMax } from "../../reconciliation/agreement.ts";
-import { managersText, memberName, notReady, roomHint, stranded } from "../namespace-errors.ts";
+import {
+  managersText,
+  memberName,
+  notReady,
+  removedText,
+  roomHint,
+  stranded,
+} from "../namespace-errors.ts";
 import { frozenNames, type ResolverContext } from "../namespace-resolver.ts";
 import { failure, type Problem, warning } from "../problem.ts";
 import { placementProblems } from "./placement-views.ts";
@@ -58,6 +65,17 @@ function* problemsOfCopy(
   const exportAndPurge = (shown: string): string =>
     `save it with: coterie kv export -n ${quote(shown)}; delete it with: coterie namespace purge ${quote(shown)} --force`;
   const frozen = frozenNames(held, policy);
+  if (policy.removal !== undefined) {
+    const reason = context.node.scopes.remover.obstacleOf(held.id);
+    if (reason === undefined) return;
+    const copy = quote(frozen[0]!);
+    yield warning(
+      "NAMESPACE_REMOVED",
+      `${removedText(context, policy)}, but this node keeps its copy as ${frozen[0]}: ${reason}`,
+      `save it with: coterie export ${policy.genesis.name}.jsonl --namespace ${copy}; delete it with: coterie namespace purge ${copy} --force`,
+    );
+    return;
+  }
   for (const shown of frozen.slice(0, held.setAside.length)) {
     yield warning(
       "NAMESPACE_SET_ASIDE",

@@ -18,7 +18,14 @@ import {
 } from "./manage.ts";
 import { drainingOf } from "./placement-views.ts";
 import { purgeLosses } from "./purge-losses.ts";
-import { Draining, PolicyChange, PrivateNamespace, PrivateNamespaceList } from "./schema.ts";
+import { type RemoveContext, removeNamespace } from "./remove.ts";
+import {
+  Draining,
+  NamespaceRemoval,
+  PolicyChange,
+  PrivateNamespace,
+  PrivateNamespaceList,
+} from "./schema.ts";
 import { detailsOf, listNamespaces } from "./views.ts";
 
 const Recovery = Type.Object(
@@ -45,8 +52,12 @@ const PurgeQuery = Type.Object(
   },
   { additionalProperties: false },
 );
+const RemoveQuery = Type.Object(
+  { dryRun: Type.Optional(Type.Boolean({ description: "only say what would be lost" })) },
+  { additionalProperties: false },
+);
 
-export function namespaceRoutes(context: LossContext) {
+export function namespaceRoutes(context: LossContext & RemoveContext) {
   const { scopes } = context.node;
   const response = { as: "json", schema: PrivateNamespace } as const;
   /** Does something with a namespace, and answers with what it is then. */
@@ -92,6 +103,13 @@ export function namespaceRoutes(context: LossContext) {
           await changePolicy(context, policy, body.value);
           return losses;
         }),
+    }),
+    defineRoute("DELETE /v1/namespaces/{ns}", {
+      summary: "Remove a private namespace and its data from all members",
+      query: RemoveQuery,
+      response: { as: "json", schema: NamespaceRemoval },
+      handle: async ({ params, query: { dryRun = false }, signal }) =>
+        jsonReply(await removeNamespace(context, privateName(params.ns), { dryRun, signal })),
     }),
     defineRoute("POST /v1/namespaces/{ns}/losses", {
       summary: "List what would be lost by changing who may read and write a private namespace",

@@ -71,6 +71,26 @@ export const PrivateNamespaceList = Type.Object(
   { title: "PrivateNamespaces" },
 );
 
+export const NamespaceRemoval = Type.Object(
+  {
+    name: Type.String(),
+    id: Type.String(),
+    creator: Type.String(),
+    isFolder: Type.Boolean(),
+    values: Type.Union([Count, Type.Null()], { description: "null without a complete copy here" }),
+    bytes: Type.Union([Count, Type.Null()], { description: "size of those values" }),
+    holders: Type.Array(
+      Type.Object({
+        ...Member,
+        online: Type.Boolean(),
+        needsUpgrade: Type.Boolean({ description: "it keeps its copy until it is upgraded" }),
+      }),
+    ),
+  },
+  { title: "NamespaceRemoval" },
+);
+export type NamespaceRemoval = Static<typeof NamespaceRemoval>;
+
 const Who = Type.Array(Type.String({ minLength: 1, maxLength: 400 }), {
   maxItems: 40,
   description: "names or ids of members, tag:KEY, tag:KEY=VALUE or all",

@@ -44,7 +44,7 @@ function holdersOf(context: ResolverContext, policy: Policy): PrivateNamespace["
 
 export function heldSummaries(context: ResolverContext): PrivateNamespaceSummary[] {
   const { scopes } = context.node;
-  const policies = scopes.held().flatMap(({ id }) => scopes.policies.get(id) ?? []);
+  const policies = scopes.policies.all().filter(({ id }) => scopes.get(id) !== undefined);
   return byName(policies).map((policy) => summaryOf(context, policy));
 }
 

@@ -1,0 +1,99 @@
+/** Removes a private namespace from all members. */
+import { withDeadline } from "../../core/concurrency.ts";
+import { CoterieError } from "../../core/errors.ts";
+import type { PrivateName } from "../../core/ids.ts";
+import type { PeerId } from "../../core/ports.ts";
+import { waitUntil } from "../../host/wait.ts";
+import { runsVersionBefore } from "../../membership/versions.ts";
+import { scopeNamespace } from "../../scopes/genesis.ts";
+import { scopeLimits } from "../../scopes/limits.ts";
+import type { Policy } from "../../scopes/policy.ts";
+import { removalWrites } from "../../scopes/removal.ts";
+import type { FeatureContext } from "../feature.ts";
+import { ambiguousName, checkManager, memberName } from "../namespace-errors.ts";
+import { hasName, type ResolverContext } from "../namespace-resolver.ts";
+import { findPolicy } from "./manage.ts";
+import type { NamespaceRemoval } from "./schema.ts";
+
+export type RemoveContext = ResolverContext & Pick<FeatureContext, "net">;
+
+const followsRemovalsSince = "0.6.0";
+/** For this node's own copy to go. */
+const waitLimits = { timeoutMs: 10_000, everyMs: 20 };
+
+/** Resolves with what the namespace had. Throws `NOT_FOUND`, `CONFLICT` or `REFUSED`. */
+export async function removeNamespace(
+  context: RemoveContext,
+  name: PrivateName,
+  { dryRun, signal }: { readonly dryRun: boolean; readonly signal: AbortSignal },
+): Promise<NamespaceRemoval> {
+  const { scopes } = context.node;
+  if (name.setAside !== undefined) {
+    throw new CoterieError("BAD_NAMESPACE", "that name is a copy on this node, not a namespace", {
+      hint: "delete it with: coterie namespace purge NAME --force",
+    });
+  }
+  const found = findOnly(context, name);
+  const present = await answering(context, found.memberCopies());
+  signal.throwIfAborted();
+  const policy = findOnly(context, { ...name, idStart: found.id });
+  const removal = describe(context, policy, present);
+  if (dryRun) return removal;
+  const { id } = policy;
+  await scopes.policies.write(removalWrites(policy, present));
+  await waitUntil(() => !scopes.isDeleting(id), { ...waitLimits, signal });
+  return removal;
+}
+
+/** Unlike other commands, it does not choose among namesakes. */
+function findOnly(context: RemoveContext, name: PrivateName): Policy {
+  const policy = findPolicy(context, name);
+  const others = context.node.scopes.policies
+    .all()
+    .filter((each) => each !== policy && hasName(each, name) && each.holders().length > 0);
+  if (others.length > 0) throw ambiguousName(context, [policy, ...others]);
+  checkManager(context, policy);
+  return policy;
+}
+
+/** Returns this node and the peers that answer now. The failure detector would miss a partition that has just begun. */
+async function answering(
+  { clock, net, node }: RemoveContext,
+  peers: readonly PeerId[],
+): Promise<PeerId[]> {
+  const { answerMs, presentMax } = scopeLimits.removal;
+  const asked = peers.filter((peer) => peer !== net.self && !node.members.isDown(peer));
+  const answers = await Promise.allSettled(
+    asked
+      .slice(0, presentMax)
+      .map((peer) =>
+        withDeadline(clock, answerMs, undefined, (deadline) => net.ping(peer, deadline)),
+      ),
+  );
+  return [net.self, ...asked.filter((_, index) => answers[index]?.status === "fulfilled")];
+}
+
+function describe(
+  context: RemoveContext,
+  policy: Policy,
+  present: readonly PeerId[],
+): NamespaceRemoval {
+  const { members, scopes } = context.node;
+  const copy = scopes.get(policy.id)?.current;
+  const state = copy?.isReady ? copy.state : undefined;
+  return {
+    name: `@${policy.genesis.name}`,
+    id: policy.id,
+    creator: memberName(context, policy.genesis.creator),
+    isFolder: policy.inForce.has("folder"),
+    values: state?.valueCount(scopeNamespace) ?? null,
+    bytes: state?.quota.usage().values ?? null,
+    holders: policy.memberCopies().map((peerId) => ({
+      peerId,
+      name: memberName(context, peerId),
+      online: present.includes(peerId),
+      needsUpgrade:
+        peerId !== scopes.self && runsVersionBefore(members, peerId, followsRemovalsSince),
+    })),
+  };
+}

@@ -1,0 +1,139 @@
+/** `namespace rm` on real daemons. `COTERIE_TEST_BUILDS=db03673` fails the first test. */
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { buildRelease, testedBuild } from "../../releases/build.ts";
+import { runOnTerminal } from "../../support/cli-terminal.ts";
+import { joining } from "../../support/daemon-pair.ts";
+import { namedDaemons, soon } from "../../support/named-daemons.ts";
+
+const storesOf = (folder: string, name: string): string[] =>
+  readdirSync(join(folder, name, "scopes")).filter((each) => each !== "purged");
+
+/** Returns the advised command that begins with these words, from text or JSON. */
+function advice(text: string, words: string): string {
+  const pattern = new RegExp(`coterie (?:--data-dir \\S+ )?(${words} [^;"\\n]*)`);
+  expect(text).toMatch(pattern);
+  return pattern.exec(text)![1]!.replaceAll("'", "");
+}
+
+test("the advice about a namespace without holders clears the problem and frees the name", async () => {
+  const { folder, stop, run, output, untilPrints } = await namedDaemons(["ann", "bob"], {
+    ann: testedBuild(),
+  });
+  const create = "namespace create @m --write all --copies 1";
+  await run("ann", create);
+  await untilPrints("ann", "namespace drain", "is drained");
+  await stop("bob");
+  await run("ann", "members remove bob --yes");
+  await run("ann", "namespace drain --undo");
+  await untilPrints("ann", "--json status", "NAMESPACE_UNAVAILABLE");
+  const advised = advice(await output("ann", "--json status"), "namespace rm");
+  for (const line of [
+    create,
+    "kv put -n @m k v",
+    "namespace recover @m ann",
+    "namespace join @m --keep",
+  ])
+    expect(advice(await output("ann", `--json ${line}`), "namespace rm")).toBe(advised);
+  expect(await run("ann", "namespace show @m")).toMatch(/moving +nothing/);
+
+  const answer = (typed: string) => runOnTerminal(advised.split(" "), join(folder, "ann"), typed);
+  expect(await output("ann", advised)).toContain("add --yes");
+  expect((await answer("n\n")).err).toContain("nothing was changed");
+  expect(await answer("y\n")).toMatchObject({ code: 0 });
+  expect(await run("ann", "--json status --check")).not.toContain("NAMESPACE_");
+
+  await run("ann", create);
+  await run("ann", "kv put -n @m k new");
+  expect(await output("ann", `${advised} --yes`)).toContain("was removed by ann");
+  expect(await run("ann", "kv get -n @m k")).toBe("new\n");
+});
+
+test("a member that was away saves its unsent writes, and can bring them into a successor", async () => {
+  const { folder, daemons, start, stop, run, output, untilPrints } = await namedDaemons([
+    "ann",
+    "bob",
+  ]);
+  for (const name of ["@keys", "@counts"]) {
+    await run("ann", `namespace create ${name} --write all`);
+    await run("ann", `kv put -n ${name} old v`);
+    await untilPrints("bob", `namespace join ${name}`, /here +ready/);
+    await untilPrints("ann", `namespace show ${name}`, /copies +ann, bob/);
+  }
+  await stop("ann");
+  await run("bob", "kv put -n @keys unsent mine");
+  await run("bob", "counter add -n @counts visits 7");
+  await stop("bob");
+  await start("ann");
+  for (const name of ["@keys", "@counts"]) {
+    expect(await output("ann", `namespace rm ${name} --yes`)).toMatch(
+      /1 value.*unsent writes: bob/s,
+    );
+    await run("ann", `namespace create ${name} --write all`);
+  }
+  await start("bob", await joining(daemons.get("ann")!));
+  await untilPrints("bob", "--json status", "may not have sent");
+  await expect.poll(() => storesOf(folder, "bob"), soon).toHaveLength(1);
+  const status = await output("bob", "--json status");
+  for (const name of ["@keys", "@counts"])
+    await untilPrints("bob", `namespace join ${name}`, /here +ready/);
+
+  await run("bob", advice(status, "import"));
+  await untilPrints("ann", "kv get -n @keys unsent", /^mine/);
+  expect(await run("ann", "kv ls -n @keys")).not.toContain("old");
+  for (const line of ["usage", "export", "namespace ls"]) await run("bob", line);
+  const file = join(folder, "counts.jsonl");
+  await run("bob", advice(status, "export").replace(" counts.jsonl", ""), file);
+  await run("bob", advice(status, "namespace purge"));
+  expect(await output("bob", "--json status")).not.toContain("NAMESPACE_");
+  await run("bob", "import", file);
+  await untilPrints("ann", "counter get -n @counts visits", /^7/);
+});
+
+test("a removed folder leaves its files, and its directories can be shared again", async () => {
+  const { folder, run, output, untilPrints } = await namedDaemons(["ann", "bob"]);
+  const at = (name: string, file = ""): string => join(folder, `${name}-docs`, file);
+  const share = async (file: string): Promise<void> => {
+    writeFileSync(at("ann", file), file);
+    await run("ann", "folder add --name docs", at("ann"));
+    await untilPrints("bob", "namespace ls", "@docs");
+    await run("bob", "folder join --yes docs", at("bob"));
+    await expect.poll(() => readFileSync(at("bob", file), "utf8"), soon).toBe(file);
+  };
+  mkdirSync(at("ann"));
+  await share("first");
+  await run("bob", "namespace rm docs --yes");
+  for (const name of ["ann", "bob"]) {
+    await expect.poll(() => output(name, "--json folder ls"), soon).not.toContain("docs");
+    await expect.poll(() => storesOf(folder, name), soon).toEqual([]);
+    expect(readFileSync(at(name, "first"), "utf8")).toBe("first");
+  }
+  await share("second");
+  for (const name of ["ann", "bob"])
+    expect(readdirSync(at(name)).toSorted()).toEqual([".coterie", "first", "second"]);
+});
+
+test("a member of 0.5.0 loses access, uses the successor, and deletes its copy once upgraded", async () => {
+  const builds: Record<string, string> = { old: buildRelease("db03673") };
+  const { folder, daemons, start, stop, run, output, untilPrints, details } = await namedDaemons(
+    ["ann", "old"],
+    builds,
+  );
+  await run("ann", "namespace create @m --write all --copies 2");
+  await untilPrints("ann", "namespace show @m", "2 of 2");
+  const { id } = await details("ann", "@m");
+  expect(await output("ann", "namespace rm @m --yes")).toContain("until they are upgraded: old");
+  await untilPrints("old", "--json status", "NAMESPACE_ACCESS_LOST");
+  expect(await output("old", "kv put -n @m k late")).toContain("may not write");
+  await run("ann", "namespace create @m --write all --copies 2");
+  await run("ann", "kv put -n @m k new");
+  await untilPrints("old", "kv get -n @m k", /^new/);
+  expect(storesOf(folder, "old")).toContain(id);
+
+  await stop("old");
+  delete builds["old"];
+  await start("old", await joining(daemons.get("ann")!));
+  await expect.poll(() => storesOf(folder, "old"), soon).not.toContain(id);
+  await untilPrints("old", "kv get -n @m k", /^new/);
+});
