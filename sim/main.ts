@@ -1,7 +1,7 @@
 /**
  * `npm run sim -- [--seeds 1000] [--from 1] [--nodes 10] [--jobs 2] [--twice 0.01] [--plant NAME] [--json]`: runs seeds of
  * the simulator and says how many an hour; `--seed S [--trace]`: runs one. With `--absence`, nodes are away in every seed for
- * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one (scopes/), and `--folders` a synchronized folder (folders/). `--sync` checks `coterie sync`, alone (sync/) or with `--folders`, `--copies` checks `kv put --copies`, `--lifetimes` `kv put --ttl`, and `--years` lets laptops live for two years (years/), also with `--private`. `--network` lets them roam behind routers (network/). A seed that breaks something is printed with its
+ * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one, `--removals` removes and recreates both (scopes/), and `--folders` a synchronized folder (folders/). `--sync` checks `coterie sync`, alone (sync/) or with `--folders`, `--copies` checks `kv put --copies`, `--lifetimes` `kv put --ttl`, and `--years` lets laptops live for two years (years/), also with `--private`. `--network` lets them roam behind routers (network/). A seed that breaks something is printed with its
  * faults, and cut down. `--story FILE` plays such a story of `--years` again. `--minutes M` ends a search after that time. Exit code 1 when something broke.
  */
 import { fork } from "node:child_process";
@@ -27,6 +27,7 @@ const { values } = parseArgs({
     plant: { type: "string" },
     private: { type: "boolean", default: false },
     sharded: { type: "boolean", default: false },
+    removals: { type: "boolean", default: false },
     folders: { type: "boolean", default: false },
     sync: { type: "boolean", default: false },
     copies: { type: "boolean", default: false },
@@ -82,6 +83,7 @@ const hasPlans =
   !values.private &&
   !values.folders &&
   !values.sharded &&
+  !values.removals &&
   !values.sync &&
   !values.copies &&
   !values.lifetimes &&

@@ -5,6 +5,7 @@ import { isSplitSeed, simulateSilentSplits } from "./network/silent-splits.ts";
 import { simulateNetwork } from "./network/simulation.ts";
 import { drawPlan } from "./plan.ts";
 import { drawScopePlan } from "./scopes/plan.ts";
+import { simulateRemovals } from "./scopes/removals.ts";
 import { simulateSharded } from "./scopes/sharded.ts";
 import { simulateScope } from "./scopes/simulation.ts";
 import { type Outcome, simulate, type SimulationOptions } from "./simulation.ts";
@@ -16,6 +17,7 @@ export type ModeFlag =
   | "absence"
   | "private"
   | "sharded"
+  | "removals"
   | "folders"
   | "sync"
   | "copies"
@@ -38,6 +40,7 @@ export function simulateMode(
   if (mode.lifetimes) return simulateLifetimes(seed, options);
   if (mode.copies) return simulateSync(seed, { ...options, copies: true });
   if (sync) return simulateSync(seed, options);
+  if (mode.removals) return simulateRemovals(seed, options);
   if (mode.sharded) return simulateSharded(seed, options);
   if (mode.private) return simulateScope(drawScopePlan(seed), options);
   return simulate(drawPlan(seed, { nodesMax, absence }), options);

@@ -375,6 +375,27 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "this.#beginMs = never;",
     found: { mode: ["--network"], seed: 5, seedsMax: 100, violation: /^(unnoticed|false failure)/ },
   },
+  /** With `--removals`: a copy is deleted without saving its unsent writes. */
+  "removal-saves-nothing": {
+    file: "src/scopes/remover.ts",
+    from: "saveDropped(values)",
+    to: "clock.sleep(0)",
+    found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^8: .* did not save/ },
+  },
+  /** With `--removals`: any member can remove a namespace. */
+  "anybody-removes": {
+    file: "src/scopes/policy.ts",
+    from: "standing.find(({ author }) => this.isManager(author))",
+    to: "standing[0]",
+    found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^(5|8): / },
+  },
+  /** With `--removals`: a removal lapses when its author is demoted. */
+  "removal-not-adopted": {
+    file: "src/scopes/policies.ts",
+    from: "staysRemoved ? [removal]",
+    to: "staysRemoved ? []",
+    found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^8: .* a removed namespace/ },
+  },
   /** Reconciliation takes the last range of a message for equal. */
   "range-short": {
     file: "src/reconciliation/reconcile.ts",

@@ -4,7 +4,11 @@ import type { Prng } from "./prng.ts";
 import { SimDisk, type SimStoreOptions } from "./sim-disk.ts";
 import type { ProcessClock } from "./virtual-clock.ts";
 
-type ScopeDisk = { readonly scope: string; readonly generation: number; readonly disk: SimDisk };
+export type ScopeDisk = {
+  readonly scope: string;
+  readonly generation: number;
+  readonly disk: SimDisk;
+};
 
 export class SimScopeStores {
   disks: ScopeDisk[] = [];

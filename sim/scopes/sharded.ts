@@ -328,7 +328,7 @@ class ShardedSimulation extends World<ShardedOutcome> {
   }
 }
 
-function has(disk: SimDisk, key: string, flushed?: "flushed"): boolean {
+export function has(disk: SimDisk, key: string, flushed?: "flushed"): boolean {
   return disk.has(
     entryKeyPrefix(registerKeyRef(scopeNamespace, key), "items"),
     flushed !== undefined,
