@@ -159,6 +159,7 @@ function isolatedNet(self: string): ContextNet {
     dht: () => ({ mode: "server", routingTableSize: 0 }),
     dhtEntries: async () => [],
     lookUp: async () => [],
+    dialOne: () => Promise.reject(new Error("this network cannot dial")),
     dial: async () => undefined,
     setBlocked: async () => undefined,
     blocked: () => [],

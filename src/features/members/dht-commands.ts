@@ -40,11 +40,13 @@ function nameOf({ name, peerId }: Pick<Lookup, "name" | "peerId">): string {
 }
 
 function linesOf(lookup: Lookup): string[] {
-  const { steps, rateLimited, connected, tookMs } = lookup;
+  const { steps, rateLimited, connected, wasConnected, tookMs } = lookup;
   const lines = steps.map(stepText);
   if (rateLimited) lines.push("the search has reached its rate limit; try again in 10 s");
-  else if (steps.length === 0) lines.push("no other peer is connected that could be asked");
-  if (connected) lines.push(`connected to ${nameOf(lookup)} after ${tookMs.toFixed(0)} ms`);
+  else if (steps.length === 0 && !wasConnected)
+    lines.push("no other peer is connected that could be asked");
+  if (connected && wasConnected) lines.push(`already connected to ${nameOf(lookup)}`);
+  else if (connected) lines.push(`connected to ${nameOf(lookup)} after ${tookMs.toFixed(0)} ms`);
   return lines;
 }
 

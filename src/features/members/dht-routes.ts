@@ -42,7 +42,8 @@ const Lookup = Type.Object(
     steps: Type.Array(LookupStep, { description: "the peers that were asked" }),
     rateLimited: Type.Boolean({ description: "true if a rate limit ended the search" }),
     addresses: Type.Array(Type.String(), { description: "from the answers, or known before" }),
-    connected: Type.Boolean(),
+    connected: Type.Boolean({ description: "true if it answered a ping afterwards" }),
+    wasConnected: Type.Optional(Type.Boolean({ description: "before the search" })),
     tookMs: Type.Number(),
   },
   { title: "Lookup" },
@@ -72,10 +73,11 @@ export function dhtRoutes(context: FeatureContext) {
       summary: "Ask the DHT for a member's addresses, and connect to it",
       body: { as: "json", schema: MemberRequest },
       response: { as: "json", schema: Lookup },
-      handle: async ({ body }) => {
+      handle: async ({ body, signal }) => {
         const peer = findPeer(context, body.value.member);
         if (peer === net.self) throw new CoterieError("BAD_REQUEST", "that member is this node");
         const startedMs = clock.monotonicMs();
+        const wasConnected = isConnected(peer);
         const steps: LookupStep[] = [];
         let rateLimited = false;
         const addresses = await net.lookUp(peer, {
@@ -83,9 +85,16 @@ export function dhtRoutes(context: FeatureContext) {
             void steps.push({ ...withName(asked), addresses: found && [...found], ...step }),
           onLimit: () => void (rateLimited = true),
         });
-        const connected = isConnected(peer) && !net.linkFaults().silent.includes(peer);
         const tookMs = clock.monotonicMs() - startedMs;
-        return jsonReply({ ...withName(peer), steps, rateLimited, addresses, connected, tookMs });
+        // A connection stays open for a while after its peer has frozen.
+        const connected =
+          isConnected(peer) &&
+          (await net.ping(peer, signal).then(
+            () => true,
+            () => false,
+          ));
+        const search = { steps, rateLimited, addresses, tookMs };
+        return jsonReply({ ...withName(peer), ...search, connected, wasConnected });
       },
     }),
   ];

@@ -8,13 +8,12 @@ import { toHex } from "../../core/hex.ts";
 import { limits } from "../../core/limits.ts";
 import { hasTag } from "../../core/tags.ts";
 import type { PeerId } from "../../core/ports.ts";
-import { rendezvousPortOf } from "../../host/net/discovery/rendezvous-port.ts";
 import type { ConnectedPeer } from "../../host/net/types.ts";
 import type { FeatureContext } from "../feature.ts";
 import { forgetMember, listMembers, watchMembers } from "./members.ts";
+import { pingAt, withMemberNames } from "./ping-at.ts";
 import { findPeer } from "./ranks.ts";
 import { parseTags } from "./tags.ts";
-import { typedAddress } from "./typed-address.ts";
 
 const RttMs = Type.Union([Type.Number(), Type.Null()], {
   description: "round-trip time of the last ping; null when there was none",
@@ -220,9 +219,9 @@ export function memberRoutes(context: FeatureContext) {
         const peer = findPeer(context, body.value.member);
         if (peer === net.self) throw new CoterieError("BAD_REQUEST", "a node cannot ping itself");
         const { address } = body.value;
-        if (address !== undefined)
-          await net.dial([typedAddress(address, rendezvousPortOf(network))], signal);
-        const rttMs = await net.ping(peer, signal);
+        const rttMs = await (address === undefined
+          ? net.ping(peer, signal)
+          : pingAt(context, peer, address, signal));
         const connected = net.peers().find(({ peerId }) => peerId === peer);
         if (connected !== undefined) return jsonReply({ ...withNames(connected), rttMs });
         throw new CoterieError("UNREACHABLE", "the connection was lost");
@@ -236,7 +235,11 @@ export function memberRoutes(context: FeatureContext) {
       handle: ({ query }) => {
         const failed = net.failedPaths(findPeer(context, query.member));
         return jsonReply({
-          failedPaths: failed.map((each) => ({ ...each, relay: namedRelay(each.relay) })),
+          failedPaths: failed.map((each) => ({
+            ...each,
+            relay: namedRelay(each.relay),
+            reason: withMemberNames(context, each.reason),
+          })),
         });
       },
     }),

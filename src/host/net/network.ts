@@ -362,7 +362,7 @@ class Libp2pNet implements RunningNet {
   }
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<void> {
-    const dial = (text: string): Promise<void> => this.#dialText(text, signal);
+    const dial = (text: string): Promise<PeerId> => this.dialOne(text, signal);
     const dials = addresses.filter((text) => !isWeb(text)).map(dial);
     if (addresses.some(isWeb)) {
       const overTcp = Promise.any(dials).then(
@@ -438,7 +438,8 @@ class Libp2pNet implements RunningNet {
   }
 
   /** At the rendezvous port any member of the network is accepted. */
-  async #dialText(text: string, signal: AbortSignal): Promise<void> {
+  /** @internal */
+  async dialOne(text: string, signal: AbortSignal): Promise<PeerId> {
     const { rendezvous } = this.#deps;
     const { dialer } = this.#overlay;
     const address = parseAddress(text);
@@ -446,8 +447,10 @@ class Libp2pNet implements RunningNet {
       throw new CoterieError("BAD_REQUEST", `not a valid address: ${text}`);
     const bare = bareAddress(address);
     const isRendezvous = bare !== undefined && portOf(bare) === rendezvous?.port;
-    if (isRendezvous) await dialer.dialAnyone(bare, signal);
-    else await dialer.dialAddress(address, signal);
+    const dial = isRendezvous
+      ? dialer.dialAnyone(bare, signal)
+      : dialer.dialAddress(address, signal);
+    return (await dial).remotePeer.toString();
   }
 }
 

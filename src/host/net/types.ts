@@ -224,6 +224,8 @@ export interface RunningNet extends Net {
   dhtEntries(): Promise<DhtEntry[]>;
   /** @internal Asks the DHT for a member's addresses, and connects to it. Resolves with the addresses that are known afterwards. */
   lookUp(peer: PeerId, observer: SearchObserver): Promise<string[]>;
+  /** @internal Like `dial`, but resolves with the peer that answers at the address. */
+  dialOne(address: string, signal: AbortSignal): Promise<PeerId>;
   /** Resolves when one of the addresses is connected. Throws `UNREACHABLE`, `TIMEOUT`, `WRONG_NETWORK` or `BAD_REQUEST`. */
   dial(addresses: readonly string[], signal: AbortSignal): Promise<void>;
   /** Replaces the blocked peers; an empty list unblocks all. Throws `FAULTS_DISABLED`. */
