@@ -174,7 +174,10 @@ class RunningNode {
   async #startAll(): Promise<void> {
     const { dataDir, settings, enableFaults = false, log } = this.#options;
     this.#settings = await readConfig(dataDir, settings);
-    this.#logs = openLog(this.#settings.config.log, log);
+    // On a terminal, routine records of the start would bury the summary. `coterie logs` has them.
+    const level = this.#settings.items.find(({ key }) => key === "log.level");
+    let isQuiet = log?.isTTY === true && level?.origin === "default";
+    this.#logs = openLog(this.#settings.config.log, log, () => isQuiet);
     for (const warning of this.#settings.warnings) this.log.warn(warning);
     if (isNetworkMount(dataDir)) this.log.warn(networkMountWarning);
     const metrics = createMetrics();
@@ -391,6 +394,7 @@ class RunningNode {
       network: network.name,
       addresses: net.addresses().join(" "),
     });
+    isQuiet = false;
   }
 
   /** See `OpenNode`. */
@@ -517,11 +521,17 @@ export async function refuseRestart(): Promise<never> {
   });
 }
 
-function openLog({ level, format }: Config["log"], output: LogOutput | undefined): DaemonLog {
+function openLog(
+  { level, format }: Config["log"],
+  output: LogOutput | undefined,
+  isQuiet = () => false,
+): DaemonLog {
   return createLog({
     clock: systemClock,
     level,
     format: format === "auto" ? (output?.isTTY === true ? "text" : "json") : format,
-    write: (line) => void output?.write(`${withOldLogFields(line)}\n`),
+    write: (line, lineLevel) => {
+      if (lineLevel !== "info" || !isQuiet()) output?.write(`${withOldLogFields(line)}\n`);
+    },
   });
 }

@@ -31,7 +31,7 @@ export type DaemonLogDeps = {
   /** `json` writes one JSON object per line. */
   readonly format: LogFormat;
   /** Writes a line, which comes without line feed. */
-  readonly write: (line: string) => void;
+  readonly write: (line: string, level: LogLevel) => void;
   /** The number of records to keep; `limits.logRecordsKept` by default. */
   readonly keep?: number;
 };
@@ -67,7 +67,7 @@ export function createLog(options: DaemonLogDeps): DaemonLog {
     if (rank > logLevelRanks[level]) return;
     kept.push(made);
     if (kept.length >= keep * 2) kept = kept.slice(-keep); // cheaper than a shift for each record
-    write(formatLogRecord(made, format));
+    write(formatLogRecord(made, format), made.level);
   };
 
   const logOf = (component: string): Log => {
