@@ -69,7 +69,7 @@ async function history(call: CommandContext, key: string, options: NamespaceOpti
   const nameOf = memberNames(out.tty ? (await client.request("GET /v1/members")).members : []);
   const columns: Column<KeyVersion>[] = [
     { title: "STAMP", plain: (version) => (isExpiry(version) ? "-" : version.stamp) },
-    timeColumn("WRITTEN", ({ writtenAt }) => writtenAt),
+    timeColumn("WRITTEN", ({ undated, writtenAt }) => (undated ? null : writtenAt), "unknown"),
     { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => nameOf(author) },
     {
       title: "VALUE",

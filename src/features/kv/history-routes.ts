@@ -10,7 +10,7 @@ import { timestampMs, timestampText } from "../../state/hybrid-clock.ts";
 import { deadlineAfter } from "../../state/lifetimes.ts";
 import type { FeatureContext } from "../feature.ts";
 import { type OpenNamespace, openNamespace } from "../namespace-resolver.ts";
-import { planUndo, registersAfter, undoWrite, versionsOf } from "./history.ts";
+import { planUndo, registersAfter, undatedDeletions, undoWrite, versionsOf } from "./history.ts";
 import { type CheckedUndo, Witnesses } from "./history-witnesses.ts";
 import { ExpiresAt } from "./key-schema.ts";
 
@@ -19,7 +19,14 @@ const answerMax = { items: 1_000, bytes: 4 * 1024 * 1024 };
 
 const exactly = { additionalProperties: false };
 const KeyVersion = Type.Object(
-  { deleted: Type.Boolean(), ...WrittenValue.properties, expiresAt: ExpiresAt },
+  {
+    deleted: Type.Boolean(),
+    ...WrittenValue.properties,
+    expiresAt: ExpiresAt,
+    undated: Type.Optional(
+      Type.Boolean({ description: "true if it was deleted at an unknown time after writtenAt" }),
+    ),
+  },
   { title: "KeyVersion" },
 );
 export type KeyVersion = Static<typeof KeyVersion>;
@@ -75,10 +82,12 @@ export function historyRoutes(context: FeatureContext) {
       response: { as: "json", schema: KeyHistory },
       handle: ({ params }) => {
         const key = keyParam(params);
-        const all = versionsOf(open(params, false), key);
+        const place = open(params, false);
+        const all = versionsOf(place, key);
         const { items, isCut } = firstOf(all, (version) => version.body);
         if (items.length === 0) throw noSuchKey();
-        const versions = items.map(versionText).join();
+        const undated = undatedDeletions(place, key, items);
+        const versions = items.map((each) => versionText(each, undated.includes(each))).join();
         return json(`{"key":${JSON.stringify(key)},"versions":[${versions}],"truncated":${isCut}}`);
       },
     }),
@@ -149,7 +158,7 @@ function firstOf<Item>(all: Iterable<Item>, bodyOf: (item: Item) => Uint8Array |
 }
 
 /** A `KeyVersion`, with a JSON value as it was written. */
-function versionText({ author, stamp, body, lifetimeMs }: PastEntry): string {
+function versionText({ author, stamp, body, lifetimeMs }: PastEntry, undated = false): string {
   const expiresAt = lifetimeMs === undefined ? undefined : deadlineAfter(stamp, lifetimeMs);
   const origin = JSON.stringify({
     deleted: body === undefined,
@@ -157,6 +166,7 @@ function versionText({ author, stamp, body, lifetimeMs }: PastEntry): string {
     stamp: timestampText(stamp),
     writtenAt: body === undefined && expiresAt !== undefined ? expiresAt : timestampMs(stamp),
     expiresAt,
+    ...(undated && { undated }),
   });
   return body === undefined ? origin : `{${valueProperty(decodeValue(body))},${origin.slice(1)}`;
 }

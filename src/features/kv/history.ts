@@ -57,6 +57,23 @@ export function* versionsOf(place: Place, key: string): Generator<PastEntry> {
   yield* place.state.history.versionsOf({ namespace: place.namespace, key }, live[0]?.stamp);
 }
 
+/**
+ * Returns the deletions among a key's versions that were signed again after their collection. Each has the timestamp of the value that
+ * it deletes, so its own time is unknown.
+ */
+export function undatedDeletions(
+  { state, namespace }: Place,
+  key: string,
+  versions: readonly PastEntry[],
+): PastEntry[] {
+  const valueStamps = new Set(versions.filter(({ body }) => body).map(({ stamp }) => stamp));
+  for (const live of state.live(registerKeyRef(namespace, key))) {
+    const { stamp } = versionOf(live);
+    if (stamp !== live.stamp) valueStamps.add(stamp);
+  }
+  return versions.filter((each) => !each.body && !isExpiry(each) && valueStamps.has(each.stamp));
+}
+
 function isSame(a: PastEntry | undefined, b: PastEntry | undefined): boolean {
   if (a?.body === undefined || b?.body === undefined) return a?.body === b?.body;
   return a.lifetimeMs === b.lifetimeMs && compareBytes(a.body, b.body) === 0;
