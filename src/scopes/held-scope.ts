@@ -13,6 +13,7 @@ import { scopeLimits } from "./limits.ts";
 import type { Access } from "./policy.ts";
 import { ScopeCopy, type ScopeCopyDeps } from "./scope-copy.ts";
 import { ScopeSync, type ScopeSyncDeps } from "./scope-sync.ts";
+import { mergeUnsentWrites, noteUnsentWrites } from "./unsent-writes.ts";
 
 export type HeldScopeDeps = ScopeCopyDeps & ScopeSyncDeps;
 
@@ -94,15 +95,17 @@ export class HeldScope {
 
   /** Acts on the policy, and on what sessions have found. One call at a time. Rejects with errors of the store; call it again then. */
   async update(): Promise<void> {
-    const { net, policy } = this.#deps;
+    const { clock, net, policy } = this.#deps;
     const sync = this.#sync;
     const { copy } = sync;
     const { access, current } = this;
     sync.updateNeighbours();
     if (access === "none") return this.#endStreams(new CoterieError("REFUSED", "access has ended"));
+    if (access === "read" && this.#copies.size > 1) noteUnsentWrites(copy);
     if (copy.isReady) {
-      if (access === "read" && sync.hasOrphans) this.#refill();
-      return undefined;
+      if (access === "read") return sync.hasOrphans ? this.#refill() : undefined;
+      const openSetAside = (): ScopeCopy[] => this.setAside.map((each) => this.#open(each));
+      return mergeUnsentWrites({ clock, self: net.self, sync, openSetAside });
     }
     const isPromoted = access === "write" && current !== copy && current.isReady;
     if (isPromoted || policy()!.isRecovered(net.self, copy.storeText)) return this.#keepWhatItHas();

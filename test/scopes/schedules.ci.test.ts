@@ -56,6 +56,18 @@ test("a reader that alone took them in refills, and the overwritten value return
   expect(copies[4]).toMatchObject({ access: "none", values: { "shared 0": "5000" } });
 });
 
+test("a demoted writer's unsent write merges when it may write again", async () => {
+  const steps = [...race.with(2, rule(4_000, 0, 4, "read")), rule(60_000, 0, 4, "write")];
+  const { copies } = await run({ 4: "write" }, steps);
+  expect(copies[4]).toMatchObject({ setAside: 1 });
+  expect(copies[3]).toMatchObject({ values: { "shared 0": "5000" } });
+});
+
+test("a promoted reader does not bring back the writes of a revoked member", async () => {
+  const { copies } = await run({ 2: "read", 4: "write" }, [...race, rule(60_000, 0, 2, "write")]);
+  expect(copies[2]).toMatchObject({ values: { "shared 0": "2000" }, setAside: 1 });
+});
+
 test("when the only writer is removed, a reader does not refill from an empty one", async () => {
   const steps: Step[] = [
     { atMs: 2_000, node: 0, kind: "remove", subject: 3 },

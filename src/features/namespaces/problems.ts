@@ -79,7 +79,7 @@ function* problemsOfCopy(
   for (const shown of frozen.slice(0, held.setAside.length)) {
     yield warning(
       "NAMESPACE_SET_ASIDE",
-      `${shown} was set aside: it has writes that the writers refused`,
+      `${shown} was set aside: it has writes that the writers refused${held.access === "write" ? " at the time" : "; this node's own merge if it becomes a writer again"}`,
       exportAndPurge(shown),
     );
   }

@@ -21,7 +21,9 @@ function counterOf(
   ownId: string,
 ): number {
   if (meta?.storeId !== ownId) {
-    throw new UnknownDirectory("this node's record of its files was repaired or restored");
+    throw new UnknownDirectory(
+      "this node's record of its files was replaced after a loss of write access, a repair or a restore",
+    );
   }
   const [storeId, counter] = markers[0]?.split("-") ?? [];
   if (storeId === undefined) {
