@@ -16,9 +16,9 @@ import { untilEqual } from "./network.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
 
-async function advice({ client }: DaemonProcess) {
+async function handshakeCheck({ client }: DaemonProcess) {
   const { checks } = await client.request("GET /v1/doctor");
-  return checks.find(({ name }) => name === "handshake")!.remedy;
+  return checks.find(({ name }) => name === "handshake")!.detail;
 }
 
 describe.each(["94175fe", "4a53f3e"])("%s", (release) => {
@@ -42,12 +42,12 @@ describe.each(["94175fe", "4a53f3e"])("%s", (release) => {
     await untilEqual([host, await daemonOfTest({ build, dataDir, words: await joining(host) })]);
     const stop = () => coterieJson(["down"], { dataDir });
     await stop();
-    expect(await advice(host)).toBeNull();
+    expect(await handshakeCheck(host)).toBe("no downgrade has been detected");
 
     await connected(host, await daemonOfTest({ dataDir }));
     await expect
-      .poll(() => advice(host), { timeout: 30_000 })
-      .toContain("network.handshake standard");
+      .poll(() => handshakeCheck(host), { timeout: 30_000 })
+      .toContain("support the standard handshake");
     await stop();
     if (release === "4a53f3e") await coterieJson(["downgrade", "0.2.0"], { dataDir });
     else cpSync(join(dataDir, "originals/schema-4"), dataDir, { recursive: true });

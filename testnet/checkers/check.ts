@@ -194,7 +194,7 @@ function checkShape(operation: Operation, name: ModelName, { operations }: Model
     throw historyError(
       operation.unit,
       operation.startedAt,
-      `"${operation.name}" is not an operation of a ${name}: ${known}`,
+      `"${operation.name}" is not an operation of the ${name} model: ${known}`,
     );
   }
   const isRead = operation.name === "read";

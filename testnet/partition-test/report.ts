@@ -76,8 +76,10 @@ export function roundText(at: number, round: Round): string {
     equalMs === null
       ? `never equal (${round.difference})`
       : `equal after ${ms(equalMs)} (command ${ms(healMs)}, digests ${ms(digestsMs)}, all data ${ms(round.allEqualMs!)})`;
-  const head = `${at}  ${plan.kind} ${plan.words.join(" ")}${inside}: ${took}; `;
-  const counts = `${acknowledged} writes (${countsText(round.data)}), ${unanswered} unanswered, ${subjects} subjects`;
+  const sides = plan.words.filter((word) => word !== "--silent").join(" | ");
+  const silent = plan.words.includes("--silent") ? ", silent" : "";
+  const head = `${at}  ${plan.kind} partition (nodes ${sides})${silent}${inside}: ${took}; `;
+  const counts = `${acknowledged} writes (${countsText(round.data)}), ${unanswered} unanswered, ${subjects} items checked`;
   const findings = round.findings.slice(0, 10).map((finding) => `\n   ${findingText(finding)}`);
   return `${head}${counts}${findings.join("")}`;
 }

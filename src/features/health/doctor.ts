@@ -338,10 +338,7 @@ function checkHandshake({ counters, hasNeedlessFallback }: DaemonDiagnostics): C
     );
   }
   return hasNeedlessFallback
-    ? ok(
-        "all members' versions support the standard handshake",
-        "require it, unless a member is set to legacy: coterie config set network.handshake standard",
-      )
+    ? ok("all members' versions support the standard handshake")
     : ok("no downgrade has been detected");
 }
 

@@ -179,7 +179,11 @@ export function detailLines(status: Status, { columns, now, paint }: PageLayout)
 export function statusPage(health: Health, status: Status, look: PageLayout): string[] {
   const verdict = escapeText(health.summary);
   const head = `${escapeText(status.name)}, up ${humanDuration(status.uptimeMs)}, coterie ${escapeText(status.version)}`;
-  const lastEqual = `equal to a peer ${humanAgo(status.sync.lastEqualAt, look.now)}`;
+  const { lastEqualAt } = status.sync;
+  const lastEqual =
+    lastEqualAt === null
+      ? "not yet equal to a peer"
+      : `equal to a peer ${humanAgo(lastEqualAt, look.now)}`;
   const line = (title: string, text: string): string =>
     padEnd(title, titleColumns) + escapeText(text);
   const lines = [

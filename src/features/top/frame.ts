@@ -30,7 +30,7 @@ const styles = { failed: "red", suspect: "yellow", alive: "green", offline: "dim
 const otherRows = 5;
 const nameWidthMin = 8;
 const nameWithIdWidthMin = 16;
-const statusWidths = { min: "suspect".length, max: "lacks 10 files (40.0 MiB)".length };
+const statusWidths = { min: "this node".length, max: "lacks 10 files (40.0 MiB)".length };
 const numberWidth = "1023.9 KiB/s".length;
 
 export const roomForMembers = (rows: number): number => Math.max(1, rows - otherRows);
@@ -85,7 +85,7 @@ function figures({ health, status }: Sample, rate: Rate): string[] {
 function memberColumns(sample: Sample, rate: Rate, columns: number): Column<Member>[] {
   const { health, members, peers } = sample;
   const latency = ({ self, rttMs }: Member): string =>
-    self ? "this node" : rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`;
+    self || rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`;
   const traffic = (way: "bytesIn" | "bytesOut") => (member: Member) => {
     const isPeer = ({ peerId }: Peer): boolean => peerId === member.peerId;
     const bytes = peers.some(isPeer) ? rate((one) => one.peers.find(isPeer)?.[way]) : undefined;
@@ -97,7 +97,8 @@ function memberColumns(sample: Sample, rate: Rate, columns: number): Column<Memb
     statusWidths.min,
     Math.min(statusWidths.max, Math.floor(columns * 0.3)),
   );
-  const state = ({ peerId, status, connected }: Member): string => {
+  const state = ({ peerId, self, status, connected }: Member): string => {
+    if (self) return "this node".padEnd(statusWidth);
     const standing = status === "alive" && connected ? standings.get(peerId) : undefined;
     return (standing === undefined ? status : standingText(standing)).padEnd(statusWidth);
   };

@@ -53,7 +53,7 @@ test("a healthy quiet node has no warnings", () => {
   };
   const text = statusPage({ ...fakeHealth, problems: [] }, healthy, look).join("\n");
   expect(text).not.toContain("warning");
-  expect(text).toContain("equal to a peer never");
+  expect(text).toContain("not yet equal to a peer");
 });
 
 test.each([

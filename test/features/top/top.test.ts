@@ -63,6 +63,7 @@ test("a frame begins with the verdict, and shows rates per second", () => {
   const [verdict, , figures, , ...members] = frame(now, before, layout);
   expect(verdict).toBe("All 3 members agree.");
   expect(figures).toMatch(/^CPU 1\.5 % .* 12 writes\/s$/);
+  expect(members[0]).toMatch(/^falcon +this node +- +- +-$/);
   expect(members[1]).toMatch(/^lena +alive +1\.3 ms +2\.0 KiB\/s +0 B\/s$/);
   expect(members[2]).toMatch(/^tom .* - +-$/);
 });

@@ -194,7 +194,7 @@ test.each([
   ['{"process": 1, "type": "ok", "f": "read"}', "which it has not begun"],
   [
     '{"process": 1, "type": "invoke", "f": "increment"}',
-    "not an operation of a register: read, write",
+    "not an operation of the register model: read, write",
   ],
   ['{"process": 1, "type": "invoke", "f": "cas", "value": 3}', "must be a pair"],
 ])("a line that is no event of the model is refused: %s", (line, problem) => {
