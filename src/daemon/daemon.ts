@@ -295,6 +295,7 @@ class RunningNode {
     );
     this.#started.push({ name: "private namespaces", stop: () => node.scopes.close() });
     this.#started.push({ name: "node", stop: () => node.stop() });
+    node.scopes.needs.setKnown(false);
     node.start();
     this.#replica = node;
     const { members, membership } = node;
@@ -363,6 +364,7 @@ class RunningNode {
       },
     });
     this.#started.push({ name: "features", stop: () => features.stop() });
+    node.scopes.needs.setKnown(true);
     this.#started.push({
       name: "check for losses",
       stop: async () => {

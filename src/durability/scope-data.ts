@@ -74,8 +74,7 @@ function nameOf(scopes: Scopes, { id }: HeldScope): string {
 /** Of a sharded scope, a copy that is about to be handed off does not count: it may be handed to this node. */
 function holdersOf(scopes: Scopes, policy: Policy | undefined): Map<PeerId, string> {
   if (policy === undefined) return new Map();
-  const isKept = (peer: PeerId): boolean =>
-    policy.sharding === undefined || policy.joined.get(peer)?.keepsCopy === true;
+  const isKept = (peer: PeerId): boolean => policy.sharding === undefined || policy.isKeptBy(peer);
   const all = [...policy.holders().filter(isKept), ...scopes.placer.chosen(policy)];
   const others = all.filter((peer) => peer !== scopes.self);
   return new Map(others.map((peer) => [peer, policy.copies.get(peer)?.store ?? ""]));

@@ -11,6 +11,8 @@ type CommandFileOptions = {
   readonly list: string;
   readonly schema: TSchema;
   readonly log: Log;
+  /** Called after each change, even one that failed halfway. */
+  readonly onChange?: () => void;
 };
 
 type NamedSettings<Entry> = { readonly name: string; readonly settings: Omit<Entry, "name"> };
@@ -57,7 +59,7 @@ export class CommandFile<Entry extends { readonly name: string }> {
       const hint = "repair or remove the file, and restart the daemon";
       throw new CoterieError("BAD_DATA_DIR", this.#problem, { hint });
     }
-    return this.#changes.run(work);
+    return this.#changes.run(work).finally(this.#options.onChange);
   }
 
   /** Resolves when no change is being made. */

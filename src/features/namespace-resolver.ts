@@ -119,6 +119,17 @@ export function findBound(
 export const isBound = (context: ResolverContext, { id, genesis }: Policy): boolean =>
   findBound(context, { name: genesis.name, idStart: id }) !== undefined;
 
+/** True if the text names this namespace here. While a name is ambiguous, it refers to the copies that this node has. */
+export function refersTo(context: ResolverContext, text: string, policy: Policy): boolean {
+  const name = parsePrivateName(text);
+  if (name === undefined || !hasName(policy, name)) return false;
+  try {
+    return findBound(context, name)?.id === policy.id;
+  } catch {
+    return context.node.scopes.get(policy.id) !== undefined;
+  }
+}
+
 /** False if such requests for a sharded namespace go to another member. */
 export function answersHere(
   { node: { scopes } }: Pick<ResolverContext, "node">,

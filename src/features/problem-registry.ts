@@ -158,8 +158,8 @@ export const problemRegistry = {
   },
   HOOK_FAILING: {
     severity: "warning",
-    meaning: "A hook's command is failing.",
-    fix: "Run the command by hand, or read its output in `coterie logs`.",
+    meaning: "A hook's command is failing, or the hook cannot read its namespace.",
+    fix: "Run the command by hand, or read its output in `coterie logs`. For a namespace, `coterie status` says what is missing.",
   },
   JOBS_UNAVAILABLE: {
     severity: "warning",

@@ -1,6 +1,7 @@
 /** Keeps what this node says in `sys` about its copies true. Others find the holders of a scope by it. */
 import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
+import type { CopyNeeds } from "./copy-needs.ts";
 import type { HeldScope } from "./held-scope.ts";
 import type { Policies, PolicyWrite } from "./policies.ts";
 import type { ScopeCopy } from "./scope-copy.ts";
@@ -10,6 +11,7 @@ type CopyAnnouncerDeps = {
   readonly log: Log;
   readonly self: PeerId;
   readonly policies: Policies;
+  readonly needs: CopyNeeds;
   readonly held: () => readonly HeldScope[];
 };
 
@@ -53,15 +55,17 @@ export class CopyAnnouncer {
   }
 
   #missing(): PolicyWrite[] {
-    const { self, policies, held } = this.#deps;
+    const { self, policies, needs, held } = this.#deps;
     const own = policies.registersOf(self);
     const purged = own.filter(({ name }) => name === "copy");
     const wanted = new Map<string, PolicyWrite["fields"]>();
     for (const { scope } of purged) wanted.set(scope, { state: "none" });
     const geneses: PolicyWrite[] = [];
     for (const { id: scope, sync } of held()) {
-      wanted.set(scope, copyFields(sync.copy));
-      const genesis = policies.get(scope)?.genesis;
+      const policy = policies.get(scope);
+      const needed = policy !== undefined && needs.has(policy);
+      wanted.set(scope, { ...copyFields(sync.copy), ...(needed && { needed }) });
+      const genesis = policy?.genesis;
       // missing after a crash while the scope was created, or after a repair
       if (genesis?.creator === self) geneses.push({ scope, name: "genesis", fields: genesis });
     }

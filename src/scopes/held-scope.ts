@@ -33,6 +33,11 @@ const copyMoved = (): CoterieError =>
 
 export class HeldScope {
   readonly id: ScopeId;
+  /**
+   * False for a copy that this process has made, until a backup or a full export reads it.
+   * @internal
+   */
+  mayBeInBackup = false;
   readonly #deps: HeldScopeDeps;
   /** In ascending order; opened on demand. */
   readonly #copies = new Map<number, ScopeCopy | undefined>();

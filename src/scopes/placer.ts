@@ -6,6 +6,8 @@ import { Alarm } from "../core/alarm.ts";
 import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, Metrics, PeerId, ScopeStores } from "../core/ports.ts";
 import type { MemberList } from "../membership/members.ts";
+import type { CopyNeeds } from "./copy-needs.ts";
+import type { Downtimes } from "./downtimes.ts";
 import type { ScopeId } from "./genesis.ts";
 import type { HeldScope } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
@@ -20,6 +22,10 @@ type PlacerDeps = {
   readonly self: PeerId;
   readonly members: MemberList;
   readonly policies: Policies;
+  /** @internal */
+  readonly needs: CopyNeeds;
+  /** @internal */
+  readonly downtimes: Downtimes;
   readonly stores: ScopeStores;
   readonly held: ReadonlyMap<ScopeId, HeldScope>;
   readonly take: (policy: Policy) => void;
@@ -33,7 +39,6 @@ const recheckMs = 3_000;
 
 export class Placer implements PlacementFacts {
   readonly #deps: PlacerDeps;
-  readonly #downSinceMs = new Map<PeerId, number>();
   readonly #leaving = new Set<ScopeId>();
   readonly #alarm: Alarm;
   #isStopped = false;
@@ -50,14 +55,9 @@ export class Placer implements PlacementFacts {
 
   readonly isDown = (peer: PeerId): boolean => this.#deps.members.isDown(peer);
 
-  /** A failure counts from when this process noticed it. */
-  readonly downForMs = (peer: PeerId): number => {
-    const { clock, members } = this.#deps;
-    if (!members.isDown(peer)) return 0;
-    const noticedMs = clock.monotonicMs() - (this.#downSinceMs.get(peer) ?? Infinity);
-    const { offlineSince = Infinity } = members.get(peer, clock.wallMs()) ?? {};
-    return Math.max(0, noticedMs, clock.wallMs() - offlineSince);
-  };
+  /** After a start, an earlier failure counts only once the failure detector has confirmed it. */
+  readonly downForMs = (peer: PeerId): number =>
+    this.isDown(peer) ? this.#deps.downtimes.totalMs(peer) : 0;
 
   isDraining(peer: PeerId): boolean {
     return this.#deps.policies.offerRegister(peer, "drain")?.["on"] === true;
@@ -73,11 +73,7 @@ export class Placer implements PlacementFacts {
   }
 
   onMembers(peers: readonly PeerId[]): void {
-    const { clock, members } = this.#deps;
-    for (const peer of peers) {
-      if (!members.isDown(peer)) this.#downSinceMs.delete(peer);
-      else if (!this.#downSinceMs.has(peer)) this.#downSinceMs.set(peer, clock.monotonicMs());
-    }
+    this.#deps.downtimes.onMembers(peers);
   }
 
   updateSoon(delayMs = settleMs): void {
@@ -90,14 +86,18 @@ export class Placer implements PlacementFacts {
   }
 
   #update(): void {
-    const { policies, self } = this.#deps;
+    const { downtimes, policies, self } = this.#deps;
     const sharded = policies.all().filter((policy) => policy.rankedWriters.includes(self));
+    const holders = new Set(
+      policies.all().flatMap((each) => (each.sharding ? each.holders() : [])),
+    );
+    downtimes.save(downtimes.peers().filter((peer) => holders.has(peer)));
     if (sharded.length === 0) return;
     this.#attempt(this.#offer());
     for (const policy of sharded) this.#attempt(this.#place(policy));
     const isAwaited = (peer: PeerId): boolean =>
       sharded.some(({ sharding }) => this.downForMs(peer) < sharding!.replaceAfterMs);
-    if (this.#downSinceMs.keys().some(isAwaited)) this.updateSoon(recheckMs);
+    if (downtimes.peers().filter(this.isDown).some(isAwaited)) this.updateSoon(recheckMs);
     else if (this.offerOf(self)?.hasRoom === false) this.updateSoon(scopeLimits.roomCheckMs);
   }
 
@@ -124,16 +124,16 @@ export class Placer implements PlacementFacts {
   }
 
   async #place(policy: Policy): Promise<void> {
-    const { held, members, self, take } = this.#deps;
+    const { held, members, needs, self, take } = this.#deps;
     const chosen = this.chosen(policy);
-    const isKept = policy.joined.get(self)?.keepsCopy === true;
+    const isKept = policy.joined.get(self)?.keepsCopy === true || needs.has(policy);
     const isSource = (peer: PeerId): boolean =>
       policy.isReadyWriter(peer) && members.status(peer) === "alive";
     const copy = held.get(policy.id);
     if (isKept || chosen.includes(self)) {
       const canFill = policy.holders().some((peer) => peer !== self && isSource(peer));
       if (copy === undefined && canFill && this.#hasRoom) take(policy);
-    } else if (copy !== undefined && !this.#leaving.has(policy.id)) {
+    } else if (copy !== undefined && needs.areKnown && !this.#leaving.has(policy.id)) {
       const isReplaced = chosen.length === policy.sharding!.copies && chosen.every(isSource);
       if (isReplaced && this.offerOf(self) !== undefined) await this.#leave(copy, chosen);
     }

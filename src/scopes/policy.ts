@@ -59,6 +59,11 @@ export class Policy {
   readonly copies = new Map<PeerId, CopyRecord>();
   /** The members that have joined a sharded scope, which does not mean that they hold it. */
   readonly joined = new Map<PeerId, { readonly keepsCopy: boolean }>();
+  /**
+   * The holders on which a hook or a schedule needs the copy.
+   * @internal
+   */
+  readonly neededOn = new Set<PeerId>();
   /** The rules and settings that are in force, by name. */
   readonly inForce = new Map<string, PolicyRegister>();
   /** @internal The earliest removal by a manager. */
@@ -150,6 +155,14 @@ export class Policy {
     return [...this.copies.keys()].filter((peer) => this.#roster.isMember(peer)).toSorted();
   }
 
+  /**
+   * True if the member keeps a copy of a sharded scope even if it is not chosen.
+   * @internal
+   */
+  isKeptBy(peer: PeerId): boolean {
+    return this.joined.get(peer)?.keepsCopy === true || this.neededOn.has(peer);
+  }
+
   isReadyWriter(peer: PeerId): boolean {
     return this.copies.get(peer)?.isReady === true && this.accessOf(peer) === "write";
   }
@@ -229,7 +242,8 @@ export class Policy {
     if (rule !== undefined) this.rules.set(text, { rule, access });
   }
 
-  #setCopy(holder: PeerId, { state, store, collects }: PolicyRegister["fields"]): void {
+  #setCopy(holder: PeerId, { state, store, collects, needed }: PolicyRegister["fields"]): void {
+    if (needed === true) this.neededOn.add(holder);
     if (collects === true) this.#collecting.add(holder);
     if (typeof store === "string") this.copies.set(holder, { isReady: state === "ready", store });
   }

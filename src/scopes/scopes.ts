@@ -4,12 +4,14 @@
  */
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { toHex } from "../core/hex.ts";
-import type { Net, PeerId } from "../core/ports.ts";
+import type { Net, PeerId, Store } from "../core/ports.ts";
 import type { MemberList } from "../membership/members.ts";
 import type { Replication } from "../state/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { Roster } from "../trust/roster.ts";
 import { CopyAnnouncer, copyFields } from "./copy-announcer.ts";
+import { CopyNeeds } from "./copy-needs.ts";
+import { Downtimes } from "./downtimes.ts";
 import { genesisOf, type ScopeId, scopeIdOf } from "./genesis.ts";
 import { HeldScope, type HeldScopeDeps } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
@@ -26,6 +28,8 @@ export type ScopesDeps = Omit<HeldScopeDeps, OfOneScope> & {
   readonly net: Net;
   /** The public state. */
   readonly state: State;
+  /** @internal */
+  readonly store: Store;
   readonly replication: Replication;
   readonly roster: Roster;
   readonly members: MemberList;
@@ -48,6 +52,10 @@ export class Scopes {
   readonly remover: Remover;
   readonly policies: Policies;
   readonly placer: Placer;
+  /** @internal */
+  readonly needs: CopyNeeds;
+  /** @internal */
+  readonly downtimes: Downtimes;
   readonly #deps: ScopesDeps;
   readonly #streams: ScopeStreams;
   readonly #announcer: CopyAnnouncer;
@@ -64,11 +72,21 @@ export class Scopes {
     const onChange = (): void => this.#updateSoon();
     const self = (this.self = deps.net.self);
     const policies = (this.policies = new Policies({ ...deps, self, onChange }));
-    this.#announcer = new CopyAnnouncer({ ...deps, self, policies, held: () => this.held() });
+    const needs = (this.needs = new CopyNeeds(self, onChange));
+    this.downtimes = new Downtimes(deps);
+    this.#announcer = new CopyAnnouncer({
+      ...deps,
+      self,
+      policies,
+      needs,
+      held: () => this.held(),
+    });
     this.placer = new Placer({
       ...deps,
       self,
       policies,
+      needs,
+      downtimes: this.downtimes,
       held: this.#held,
       take: (policy) => this.#take(policy),
       drop: (id) => this.purge(id),
@@ -95,10 +113,11 @@ export class Scopes {
         this.#updateSoon();
       }),
     ];
+    this.downtimes.start();
     this.#streams.start();
     for (const [id, found] of Map.groupBy(stores.list(), ({ scope }) => scope)) {
       const generations = found.map(({ generation }) => generation);
-      this.#hold(id, generations);
+      this.#hold(id, generations).mayBeInBackup = true;
     }
     this.#updateSoon();
   }

@@ -12,7 +12,12 @@ import { scopeLimits } from "../../src/scopes/limits.ts";
 import { rulePrefix } from "../../src/scopes/policy.ts";
 import { bySuite } from "../support/suite.ts";
 
-async function startSharded(seed: number, count: number, latencyMs: number) {
+async function startSharded(
+  seed: number,
+  count: number,
+  latencyMs: number,
+  replaceAfterMs = 2_000,
+) {
   const prng = new Prng(seed);
   const time = new VirtualTime(prng.fork("ties"));
   const wires = new Wires(time, prng.fork("wires"), new Trace(undefined), latencyMs);
@@ -25,7 +30,7 @@ async function startSharded(seed: number, count: number, latencyMs: number) {
   await pass(5_000);
   const created = scopesOf(nodes[0]!).create("m", [
     { name: `${rulePrefix}all`, fields: { access: "write" } },
-    { name: "copies", fields: { count: 3, replaceAfterMs: 2_000 } },
+    { name: "copies", fields: { count: 3, replaceAfterMs } },
   ]);
   await pass(60_000);
   const { id } = await created;
@@ -115,4 +120,55 @@ test("after a failed handoff, a copy stays ready for as long as it tried", async
   expect(holders()).toHaveLength(nodes.length);
   expect(changesMs).toHaveLength(3);
   expect(changesMs[2]! - changesMs[1]!).toBeGreaterThanOrEqual(scopeLimits.handoffMs);
+});
+
+test("no copy leaves before the features have said what they need", async () => {
+  const { pass, scopesOf, holders } = await startSharded(1, 4, 5);
+  const { needs, placer } = scopesOf(holders()[0]!);
+  needs.setKnown(false);
+  void placer.setDraining(true);
+  await pass(30_000);
+  expect(holders()).toHaveLength(4);
+  needs.setKnown(true);
+  await pass(30_000);
+  expect(holders()).toHaveLength(3);
+});
+
+test("a holder's downtime adds up over restarts, without the time for which the observer was off", async () => {
+  const { nodes, pass, scopesOf, holders } = await startSharded(1, 4, 5, 200_000);
+  const spare = nodes.find((node) => !holders().includes(node))!;
+  const crashed = holders()[0]!;
+  const restart = async (offMs: number): Promise<void> => {
+    spare.crash("kill");
+    await pass(offMs);
+    spare.start();
+  };
+  crashed.crash("kill");
+  await pass(100_000);
+  await restart(300_000);
+  await pass(80_000);
+  expect(holders()).not.toContain(spare);
+  await restart(1_000);
+  await pass(120_000);
+  expect(holders()).toContain(spare);
+
+  crashed.start();
+  await pass(60_000);
+  await restart(1_000);
+  expect(scopesOf(spare).downtimes.totalMs(crashed.peer)).toBe(0);
+});
+
+test("after a long time off, a node gives offline holders a minute to return", async () => {
+  const { nodes, pass, holders } = await startSharded(1, 4, 5, 200_000);
+  const spare = nodes.find((node) => !holders().includes(node))!;
+  const offline = holders()[0]!;
+  void offline.process!.node.membership.goOffline();
+  await pass(2_000);
+  for (const node of [offline, spare]) node.crash("kill");
+  await pass(300_000);
+  spare.start();
+  await pass(50_000);
+  expect(holders()).not.toContain(spare);
+  await pass(20_000);
+  expect(holders()).toContain(spare);
 });

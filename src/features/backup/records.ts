@@ -44,6 +44,7 @@ const nodeFiles = [
 export async function* backupRecords(context: BackupContext): AsyncGenerator<BackupRecord, void> {
   const { clock, config, daemon, identity, network, paths, state } = context;
   const scopes = context.node.scopes.held();
+  for (const held of scopes) held.mayBeInBackup = true;
   const { lastSync } = readRecency(state.signed);
   const info = {
     version,

@@ -39,6 +39,7 @@ export function nodeSources(
     ) {
       return { namespace, reason: "other members keep it; export it on one of them" };
     }
+    held.mayBeInBackup = true;
     try {
       return { ...open(`@${genesis.name}.${id}`), shownAs: namespace };
     } catch (error) {

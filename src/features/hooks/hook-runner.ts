@@ -7,6 +7,7 @@ import { metaKey } from "../../state/tables.ts";
 import type { FeatureContext } from "../feature.ts";
 import { createReader, type EventReader } from "./event-reader.ts";
 import { hookLimits } from "./limits.ts";
+import { obstacleOf } from "./obstacle.ts";
 import type { Hook, HookSettings } from "./routes.ts";
 
 export type HookDefinition = {
@@ -67,7 +68,7 @@ export class HookRunner {
       lastRunAt: this.#lastRunAt ?? null,
       lastRunMs: this.#lastRunMs ?? null,
       failures: this.#failures,
-      problem: this.#problem ?? null,
+      problem: this.#obstacle() ?? this.#problem ?? null,
     };
   }
 
@@ -100,9 +101,23 @@ export class HookRunner {
         this.#failures = 0;
         this.#problem = undefined;
       } catch (error) {
-        if (!signal.aborted) await this.#pauseAfter(error, signal);
+        if (signal.aborted) return;
+        if (this.#obstacle() === undefined) await this.#pauseAfter(error, signal);
+        else await this.#waitForNamespace(signal);
       }
     }
+  }
+
+  #obstacle(): string | undefined {
+    return obstacleOf(this.#context, this.settings)?.message;
+  }
+
+  /** The command is not at fault, so the hook continues without a back-off, and no problem remains. */
+  async #waitForNamespace(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#context;
+    log.warn("a hook cannot read its namespace", { hook: this.name, reason: this.#obstacle() });
+    while (!signal.aborted && this.#obstacle() !== undefined)
+      await clock.sleep(hookLimits.retryMs, signal).catch(() => undefined); // the daemon stops
   }
 
   async #pauseAfter(failure: unknown, signal: AbortSignal): Promise<void> {

@@ -4,6 +4,8 @@ import { CommandName } from "../../api/command-settings.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import { checkProgram } from "../../host/process/run-command.ts";
+import type { CopyNeed } from "../../scopes/copy-needs.ts";
+import type { Policy } from "../../scopes/policy.ts";
 import { CommandFile } from "../command-file.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
 import { feature as folders } from "../folders/index.ts";
@@ -11,8 +13,9 @@ import { type Problem, warning } from "../problem.ts";
 import { fileProblems } from "../reporting.ts";
 import { HookRunner, readPosition, removePosition } from "./hook-runner.ts";
 import { hookLimits } from "./limits.ts";
+import { obstacleOf } from "./obstacle.ts";
 import { type Hook, type HookRequest, HookSettings } from "./routes.ts";
-import { openNamespace } from "../namespace-resolver.ts";
+import { openNamespace, refersTo } from "../namespace-resolver.ts";
 
 const HooksFile = Type.Object({
   version: Type.Literal(1),
@@ -38,6 +41,7 @@ export class Hooks {
       list: "hooks",
       schema: HooksFile,
       log: context.log,
+      onChange: context.node.scopes.needs.onChange,
     });
   }
 
@@ -59,11 +63,22 @@ export class Hooks {
     return [...this.#runners.values()].map((runner) => runner.view());
   }
 
+  needsOf(policy: Policy): CopyNeed[] {
+    return [...this.#runners.values()]
+      .filter(({ settings }) => refersTo(this.#context, settings.namespace ?? "", policy))
+      .map(({ name }) => ({ user: `hook ${name}`, removal: removalOf(name) }));
+  }
+
   get problems(): Problem[] {
-    const fix = "run its command by hand; to see its output, run: coterie logs";
-    const failing = this.list().flatMap(({ name, problem }) =>
-      problem === null ? [] : [warning("HOOK_FAILING", `hook ${name} is failing: ${problem}`, fix)],
-    );
+    const failing = this.list()
+      .filter(({ problem }) => problem !== null)
+      .map((hook) =>
+        warning(
+          "HOOK_FAILING",
+          `hook ${hook.name} is failing: ${hook.problem}`,
+          this.#fixFor(hook),
+        ),
+      );
     return [...fileProblems("HOOKS_UNREADABLE", this.#file.problem), ...failing];
   }
 
@@ -128,6 +143,14 @@ export class Hooks {
     return runner;
   }
 
+  #fixFor(hook: Hook): string {
+    const obstacle = obstacleOf(this.#context, hook);
+    if (obstacle === undefined)
+      return "run its command by hand; to see its output, run: coterie logs";
+    const removal = `remove the hook with: ${removalOf(hook.name)}`;
+    return obstacle.hint === undefined ? removal : `${obstacle.hint}; or ${removal}`;
+  }
+
   #checkFolder(wanted: string): void {
     if (
       apiOf(this.#context, folders)
@@ -146,6 +169,8 @@ export class Hooks {
     }
   }
 }
+
+const removalOf = (name: string): string => `coterie on rm ${name}`;
 
 function eventsOf({ event, namespace, prefix, types, topic, folderName }: HookSettings): object {
   return { event, namespace, prefix, types, topic, folderName };

@@ -14,6 +14,7 @@ export const feature: Feature = {
   async start(context) {
     const hooks = new Hooks(context);
     await hooks.start();
+    context.node.scopes.needs.add((policy) => hooks.needsOf(policy));
     return {
       routes: hookRoutes(hooks),
       status: () => ({ count: hooks.list().length, problems: messagesOf(hooks.problems) }),

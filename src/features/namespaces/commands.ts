@@ -90,7 +90,7 @@ export function namespaceCommands(namespace: Command): void {
     .command("drain")
     .summary("move this node's copies of sharded namespaces to other members")
     .description(
-      "Waits until each copy is on other members' disks and deleted here. The node takes no copies until --undo, even after a restart, and still forwards requests. Exits with 5 if some copies have nowhere to go. It then names all data that is still only on this machine.",
+      "Waits until each copy is on other members' disks and deleted here. The node takes no copies until --undo, even after a restart, and still forwards requests. Exits with 5 if some copies have nowhere to go, or a hook or schedule needs them. It then names all data that is still only on this machine.",
     )
     .option("--undo", "accept copies again")
     .examples("coterie namespace drain")

@@ -35,6 +35,10 @@ export async function drain(
   for (const { name, obstacle } of blocked) {
     out.noteUnlessJson(escapeText(`${name} stays here for now: ${call.runnable(obstacle ?? "")}`));
   }
+  for (const { name, neededBy } of state.draining ? (state.kept ?? []) : []) {
+    const reasons = ["join --keep", ...neededBy].join(", ");
+    out.noteUnlessJson(escapeText(`${name} stays here because of: ${reasons}`));
+  }
   if (blocked.length === 0)
     out.noteUnlessJson(
       state.draining ? "This node is drained." : "This node accepts copies again.",

@@ -31,6 +31,7 @@ import {
   inUse,
   type ResolverContext,
 } from "../namespace-resolver.ts";
+import { needsText } from "./placement-views.ts";
 import type { PolicyChange } from "./schema.ts";
 
 export type ManageContext = ResolverContext & Pick<FeatureContext, "admission">;
@@ -270,7 +271,8 @@ export async function purgeNamespace(
     throw new CoterieError("CONFLICT", `the copies of @${name.name} are placed automatically`, {
       hint: policy.joined.get(scopes.self)?.keepsCopy
         ? `stop keeping an extra one with: coterie namespace join ${quote(`@${name.name}`)}`
-        : `move this node's copies to others with: coterie namespace drain; --force deletes this one at once; to delete it on all members, ${removalHint(context, policy)}`,
+        : (needsText(context, policy) ??
+          `move this node's copies to others with: coterie namespace drain; --force deletes this one at once; to delete it on all members, ${removalHint(context, policy)}`),
     });
   }
   const frozen = frozenNames(held, policy);

@@ -7,23 +7,33 @@ import { lost, memberName, removalHint, stranded } from "../namespace-errors.ts"
 import { isBound, type ResolverContext } from "../namespace-resolver.ts";
 import type { Draining, Placement } from "./schema.ts";
 
-export function placementOf(context: ResolverContext, policy: Policy): Placement | null {
-  const { members, scopes } = context.node;
+/** Just after a start, a member that nobody has heard from is only suspected, but there is no reason to call it online. */
+function seemsDown({ clock, node: { members } }: ResolverContext, peer: PeerId): boolean {
+  if (members.status(peer) !== "suspect") return members.isDown(peer);
+  return members.get(peer, clock.wallMs())?.lastHeardAt === undefined;
+}
+
+export function placementOf(
+  context: ResolverContext,
+  policy: Policy,
+  isDown = (peer: PeerId): boolean => seemsDown(context, peer),
+): Placement | null {
+  const { scopes } = context.node;
   const { sharding } = policy;
   if (sharding === undefined || policy.removal !== undefined) return null;
   const chosen = scopes.placer.chosen(policy);
   const copyOf = (peer: PeerId): { readonly isReady: boolean } | undefined =>
     peer === scopes.self ? scopes.get(policy.id)?.sync.copy : policy.copies.get(peer);
   const stateOf = (peer: PeerId): Placement["members"][number]["state"] => {
-    if (members.isDown(peer)) return "down";
+    if (isDown(peer)) return "down";
     const isSurplus = chosen.length === sharding.copies && !chosen.includes(peer);
-    if (isSurplus && !policy.joined.get(peer)?.keepsCopy) return "leaving";
+    if (isSurplus && !policy.isKeptBy(peer)) return "leaving";
     return copyOf(peer)?.isReady ? "ready" : "filling";
   };
   const holders = [scopes.self, ...policy.holders()].filter(
     (peer) => copyOf(peer) !== undefined && policy.accessOf(peer) === "write",
   );
-  const isAvailable = (peer: PeerId): boolean => copyOf(peer)!.isReady && !members.isDown(peer);
+  const isAvailable = (peer: PeerId): boolean => copyOf(peer)!.isReady && !isDown(peer);
   const awaited = policy.strandedHolders().length > 0 || lost(context, policy) ? [] : chosen;
   return {
     copies: sharding.copies,
@@ -46,7 +56,8 @@ export function* placementProblems(context: ResolverContext) {
     const isReadable = (peer: PeerId): boolean =>
       policy.accessOf(peer) === "read" && !context.node.members.isDown(peer);
     if (policy.strandedHolders().some(isReadable)) continue; // `policyProblems` reports it
-    const placement = placementOf(context, policy)!;
+    // A start alone raises no alarm, and ends none.
+    const placement = placementOf(context, policy, (peer) => scopes.downtimes.has(peer))!;
     const name = `@${policy.genesis.name}`;
     const { available, copies, candidates } = placement;
     if (available >= copies && candidates >= copies) continue;
@@ -76,6 +87,14 @@ function remedyFor(name: string, placement: Placement): string {
   return `too few writers are online, have room and are not drained${joined}: ${candidates} of ${copies}${fewer}`;
 }
 
+/** Names the hooks and schedules that hold this node's copy, and the commands that remove them. */
+export function needsText({ node }: ResolverContext, policy: Policy): string | undefined {
+  const texts = node.scopes.needs
+    .of(policy)
+    .map(({ user, removal }) => `${user} needs this copy; remove that with: ${removal}`);
+  return texts.join("; ") || undefined;
+}
+
 export function drainingOf(context: ResolverContext): Draining {
   const { scopes } = context.node;
   const policies = scopes.held().flatMap(({ id }) => scopes.policies.get(id) ?? []);
@@ -91,7 +110,21 @@ export function drainingOf(context: ResolverContext): Draining {
         stranded(context, policy)?.hint ?? `run: coterie namespace purge ${quote(name)}`;
       return { name, obstacle: `this node may no longer write it; ${remedy}` };
     }
-    return { name, obstacle: isBlocked ? remedyFor(name, placement) : null };
+    const needs = needsText(context, policy);
+    if (isBlocked)
+      return { name, obstacle: [remedyFor(name, placement), needs].filter(Boolean).join("; ") };
+    const isReplaced = scopes.placer.chosen(policy).every((peer) => policy.isReadyWriter(peer));
+    return { name, obstacle: isReplaced ? (needs ?? null) : null };
   });
-  return { draining: scopes.placer.isDraining(scopes.self), left };
+  const kept = policies
+    .filter(({ joined, sharding }) => sharding && joined.get(scopes.self)?.keepsCopy)
+    .map((policy) => ({
+      name: `@${policy.genesis.name}`,
+      neededBy: scopes.needs.of(policy).map(({ user }) => user),
+    }));
+  return {
+    draining: scopes.placer.isDraining(scopes.self),
+    left,
+    ...(kept.length > 0 && { kept }),
+  };
 }

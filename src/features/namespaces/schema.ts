@@ -29,6 +29,11 @@ export const Draining = Type.Object(
       Type.Object({ name: Type.String(), obstacle: Type.Union([Type.String(), Type.Null()]) }),
       { description: "the sharded namespaces that this node still keeps" },
     ),
+    kept: Type.Optional(
+      Type.Array(Type.Object({ name: Type.String(), neededBy: Type.Array(Type.String()) }), {
+        description: "copies that stay because of `join --keep`, with their hooks and schedules",
+      }),
+    ),
   },
   { title: "Draining" },
 );

@@ -13,6 +13,7 @@ export const feature: Feature = {
   async start(context) {
     const schedules = new Schedules(context);
     await schedules.start();
+    context.node.scopes.needs.add((policy) => schedules.needsOf(policy));
     return {
       routes: scheduleRoutes(schedules),
       status: () => ({ count: schedules.count, problems: messagesOf(schedules.problems) }),

@@ -5,12 +5,15 @@ import { validate } from "../../api/validate.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import { checkProgram } from "../../host/process/run-command.ts";
+import type { CopyNeed } from "../../scopes/copy-needs.ts";
+import type { Policy } from "../../scopes/policy.ts";
 import { CommandFile } from "../command-file.ts";
 import type { FeatureContext } from "../feature.ts";
 import { underWay } from "../reporting.ts";
 import { type Problem, warning } from "../problem.ts";
 import { fileProblems } from "../reporting.ts";
 import { scheduleLimits } from "./limits.ts";
+import { needsCopy } from "./needs-copy.ts";
 import { type Schedule, ScheduleSettings } from "./routes.ts";
 import { claimPast, removeClaims, ScheduleRunner } from "./schedule-runner.ts";
 import { openTicks } from "./ticks.ts";
@@ -40,6 +43,7 @@ export class Schedules {
       list: "schedules",
       schema: SchedulesFile,
       log: context.log,
+      onChange: context.node.scopes.needs.onChange,
     });
   }
 
@@ -62,6 +66,12 @@ export class Schedules {
 
   list(): Schedule[] {
     return [...this.#runners.values()].map((runner) => runner.view());
+  }
+
+  needsOf(policy: Policy): CopyNeed[] {
+    return [...this.#runners.values()]
+      .filter(({ settings }) => needsCopy(this.#context, settings.command, policy))
+      .map(({ name }) => ({ user: `schedule ${name}`, removal: `coterie schedule rm ${name}` }));
   }
 
   get count(): number {
