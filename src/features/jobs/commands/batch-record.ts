@@ -14,38 +14,55 @@ import {
   rmSync,
   statSync,
 } from "node:fs";
-import { join } from "node:path";
+import { dirname, join, relative, sep } from "node:path";
 import { writeFileAtomic } from "../../../host/files.ts";
 import { hashOf } from "./job-keys.ts";
 
 /** The hashes of files, by their paths in the folder. */
 export type Hashes = Readonly<Record<string, string>>;
 
-/** `name` is the input of `--each`, or null. `key` is from job-keys.ts. */
+/** `name` is the input of `--each`, or null. Keys and tasks are from job-keys.ts. 0.5.0 wrote no optional fields, and ignores them. */
 type Line =
   | { readonly version: 1; readonly folder: string }
-  | { readonly submitted: string; readonly group: string; readonly name: string }
+  | {
+      readonly submitted: string;
+      readonly group: string;
+      readonly name: string;
+      readonly task?: string;
+    }
   | {
       readonly placed: string;
       readonly hash: string;
       readonly name: string | null;
       readonly isGood: boolean;
+      readonly task?: string;
+      /** The folder of `--each`, relative to this one. */
+      readonly each?: string;
+      /** An equal file was already there, from the user or from another task. */
+      readonly isShared?: boolean;
     }
-  | { readonly delivered: string; readonly files: Hashes };
+  | { readonly delivered: string; readonly files: Hashes; readonly task?: string }
+  | { readonly removed: string };
+type Delivered = Extract<Line, { delivered: string }>;
 type Submitted = Extract<Line, { submitted: string }>;
-type Placed = Extract<Line, { placed: string }>;
+export type Placed = Extract<Line, { placed: string }>;
 
 const recordsFolder = "batches";
 /** A record is removed after this time without use, if its folder is gone. */
 const unusedMsMax = 30 * 86_400_000;
 
 export class BatchRecord {
+  /** A real path. */
+  readonly folder: string;
+  /** By the names of the inputs. */
+  readonly lastSubmissions = new Map<string, Submitted>();
   readonly #path: string;
-  readonly #folder: string;
   readonly #submitted = new Map<string, Submitted>();
   /** By path: the last two versions, since an interruption may have left either. */
   readonly #placed = new Map<string, Placed[]>();
-  readonly #delivered = new Map<string, Hashes>();
+  readonly #delivered = new Map<string, Delivered>();
+  readonly #deliveredKeyByTask = new Map<string, string>();
+  readonly #pathsByName = new Map<string | null, Set<string>>();
   #lines = 0;
 
   /** The folder must exist. */
@@ -58,9 +75,65 @@ export class BatchRecord {
 
   private constructor(records: string, folder: string) {
     mkdirSync(records, { recursive: true, mode: 0o700 });
-    this.#folder = folder;
+    this.folder = folder;
     this.#path = join(records, `${hashOf(folder)}.jsonl`);
     for (const line of readLines(this.#path)) this.#apply(line);
+  }
+
+  get hasResults(): boolean {
+    return this.#placed.size > 0 || this.#delivered.size > 0;
+  }
+
+  get changedAtMs(): number {
+    return changedAtMs(this.#path);
+  }
+
+  /** The records of all other folders, the most recently changed first. */
+  *others(): Generator<BatchRecord> {
+    const records = dirname(this.#path);
+    const paths = readdirSync(records).map((name) => join(records, name));
+    for (const path of paths.toSorted((a, b) => changedAtMs(b) - changedAtMs(a))) {
+      const [head] = readLines(path);
+      if (head !== undefined && "folder" in head && head.folder !== this.folder)
+        yield new BatchRecord(records, head.folder);
+    }
+  }
+
+  /** Copies what another record knows of jobs, and of the given files. An interruption copies nothing. */
+  async copyFrom(other: BatchRecord, files: readonly Placed[]): Promise<void> {
+    const own = readLines(this.#path).filter((line) => !("folder" in line));
+    const lines = [
+      this.#head,
+      ...other.lastSubmissions.values(),
+      ...files,
+      ...other.#delivered.values(),
+      ...own,
+    ];
+    await writeFileAtomic(this.#path, textOf(lines));
+    for (const line of lines) this.#apply(line);
+  }
+
+  /** Moves the record of this folder's former path here. `present` are versions of files that were found in the folder. */
+  async takeOver(former: BatchRecord, present: readonly Placed[] = []): Promise<void> {
+    await this.copyFrom(former, [...former.#placed.values(), present].flat());
+    rmSync(former.#path, { force: true });
+  }
+
+  /** The last version of each file. */
+  allPlaced(): Placed[] {
+    return Array.from(this.#placed.values(), (versions) => versions.at(-1)!);
+  }
+
+  /** The last version of the file with this absolute path. */
+  placedAt(path: string): Placed | undefined {
+    return this.#placed.get(relative(this.folder, path).replaceAll(sep, "/"))?.at(-1);
+  }
+
+  /** The files whose last version is a result for this input. */
+  placedFor(name: string): Placed[] {
+    return [...(this.#pathsByName.get(name) ?? [])]
+      .flatMap((path) => this.#placed.get(path)?.at(-1) ?? [])
+      .filter((version) => version.name === name);
   }
 
   /** The group and name under which a job with this key was last submitted. */
@@ -75,11 +148,11 @@ export class BatchRecord {
 
   /** True if the job's files are all still there, and no other job has replaced one. The user may have edited them. */
   isDelivered(key: string): boolean {
-    const files = this.#delivered.get(key);
+    const files = this.#delivered.get(key)?.files;
     if (files === undefined) return false;
     return Object.entries(files).every(
       ([path, hash]) =>
-        this.#placed.get(path)?.at(-1)?.hash === hash && exists(join(this.#folder, path)),
+        this.#placed.get(path)?.at(-1)?.hash === hash && exists(join(this.folder, path)),
     );
   }
 
@@ -92,14 +165,26 @@ export class BatchRecord {
   }
 
   get #head(): Line {
-    return { version: 1, folder: this.#folder };
+    return { version: 1, folder: this.folder };
   }
 
   #apply(line: Line): void {
     this.#lines++;
-    if ("submitted" in line) this.#submitted.set(line.submitted, line);
-    else if ("delivered" in line) this.#delivered.set(line.delivered, line.files);
-    else if ("placed" in line) {
+    if ("submitted" in line) {
+      this.#submitted.set(line.submitted, line);
+      this.lastSubmissions.set(line.name, line);
+    } else if ("delivered" in line) {
+      if (line.task !== undefined) {
+        // The earlier result no longer counts, even if this one includes all its files.
+        this.#delivered.delete(this.#deliveredKeyByTask.get(line.task) ?? "");
+        this.#deliveredKeyByTask.set(line.task, line.delivered);
+      }
+      this.#delivered.set(line.delivered, line);
+    } else if ("removed" in line) {
+      this.#placed.delete(line.removed);
+    } else if ("placed" in line) {
+      const paths = this.#pathsByName.get(line.name) ?? new Set();
+      this.#pathsByName.set(line.name, paths.add(line.placed));
       const other = this.#placed.get(line.placed)?.findLast(({ hash }) => hash !== line.hash);
       this.#placed.set(line.placed, other === undefined ? [line] : [other, line]);
     }
@@ -107,7 +192,7 @@ export class BatchRecord {
 
   /** Drops the lines that later ones have outdated, once they are the majority. */
   async #compact(): Promise<void> {
-    const submitted = new Map([...this.#submitted.values()].map((line) => [line.name, line]));
+    const submitted = this.lastSubmissions;
     const size = submitted.size + 3 * this.#placed.size + this.#delivered.size;
     if (this.#lines < 1_000 + 4 * size) return;
     const delivered = [...this.#delivered].filter(([key]) => this.isDelivered(key));
@@ -115,7 +200,7 @@ export class BatchRecord {
       this.#head,
       ...submitted.values(),
       ...[...this.#placed.values()].flat(),
-      ...delivered.map(([key, files]) => ({ delivered: key, files })),
+      ...delivered.map(([, line]) => line),
     ];
     await writeFileAtomic(this.#path, textOf(lines));
   }
@@ -124,6 +209,10 @@ export class BatchRecord {
 /** A link counts, wherever it leads. */
 function exists(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+}
+
+function changedAtMs(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 }
 
 function textOf(lines: readonly Line[]): string {

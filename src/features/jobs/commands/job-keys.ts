@@ -1,8 +1,8 @@
 /** A job's key says what it computes: it is the hash of its command and of the content of its inputs. Limits and file times are no part of it. */
 import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
+import { createReadStream, realpathSync } from "node:fs";
 import { readdir, realpath, stat } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import type { Client } from "../../../client/client.ts";
 import { DataDirGuard } from "../../../host/data-dir/guard.ts";
 import { errnoOf, pathError } from "../../../host/files.ts";
@@ -19,13 +19,33 @@ export async function hashOfFile(path: string): Promise<string> {
   return hash.digest("hex").slice(0, 32);
 }
 
+/** A task is a command and the places of its inputs, as seen from `folder`. It stays the same when inputs are edited or the project moves. */
+export function taskOf({ command, inputs = [] }: JobRequest, folder: string): string {
+  const placeOf = (path: string): string =>
+    relative(folder, join(realpathSync(dirname(path)), basename(path)));
+  return hashOf([
+    command,
+    inputs.map((input) => ("path" in input ? (input.name ?? placeOf(input.path)) : input)),
+  ]);
+}
+
+/** A batch's results are no part of its keys, even if their folder is inside an input. Paths are real ones. */
+type OwnResults = { readonly folder: string; readonly isResult: (path: string) => boolean };
+
 /** Inputs that several jobs have in common are read once. Throws `BAD_FILE`. */
-export async function keysOf(client: Client, requests: readonly JobRequest[]): Promise<string[]> {
+export async function keysOf(
+  client: Client,
+  requests: readonly JobRequest[],
+  own: OwnResults,
+): Promise<string[]> {
   const guard = new DataDirGuard();
   const known = new Map<string, string>();
   const hashOfInput = async (input: NonNullable<JobRequest["inputs"]>[number]): Promise<string> => {
     if ("path" in input)
-      return hashOf([input.name ?? basename(input.path), await describe(input.path, guard, [])]);
+      return hashOf([
+        input.name ?? basename(input.path),
+        await describe(input.path, guard, own, []),
+      ]);
     if (isCid(input.share)) return input.share;
     const { shares } = await client.request("GET /v1/shares/{name}", { name: input.share });
     return hashOf([input.share, shares.map(({ root }) => root)]);
@@ -43,10 +63,11 @@ export async function keysOf(client: Client, requests: readonly JobRequest[]): P
   return keys;
 }
 
-/** It follows links, as the daemon does. What that leaves out or refuses is described as null. */
+/** It follows links, as the daemon does. What that leaves out or refuses is described as null, and a subfolder of results as undefined. */
 async function describe(
   path: string,
   guard: DataDirGuard,
+  own: OwnResults,
   above: readonly string[],
 ): Promise<unknown> {
   try {
@@ -56,9 +77,13 @@ async function describe(
     const real = await realpath(path);
     if (!found.isDirectory() || above.includes(real)) return null;
     const entries: unknown[] = [];
-    for (const name of (await readdir(path)).toSorted())
-      entries.push([name, await describe(join(path, name), guard, [...above, real])]);
-    return hashOf(entries);
+    const names = (await readdir(path)).toSorted();
+    for (const name of names.filter((each) => !own.isResult(join(real, each)))) {
+      const entry = await describe(join(path, name), guard, own, [...above, real]);
+      if (entry !== undefined) entries.push([name, entry]);
+    }
+    const hasOnlyResults = names.length > 0 && entries.length === 0;
+    return hasOnlyResults && real !== own.folder ? undefined : hashOf(entries);
   } catch (error) {
     if (errnoOf(error) === "ENOENT" || errnoOf(error) === "ELOOP") return null;
     throw pathError("read", path, error, "BAD_FILE");

@@ -79,7 +79,12 @@ async function inputOf(
   return { share: input };
 }
 
-const skippedShown = 5;
+/** Lists the first paths, and counts the rest. */
+export function pathsText(paths: readonly string[], shownMax = 5): string {
+  const shown = paths.slice(0, shownMax).map((path) => quotePath(path));
+  return shown.join(", ") + (paths.length > shownMax ? ` and ${paths.length - shownMax} more` : "");
+}
+
 /** What macOS and Windows leave in folders. */
 const fileManagerFiles = /^(?:\.DS_Store|\._.+|Thumbs\.db|desktop\.ini)$/;
 
@@ -122,12 +127,10 @@ export async function requestsOf(
     const why = whySkipped(entry, path);
     if (!entry.isDirectory() && guard.covers(path)) call.out.note(leftOutWarning(path));
     else if (why === undefined) names.push(entry.name);
-    else (skipped[why] ??= []).push(quotePath(path));
+    else (skipped[why] ??= []).push(path);
   }
-  for (const [why, paths] of Object.entries(skipped)) {
-    const more = paths.length > skippedShown ? ` and ${paths.length - skippedShown} more` : "";
-    call.out.note(`warning: skipping ${why}: ${paths.slice(0, skippedShown).join(", ")}${more}`);
-  }
+  for (const [why, paths] of Object.entries(skipped))
+    call.out.note(`warning: skipping ${why}: ${pathsText(paths)}`);
   if (names.length === 0) throw new CoterieError("BAD_REQUEST", `there are no files in ${each}`);
   return names.toSorted().map((name) => ({
     ...common,

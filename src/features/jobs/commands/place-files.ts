@@ -9,6 +9,7 @@ import { syncFolder } from "../../../host/platform/flush.ts";
 import { rename } from "../../../host/platform/rename.ts";
 import { identify } from "../../../host/process/process-tree.ts";
 import type { JobView } from "../submitter/routes.ts";
+import type { Provenance } from "./batch.ts";
 import type { BatchRecord, Hashes } from "./batch-record.ts";
 import { hashOf, hashOfFile } from "./job-keys.ts";
 
@@ -24,6 +25,8 @@ type Plan = {
   readonly files: Record<string, string>;
   readonly moves: string[];
   readonly taken: string[];
+  /** Files that were already there, with the same content. */
+  readonly equal: Set<string>;
 };
 
 const temporaryName = /^\.coterie-run-(\d+)-\w+$/;
@@ -41,7 +44,12 @@ export async function removeLeftovers(folder: string): Promise<void> {
  * Resolves with the hashes of the job's files. An equal file is no conflict, and a failed job's file gives way to any other. Rejects with
  * `BAD_FILE` if a name is taken, after it has placed the other files.
  */
-export async function placeFiles(client: Client, job: JobView, out: OutFolder): Promise<Hashes> {
+export async function placeFiles(
+  client: Client,
+  job: JobView,
+  out: OutFolder,
+  provenance?: Provenance,
+): Promise<Hashes> {
   const temporary = await mkdtemp(join(out.path, `.coterie-run-${process.pid}-`));
   try {
     const found = join(temporary, "files");
@@ -51,14 +59,20 @@ export async function placeFiles(client: Client, job: JobView, out: OutFolder): 
       query,
     });
     for await (const { result } of progress) if (result !== undefined) break;
-    const plan: Plan = { files: Object.create(null), moves: [], taken: [] };
+    const plan: Plan = { files: Object.create(null), moves: [], taken: [], equal: new Set() };
     await planFolder("", { found, job, out, plan });
     const isGood = job.state === "succeeded";
+    const isShared = (path: string, hash: string): boolean => {
+      const origin = out.record.originOf(path, hash);
+      return plan.equal.has(path) && (origin?.isShared ?? origin?.task !== provenance?.task);
+    };
     const lines = Object.entries(plan.files).map(([placed, hash]) => ({
       placed,
       hash,
       name: job.name,
       isGood,
+      ...provenance,
+      ...(isShared(placed, hash) && { isShared: true }),
     }));
     out.record.add(lines);
     for (const path of plan.moves) await rename(join(found, path), join(out.path, path));
@@ -99,6 +113,7 @@ async function planFolder(folder: string, planning: Planning, isMoved = false): 
       // A failed job must not mark a good file as its own.
       if (job.state !== "succeeded") continue;
       plan.files[path] = hash;
+      plan.equal.add(path);
       if (out.replaces === "all") plan.moves.push(path);
     } else if (hash !== "folder" && present !== "folder" && mayReplace(path, present, planning)) {
       plan.files[path] = hash;
@@ -115,7 +130,7 @@ function mayReplace(path: string, present: string, { job, out }: Planning): bool
 }
 
 /** A hash of the content, or a word such as `folder`. Undefined if nothing is there. */
-async function contentOf(path: string): Promise<string | undefined> {
+export async function contentOf(path: string): Promise<string | undefined> {
   try {
     const found = await lstat(path);
     if (found.isDirectory()) return "folder";
@@ -123,7 +138,7 @@ async function contentOf(path: string): Promise<string | undefined> {
     return found.isFile() ? await hashOfFile(path) : "special";
   } catch (error) {
     if (errnoOf(error) === "EACCES") return "unreadable";
-    if (errnoOf(error) !== "ENOENT") throw error;
+    if (errnoOf(error) !== "ENOENT" && errnoOf(error) !== "ENOTDIR") throw error;
     return undefined;
   }
 }

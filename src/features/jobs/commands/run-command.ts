@@ -18,10 +18,9 @@ import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts
 import { leftOutWarning, refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import { jobLimits } from "../limits.ts";
-import { Batch } from "./batch.ts";
 import { BatchRecord } from "./batch-record.ts";
-import { keysOf } from "./job-keys.ts";
 import { type RequestOptions, requestsOf, saveStdin } from "./job-requests.ts";
+import { openBatch } from "./open-batch.ts";
 import { type OutFolder, removeLeftovers } from "./place-files.ts";
 import { type Delivery, Waiter } from "./waiter.ts";
 import type { JobView } from "../submitter/routes.ts";
@@ -36,6 +35,7 @@ export function runCommand(command: Command): void {
     .option("--replace", "replace files of the same names in that folder")
     .option("--each <folder>", "run the command once for each file of this folder")
     .option("--resume", "with --each: run only what is missing, failed or changed")
+    .option("--only-failed", "with --resume: repeat no successful job, whatever has changed")
     .option("--label", "with --each: begin each line of output with the name of the file")
     .option("--keep-order", "with --each: print the output in the order of the files")
     .option("--cpus <n>", "CPU limit (1)", countTo(jobLimits.cpusMax))
@@ -59,6 +59,7 @@ type RunOptions = RequestOptions &
     readonly out?: string;
     readonly replace?: boolean;
     readonly resume?: boolean;
+    readonly onlyFailed?: boolean;
     readonly detach?: boolean;
   };
 
@@ -73,26 +74,46 @@ async function run(
   const folder = await openOutFolder(call, options); // before anything runs
   if (options.each === undefined)
     return await runJobs(call, requests, { ...options, folder, batch: undefined });
-  const source = await BatchRecord.open(call.dataDir, options.each, Date.now());
-  const keys = await keysOf(call.client, requests);
-  const batch = new Batch({ requests, keys, source, target: folder?.record });
+  const batch = await openBatch(call, requests, {
+    each: options.each,
+    target: folder?.record,
+    resume: options.resume === true,
+    nowMs: Date.now(),
+  });
   const resume = resumeWords(call, words, options);
-  const code = await runJobs(call, requests, { ...options, folder, batch }).catch(
+  const adviseAppending = (): void => {
+    if (!call.out.tty && !options.detach)
+      call.out.noteUnlessJson(
+        "--resume prints only the remaining output; append it to a file with >>",
+      );
+  };
+  const code = await runJobs(call, batch.requests, { ...options, folder, batch }).catch(
     (cause: unknown) => {
       const { code: reason, message, hint } = toCoterieError(call.errorToReport(cause));
+      adviseAppending();
       throw new CoterieError(reason, message, {
         hint: `${hint ? `${hint}; then ` : ""}continue with: coterie run ${resume}`,
       });
     },
   );
   const isOpen = code !== exitCodes.ok || options.detach === true;
+  if (isOpen) adviseAppending();
   // It is one line, so that it can be copied.
   if (isOpen && !call.out.json)
     call.io.stderr.write(`continue with: ${call.commandLine("run")} ${escapeText(resume)}\n`);
   return code;
 }
 
-function checkOptions({ detach, each, keepOrder, label, out, resume }: RunOptions): void {
+function checkOptions({
+  detach,
+  each,
+  keepOrder,
+  label,
+  onlyFailed,
+  out,
+  resume,
+}: RunOptions): void {
+  if (onlyFailed && !resume) throw new CoterieError("USAGE", "--only-failed needs --resume");
   if (each === undefined && (resume || label || keepOrder))
     throw new CoterieError("USAGE", "--resume, --label and --keep-order need --each");
   if (each === undefined && detach === true && out !== undefined) {
@@ -126,7 +147,12 @@ function resumeWords(call: CommandContext, words: readonly string[], options: Ru
     retries: options.retries,
     timeout: timeout && `${timeout}ms`,
   };
-  const flags = { replace: options.replace, label: options.label, "keep-order": options.keepOrder };
+  const flags = {
+    replace: options.replace,
+    label: options.label,
+    "keep-order": options.keepOrder,
+    "only-failed": options.onlyFailed,
+  };
   const given = [
     ...Object.entries(values).flatMap(([name, value]) =>
       value === undefined ? [] : [`--${name}`, `${value}`],
@@ -145,11 +171,17 @@ async function runJobs(
   const { client, out } = call;
   const { batch } = options;
   const { earlier, requests } =
-    batch && options.resume ? await batch.remaining(client) : { earlier: [], requests: all };
+    batch && options.resume
+      ? await batch.remaining(client, options.onlyFailed)
+      : { earlier: [], requests: all };
   const doneBefore = all.length - earlier.length - requests.length;
   if (options.resume)
     out.noteUnlessJson(
       `${doneBefore} done, ${earlier.length} to collect, ${requests.length} to run`,
+    );
+  if (doneBefore > 0 && options.folder === undefined && !out.tty)
+    out.noteUnlessJson(
+      `the output of ${plural(doneBefore, "finished job")} is not printed again; append to a file with >>, or leave out --resume`,
     );
   const stopped = stopSignals();
   const group = randomBytes(16).toString("hex");

@@ -1,4 +1,5 @@
 /** Waits for the jobs of one `coterie run`. Prints the output of each, and places its files, once it has ended. */
+import { join } from "node:path";
 import type { CommandContext } from "../../../cli/context.ts";
 import { plural } from "../../../cli/format.ts";
 import { ProgressLine } from "../../../cli/output.ts";
@@ -8,9 +9,11 @@ import { type ResultPart, storedParts } from "../submitter/job.ts";
 import type { JobView } from "../submitter/routes.ts";
 import type { Batch } from "./batch.ts";
 import type { Hashes } from "./batch-record.ts";
+import { pathsText } from "./job-requests.ts";
 import { limitAdvice } from "./limit-advice.ts";
 import { type OutFolder, placeFiles } from "./place-files.ts";
 import { printOutput, printStreams, waitingText } from "./print-job.ts";
+import { removeSuperseded } from "./superseded-files.ts";
 
 export type Delivery = {
   readonly batch: Batch | undefined;
@@ -132,6 +135,7 @@ export class Waiter {
     if (this.#live !== undefined) await this.#live;
     else if (!out.json) await printOutput(this.#call, job, label ? job.name! : undefined);
     const files = await this.#place(job);
+    if (job.state === "succeeded" && files !== undefined) await this.#supersede(job, files);
     const isPrinted = this.#live !== undefined || !out.json;
     const hasArrived = {
       files: this.#delivery.folder !== undefined && files !== undefined,
@@ -148,7 +152,7 @@ export class Waiter {
   /** Resolves with the files that are in the folder now, or with undefined if not all are. */
   async #place(job: JobView): Promise<Hashes | undefined> {
     const { client, out } = this.#call;
-    const { folder } = this.#delivery;
+    const { batch, folder } = this.#delivery;
     const files = job.outcome?.files;
     if (!files) return {};
     const command = this.#call.commandLine(`share get ${files.cid} -o FOLDER`);
@@ -156,13 +160,30 @@ export class Waiter {
       out.noteOnTerminal(`files: ${command}`);
       return {};
     }
-    return placeFiles(client, job, folder).catch((error: unknown) => {
+    return placeFiles(client, job, folder, batch?.provenanceOf(job)).catch((error: unknown) => {
       const { code, message } = toCoterieError(error);
       const isKeptOut = job.state !== "succeeded" && code === "BAD_FILE";
       const problem = isKeptOut ? `${message}, and a failed job replaces nothing` : message;
       out.note(`error: ${prefixOf(job)}${problem}; get its files with: ${command}`);
       return undefined;
     });
+  }
+
+  async #supersede(job: JobView, files: Hashes): Promise<void> {
+    const { batch, folder } = this.#delivery;
+    if (batch === undefined || folder === undefined) return;
+    const { task } = batch.provenanceOf(job);
+    const { removed, kept } = await removeSuperseded(folder, { name: job.name!, task, files });
+    const inFolder = (path: string): string => join(folder.path, path);
+    const { out } = this.#call;
+    if (removed.length > 0)
+      out.noteUnlessJson(
+        `${prefixOf(job)}removed files of its earlier result: ${pathsText(removed.map(inFolder))}`,
+      );
+    if (kept.length > 0)
+      out.note(
+        `warning: ${prefixOf(job)}files of an earlier result remain: ${pathsText(kept.map(inFolder), Infinity)}`,
+      );
   }
 
   async #sayWhyFailed(job: JobView): Promise<void> {

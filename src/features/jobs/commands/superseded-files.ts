@@ -1,0 +1,47 @@
+/** Deals with the files of an earlier result that the new result for the same input lacks. */
+import { realpath, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Hashes } from "./batch-record.ts";
+import { contentOf, type OutFolder } from "./place-files.ts";
+
+type Result = { readonly name: string; readonly task: string; readonly files: Hashes };
+
+/** Many file systems take names that differ in this way for one file. */
+const folded = (path: string): string => path.normalize().toLowerCase();
+
+/**
+ * Removes the unedited files that only this task wrote. The others stay, since another command for the same input may as well be a
+ * second batch that shares the folder. Resolves with the paths of both kinds.
+ */
+export async function removeSuperseded(
+  { record, replaces }: OutFolder,
+  { name, task, files }: Result,
+) {
+  const current = new Set(Object.keys(files).map(folded));
+  const removed: string[] = [];
+  const kept: string[] = [];
+  for (const { placed, task: lastTask } of record.placedFor(name)) {
+    if (Object.hasOwn(files, placed) || (replaces === "none" && lastTask !== task)) continue;
+    const path = join(record.folder, placed);
+    const content = await contentOf(path);
+    if (content === undefined) continue;
+    const origin = record.originOf(placed, content);
+    const mayRemove =
+      origin?.task === task &&
+      !origin.isShared &&
+      (replaces !== "none" || !origin.isGood) &&
+      !current.has(folded(placed));
+    (mayRemove && (await tryToRemove(path)) ? removed : kept).push(placed);
+  }
+  record.add(removed.map((path) => ({ removed: path })));
+  return { removed, kept };
+}
+
+/** A file behind a linked folder is no longer where the batch put it. */
+async function tryToRemove(path: string): Promise<boolean> {
+  if ((await realpath(dirname(path))) !== dirname(path)) return false;
+  return rm(path).then(
+    () => true,
+    () => false,
+  );
+}
