@@ -127,7 +127,8 @@ export class Node implements Replication {
   readonly #penalties: PeerPenalties;
   readonly #changeListeners = new Set<ChangeListener>();
   readonly #topicReceivers = new Map<string, TopicValidator>();
-  #writable = true;
+  /** As of the last write. Only a full disk can be seen to recover without another one. */
+#disk: "writable" | "full" | "failing" = "writable";
 
   constructor(deps: NodeDeps) {
     this.#deps = deps;
@@ -310,9 +311,9 @@ export class Node implements Replication {
     this.#penalties.penalize(peer, reason);
   }
 
-  /** False if the last write to the store failed. */
+  /** False if the disk is full, or the last write to the store failed for another reason. */
   get writable(): boolean {
-    return this.#writable;
+    return this.#disk !== "failing" && this.#deps.store.spaceProblem?.() === undefined;
   }
 
   syncStatus(): ReturnType<SyncRunner["status"]> {
@@ -427,17 +428,20 @@ export class Node implements Replication {
   }
 
   /** Called after every write to the store. */
-  #onCommit(error: CoterieError | undefined): void {
-    const { log, metrics } = this.#deps;
+  #onCommit(failure: CoterieError | undefined): void {
+    const { log, metrics, store } = this.#deps;
+    // A removal succeeds on a full disk too.
+    const diskFull = store.spaceProblem?.();
+    const error = failure ?? diskFull;
     if (error === undefined) {
-      if (!this.#writable) log.info("the store is writable again");
-      this.#writable = true;
+      if (this.#disk !== "writable") log.info("the store is writable again");
+      this.#disk = "writable";
     } else if (error.code.startsWith("STORE_")) {
       const { code, message: reason } = error;
       metrics.count(`store.${code.toLowerCase()}`);
-      if (this.#writable && code !== "STORE_LOST")
+      if (this.#disk === "writable" && code !== "STORE_LOST")
         log.error("the store is read-only", { code, reason });
-      this.#writable = false;
+      this.#disk = diskFull ? "full" : "failing";
     }
   }
 

@@ -2,6 +2,7 @@
  * Interfaces between the node and its host. `host/` implements them with libp2p, SQLite and the system clock, `test/sim` with a
  * simulated network and a virtual clock.
  */
+import type { CoterieError } from "./errors.ts";
 import type { HistogramValues } from "./histogram.ts";
 
 /** All times are in milliseconds. `wallMs` is Unix time and may jump; `monotonicMs` never decreases. */
@@ -80,6 +81,8 @@ export interface Store extends StoreReader {
   flushed(isUrgent?: boolean): Promise<void>;
   /** @internal Throws unless the store's files are still at their paths. `flushed` includes this check. */
   checkFiles?(): void;
+  /** @internal Returns `STORE_FULL` while the disk is too full for ordinary transactions. */
+  spaceProblem?(): CoterieError | undefined;
   /**
    * While the disk lags behind, a promise that resolves once it has made progress. Writers that do not wait for `flushed` wait for
    * this, or else a transaction would end up doing the disk's work on the event loop.
@@ -93,6 +96,8 @@ export interface Store extends StoreReader {
 export type TransactionOptions = {
   /** It completes writes that were acknowledged, so it may use the disk space that others must leave free. */
   readonly usesHeadroom?: boolean;
+  /** @internal The free disk space below which it is refused, see headroom.ts. */
+  readonly leavesBytes?: number;
 };
 
 /** The stores of private namespaces. A scope has one or more, numbered from 1. */

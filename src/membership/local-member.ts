@@ -5,6 +5,7 @@
  */
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import type { Identity } from "../core/identity.ts";
+import { freeingSpace } from "../core/headroom.ts";
 import type { Store } from "../core/ports.ts";
 import { metaKey } from "../state/tables.ts";
 import { membershipLimits } from "./limits.ts";
@@ -90,5 +91,5 @@ export function readIncarnation(store: Store): number {
 
 export function writeIncarnation(store: Store, incarnation: number): void {
   const row = new BinaryWriter().varint(incarnation).finish();
-  store.transaction((tx) => tx.put(incarnationKey, row));
+  store.transaction((tx) => tx.put(incarnationKey, row), freeingSpace);
 }

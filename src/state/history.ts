@@ -6,6 +6,7 @@
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { authorBytes, systemNamespaces } from "../core/ids.ts";
+import { freeingSpace } from "../core/headroom.ts";
 import type { Row, Store, StoreReader, StoreWriter } from "../core/ports.ts";
 import type { VerifiedBundle } from "./bundle.ts";
 import { type Entry, mergeClasses } from "./entry.ts";
@@ -92,7 +93,7 @@ export class History {
       this.#next = positionOf(key) + new BinaryReader(value).u32();
     }
     if (this.isOn === this.completeSinceMs < Infinity) return;
-    this.#store.transaction((tx) => (this.isOn ? putSince(tx, nowMs) : tx.remove(sinceKey)));
+    this.#store.transaction((tx) => (this.isOn ? putSince(tx, nowMs) : tx.remove(sinceKey)), freeingSpace);
   }
 
   /** Until `start`, records without limits if the last run kept a history. */
@@ -231,7 +232,7 @@ export class History {
     if (oldest === undefined) return false;
     this.#first = positionOf(oldest.key);
     const { ageMs, bytes } = this.#limits;
-    return this.#store.transaction((tx) => this.#drop(tx, this.isOn ? bytes : 0, nowMs - ageMs));
+    return this.#store.transaction((tx) => this.#drop(tx, this.isOn ? bytes : 0, nowMs - ageMs), freeingSpace);
   }
 
   #covers({ namespace, class: entryClass, type }: KeyRef): boolean {

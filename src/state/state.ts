@@ -4,10 +4,11 @@
  * clock and no connections: time, randomness and the store are passed in.
  */
 import QuickLRU from "quick-lru";
+import { followingMembers, freeingSpace } from "../core/headroom.ts";
 import { BinaryWriter, concatBytes } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
-import { nonceBytes, peerIdOf } from "../core/ids.ts";
+import { nonceBytes, peerIdOf, systemNamespaces } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type {
   IngestResult,
@@ -73,7 +74,7 @@ import { acceptedStatement, rosterNamespace } from "./statements.ts";
 import { storedStatements } from "./stored-statements.ts";
 import { lastSettledStamp, UnsharedWrites } from "./unshared-writes.ts";
 import { completeValueIndex, ValueIndexWriter } from "./value-index.ts";
-import { resolveWrites, type WriteBatch, type WriteConditions } from "./write.ts";
+import { onlyRemovals, resolveWrites, type WriteBatch, type WriteConditions } from "./write.ts";
 import { forgetFormerWriters, LocalWriter, signAndApply, type Signer } from "./writer.ts";
 
 export type StateDeps = {
@@ -345,7 +346,9 @@ export class State {
    */
   write(batches: readonly WriteBatch[], wallMs: number, isShared = true): LocalBatch[] {
     this.seal();
-    const budget = this.quota.budget(this.#own.author);
+    const diskFull = this.#store.spaceProblem?.();
+    const quota = this.quota.budget(this.#own.author);
+const budget = diskFull ? onlyRemovals(quota, diskFull) : quota;
     const { written, signed, outcomes } = this.#transact((tx, live) => {
       let stamp = this.clock.last;
       const parts = batches.map((batch) => {
@@ -359,15 +362,15 @@ export class State {
         signed: made.map((one) => one.signed),
         outcomes: made.map(({ applied }) => applied),
       };
-    });
+    }, diskFull && freeingSpace);
     this.#signings.committed++;
     this.#afterCommit(signed, outcomes);
     return written;
   }
 
   /**
-   * Adds a register's entry to the open batch, and returns its timestamp. Returns undefined if it is too large, or so near the quota that
-   * `write` has to decide. Throws errors of the store.
+   * Adds a register's entry to the open batch, and returns its timestamp. Returns undefined if it is too large, or if the quota or the disk
+   * is so full that `write` has to decide. Throws errors of the store.
    */
   writeUnsigned(
     namespace: string,
@@ -375,6 +378,7 @@ export class State {
     wallMs: number,
     isShared = true,
   ): bigint | undefined {
+    if (this.#store.spaceProblem?.() !== undefined) return undefined;
     if (!this.#open.fits(namespace, entry)) this.seal();
     const isNearQuota = this.quota.writeProblem(this.#own.author, openBatchUsageMax) !== undefined;
     if (isNearQuota || !this.#open.fits(namespace, entry)) return undefined;
@@ -499,6 +503,7 @@ export class State {
    */
   apply(bundles: readonly VerifiedBundle[], fetchedMs?: number): ApplyResult[] {
     this.seal();
+    const isSystem = bundles.every(({ header }) => systemNamespaces.includes(header.namespace));
     const { outcomes, forks, nonce } = this.#transact((tx, live) => {
       const results = bundles.map((accepted) => {
         const result = live.apply(accepted);
@@ -509,7 +514,7 @@ export class State {
       const newNonce = found.isOwn ? this.#options.random.bytes(nonceBytes) : undefined;
       if (newNonce !== undefined) tx.put(metaKeys.writer, newNonce);
       return { outcomes: results, forks: found, nonce: newNonce };
-    });
+    }, isSystem ? followingMembers : undefined);
     this.#afterCommit(bundles, outcomes);
     for (const writer of forks.searched) this.#provenForks.set(writer, true);
     if (nonce !== undefined) {
@@ -553,7 +558,8 @@ export class State {
     let index = this.#index;
     const committed = this.#store.transaction((tx) => {
       if (index?.writesTo(tx) !== true) index = new RangeIndexWriter(tx, this.#boundaries);
-      const live = this.#openWriter(tx, index);
+      // Copying deleted values into the history would use up the last of the disk.
+      const live = this.#openWriter(tx, index, options !== freeingSpace);
       const result = work(tx, live);
       live.finish();
       const forks = result.outcomes.filter(({ forked }) => forked).length;
@@ -570,11 +576,12 @@ export class State {
   #openWriter(
     tx: StoreWriter,
     index = new RangeIndexWriter(tx, this.#boundaries),
+    keepsHistory = true,
   ): LiveEntriesWriter {
     this.#index = undefined;
     this.#skipBatchNumbers(tx); // the disk may have been full at the start
     return new LiveEntriesWriter(tx, index, this.#own, (entry, stamp) => {
-      this.history.record(tx, entry, stamp);
+      if (keepsHistory) this.history.record(tx, entry, stamp);
       if (entry.revision > this.#lastSuperseded) this.#lastSuperseded = entry.revision;
       for (const listener of this.#overwriteListeners) listener(entry);
     });
@@ -642,7 +649,7 @@ export class State {
         archiveReplaced(tx, gone);
       }
       return gone;
-    });
+    }, freeingSpace);
     if (notify && removed.length > 0) this.#events?.changed(removed.map(({ keyRef }) => keyRef));
     return removed.length;
   }

@@ -90,6 +90,14 @@ export function resolveWrites(
   return { entries, refused };
 }
 
+/** The budget of a full disk. Like a quota, it does not apply to the system namespaces. */
+export function onlyRemovals(quota: Budget, refusal: CoterieError): Budget {
+  return (entry, isRemoval) => {
+    if (!isRemoval()) throw refusal;
+quota(entry, isRemoval);
+  };
+}
+
 /** A deletion of a key without a value only takes space. */
 function removesContent(
   store: StoreReader,

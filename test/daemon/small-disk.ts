@@ -4,9 +4,10 @@
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdirSync, openSync, rmSync, writeFileSync, writeSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, rmSync, appendFileSync, statfsSync, statSync, truncateSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
+import { freeBytesOn } from "../../src/host/files.ts";
 import type { Place } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
@@ -19,6 +20,9 @@ export type SmallDisk = Place & {
   readonly dataDir: string;
   /** Takes everything but so many bytes. */
   fill(butBytes?: number): void;
+  /** Takes or gives back space until so many bytes are free. Unlike `fill`, it never takes more on the way. */
+  leave(bytes: number): void;
+  freeBytes(): number;
   /** Gives back what `fill` took, and 4 MiB more. */
   free(): void;
   /** What is opened by its path from now on can only be read. */
@@ -58,7 +62,14 @@ export async function smallDisk(diskBytes = 32 * MiB): Promise<SmallDisk> {
   const dataDir = join(mounted, "node");
   mkdirSync(join(seenAt, dataDir), { mode: 0o700 });
   writeFileSync(filler, Buffer.alloc(ballastBytes));
+  const freeBytes = (): number => freeBytesOn(statfsSync(join(seenAt, mounted)));
   return {
+    freeBytes,
+    leave: (bytes) => {
+      const excess = freeBytes() - bytes;
+      if (excess > 0) appendFileSync(filler, Buffer.alloc(excess));
+      else truncateSync(filler, statSync(filler).size + excess);
+    },
     through,
     seenAt,
     dataDir,

@@ -4,6 +4,7 @@
  */
 import { decodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
+import { freeingSpace } from "../../core/headroom.ts";
 import type { Clock, Log, Store } from "../../core/ports.ts";
 import type { State } from "../../state/state.ts";
 import { metaKey, prefixEnd } from "../../state/tables.ts";
@@ -80,7 +81,7 @@ export class HeldVersions {
     const { log, store } = this.#deps;
     const key = metaKey(`${rowPrefix}${root}/${name}`);
     try {
-      store.transaction((tx) => (row === undefined ? tx.remove(key) : tx.put(key, row)));
+      store.transaction((tx) => (row === undefined ? tx.remove(key) : tx.put(key, row)), freeingSpace);
     } catch (error) {
       // The row then reaches the disk no later than an update of the share does.
       if (row !== undefined) store.putWithNext?.(key, row);

@@ -107,7 +107,7 @@ function ownProblems(facts: NodeFacts): Problem[] {
       failure(
         "STORE_READ_ONLY",
         "writes are refused: the disk is full or read-only",
-        "free space on the disk, or make it writable; writes resume automatically",
+        "free space on the disk, or make it writable; writes resume automatically; see what takes space with: coterie usage",
       ),
     );
   }

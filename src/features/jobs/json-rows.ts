@@ -1,5 +1,6 @@
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
+import { freeingSpace } from "../../core/headroom.ts";
 import type { Clock, Log, Store } from "../../core/ports.ts";
 import { metaKey } from "../../state/tables.ts";
 
@@ -63,12 +64,17 @@ export class RowWriter {
 
   /** If it fails, the changes stay, and so does the timer that saves them later. */
   #commit(): void {
-    this.#deps.store.transaction((tx) => {
+    const { store } = this.#deps;
+    const isNew = ([name, text]: [string, string | undefined]): boolean =>
+      text !== undefined && store.get(metaKey(name)) === undefined;
+    // On a full disk, jobs can end and be removed, but none can begin.
+    const usesHeadroom = store.spaceProblem?.() !== undefined && ![...this.#changes].some(isNew);
+    store.transaction((tx) => {
       for (const [name, text] of this.#changes) {
         if (text === undefined) tx.remove(metaKey(name));
         else tx.put(metaKey(name), encodeUtf8(text));
       }
-    });
+    }, usesHeadroom ? freeingSpace : undefined);
     this.#changes.clear();
     this.#cancelLazy?.();
     this.#cancelLazy = undefined;

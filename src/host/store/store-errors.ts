@@ -81,12 +81,12 @@ export function storeError(error: unknown, what: string): CoterieError {
   });
 }
 
-/** Throws `STORE_FULL` if less than `limits.storeHeadroomBytes` are free, and `STORE_READ_ONLY` if `file` is not writable. */
-export function checkDiskWritable(file: string): void {
-  if (freeBytesOn(statfsSync(file)) < limits.storeHeadroomBytes) {
+/** Throws `STORE_FULL` if less than `leavesBytes` are free, and `STORE_READ_ONLY` if `file` is not writable. */
+export function checkDiskWritable(file: string, leavesBytes: number = limits.storeHeadroomBytes): void {
+  if (freeBytesOn(statfsSync(file)) < leavesBytes) {
     throw new CoterieError(
       "STORE_FULL",
-      `the store is read-only: less than ${limits.storeHeadroomBytes / MiB} MiB free on its disk`,
+      `the store is read-only: less than ${leavesBytes / MiB} MiB free on its disk`,
       { hint: "free disk space; writes resume automatically" },
     );
   }

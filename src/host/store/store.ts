@@ -170,7 +170,7 @@ class DiskStore implements Store {
     if (this.#inTransaction) return work(this.#writer);
     this.#inTransaction = true;
     try {
-      if (options?.usesHeadroom !== true) this.#checkDisk();
+      if (options?.usesHeadroom !== true) this.#checkDisk(options?.leavesBytes);
       this.#limitMemtables();
       this.#rotateIfFull();
       const { removedBytes } = this.#active;
@@ -278,12 +278,22 @@ class DiskStore implements Store {
     }
   }
 
-  #checkDisk(): void {
+  spaceProblem(): CoterieError | undefined {
+    try {
+      if (this.#failure === undefined) this.#checkDisk();
+    } catch (error) {
+      // The next transaction reports any other error.
+      if (error instanceof CoterieError && error.code === "STORE_FULL") return error;
+    }
+    return undefined;
+  }
+
+  #checkDisk(leavesBytes?: number): void {
     const nowMs = systemClock.monotonicMs();
     if (nowMs < this.#writableUntilMs) return;
     this.#held.checkDatabase();
-    checkDiskWritable(this.#file);
-    this.#writableUntilMs = nowMs + diskCheckMs;
+    checkDiskWritable(this.#file, leavesBytes);
+    if (leavesBytes === undefined) this.#writableUntilMs = nowMs + diskCheckMs;
   }
 
   #append(changes: Uint8Array): void {

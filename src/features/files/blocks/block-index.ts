@@ -10,6 +10,7 @@
  * its write session (the zero count table of Deutsch and Bobrow, "An efficient, incremental, automatic garbage
  * collector", CACM 19:9, 1976). The collector skips candidates whose session is still open.
  */
+import { freeingSpace } from "../../../core/headroom.ts";
 import type { Store, StoreReader, StoreWriter } from "../../../core/ports.ts";
 import {
   type BlockRow,
@@ -110,6 +111,15 @@ export class BlockIndex {
   /** Marks a pack as indexed up to an offset. */
   markIndexed(pack: number, to: number): void {
     this.#change((tx) => this.#tally(tx, pack, 0, to));
+  }
+
+  /** @internal Records that a pack will be truncated. No live block may lie beyond `size`. */
+  markTruncated(pack: number, size: number): void {
+    this.#change((tx) => {
+      const row = { live: this.#packs.get(pack)?.live ?? 0, indexedTo: size };
+      tx.put(packKey(pack), encodePackRow(row));
+      this.#changed.set(pack, row);
+    });
   }
 
   /** Removes the rows of packs whose files are gone. */
@@ -221,10 +231,10 @@ export class BlockIndex {
     }
   }
 
-  /** Updates the cached rows of packs after the transaction is committed. */
+  /** Updates the cached rows of packs after the transaction is committed. New blocks stop long before the headroom, so all changes may use it. */
   #change(work: (tx: StoreWriter) => void): void {
     this.#changed.clear();
-    this.#store.transaction(work);
+    this.#store.transaction(work, freeingSpace);
     for (const [id, row] of this.#changed) this.#remember(id, row);
   }
 

@@ -236,7 +236,7 @@ export class GarbageCollector {
     let steps = 0;
     for (let at: number | undefined = 0; at !== undefined;) {
       const from: number = at;
-      at = await this.#steps.add(() => packs.moveLiveBlocks(pack, from));
+      at = await this.#steps.add(() => this.#moveBlocks(pack, from));
       // flushed often, so that the flush of a writer does not have to wait for a whole pack
       if (++steps % stepsPerFlush === 0) await packs.sync();
       await pause();
@@ -246,6 +246,17 @@ export class GarbageCollector {
     this.#rewriting = undefined;
     if ([...packs.sealedPacks()].some(({ id }) => id === pack)) this.#stuck.add(pack);
     return true;
+  }
+
+  async #moveBlocks(pack: number, from: number): Promise<number | undefined> {
+    const { packs } = this.#deps;
+    try {
+      return await packs.moveLiveBlocks(pack, from);
+    } catch (error) {
+      if (toCoterieError(error).code !== "STORE_FULL") throw error;
+      await packs.emptyFromEnd(pack);
+      return undefined;
+    }
   }
 
   #worstPack(garbageMin: number): number | undefined {

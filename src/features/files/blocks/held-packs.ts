@@ -8,7 +8,7 @@ import { checkHeld, type HeldFile, lostError } from "../../../host/held-file.ts"
 /** A terabyte has thousands of packs, so an unchanged folder is rarely listed. */
 const listingMs = 60_000;
 
-/** Knows which packs must be in the folder. A complete pack never changes, so only the active one has to be the same file. */
+/** Knows which packs must be in the folder. A complete pack gets no more blocks, so only the active one has to be the same file. */
 export class HeldPacks {
   active: HeldFile | undefined;
   readonly #folder: string;

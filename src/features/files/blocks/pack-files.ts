@@ -1,13 +1,13 @@
 /**
  * Pack files `<id>.pack` (id: eight hexadecimal digits) in a folder. Each is written sequentially, and only read after that
- * until it is deleted. Appends must not overlap; reads may run at any time.
+ * until it is truncated or deleted. Appends must not overlap; reads may run at any time.
  *
  * A pack consists of records: a header of 52 bytes, then the block (docs/reference/formats/storage.md, "Pack files"). There are two checks. The
  * CRC-32 of header and block finds incomplete and damaged records at 2 to 5 GB/s, cheap enough for every read. The SHA-256 proves
  * that a block matches its CID; it is computed when a block arrives and by `coterie share verify`.
  */
 import { constants } from "node:fs";
-import { type FileHandle, mkdir, open, readdir, rm, statfs } from "node:fs/promises";
+import { type FileHandle, mkdir, open, readdir, rm, statfs, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import QuickLRU from "quick-lru";
@@ -179,6 +179,12 @@ export class PackFiles {
     });
   }
 
+  /** @internal Cuts off the end of a complete pack. */
+  async truncate(id: number, size: number): Promise<void> {
+    this.#held.checkActive();
+    await withStoreErrors("truncate", this.#path(id), () => truncate(this.#path(id), size));
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#held.close();
@@ -220,7 +226,7 @@ export class PackFiles {
     if (freeBytesOn(await statfs(this.#folder)) - bytes >= headroomBytes) return;
     const reserve = headroomBytes / MiB;
     throw new CoterieError("STORE_FULL", `less than ${reserve} MiB of disk space would stay free`, {
-      hint: "free disk space, or remove shares",
+      hint: "free disk space; to see what Coterie can free, run: coterie usage",
     });
   }
 }

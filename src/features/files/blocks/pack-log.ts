@@ -7,6 +7,7 @@
 import PQueue from "p-queue";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
+import { freeingSpace } from "../../../core/headroom.ts";
 import type { Hasher, Log, Metrics, Store } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
 import {
@@ -230,6 +231,48 @@ export class PackLog {
 
   /** Copies the live blocks of a part of a pack to the current pack. Returns where to continue; undefined at the end. */
   async moveLiveBlocks(pack: number, from: number): Promise<number | undefined> {
+    const { copies, next } = await this.#readLiveBlocks(pack, from);
+    if (copies.length > 0) await this.append(copies, limits.storeHeadroomBytes);
+    return next;
+  }
+
+  /**
+   * Empties a pack on a disk that has no room for a copy of it: moves the last part, truncates the pack, and repeats.
+   * A pack with a live block that cannot be read stays as it is. No block may be collected or moved meanwhile.
+   * @internal
+   */
+  async emptyFromEnd(pack: number): Promise<void> {
+    await this.commit();
+    const parts: { from: number; blocks: number }[] = [];
+    let liveBytes = 0;
+    for (let from: number | undefined = 0; from !== undefined;) {
+      const { copies, next } = await this.#readLiveBlocks(pack, from);
+      for (const { bytes } of copies) liveBytes += recordBytes(bytes.length);
+      parts.push({ from, blocks: copies.length });
+      from = next;
+    }
+    if (liveBytes !== this.index.packs.get(pack)?.live) return;
+    for (const { from, blocks } of parts.toReversed()) {
+      const { copies } = await this.#readLiveBlocks(pack, from);
+      if (copies.length !== blocks) return;
+      if (blocks > 0) await this.append(copies, freeingSpace.leavesBytes);
+      await this.commit();
+      await this.#removals.add(() => this.#truncate(pack, from));
+    }
+  }
+
+  /** The index goes first. After a crash in between, the end is indexed again, as garbage. */
+  async #truncate(pack: number, size: number): Promise<void> {
+    const before = this.#sizes.get(pack);
+    if (before === undefined) return;
+    this.index.markTruncated(pack, size);
+    this.#sizes.set(pack, size);
+    this.#sealedBytes -= before - size;
+    await this.#deps.store.flushed();
+    await this.#files.truncate(pack, size);
+  }
+
+  async #readLiveBlocks(pack: number, from: number): Promise<{ copies: NewBlock[]; next: number | undefined }> {
     const bytes = await this.#files.read(pack, from, fileLimits.collectBytes);
     const { records, to } = scanRecords(bytes);
     const copies = records.flatMap(({ key, bytes: block, at }) => {
@@ -237,10 +280,8 @@ export class PackLog {
       if (!isSameLocation(this.find(key), place)) return [];
       return [{ key, bytes: block, links: [], epoch: undefined, from: place }];
     });
-    // a disk that is nearly full gets space back only if blocks can still be moved
-    if (copies.length > 0) await this.append(copies, limits.storeHeadroomBytes);
     const size = this.#sizes.get(pack) ?? 0;
-    return to === 0 || from + to >= size ? undefined : from + to;
+    return { copies, next: to === 0 || from + to >= size ? undefined : from + to };
   }
 
   /** Deletes packs without live blocks. Runs one after the other, so that no pack is subtracted twice. */

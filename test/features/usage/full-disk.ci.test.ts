@@ -1,0 +1,53 @@
+/** With 10 MiB left on a real file system. `COTERIE_TEST_BUILDS=db03673` fails each story. */
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { noSmallDisk } from "../../daemon/small-disk.ts";
+import { skipAllFor } from "../../support/skipping.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { crowdedNode, MiB, plant } from "./crowded-node.ts";
+
+describe("on a nearly full disk", { timeout: 120_000 }, () => {
+  skipAllFor(noSmallDisk());
+
+  test("following usage frees a share, and writes work again without a restart", async () => {
+    const { client, disk, follow, shell } = await crowdedNode();
+    await shell(`coterie share add ${plant(join(temporaryFolder(), "film"), 100 * MiB)}`);
+    disk.leave(10 * MiB);
+    await expect(shell("coterie kv put k v")).rejects.toThrow("free disk space");
+    await follow("shares/own shares", { values: { NAME: "film" } });
+    expect(disk.freeBytes()).toBeGreaterThan(109 * MiB);
+    expect((await client.request("GET /v1/status")).state.writable).toBe(true);
+    await shell("coterie kv put k v");
+  });
+
+  test("a pack is freed although what stays in it is larger than the free space", async () => {
+    const { disk, follow, log, shell } = await crowdedNode();
+    const folder = temporaryFolder();
+    const kept = plant(join(folder, "kept"), 18 * MiB);
+    await shell(`coterie share add ${plant(join(folder, "gone"), 12 * MiB)}; coterie share add ${kept}`);
+    disk.leave(10 * MiB);
+    await shell("coterie restart");
+    await follow("shares/own shares", { values: { NAME: "gone" }, leftBytes: 19 * MiB });
+    expect(disk.freeBytes()).toBeGreaterThan(21 * MiB);
+    await shell(`coterie kv put k v; coterie restart; coterie share cat kept | cmp - ${kept}`);
+    expect(log().filter(({ message }) => /pack|block/.test(message))).toEqual([]);
+  });
+
+  test("deletions pass among refused puts, and neither uses up the rest", async () => {
+    const { client, disk } = await crowdedNode();
+    const value = { type: "application/octet-stream", body: Buffer.alloc(100_000) } as const;
+    const put = (key: string) => client.request("PUT /v1/kv/{ns}/{key}", { ns: "app", key, ...value });
+    const isWritable = async () => (await client.request("GET /v1/status")).state.writable;
+    for (let key = 0; key < 20; key++) await put(`k${key}`);
+    disk.leave(10 * MiB);
+    await expect.poll(isWritable).toBe(false);
+    for (let key = 0; key < 20; key++) {
+      await Promise.all([
+        expect(put("more")).rejects.toMatchObject({ code: "STORE_FULL" }),
+        client.request("DELETE /v1/kv/{ns}/{key}", { ns: "app", key: `k${key}` }),
+      ]);
+    }
+    expect(disk.freeBytes()).toBeGreaterThan(9 * MiB);
+    expect(await isWritable()).toBe(false);
+  });
+});
