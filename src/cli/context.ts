@@ -22,6 +22,8 @@ export class CommandContext {
   readonly io: Io;
   readonly out: Output;
   readonly options: GlobalOptions;
+  /** @internal Undefined unless the command has turned to its daemon. */
+  usedClient: Client | undefined;
   #hasWarned = false;
   #hasWritten = false;
   /** Resolved once, since a daemon changes its working directory. */
@@ -47,6 +49,7 @@ export class CommandContext {
       },
       onWrite: () => (this.#hasWritten = true),
     });
+    this.usedClient = client;
     const { timeout } = this.options;
     return timeout === undefined ? client : withTimeout(client, timeout);
   }

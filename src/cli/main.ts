@@ -49,7 +49,7 @@ export async function main(
     return runProgram(root, words, io);
   };
   const code = await run().catch((error: unknown) =>
-    printError(io, explainOlderDaemon(error), {
+    printError(io, error, {
       json: hasFlag(words, "--json"),
       debug: hasFlag(words, "--debug"),
       dataDir: root.opts()["dataDir"],
@@ -162,7 +162,7 @@ async function runProgram(root: Command, words: readonly string[], io: Io): Prom
   try {
     return (await root.invocation?.run(call)) ?? exitCodes.ok;
   } catch (error) {
-    throw call.errorToReport(error);
+    throw await explainOlderDaemon(call.errorToReport(error), call.usedClient);
   } finally {
     disown();
   }

@@ -1,14 +1,16 @@
 /** During an upgrade, this command line meets a daemon of an earlier release that still runs. */
-import { CoterieError } from "../core/errors.ts";
+import type { Client } from "../client/client.ts";
+import { CoterieError, type ErrorCode, toCoterieError } from "../core/errors.ts";
 
-const hint = "to upgrade it, run: coterie down; then: coterie up";
+const restartHint = "to upgrade it, run: coterie restart";
+const stopHint = "to upgrade it, run: coterie down; then: coterie up";
 
 /** A daemon of 4c7cefb stops only at once, and refuses a request with options. */
 export const stopsOnlyAtOnce = (status: object): boolean => !("membership" in status);
 
 export function cannotRestartError(): CoterieError {
   return new CoterieError("BAD_RUNTIME", "the running daemon is too old to restart itself", {
-    hint,
+    hint: stopHint,
   });
 }
 
@@ -17,11 +19,32 @@ export function isMissingRoute(error: unknown): error is CoterieError {
   return error instanceof CoterieError && error.code === "NO_ROUTE";
 }
 
-export function explainOlderDaemon(error: unknown): unknown {
-  if (!isMissingRoute(error)) return error;
-  const message = `the running daemon may be older than this command, or lack its plugin: ${error.message}`;
-  return new CoterieError(error.code, message, {
-    hint: `to load a plugin or ${hint}`,
-    cause: error,
-  });
+/** How every release refuses an option, or a value of one, that its schemas lack. */
+const unknownOption = /unknown (?:field|query parameter) "|^(?:body|query)\S* must (?:be one of|be equal|match)/;
+/** A new setting or syntax is refused with these, and a missing field in an answer is `INTERNAL`. */
+const suspectCodes: readonly ErrorCode[] = ["NO_ROUTE", "BAD_REQUEST", "BAD_CONFIG", "INTERNAL"];
+const statusTimeoutMs = 3_000;
+
+/** Adds how to upgrade to an error that the daemon's age may have caused. Its code stays. */
+export async function explainOlderDaemon(thrown: unknown, client: Client | undefined): Promise<unknown> {
+  const { code, message, hint } = toCoterieError(thrown);
+  if (!suspectCodes.includes(code)) return thrown;
+  const explained = (text: string, advice: string) => new CoterieError(code, text, { hint: advice, cause: thrown });
+  const status = await client?.request("GET /v1/status", { timeoutMs: statusTimeoutMs }).catch(() => undefined);
+  if (status === undefined || !(await isOlder(status.version))) {
+    if (code !== "NO_ROUTE") return thrown;
+    const text = `the running daemon may be older than this command, or lack its plugin: ${message}`;
+    return explained(text, `to load a plugin or ${restartHint}`);
+  }
+  const upgrade = stopsOnlyAtOnce(status) ? stopHint : restartHint;
+  const daemon = `the running daemon (${status.version})`;
+  if (code === "NO_ROUTE") return explained(`${daemon} is too old for this command: ${message}`, upgrade);
+  if (unknownOption.test(message)) return explained(`${daemon} is too old for one of these options: ${message}`, upgrade);
+  const note = `${daemon} is older than this command; ${upgrade}`;
+  return explained(message, hint === undefined ? note : `${hint}; ${note}`);
+}
+
+async function isOlder(other: string): Promise<boolean> {
+  const { version } = await import("../host/system.ts"); // Most commands start without it.
+  return version.localeCompare(other, "en", { numeric: true }) > 0;
 }

@@ -40,7 +40,7 @@ export async function sendWrite<Result>(
     const option = unknownOptionOf(error);
     if (option === undefined) throw error;
     const message = `the running daemon is too old for the option "${option}"; nothing was written`;
-    const hint = "to upgrade it, run: coterie down; then: coterie up";
+    const hint = "to upgrade it, run: coterie restart";
     throw new CoterieError("BAD_RUNTIME", message, { hint, cause: error });
   }
 }
