@@ -1,4 +1,4 @@
-/** How to free each part of the report. test/features/usage tries the commands. */
+/** How to free each part of the report. A test fails for any command that no other test runs on a full disk. */
 import { plural } from "../../cli/format.ts";
 import { quote } from "../../host/platform/shell.ts";
 
@@ -6,18 +6,31 @@ const thenCollect = "then run: coterie share gc";
 const lowerSetting = (key: string): string =>
   `lower its limit with: coterie config set ${key} SIZE; then run: coterie restart`;
 
+const deleteWith = (command: string, operands: string) => (namespace: string) =>
+  `delete what you do not need, as with: coterie ${command} -n ${quote(namespace)} ${operands}`;
+
+/** By the type of the entries, since each command deletes only its own. */
+export const deletionAdvice = new Map([
+  ["register", deleteWith("kv del", "KEY")],
+  ["multi", deleteWith("kv del --multi", "KEY")],
+  ["record", deleteWith("record rm", "KEY")],
+  ["counter", deleteWith("counter del", "KEY")],
+  ["set", deleteWith("set rm", "NAME ELEMENT")],
+  ["log", deleteWith("log del", "NAME")],
+  ["doc", deleteWith("doc del", "KEY")],
+]);
+
 /** Names of private namespaces begin with `@`. */
 export const advice = {
-  liveData: (namespace: string) =>
-    `delete what you do not need, as with: coterie kv del -n ${quote(namespace)} KEY`,
-  readOnlyData: (namespace: string) =>
+  internalData: "Coterie maintains these entries itself",
+  ownCopy: (namespace: string) =>
     `delete this node's copy with: coterie namespace purge ${quote(namespace)}`,
   shardedData: "move this node's copies to other members with: coterie namespace drain",
   deletions: (graceDays: number) =>
     `collected after ${plural(graceDays, "day")}, once all holders have seen them`,
   markers: "deleted counters, records, logs and documents leave these for good",
   stateHistory: lowerSetting("state.historySize"),
-  storeOverhead: "free pages are released automatically",
+  storeOverhead: "free pages are released automatically, given free space of twice the data",
   setAside: (copy: string) =>
     `export what you need, then run: coterie namespace purge ${quote(copy)} --force`,
 

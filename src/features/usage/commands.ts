@@ -3,7 +3,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanBytes } from "../../cli/format.ts";
 import { usageLimits } from "./limits.ts";
 import type { Group } from "./schema.ts";
-import { groupTitle, placeNames, quotaText, totalText } from "./text.ts";
+import { groupTitle, placeNames, quotaText, totalText, withoutIdleQuotas } from "./text.ts";
 
 const nameColumns = 40;
 const sizeColumns = 10;
@@ -13,17 +13,20 @@ export function usageCommand(command: Command): void {
     .description(
       "Lists live data, deletions, history and caches for each namespace and folder, the shares and the jobs, with their quotas and how to free them. The total is that of du for the data directory and the synchronized folders. It reads all stores and lists all folders, which takes a while on a large node.",
     )
-    .examples("coterie usage", "coterie usage --json")
+    .option("--all", "also list the quotas of which less than 1% is used")
+    .examples("coterie usage", "coterie usage --all", "coterie usage --json")
     .run(usage);
 }
 
-async function usage(call: CommandContext): Promise<void> {
+async function usage(call: CommandContext, { all }: { readonly all?: boolean }): Promise<void> {
   const { client, out } = call;
   const timeoutMs = call.timeoutMs(usageLimits.timeoutMs);
   const report = await client.request("GET /v1/usage", { timeoutMs });
   if (out.json) return out.printJson(report);
-  for (const group of report.groups) await printGroup(call, group);
+  const groups = all ? report.groups : withoutIdleQuotas(report.groups);
+  for (const group of groups) await printGroup(call, group);
   await out.printWrapped(totalText(report));
+  if (!all) await out.printWrapped(call.runnable("For quotas below 1%, run: coterie usage --all"));
   for (const problem of report.uncounted) out.note(`warning: could not count ${problem}`);
 }
 

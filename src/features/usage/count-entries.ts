@@ -11,7 +11,8 @@ import { isPathKey, versionOf } from "../folders/store/versions.ts";
 import { usageLimits } from "./limits.ts";
 
 /** In bytes. `markers` are the deletions that are never collected. */
-export type Tally = Record<"live" | "deletions" | "markers" | "deletedPaths" | "history", number>;
+export type Tally = Record<Kind, number> & { readonly liveByType: Map<string, number> };
+type Kind = "live" | "deletions" | "markers" | "deletedPaths" | "history";
 
 export const emptyTally = (): Tally => ({
   live: 0,
@@ -19,6 +20,7 @@ export const emptyTally = (): Tally => ({
   markers: 0,
   deletedPaths: 0,
   history: 0,
+  liveByType: new Map(),
 });
 
 /** What a version's two rows take besides its names and its value. */
@@ -31,9 +33,11 @@ export async function countEntries(
   signal: AbortSignal,
 ): Promise<Map<string, Tally>> {
   const tallies = new Map<string, Tally>();
-  const add = (namespace: string, kind: keyof Tally, bytes: number): void => {
+  const add = (namespace: string, kind: Kind, bytes: number, type = ""): void => {
     if (!tallies.has(namespace)) tallies.set(namespace, emptyTally());
-    tallies.get(namespace)![kind] += bytes;
+const tally = tallies.get(namespace)!;
+tally[kind] += bytes;
+if (kind === "live") tally.liveByType.set(type, (tally.liveByType.get(type) ?? 0) + bytes);
   };
   const breathe = createYielder(clock);
   const last = state.revision();
@@ -41,7 +45,8 @@ export async function countEntries(
     const changes = state.changesAfter(after, usageLimits.sliceEntries);
     for (const change of changes) {
       if (change.revision > last) break;
-      add(change.keyRef.namespace, kindOf(change), change.encoded.length + bytesPerEntry);
+      const { namespace, type } = change.keyRef;
+add(namespace, kindOf(change), change.encoded.length + bytesPerEntry, type);
     }
     after = changes.at(-1)?.revision ?? last;
     await breathe();
@@ -57,7 +62,7 @@ export async function countEntries(
   return tallies;
 }
 
-function kindOf(change: Change): keyof Tally {
+function kindOf(change: Change): Kind {
   const entry = decodeEntry(change.encoded);
   if (entry.body === undefined) return isCollectable(entry) ? "deletions" : "markers";
   const isDeletedPath = isPathKey(change.keyRef) && versionOf(change).content.kind === "deleted";

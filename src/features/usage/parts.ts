@@ -4,6 +4,9 @@ import type { Group, Part, Quota } from "./schema.ts";
 export const sumOf = (parts: readonly { readonly bytes: number }[]): number =>
   parts.reduce((sum, { bytes }) => sum + bytes, 0);
 
+export const largestFirst = <T extends { readonly bytes: number }>(items: readonly T[]): T[] =>
+  items.toSorted((a, b) => b.bytes - a.bytes);
+
 export function part(
   name: string,
   bytes: number,
@@ -19,7 +22,7 @@ export function group(
   parts: readonly Part[],
   quotas: Quota[] = [],
 ): Group {
-  return { kind, name, bytes: sumOf(parts), parts: parts.filter(({ bytes }) => bytes > 0), quotas };
+  return { kind, name, bytes: sumOf(parts), parts: largestFirst(parts).filter(({ bytes }) => bytes > 0), quotas };
 }
 
 /**

@@ -8,7 +8,7 @@ import { feature as folders } from "../folders/index.ts";
 import { advice } from "./advice.ts";
 import { blockGroups } from "./block-groups.ts";
 import { folderGroup } from "./folder-group.ts";
-import { group, part, sumOf } from "./parts.ts";
+import { group, largestFirst, part, sumOf } from "./parts.ts";
 import type { Group, Part, Usage } from "./schema.ts";
 import { privateGroup, publicGroups, scopeStore, setAsideGroups } from "./state-groups.ts";
 import type { Survey } from "./survey.ts";
@@ -29,12 +29,12 @@ export async function reportUsage(context: FeatureContext, signal: AbortSignal):
     totalBytes: sumOf(groups),
     dataDir: context.paths.root,
     places: { data: bytesIn("data"), folder: bytesIn("folder"), lending: bytesIn("lending") },
-    groups: groups.filter(({ bytes, kind }) => bytes > 0 || kind === "shares"),
+    groups: largestFirst(groups).filter(({ bytes, kind }) => bytes > 0 || kind === "shares"),
     uncounted: meter.problems,
   };
 }
 
-/** The private namespaces and the folders, the largest first. */
+/** The private namespaces and the folders. */
 async function scopeGroups(survey: Survey): Promise<Group[]> {
   const { scopes } = survey.node;
   const directories = apiOf(survey, folders).directories();
@@ -46,13 +46,13 @@ async function scopeGroups(survey: Survey): Promise<Group[]> {
     for (const copy of await setAsideGroups(survey, held, policy)) groups.push(copy);
     if (held.access === "none" || scopes.get(held.id) !== held) continue;
     if (directories.some(({ id }) => id === held.id)) {
-      stores.set(held.id, await scopeStore(survey, held, policy, null));
+      stores.set(held.id, await scopeStore(survey, held, policy, () => null));
     } else groups.push(await privateGroup(survey, held, policy));
   }
   for (const each of directories) {
     groups.push(await folderGroup(survey, each, stores.get(each.id) ?? { parts: [], quotas: [] }));
   }
-  return groups.toSorted((a, b) => b.bytes - a.bytes);
+  return groups;
 }
 
 /** The log, and what the node has set aside for its user and never reads again. */

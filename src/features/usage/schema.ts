@@ -36,7 +36,7 @@ const Group = Type.Object({
   ]),
   name: Type.Union([Type.String(), Type.Null()], { description: "of a namespace or folder" }),
   bytes: Type.Integer({ minimum: 0, description: "the sum of its parts" }),
-  parts: Type.Array(Part, { description: "without empty ones" }),
+  parts: Type.Array(Part, { description: "the largest first, without empty ones" }),
   quotas: Type.Array(Quota),
 });
 export type Group = Static<typeof Group>;
@@ -49,7 +49,7 @@ export const Usage = Type.Object(
       { data: Count, folder: Count, lending: Count },
       { description: "the same bytes by place" },
     ),
-    groups: Type.Array(Group),
+    groups: Type.Array(Group, { description: "the largest first" }),
     uncounted: Type.Array(Type.String(), { description: "what could not be read, and why" }),
   },
   { title: "Usage" },

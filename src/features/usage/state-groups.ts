@@ -12,6 +12,7 @@ import type { Usage } from "../../state/usage.ts";
 import { advice } from "./advice.ts";
 import { countEntries, emptyTally, type Tally } from "./count-entries.ts";
 import { usageLimits } from "./limits.ts";
+import { privateAdvice, publicAdvice } from "./live-advice.ts";
 import { group, part, scaleToFit, sumOf } from "./parts.ts";
 import type { Group, Part, Quota } from "./schema.ts";
 import type { Survey } from "./survey.ts";
@@ -19,7 +20,7 @@ import type { Survey } from "./survey.ts";
 export async function publicGroups(survey: Survey): Promise<Group[]> {
   const { identity, meter, paths, state } = survey;
   const tallies = [...(await talliesOf(survey, state, "the public namespaces"))];
-  const bytesOf = (tally: Tally): number => Object.values(tally).reduce((a, b) => a + b);
+  const bytesOf = ({ liveByType: _, ...sizes }: Tally): number => Object.values(sizes).reduce((a, b) => a + b);
   const sum = (some: typeof tallies): number =>
     some.reduce((all, [, one]) => all + bytesOf(one), 0);
   const system = tallies.filter(([name]) => systemNamespaces.includes(name));
@@ -27,7 +28,7 @@ export async function publicGroups(survey: Survey): Promise<Group[]> {
     .filter(([name]) => !systemNamespaces.includes(name))
     .toSorted(([, a], [, b]) => bytesOf(b) - bytesOf(a));
   const listed = others.slice(0, usageLimits.namespacesMax).map(([name, tally]) => {
-    return { name, parts: entryParts(survey, name, tally, advice.liveData(name)) };
+    return { name, parts: entryParts(survey, name, tally, publicAdvice(name, tally)) };
   });
   const own = [
     part("members, shares and access rules", sum(system)),
@@ -78,14 +79,14 @@ export async function scopeStore(
   survey: Survey,
   held: HeldScope,
   policy: Policy,
-  liveAdvice: string | null,
+  liveAdvice: (tally: Tally) => string | null,
 ): Promise<{ parts: Part[]; quotas: Quota[]; historyBytes: number }> {
   const name = `@${policy.genesis.name}`;
   const { state } = held.current;
   const { quota } = state;
   const quotas = entryQuotas("quota", quota.usage(), quota.stateBytes, quota.footprintBytes.state);
   const tally = (await talliesOf(survey, state, name)).get(scopeNamespace) ?? emptyTally();
-  const estimates = entryParts(survey, name, tally, liveAdvice);
+  const estimates = entryParts(survey, name, tally, liveAdvice(tally));
   const diskBytes = await survey.meter.measure(join(survey.paths.scopes, held.id));
   const parts = estimates.map(scaleToFit(estimates, diskBytes));
   return { parts: [...parts, overhead(parts, diskBytes)], quotas, historyBytes: tally.history };
@@ -94,13 +95,11 @@ export async function scopeStore(
 export async function privateGroup(survey: Survey, held: HeldScope, policy: Policy) {
   const name = `@${policy.genesis.name}`;
   const kind = policy.sharding === undefined ? "private" : "sharded";
-  const remedies = held.access === "write" ? [advice.liveData(name)] : [advice.readOnlyData(name)];
-  if (kind === "sharded") remedies.push(`or ${advice.shardedData}`);
   const { parts, quotas, historyBytes } = await scopeStore(
     survey,
     held,
     policy,
-    remedies.join("; "),
+    (tally) => privateAdvice(held, policy, tally),
   );
   return group(kind, name, parts, [...quotas, historyQuota(survey, historyBytes)]);
 }

@@ -3,7 +3,7 @@ import { humanBytes } from "../../cli/format.ts";
 import type { Group, Part, Quota, Usage } from "./schema.ts";
 
 const kindTitles: Readonly<Record<Group["kind"], string>> = {
-  state: "Public state",
+  state: "Public store, without its namespaces",
   namespace: "Namespace",
   private: "Private namespace",
   sharded: "Sharded namespace",
@@ -31,6 +31,14 @@ export function totalText({ totalBytes, places }: Usage): string {
     ...(places.lending > 0 ? [`${humanBytes(places.lending)} in the folder for jobs`] : []),
   ];
   return `${humanBytes(totalBytes)} in total: ${shown.join(", ")}`;
+}
+
+/** Leaves out the quotas of which less than 1% is used, and groups that have nothing else. */
+export function withoutIdleQuotas(groups: readonly Group[]): Group[] {
+  const isInUse = ({ usedBytes, limitBytes }: Quota): boolean => usedBytes > 0 && 100 * usedBytes >= limitBytes;
+  return groups
+    .map((group) => ({ ...group, quotas: group.quotas.filter(isInUse) }))
+    .filter(({ parts, quotas }) => parts.length + quotas.length > 0);
 }
 
 export function quotaText({ usedBytes, limitBytes }: Quota): string {

@@ -102,6 +102,10 @@ export function testCopies(setup: () => Setup): void {
     await settled(one, name);
     await press(page, "Count again");
     await files.getByText("3.0 MiB").waitFor();
+    const quota = page.getByRole("progressbar", { name: "quota for all members", exact: true });
+    expect(await quota.count()).toBe(0);
+    await press(page, "Show idle quotas");
+    await quota.waitFor();
     expect(counts).toBe(2);
   });
 

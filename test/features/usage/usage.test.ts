@@ -1,36 +1,21 @@
-/** `coterie usage` on real daemons: its figures, its total, and the commands that it prints. */
+/** `coterie usage` on real daemons: its figures and its total. */
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, mkdirSync, readFileSync, renameSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Usage } from "../../../src/features/usage/schema.ts";
 import { lendingRefusal } from "../../../src/host/platform/refusals.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 import { needsUnix } from "../../support/skipping.ts";
 import { bySuite, slowTest } from "../../support/suite.ts";
+import { plant } from "./crowded-node.ts";
 
 const [KiB, MiB] = [2 ** 10, 2 ** 20];
 
-function plant(path: string, bytes: number): string {
-  mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, randomBytes(bytes));
-  return path;
-}
-
-/** The commands in a piece of advice, with values for their placeholders. */
-function commandsIn(advice: string, values: Readonly<Record<string, string>>) {
-  return Array.from(advice.matchAll(/: (coterie|rm) ([^;]+)/g), ([, program, words]) => {
-    const line = words!
-      .replaceAll("'", "")
-      .replaceAll(/\b[A-Z]{3,}\b/g, (word) => values[word] ?? word);
-    return { program, line };
-  });
-}
-
 async function network(names: readonly string[]) {
   const daemons = await namedDaemons(names);
-  const { run, start, stop } = daemons;
+  const { run } = daemons;
   const usage = async (node: string): Promise<Usage> =>
     JSON.parse(await run(node, "--json usage")) as Usage;
   /** `path` is the name or kind of a group and the name of a part, such as `shares/pins`. */
@@ -42,24 +27,6 @@ async function network(names: readonly string[]) {
     (await partsAt(node, path)).reduce((sum, { bytes }) => sum + bytes, 0);
   const untilOver = (node: string, path: string, bytes: number) =>
     expect.poll(() => bytesOf(node, path), { ...soon, message: path }).toBeGreaterThan(bytes);
-  /** Runs the commands in the advice for a part, and waits until the part has shrunk. */
-  const follow = async (
-    node: string,
-    path: string,
-    values: Record<string, string> = {},
-    left = 0,
-  ) => {
-    const [part] = await partsAt(node, path);
-    expect(part?.bytes, path).toBeGreaterThan(left);
-    for (const { program, line } of commandsIn(part!.advice!, values)) {
-      if (program === "rm") execFileSync("rm", line.split(" "));
-      else if (line === "restart") await stop(node).then(() => start(node));
-      else await run(node, line);
-    }
-    await expect
-      .poll(() => bytesOf(node, path), { ...soon, message: path })
-      .toBeLessThanOrEqual(left);
-  };
   /** Ann rewrites a file of the folder `notes`, so that Bob's history fills. */
   const rewrite = async (times: number, bytes: number): Promise<void> => {
     const [here, there] = [join(daemons.folder, "notes"), join(daemons.folder, "copy")];
@@ -75,11 +42,11 @@ async function network(names: readonly string[]) {
       await expect.poll(hasArrived, soon).toBe(true);
     }
   };
-  return { ...daemons, usage, partsAt, bytesOf, untilOver, follow, rewrite };
+  return { ...daemons, usage, partsAt, bytesOf, untilOver, rewrite };
 }
 
 test("each namespace has its live data, deletions and history, and its quota", async () => {
-  const { bytesOf, follow, run, usage } = await network(["ann"]);
+  const { bytesOf, run, usage } = await network(["ann"]);
   await run("ann", "namespace create @pay --quota 1MiB");
   await run("ann", "namespace create @metrics --copies 1");
   for (const ns of ["board", "@pay", "@metrics"]) {
@@ -106,10 +73,14 @@ test("each namespace has its live data, deletions and history, and its quota", a
     { usedBytes: await bytesOf("ann", "@pay/history"), limitBytes: 64 * MiB },
   ]);
   expect(await run("ann", "usage")).toMatch(
-    /^Private namespace @pay: .*\n +live data +20\.3 KiB +data directory\n.*coterie --data-dir \S+ kv del -n .?@pay/m,
+    /^Private namespace @pay: (.+\n)+ +live data +20\.3 KiB +data directory\n.*coterie --data-dir \S+ kv del -n .?@pay/m,
   );
-  await follow("ann", "board/live data", { KEY: "kept" });
-  await follow("ann", "@pay/live data", { KEY: "kept" });
+  for (const items of [groups, ...groups.map(({ parts }) => parts)]) {
+    const sizes = items.map(({ bytes }) => bytes);
+    expect(sizes).toEqual(sizes.toSorted((a, b) => b - a));
+  }
+  expect((await run("ann", "usage")).match(/\(\d+%\)/g)).toEqual(["(1%)", "(1%)"]);
+  expect(await run("ann", "usage --all")).toContain("(0%)");
 });
 
 slowTest(
@@ -128,15 +99,14 @@ slowTest(
     expect(await partsAt("ann", "notes/deleted paths")).toEqual([]);
     renameSync(join(folder, "notes", "file"), join(folder, "moved out"));
     await untilOver("ann", "notes/deleted paths", 256);
-    const [deleted] = await partsAt("ann", "notes/deleted paths");
-    await run("ann", commandsIn(deleted!.advice!, {})[0]!.line);
+await run("ann", "folder compact notes");
     expect(await partsAt("ann", "notes/deleted paths")).toEqual([]);
     expect(await partsAt("ann", "notes/deletions")).toHaveLength(1);
   },
 );
 
 slowTest(
-  "the total of a mix is that of du, and each printed command frees its part",
+  "the total of a mix is that of du",
   async ({ skip }) => {
     needsUnix("sh");
     skip(lendingRefusal !== undefined, lendingRefusal);
@@ -144,8 +114,6 @@ slowTest(
       bytesOf,
       daemons,
       folder,
-      follow,
-      output,
       rewrite,
       run,
       untilOver,
@@ -194,7 +162,7 @@ slowTest(
     const random = `head -c ${2 * MiB} /dev/urandom`;
     await run("bob", `run --out ${at("out")} -- sh -c`, `${random} > delivered`);
     await run("bob", "--json run -- sh -c", `${random} > kept; ${random}`);
-    const running = await run(
+    await run(
       "bob",
       `run -d --in ${plant(at("input"), 3 * MiB)} -- sh -c`,
       `${random} > work; sleep 600`,
@@ -237,33 +205,5 @@ slowTest(
     };
     for (const [path, size] of Object.entries(wanted))
       expect((await bytesOf("bob", path)) / MiB, path).toBeCloseTo(size, 0);
-
-    await follow("bob", "shares/pins");
-    await follow("bob", "shares/cache");
-    expect(await bytesOf("bob", "jobs/delivered results")).toBe(0);
-    await follow("bob", "shares/own shares", { NAME: "own" });
-    await follow("bob", "shares/replicas", { NAME: "replicated" });
-    await follow("bob", "jobs/undelivered results");
-    await follow("bob", "jobs/work directories");
-    await follow("bob", "jobs/inputs", { JOB: running.trim() });
-    await run("bob", "share gc");
-    expect(du(at("bob", "blocks"))).toBeLessThan(MiB);
-    await follow("bob", "jobs/input cache");
-    await follow("bob", "@denied.old-1/store");
-    await follow("bob", "@read/live data");
-    await follow("bob", "board/history", { SIZE: "0B" });
-    await follow("bob", "notes/history", { SIZE: "0B" }, 9 * MiB);
-    const holder = (await bytesOf("bob", "@sharded/live data")) > 0 ? "bob" : "ann";
-    await output(holder === "bob" ? "ann" : "bob", "namespace join @sharded");
-    await follow(holder, "@sharded/live data", { KEY: "k1" });
-    await follow("bob", "notes/files");
-    for (const name of [
-      "files from before an upgrade",
-      "dropped values",
-      "networks that were left",
-      "files from before a repair",
-    ]) {
-      await follow("bob", `other/${name}`);
-    }
   },
 );

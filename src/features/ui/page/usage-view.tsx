@@ -5,7 +5,13 @@ import { humanBytes } from "../../../cli/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
 import { usageLimits } from "../../usage/limits.ts";
 import type { Group } from "../../usage/schema.ts";
-import { groupTitle, placeNames, quotaText, totalText } from "../../usage/text.ts";
+import {
+  groupTitle,
+  placeNames,
+  quotaText,
+  totalText,
+  withoutIdleQuotas,
+} from "../../usage/text.ts";
 import { client } from "./client.ts";
 import { Button, Failure, List, Loaded, Row, Section } from "./parts.tsx";
 
@@ -17,9 +23,20 @@ export function UsageView(): JSX.Element {
 function Report({ countAgain }: { readonly countAgain: () => void }): JSX.Element {
   const { timeoutMs } = usageLimits;
   const result = useRequest((signal) => client.request("GET /v1/usage", { signal, timeoutMs }), []);
+  const [showsAll, setShowsAll] = useState(false);
+  const groups = result.reply?.groups ?? [];
+  const actions = (
+    <>
+      <Button
+        text={`${showsAll ? "Hide" : "Show"} idle quotas`}
+        act={() => setShowsAll(!showsAll)}
+      />
+      <Button text="Count again" act={countAgain} />
+    </>
+  );
   return (
     <>
-      <Section title="Disk space" actions={<Button text="Count again" act={countAgain} />}>
+      <Section title="Disk space" actions={actions}>
         <Loaded result={result} waiting="Counting...">
           {(usage) => (
             <div class="panel">
@@ -32,7 +49,7 @@ function Report({ countAgain }: { readonly countAgain: () => void }): JSX.Elemen
           )}
         </Loaded>
       </Section>
-      {result.reply?.groups.map(groupSection)}
+      {(showsAll ? groups : withoutIdleQuotas(groups)).map(groupSection)}
     </>
   );
 }
