@@ -128,7 +128,7 @@ export class Node implements Replication {
   readonly #changeListeners = new Set<ChangeListener>();
   readonly #topicReceivers = new Map<string, TopicValidator>();
   /** As of the last write. Only a full disk can be seen to recover without another one. */
-#disk: "writable" | "full" | "failing" = "writable";
+  #disk: "writable" | "full" | "failing" = "writable";
 
   constructor(deps: NodeDeps) {
     this.#deps = deps;

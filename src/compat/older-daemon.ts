@@ -20,17 +20,24 @@ export function isMissingRoute(error: unknown): error is CoterieError {
 }
 
 /** How every release refuses an option, or a value of one, that its schemas lack. */
-const unknownOption = /unknown (?:field|query parameter) "|^(?:body|query)\S* must (?:be one of|be equal|match)/;
+const unknownOption =
+  /unknown (?:field|query parameter) "|^(?:body|query)\S* must (?:be one of|be equal|match)/;
 /** A new setting or syntax is refused with these, and a missing field in an answer is `INTERNAL`. */
 const suspectCodes: readonly ErrorCode[] = ["NO_ROUTE", "BAD_REQUEST", "BAD_CONFIG", "INTERNAL"];
 const statusTimeoutMs = 3_000;
 
 /** Adds how to upgrade to an error that the daemon's age may have caused. Its code stays. */
-export async function explainOlderDaemon(thrown: unknown, client: Client | undefined): Promise<unknown> {
+export async function explainOlderDaemon(
+  thrown: unknown,
+  client: Client | undefined,
+): Promise<unknown> {
   const { code, message, hint } = toCoterieError(thrown);
   if (!suspectCodes.includes(code)) return thrown;
-  const explained = (text: string, advice: string) => new CoterieError(code, text, { hint: advice, cause: thrown });
-  const status = await client?.request("GET /v1/status", { timeoutMs: statusTimeoutMs }).catch(() => undefined);
+  const explained = (text: string, advice: string) =>
+    new CoterieError(code, text, { hint: advice, cause: thrown });
+  const status = await client
+    ?.request("GET /v1/status", { timeoutMs: statusTimeoutMs })
+    .catch(() => undefined);
   if (status === undefined || !(await isOlder(status.version))) {
     if (code !== "NO_ROUTE") return thrown;
     const text = `the running daemon may be older than this command, or lack its plugin: ${message}`;
@@ -38,8 +45,10 @@ export async function explainOlderDaemon(thrown: unknown, client: Client | undef
   }
   const upgrade = stopsOnlyAtOnce(status) ? stopHint : restartHint;
   const daemon = `the running daemon (${status.version})`;
-  if (code === "NO_ROUTE") return explained(`${daemon} is too old for this command: ${message}`, upgrade);
-  if (unknownOption.test(message)) return explained(`${daemon} is too old for one of these options: ${message}`, upgrade);
+  if (code === "NO_ROUTE")
+    return explained(`${daemon} is too old for this command: ${message}`, upgrade);
+  if (unknownOption.test(message))
+    return explained(`${daemon} is too old for one of these options: ${message}`, upgrade);
   const note = `${daemon} is older than this command; ${upgrade}`;
   return explained(message, hint === undefined ? note : `${hint}; ${note}`);
 }

@@ -93,7 +93,10 @@ export class History {
       this.#next = positionOf(key) + new BinaryReader(value).u32();
     }
     if (this.isOn === this.completeSinceMs < Infinity) return;
-    this.#store.transaction((tx) => (this.isOn ? putSince(tx, nowMs) : tx.remove(sinceKey)), freeingSpace);
+    this.#store.transaction(
+      (tx) => (this.isOn ? putSince(tx, nowMs) : tx.remove(sinceKey)),
+      freeingSpace,
+    );
   }
 
   /** Until `start`, records without limits if the last run kept a history. */
@@ -232,7 +235,10 @@ export class History {
     if (oldest === undefined) return false;
     this.#first = positionOf(oldest.key);
     const { ageMs, bytes } = this.#limits;
-    return this.#store.transaction((tx) => this.#drop(tx, this.isOn ? bytes : 0, nowMs - ageMs), freeingSpace);
+    return this.#store.transaction(
+      (tx) => this.#drop(tx, this.isOn ? bytes : 0, nowMs - ageMs),
+      freeingSpace,
+    );
   }
 
   #covers({ namespace, class: entryClass, type }: KeyRef): boolean {

@@ -348,7 +348,7 @@ export class State {
     this.seal();
     const diskFull = this.#store.spaceProblem?.();
     const quota = this.quota.budget(this.#own.author);
-const budget = diskFull ? onlyRemovals(quota, diskFull) : quota;
+    const budget = diskFull ? onlyRemovals(quota, diskFull) : quota;
     const { written, signed, outcomes } = this.#transact((tx, live) => {
       let stamp = this.clock.last;
       const parts = batches.map((batch) => {
@@ -504,17 +504,20 @@ const budget = diskFull ? onlyRemovals(quota, diskFull) : quota;
   apply(bundles: readonly VerifiedBundle[], fetchedMs?: number): ApplyResult[] {
     this.seal();
     const isSystem = bundles.every(({ header }) => systemNamespaces.includes(header.namespace));
-    const { outcomes, forks, nonce } = this.#transact((tx, live) => {
-      const results = bundles.map((accepted) => {
-        const result = live.apply(accepted);
-        this.history.recordReceived(tx, accepted, result, fetchedMs);
-        return result;
-      });
-      const found = detectForks(tx, this.#own, this.#provenForks, bundles, results);
-      const newNonce = found.isOwn ? this.#options.random.bytes(nonceBytes) : undefined;
-      if (newNonce !== undefined) tx.put(metaKeys.writer, newNonce);
-      return { outcomes: results, forks: found, nonce: newNonce };
-    }, isSystem ? followingMembers : undefined);
+    const { outcomes, forks, nonce } = this.#transact(
+      (tx, live) => {
+        const results = bundles.map((accepted) => {
+          const result = live.apply(accepted);
+          this.history.recordReceived(tx, accepted, result, fetchedMs);
+          return result;
+        });
+        const found = detectForks(tx, this.#own, this.#provenForks, bundles, results);
+        const newNonce = found.isOwn ? this.#options.random.bytes(nonceBytes) : undefined;
+        if (newNonce !== undefined) tx.put(metaKeys.writer, newNonce);
+        return { outcomes: results, forks: found, nonce: newNonce };
+      },
+      isSystem ? followingMembers : undefined,
+    );
     this.#afterCommit(bundles, outcomes);
     for (const writer of forks.searched) this.#provenForks.set(writer, true);
     if (nonce !== undefined) {

@@ -94,7 +94,7 @@ export function resolveWrites(
 export function onlyRemovals(quota: Budget, refusal: CoterieError): Budget {
   return (entry, isRemoval) => {
     if (!isRemoval()) throw refusal;
-quota(entry, isRemoval);
+    quota(entry, isRemoval);
   };
 }
 

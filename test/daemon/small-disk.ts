@@ -4,7 +4,15 @@
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdirSync, openSync, rmSync, appendFileSync, statfsSync, statSync, truncateSync, writeFileSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  rmSync,
+  statfsSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { freeBytesOn } from "../../src/host/files.ts";
@@ -20,7 +28,7 @@ export type SmallDisk = Place & {
   readonly dataDir: string;
   /** Takes everything but so many bytes. */
   fill(butBytes?: number): void;
-  /** Takes or gives back space until so many bytes are free. Unlike `fill`, it never takes more on the way. */
+  /** Resizes the disk so that so many bytes are free. Unlike `fill`, it takes no memory. */
   leave(bytes: number): void;
   freeBytes(): number;
   /** Gives back what `fill` took, and 4 MiB more. */
@@ -66,9 +74,9 @@ export async function smallDisk(diskBytes = 32 * MiB): Promise<SmallDisk> {
   return {
     freeBytes,
     leave: (bytes) => {
-      const excess = freeBytes() - bytes;
-      if (excess > 0) appendFileSync(filler, Buffer.alloc(excess));
-      else truncateSync(filler, statSync(filler).size + excess);
+      const { blocks, bsize } = statfsSync(join(seenAt, mounted));
+      const size = blocks * bsize - freeBytes() + bytes;
+      run("mount", "--options-mode", "ignore", "-o", `remount,size=${size}`, mounted);
     },
     through,
     seenAt,

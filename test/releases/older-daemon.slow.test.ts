@@ -6,19 +6,25 @@ import { temporaryFolder } from "../support/temporary-folder.ts";
 import { buildRelease, testedBuild } from "./build.ts";
 
 const newerLines = [
-  ["2b4864b", ["usage", "peers --dht", "cas ls", "ping ann --address 127.0.0.1", "share gc --cache"]],
+  [
+    "2b4864b",
+    ["usage", "peers --dht", "cas ls", "ping ann --address 127.0.0.1", "share gc --cache"],
+  ],
   ["db03673", ["config reload"]],
 ] as const;
 
-test.each(newerLines)("what %s lacks is refused with the advice to restart", async (release, lines) => {
-  const dataDir = temporaryFolder();
-  await daemonOfTest({ build: buildRelease(release), dataDir, words: ["--name", "ann"] });
-  const run = (line: string) => coterie(line.split(" "), { dataDir, build: testedBuild() });
-  await run("config set network.publicDht false");
-  for (const line of lines) {
-    const { code, err } = await run(line);
-    expect.soft(code, line).not.toBe(0);
-    expect.soft(err, line).toMatch(/the running daemon .*old.*to upgrade it, run: .* restart\n$/);
-  }
-  expect((await run("kv get missing")).err).not.toContain("upgrade");
-});
+test.each(newerLines)(
+  "what %s lacks is refused with the advice to restart",
+  async (release, lines) => {
+    const dataDir = temporaryFolder();
+    await daemonOfTest({ build: buildRelease(release), dataDir, words: ["--name", "ann"] });
+    const run = (line: string) => coterie(line.split(" "), { dataDir, build: testedBuild() });
+    await run("config set network.publicDht false");
+    for (const line of lines) {
+      const { code, err } = await run(line);
+      expect.soft(code, line).not.toBe(0);
+      expect.soft(err, line).toMatch(/the running daemon .*old.*to upgrade it, run: .* restart\n$/);
+    }
+    expect((await run("kv get missing")).err).not.toContain("upgrade");
+  },
+);

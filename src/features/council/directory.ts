@@ -5,7 +5,7 @@
 import { Check } from "typebox/schema";
 import { type Static, Type } from "typebox";
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
-import { publicKeyOf } from "../../core/ids.ts";
+import { publicKeyOf, featureNamespaces } from "../../core/ids.ts";
 import { parseJson } from "../../core/value.ts";
 import { getMultiValue, listMultiValues, multiValueWrite } from "../../crdt/multi-value.ts";
 import { ranks } from "../../trust/statement.ts";
@@ -30,7 +30,7 @@ export type Directory = {
   write(name: string, record: CouncilRecord): Promise<unknown>;
 };
 
-export const directoryNamespace = "councils";
+export const directoryNamespace = featureNamespaces.councils;
 
 export function directoryInState({
   admission,

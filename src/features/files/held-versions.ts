@@ -81,7 +81,10 @@ export class HeldVersions {
     const { log, store } = this.#deps;
     const key = metaKey(`${rowPrefix}${root}/${name}`);
     try {
-      store.transaction((tx) => (row === undefined ? tx.remove(key) : tx.put(key, row)), freeingSpace);
+      store.transaction(
+        (tx) => (row === undefined ? tx.remove(key) : tx.put(key, row)),
+        freeingSpace,
+      );
     } catch (error) {
       // The row then reaches the disk no later than an update of the share does.
       if (row !== undefined) store.putWithNext?.(key, row);

@@ -69,12 +69,15 @@ export class RowWriter {
       text !== undefined && store.get(metaKey(name)) === undefined;
     // On a full disk, jobs can end and be removed, but none can begin.
     const usesHeadroom = store.spaceProblem?.() !== undefined && ![...this.#changes].some(isNew);
-    store.transaction((tx) => {
-      for (const [name, text] of this.#changes) {
-        if (text === undefined) tx.remove(metaKey(name));
-        else tx.put(metaKey(name), encodeUtf8(text));
-      }
-    }, usesHeadroom ? freeingSpace : undefined);
+    store.transaction(
+      (tx) => {
+        for (const [name, text] of this.#changes) {
+          if (text === undefined) tx.remove(metaKey(name));
+          else tx.put(metaKey(name), encodeUtf8(text));
+        }
+      },
+      usesHeadroom ? freeingSpace : undefined,
+    );
     this.#changes.clear();
     this.#cancelLazy?.();
     this.#cancelLazy = undefined;

@@ -5,6 +5,7 @@
 import { Check } from "typebox/schema";
 import { type Static, type TSchema, Type } from "typebox";
 import { encodeUtf8 } from "../../core/codec.ts";
+import { featureNamespaces } from "../../core/ids.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { parseJsonFields } from "../../core/value.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
@@ -17,7 +18,7 @@ import { Run } from "./routes.ts";
 const RunField = Type.Pick(Run, ["startedAt", "ms", "problem"]);
 export type RunField = Static<typeof RunField>;
 
-export const schedulesNamespace = "schedules";
+export const schedulesNamespace = featureNamespaces.schedules;
 const listedMax = 1_000;
 
 type Context = Pick<FeatureContext, "identity" | "members" | "node" | "state">;

@@ -26,6 +26,10 @@ export const advice = {
   ownCopy: (namespace: string) =>
     `delete this node's copy with: coterie namespace purge ${quote(namespace)}`,
   shardedData: "move this node's copies to other members with: coterie namespace drain",
+  keptShard: (namespace: string) =>
+    `stop keeping a copy here with: coterie namespace join ${quote(namespace)}; then run: coterie namespace drain`,
+  wholeNamespace: (namespace: string) =>
+    `remove it from all members with: coterie namespace rm ${quote(namespace)}`,
   deletions: (graceDays: number) =>
     `collected after ${plural(graceDays, "day")}, once all holders have seen them`,
   markers: "deleted counters, records, logs and documents leave these for good",

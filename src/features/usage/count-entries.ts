@@ -35,9 +35,9 @@ export async function countEntries(
   const tallies = new Map<string, Tally>();
   const add = (namespace: string, kind: Kind, bytes: number, type = ""): void => {
     if (!tallies.has(namespace)) tallies.set(namespace, emptyTally());
-const tally = tallies.get(namespace)!;
-tally[kind] += bytes;
-if (kind === "live") tally.liveByType.set(type, (tally.liveByType.get(type) ?? 0) + bytes);
+    const tally = tallies.get(namespace)!;
+    tally[kind] += bytes;
+    if (kind === "live") tally.liveByType.set(type, (tally.liveByType.get(type) ?? 0) + bytes);
   };
   const breathe = createYielder(clock);
   const last = state.revision();
@@ -46,7 +46,7 @@ if (kind === "live") tally.liveByType.set(type, (tally.liveByType.get(type) ?? 0
     for (const change of changes) {
       if (change.revision > last) break;
       const { namespace, type } = change.keyRef;
-add(namespace, kindOf(change), change.encoded.length + bytesPerEntry, type);
+      add(namespace, kindOf(change), change.encoded.length + bytesPerEntry, type);
     }
     after = changes.at(-1)?.revision ?? last;
     await breathe();

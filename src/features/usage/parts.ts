@@ -22,7 +22,13 @@ export function group(
   parts: readonly Part[],
   quotas: Quota[] = [],
 ): Group {
-  return { kind, name, bytes: sumOf(parts), parts: largestFirst(parts).filter(({ bytes }) => bytes > 0), quotas };
+  return {
+    kind,
+    name,
+    bytes: sumOf(parts),
+    parts: largestFirst(parts).filter(({ bytes }) => bytes > 0),
+    quotas,
+  };
 }
 
 /**

@@ -20,7 +20,8 @@ import type { Survey } from "./survey.ts";
 export async function publicGroups(survey: Survey): Promise<Group[]> {
   const { identity, meter, paths, state } = survey;
   const tallies = [...(await talliesOf(survey, state, "the public namespaces"))];
-  const bytesOf = ({ liveByType: _, ...sizes }: Tally): number => Object.values(sizes).reduce((a, b) => a + b);
+  const bytesOf = ({ live, deletions, markers, deletedPaths, history }: Tally): number =>
+    live + deletions + markers + deletedPaths + history;
   const sum = (some: typeof tallies): number =>
     some.reduce((all, [, one]) => all + bytesOf(one), 0);
   const system = tallies.filter(([name]) => systemNamespaces.includes(name));
@@ -95,11 +96,8 @@ export async function scopeStore(
 export async function privateGroup(survey: Survey, held: HeldScope, policy: Policy) {
   const name = `@${policy.genesis.name}`;
   const kind = policy.sharding === undefined ? "private" : "sharded";
-  const { parts, quotas, historyBytes } = await scopeStore(
-    survey,
-    held,
-    policy,
-    (tally) => privateAdvice(held, policy, tally),
+  const { parts, quotas, historyBytes } = await scopeStore(survey, held, policy, (tally) =>
+    privateAdvice(held, policy, tally, survey.identity.peer),
   );
   return group(kind, name, parts, [...quotas, historyQuota(survey, historyBytes)]);
 }

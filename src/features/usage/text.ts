@@ -35,7 +35,8 @@ export function totalText({ totalBytes, places }: Usage): string {
 
 /** Leaves out the quotas of which less than 1% is used, and groups that have nothing else. */
 export function withoutIdleQuotas(groups: readonly Group[]): Group[] {
-  const isInUse = ({ usedBytes, limitBytes }: Quota): boolean => usedBytes > 0 && 100 * usedBytes >= limitBytes;
+  const isInUse = ({ usedBytes, limitBytes }: Quota): boolean =>
+    usedBytes > 0 && 100 * usedBytes >= limitBytes;
   return groups
     .map((group) => ({ ...group, quotas: group.quotas.filter(isInUse) }))
     .filter(({ parts, quotas }) => parts.length + quotas.length > 0);

@@ -82,7 +82,10 @@ export function storeError(error: unknown, what: string): CoterieError {
 }
 
 /** Throws `STORE_FULL` if less than `leavesBytes` are free, and `STORE_READ_ONLY` if `file` is not writable. */
-export function checkDiskWritable(file: string, leavesBytes: number = limits.storeHeadroomBytes): void {
+export function checkDiskWritable(
+  file: string,
+  leavesBytes: number = limits.storeHeadroomBytes,
+): void {
   if (freeBytesOn(statfsSync(file)) < leavesBytes) {
     throw new CoterieError(
       "STORE_FULL",

@@ -1,4 +1,5 @@
 /** Each command that `usage` advises, run by a shell with 10 MiB left on the disk. `COTERIE_TEST_BUILDS=db03673` fails each story. */
+import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -11,21 +12,30 @@ import { fits, triedCommands } from "./tried-commands.ts";
 
 /** Ann has space, and Bob has the small disk. */
 async function pair() {
-  const { folder, run, untilPrints } = await namedDaemons(["ann"]);
+  const { details, folder, run, untilPrints } = await namedDaemons(["ann"]);
   const { ticket } = JSON.parse(await run("ann", "--json invite --admin")) as { ticket: string };
   const bob = await crowdedNode(["--join", ticket]);
   await untilPrints("ann", "members", "bob");
   const untilBobPrints = (line: string, wanted: string) =>
     expect.poll(() => bob.shell(`coterie ${line}`), soon).toContain(wanted);
-  return { ...bob, folder, untilBobPrints, ann: run.bind(undefined, "ann") };
+  return { ...bob, details, folder, untilBobPrints, ann: run.bind(undefined, "ann") };
 }
 
 /** Each returns the commands that it has followed. */
 const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
   async types() {
     const { client, disk, follow, followed, partAt, shell } = await crowdedNode();
-    const writes = ["kv put k v", "kv put --multi k v", "record set k a=b", "counter add k 1", "set add k v", "log append k v"];
-    await shell("coterie kv put k old; coterie kv put k new; coterie council create main --voters bob");
+    const writes = [
+      "kv put k v",
+      "kv put --multi k v",
+      "record set k a=b",
+      "counter add k 1",
+      "set add k v",
+      "log append k v",
+    ];
+    await shell(
+      "coterie kv put k old; coterie kv put k new; coterie council create main --voters bob",
+    );
     for (const [index, line] of writes.entries()) await shell(`coterie ${line} -n n${index}`);
     await client.docEdit("docs", "k", [[0, 0, "text"]]);
     expect(commandsIn((await partAt("councils/live data"))!.advice!)).toEqual([]);
@@ -46,19 +56,35 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
   },
 
   async namespaces() {
-    const { ann, follow, followed, pollBytes, shell, untilBobPrints } = await pair();
-    for (const [ns, access] of [["@read", "--read bob"], ["@denied", "--write bob"], ["@own", "--write bob"], ["@sharded", "--write all --copies 2"]]) {
+    const { ann, details, follow, followed, info, pollBytes, shell, untilBobPrints } = await pair();
+    for (const [ns, access] of [
+      ["@read", "--read bob"],
+      ["@denied", "--write bob"],
+      ["@gone", "--write bob"],
+      ["@own", "--write bob"],
+    ]) {
       await ann(`namespace create ${ns} ${access}`);
       await ann(`kv put -n ${ns} k v`);
-      if (ns !== "@sharded") await untilBobPrints(`namespace join ${ns}`, "ready");
+      await untilBobPrints(`namespace join ${ns}`, "ready");
       await pollBytes(`${ns}/live data`).toBeGreaterThan(0);
     }
+    let shard = "";
+    const placeShard = async (): Promise<string> => {
+      shard = `@s${randomUUID().slice(0, 8)}`;
+      await ann(`namespace create ${shard} --write all --copies 1`);
+      await ann(`kv put -n ${shard} k v`);
+      return JSON.stringify((await details("ann", shard)).placement);
+    };
+    await expect.poll(placeShard, soon).toContain(info.peerId);
+    await pollBytes(`${shard}/live data`).toBeGreaterThan(0);
+    await shell(`coterie namespace join ${shard} --keep`);
     await ann("namespace deny @denied bob --yes");
     await follow("@denied.old-1/store");
     await follow("@read/live data", { only: "purge" });
     await follow("@own/live data", { only: "kv del", values: { KEY: "k" } });
-    await follow("@sharded/live data", { only: "drain" });
-    expect(await shell("coterie kv get -n @sharded k")).toBe("v\n");
+    await follow("@gone/live data", { only: "namespace rm", flags: "--yes" });
+    await follow(`${shard}/live data`, { only: "join|drain" });
+    expect(await shell(`coterie kv get -n ${shard} k`)).toBe("v\n");
     return followed;
   },
 
@@ -74,7 +100,9 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
     for (let time = 0; time < 5; time++) {
       const saved = readFileSync(plant(join(folder, "next"), MiB));
       renameSync(join(folder, "next"), join(here, "file"));
-      await expect.poll(() => existsSync(copy) && readFileSync(copy).equals(saved), soon).toBe(true);
+      await expect
+        .poll(() => existsSync(copy) && readFileSync(copy).equals(saved), soon)
+        .toBe(true);
     }
     rmSync(join(here, "gone"));
     await expect.poll(() => existsSync(join(copy, "../gone")), soon).toBe(false);
@@ -87,12 +115,15 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
   async shares() {
     const { ann, folder, follow, followed, pollBytes, shell, untilBobPrints } = await pair();
     const file = (name: string): string => plant(join(folder, name), 2 * MiB);
-    await ann("share add --copies 1..2", file("replicated"));
+    await ann("share add --copies 2", file("replicated"));
     await ann("share add --copies 2", file("updated"));
     for (const name of ["pinned", "cached"]) await ann("share add --copies 1..1", file(name));
     await untilBobPrints("share ls", "cached");
-    await shell(`coterie share add --copies 1..1 ${file("own")}; coterie share pin pinned; coterie share get cached -o ${folder}/got`);
+    await shell(
+      `coterie share add --copies 1..1 ${file("own")}; coterie share pin pinned; coterie share get cached -o ${folder}/got`,
+    );
     await pollBytes("shares/replicas").toBeGreaterThan(3 * MiB);
+    await ann("share add --replace --copies 1..2", join(folder, "replicated"));
     await follow("shares/pins");
     await follow("shares/cache");
     await follow("shares/own shares", { values: { NAME: "own" } });
@@ -107,8 +138,12 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
     const { follow, followed, pollBytes, shell } = await crowdedNode();
     const folder = temporaryFolder();
     const random = `head -c ${MiB} /dev/urandom`;
-    await shell(`cd ${folder}; coterie lend --to bob --unsandboxed bob --when always; coterie --json run -- sh -c '${random} > kept'`);
-    const job = await shell(`coterie run -d --in ${plant(join(folder, "input"), MiB)} -- sh -c '${random} > work; sleep 600'`);
+    await shell(
+      `cd ${folder}; coterie lend --to bob --unsandboxed bob --when always; coterie --json run -- sh -c '${random} > kept'`,
+    );
+    const job = await shell(
+      `coterie run -d --in ${plant(join(folder, "input"), MiB)} -- sh -c '${random} > work; sleep 600'`,
+    );
     await pollBytes("jobs/work directories").toBeGreaterThanOrEqual(MiB);
     await follow("jobs/undelivered results");
     await follow("jobs/work directories");
@@ -121,9 +156,14 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
 describe("on a nearly full disk", { timeout: 240_000 }, () => {
   skipAllFor(noSmallDisk());
 
-  test.each(Object.keys(stories) as (keyof typeof stories)[])("the advice for %s works", async (name) => {
-    const followed = await stories[name]();
-    const missed = triedCommands[name].filter((pattern) => !followed.some((one) => fits(one, pattern)));
-    expect(missed).toEqual([]);
-  });
+  test.each(Object.keys(stories) as (keyof typeof stories)[])(
+    "the advice for %s works",
+    async (name) => {
+      const followed = await stories[name]();
+      const missed = triedCommands[name].filter(
+        (pattern) => !followed.some((one) => fits(one, pattern)),
+      );
+      expect(missed).toEqual([]);
+    },
+  );
 });

@@ -17,6 +17,7 @@ test("each command that usage advises is run by a story", () => {
 
 test("no other file of the feature advises a command", () => {
   const folder = join(root, "src/features/usage");
-  const advises = (name: string) => /coterie (?!usage)/.test(readFileSync(join(folder, name), "utf8"));
+  const advises = (name: string) =>
+    /coterie (?!usage)/.test(readFileSync(join(folder, name), "utf8"));
   expect(readdirSync(folder).filter(advises)).toEqual(["advice.ts"]);
 });

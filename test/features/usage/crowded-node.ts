@@ -24,7 +24,7 @@ export const commandsIn = (advice: string): string[] => advice.match(/\b(coterie
 type Following = {
   /** For the placeholders in the commands. */
   readonly values?: Readonly<Record<string, string>>;
-  /** Selects one of several alternatives. */
+  /** A pattern that selects among alternatives. */
   readonly only?: string;
   readonly leftBytes?: number;
   /** What the user adds to each command, in place of answering its question. */
@@ -32,14 +32,21 @@ type Following = {
 };
 
 export async function crowdedNode(words: readonly string[] = []) {
-  const disk = await smallDisk(192 * MiB);
+  const disk = await smallDisk(8_192 * MiB);
   const build = testedBuild();
-  const daemon = await daemonOfTest({ ...disk, build, words: ["--name", "bob", ...words] });
+  // Root would run jobs as another user, and the disk's namespace has no other.
+  const through = [...disk.through!, "unshare", "--map-user=1000", "--map-group=1000"];
+  const daemon = await daemonOfTest({
+    ...disk,
+    through,
+    build,
+    words: ["--name", "bob", ...words],
+  });
   const env = { ...plainEnvironment(), COTERIE_DATA_DIR: disk.dataDir };
   /** Rejects if a command fails. */
   const shell = async (script: string): Promise<string> => {
     const program = `coterie() { "${process.execPath}" "${programIn(build)}" "$@"; }`;
-    const [command, ...args] = [...disk.through!, "sh", "-ec", `${program}; ${script}`];
+    const [command, ...args] = [...through, "sh", "-ec", `${program}; ${script}`];
     return (await promisify(execFile)(command, args, { env, timeout: 90_000 })).stdout;
   };
   /** `path` is the name or kind of a group and the name of a part, such as `shares/pins`. */
@@ -51,12 +58,17 @@ export async function crowdedNode(words: readonly string[] = []) {
     expect.poll(async () => (await partAt(path))?.bytes ?? 0, { ...soon, message: path });
   const followed: string[] = [];
   /** Leaves 10 MiB free, runs the advice for a part in a shell, and waits until the part has shrunk. */
-  const follow = async (path: string, { values = {}, only = "", leftBytes = 0, flags = "" }: Following = {}) => {
+  const follow = async (
+    path: string,
+    { values = {}, only = "", leftBytes = 0, flags = "" }: Following = {},
+  ) => {
     await pollBytes(path).toBeGreaterThan(leftBytes);
     disk.leave(10 * MiB);
-    const commands = commandsIn((await partAt(path))!.advice!).filter((one) => one.includes(only));
+    const commands = commandsIn((await partAt(path))!.advice!).filter((one) => one.match(only));
     for (const command of commands)
-      await shell(`${command.replaceAll(/\b[A-Z]{3,}\b/g, (word) => values[word] ?? word)} ${flags}`);
+      await shell(
+        `${command.replaceAll(/\b[A-Z]{3,}\b/g, (word) => values[word] ?? word)} ${flags}`,
+      );
     await pollBytes(path).toBeLessThanOrEqual(leftBytes);
     followed.push(...commands);
   };

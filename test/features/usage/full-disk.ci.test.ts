@@ -24,7 +24,9 @@ describe("on a nearly full disk", { timeout: 120_000 }, () => {
     const { disk, follow, log, shell } = await crowdedNode();
     const folder = temporaryFolder();
     const kept = plant(join(folder, "kept"), 18 * MiB);
-    await shell(`coterie share add ${plant(join(folder, "gone"), 12 * MiB)}; coterie share add ${kept}`);
+    await shell(
+      `coterie share add ${plant(join(folder, "gone"), 12 * MiB)}; coterie share add ${kept}`,
+    );
     disk.leave(10 * MiB);
     await shell("coterie restart");
     await follow("shares/own shares", { values: { NAME: "gone" }, leftBytes: 19 * MiB });
@@ -36,7 +38,8 @@ describe("on a nearly full disk", { timeout: 120_000 }, () => {
   test("deletions pass among refused puts, and neither uses up the rest", async () => {
     const { client, disk } = await crowdedNode();
     const value = { type: "application/octet-stream", body: Buffer.alloc(100_000) } as const;
-    const put = (key: string) => client.request("PUT /v1/kv/{ns}/{key}", { ns: "app", key, ...value });
+    const put = (key: string) =>
+      client.request("PUT /v1/kv/{ns}/{key}", { ns: "app", key, ...value });
     const isWritable = async () => (await client.request("GET /v1/status")).state.writable;
     for (let key = 0; key < 20; key++) await put(`k${key}`);
     disk.leave(10 * MiB);

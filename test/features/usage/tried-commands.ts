@@ -12,8 +12,18 @@ export const triedCommands = {
     "coterie restart",
     "rm -r *",
   ],
-  namespaces: ["coterie namespace purge *", "coterie namespace purge * --force", "coterie namespace drain"],
-  folders: ["coterie folder leave *", "coterie folder compact *", "coterie config set folders.history SIZE"],
+  namespaces: [
+    "coterie namespace purge *",
+    "coterie namespace purge * --force",
+    "coterie namespace join *",
+    "coterie namespace drain",
+    "coterie namespace rm *",
+  ],
+  folders: [
+    "coterie folder leave *",
+    "coterie folder compact *",
+    "coterie config set folders.history SIZE",
+  ],
   shares: [
     "coterie share rm NAME",
     "coterie share rm NAME --force",

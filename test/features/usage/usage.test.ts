@@ -99,111 +99,101 @@ slowTest(
     expect(await partsAt("ann", "notes/deleted paths")).toEqual([]);
     renameSync(join(folder, "notes", "file"), join(folder, "moved out"));
     await untilOver("ann", "notes/deleted paths", 256);
-await run("ann", "folder compact notes");
+    await run("ann", "folder compact notes");
     expect(await partsAt("ann", "notes/deleted paths")).toEqual([]);
     expect(await partsAt("ann", "notes/deletions")).toHaveLength(1);
   },
 );
 
-slowTest(
-  "the total of a mix is that of du",
-  async ({ skip }) => {
-    needsUnix("sh");
-    skip(lendingRefusal !== undefined, lendingRefusal);
-    const {
-      bytesOf,
-      daemons,
-      folder,
-      rewrite,
-      run,
-      untilOver,
-      untilPrints,
-      usage,
-    } = await network(["ann", "bob"]);
-    const at = (...names: string[]): string => join(folder, ...names);
-    await rewrite(5, 4 * MiB);
-    plant(at("copy", ".git", "ignored"), 3 * MiB);
+slowTest("the total of a mix is that of du", async ({ skip }) => {
+  needsUnix("sh");
+  skip(lendingRefusal !== undefined, lendingRefusal);
+  const { bytesOf, daemons, folder, rewrite, run, untilOver, untilPrints, usage } = await network([
+    "ann",
+    "bob",
+  ]);
+  const at = (...names: string[]): string => join(folder, ...names);
+  await rewrite(5, 4 * MiB);
+  plant(at("copy", ".git", "ignored"), 3 * MiB);
 
-    await run("ann", "namespace create @read --read bob");
-    await run("ann", "namespace create @denied --write bob");
-    await run("bob", "namespace create @sharded --write all --copies 1");
-    for (const ns of ["@read", "@denied"])
-      await untilPrints("bob", `namespace join ${ns}`, "ready");
-    for (const [node, ns] of [
-      ["ann", "@read"],
-      ["bob", "@denied"],
-      ["bob", "@sharded"],
-      ["bob", "board"],
-    ] as const) {
-      for (let key = 0; key < 30; key++) {
-        const put = {
-          ns,
-          key: `k${key % 20}`,
-          type: "application/octet-stream",
-          body: randomBytes(100 * KiB),
-        } as const;
-        await daemons.get(node)!.client.request("PUT /v1/kv/{ns}/{key}", put);
-      }
+  await run("ann", "namespace create @read --read bob");
+  await run("ann", "namespace create @denied --write bob");
+  await run("bob", "namespace create @sharded --write all --copies 1");
+  for (const ns of ["@read", "@denied"]) await untilPrints("bob", `namespace join ${ns}`, "ready");
+  for (const [node, ns] of [
+    ["ann", "@read"],
+    ["bob", "@denied"],
+    ["bob", "@sharded"],
+    ["bob", "board"],
+  ] as const) {
+    for (let key = 0; key < 30; key++) {
+      const put = {
+        ns,
+        key: `k${key % 20}`,
+        type: "application/octet-stream",
+        body: randomBytes(100 * KiB),
+      } as const;
+      await daemons.get(node)!.client.request("PUT /v1/kv/{ns}/{key}", put);
     }
-    await untilOver("bob", "@read/live data", MiB);
-    await run("ann", "namespace deny @denied bob --yes");
-    await untilOver("bob", "@denied.old-1/store", MiB);
+  }
+  await untilOver("bob", "@read/live data", MiB);
+  await run("ann", "namespace deny @denied bob --yes");
+  await untilOver("bob", "@denied.old-1/store", MiB);
 
-    await run("bob", "share add --copies 1..1", plant(at("own"), 12 * MiB));
-    await run("ann", "share add --copies 2", plant(at("replicated"), 5 * MiB));
-    for (const name of ["pinned", "cached"])
-      await run("ann", "share add --copies 1..1", plant(at(name), 4 * MiB));
-    await untilPrints("bob", "share ls", /cached[^]*pinned/);
-    await run("bob", "share pin pinned");
-    await run("bob", "share get cached -o", at("download"));
-    await untilOver("bob", "shares/replicas", 4 * MiB);
+  await run("bob", "share add --copies 1..1", plant(at("own"), 12 * MiB));
+  await run("ann", "share add --copies 2", plant(at("replicated"), 5 * MiB));
+  for (const name of ["pinned", "cached"])
+    await run("ann", "share add --copies 1..1", plant(at(name), 4 * MiB));
+  await untilPrints("bob", "share ls", /cached[^]*pinned/);
+  await run("bob", "share pin pinned");
+  await run("bob", "share get cached -o", at("download"));
+  await untilOver("bob", "shares/replicas", 4 * MiB);
 
-    await run("bob", "lend --to bob --unsandboxed bob --when always");
-    const random = `head -c ${2 * MiB} /dev/urandom`;
-    await run("bob", `run --out ${at("out")} -- sh -c`, `${random} > delivered`);
-    await run("bob", "--json run -- sh -c", `${random} > kept; ${random}`);
-    await run(
-      "bob",
-      `run -d --in ${plant(at("input"), 3 * MiB)} -- sh -c`,
-      `${random} > work; sleep 600`,
-    );
-    await untilOver("bob", "jobs/work directories", 2 * MiB);
-    for (const path of [
-      "originals/schema-4/data",
-      "dropped/1.jsonl",
-      "left/1/data",
-      "store/damaged-1/data",
-      "daemon.log",
-      "unknown",
-    ]) {
-      plant(at("bob", path), MiB);
-    }
+  await run("bob", "lend --to bob --unsandboxed bob --when always");
+  const random = `head -c ${2 * MiB} /dev/urandom`;
+  await run("bob", `run --out ${at("out")} -- sh -c`, `${random} > delivered`);
+  await run("bob", "--json run -- sh -c", `${random} > kept; ${random}`);
+  await run(
+    "bob",
+    `run -d --in ${plant(at("input"), 3 * MiB)} -- sh -c`,
+    `${random} > work; sleep 600`,
+  );
+  await untilOver("bob", "jobs/work directories", 2 * MiB);
+  for (const path of [
+    "originals/schema-4/data",
+    "dropped/1.jsonl",
+    "left/1/data",
+    "store/damaged-1/data",
+    "daemon.log",
+    "unknown",
+  ]) {
+    plant(at("bob", path), MiB);
+  }
 
-    const du = (path: string): number =>
-      KiB * Number.parseInt(execFileSync("du", ["-sk", path], { encoding: "utf8" }));
-    const report = await usage("bob");
-    const [data, copy] = [du(at("bob")), du(at("copy"))];
-    expect(data).toBeGreaterThan(50 * MiB);
-    expect(report.places.data / data).toBeCloseTo(1, 1);
-    expect(report.places.folder / copy).toBeCloseTo(1, 1);
-    expect(report.totalBytes / (data + copy)).toBeCloseTo(1, 1);
-    expect(report.uncounted).toEqual([]);
-    const wanted = {
-      "notes/files": 7,
-      "notes/history": 16,
-      "shares/own shares": 12,
-      "shares/replicas": 5,
-      "shares/pins": 4,
-      "shares/cache": 4,
-      "jobs/delivered results": 2,
-      "jobs/undelivered results": 2,
-      "jobs/undelivered output": 2,
-      "jobs/inputs": 3,
-      "jobs/input cache": 3,
-      "other/log": 1,
-      "other/other files": 1,
-    };
-    for (const [path, size] of Object.entries(wanted))
-      expect((await bytesOf("bob", path)) / MiB, path).toBeCloseTo(size, 0);
-  },
-);
+  const du = (path: string): number =>
+    KiB * Number.parseInt(execFileSync("du", ["-sk", path], { encoding: "utf8" }));
+  const report = await usage("bob");
+  const [data, copy] = [du(at("bob")), du(at("copy"))];
+  expect(data).toBeGreaterThan(50 * MiB);
+  expect(report.places.data / data).toBeCloseTo(1, 1);
+  expect(report.places.folder / copy).toBeCloseTo(1, 1);
+  expect(report.totalBytes / (data + copy)).toBeCloseTo(1, 1);
+  expect(report.uncounted).toEqual([]);
+  const wanted = {
+    "notes/files": 7,
+    "notes/history": 16,
+    "shares/own shares": 12,
+    "shares/replicas": 5,
+    "shares/pins": 4,
+    "shares/cache": 4,
+    "jobs/delivered results": 2,
+    "jobs/undelivered results": 2,
+    "jobs/undelivered output": 2,
+    "jobs/inputs": 3,
+    "jobs/input cache": 3,
+    "other/log": 1,
+    "other/other files": 1,
+  };
+  for (const [path, size] of Object.entries(wanted))
+    expect((await bytesOf("bob", path)) / MiB, path).toBeCloseTo(size, 0);
+});

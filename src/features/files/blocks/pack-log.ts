@@ -272,7 +272,10 @@ export class PackLog {
     await this.#files.truncate(pack, size);
   }
 
-  async #readLiveBlocks(pack: number, from: number): Promise<{ copies: NewBlock[]; next: number | undefined }> {
+  async #readLiveBlocks(
+    pack: number,
+    from: number,
+  ): Promise<{ copies: NewBlock[]; next: number | undefined }> {
     const bytes = await this.#files.read(pack, from, fileLimits.collectBytes);
     const { records, to } = scanRecords(bytes);
     const copies = records.flatMap(({ key, bytes: block, at }) => {
