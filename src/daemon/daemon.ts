@@ -331,38 +331,41 @@ class RunningNode {
         stopped: this.stopped,
       });
     const plugins = await loadPlugins(config.plugins, dataDir);
-    const available = [...builtInFeatures, ...plugins.map(({ feature }) => feature)];
-    const features = await startFeatures(available, {
-      clock: this.#clock,
-      random: systemRandom,
-      log: this.log,
-      metrics,
-      store,
-      identity,
-      network,
-      net,
-      node,
-      state,
-      members,
-      membership,
-      admission,
-      machine,
-      paths,
-      config: () => this.#config.config,
-      daemon: {
-        logs: this.#logs,
-        processStats: readProcessStats,
-        faultsEnabled: enableFaults,
-        bootstrap,
-        settings: () => this.#config,
-        reloadConfig: () => this.#reload(),
-        shutdown:
-          this.#options.onShutdown ?? ((ms) => void this.drain.run(ms).then(() => this.stop())),
-        restart: this.#options.onRestart ?? refuseRestart,
-        ...(joins && { joins }),
-        waitingFor: () => this.drain.waitingFor,
+    const features = await startFeatures(
+      builtInFeatures,
+      {
+        clock: this.#clock,
+        random: systemRandom,
+        log: this.log,
+        metrics,
+        store,
+        identity,
+        network,
+        net,
+        node,
+        state,
+        members,
+        membership,
+        admission,
+        machine,
+        paths,
+        config: () => this.#config.config,
+        daemon: {
+          logs: this.#logs,
+          processStats: readProcessStats,
+          faultsEnabled: enableFaults,
+          bootstrap,
+          settings: () => this.#config,
+          reloadConfig: () => this.#reload(),
+          shutdown:
+            this.#options.onShutdown ?? ((ms) => void this.drain.run(ms).then(() => this.stop())),
+          restart: this.#options.onRestart ?? refuseRestart,
+          ...(joins && { joins }),
+          waitingFor: () => this.drain.waitingFor,
+        },
       },
-    });
+      plugins,
+    );
     this.#started.push({ name: "features", stop: () => features.stop() });
     node.scopes.needs.setKnown(true);
     this.#started.push({

@@ -6,6 +6,7 @@ import {
   routesOf,
   type RunningFeature,
 } from "../features/feature.ts";
+import { PluginGuard } from "./plugin-guard.ts";
 
 const withNeeded = (feature: Feature): Feature[] => [
   ...(feature.needs ?? []).flatMap(withNeeded),
@@ -25,6 +26,7 @@ function withRoutes(feature: RunningFeature, wrap: (route: Route) => Route): Run
 export async function startFeatures(
   features: readonly Feature[],
   context: Omit<FeatureContext, "daemon"> & { readonly daemon: Omit<DaemonControl, "features"> },
+  plugins: readonly { readonly feature: Feature; readonly path: string }[] = [],
 ): Promise<{
   readonly running: ReadonlyMap<string, RunningFeature>;
   readonly routes: readonly Route[];
@@ -54,12 +56,29 @@ export async function startFeatures(
     };
     return { ...route, handle };
   };
+  const builtIn = new Set(features.flatMap(withNeeded));
+  const start = async (feature: Feature, metrics = context.metrics): Promise<RunningFeature> => {
+    const log = context.log.child(feature.name);
+    const started = await feature.start({ ...context, log, metrics, daemon });
+    if (started.intercept) interceptors.push(started);
+    return withRoutes(started, intercepted);
+  };
+  const paths = new Map([
+    ...plugins.flatMap(({ feature, path }) =>
+      withNeeded(feature).map((each) => [each, path] as const),
+    ),
+    ...plugins.map(({ feature, path }) => [feature, path] as const),
+  ]);
   try {
-    for (const feature of new Set(features.flatMap(withNeeded))) {
-      const log = context.log.child(feature.name);
-      const started = await feature.start({ ...context, log, daemon });
-      if (started.intercept) interceptors.push(started);
-      running.set(feature.name, withRoutes(started, intercepted));
+    for (const feature of builtIn) running.set(feature.name, await start(feature));
+    const builtInNames = new Set(running.keys());
+    for (const [feature, path] of paths) {
+      if (builtIn.has(feature)) continue;
+      const name = typeof feature.name === "string" ? feature.name : path;
+      const guard = new PluginGuard(name, path, context);
+      const guarded = guard.guard(await start(feature, guard.metrics), running.has(name));
+      // A plugin must not take the place of a built-in feature.
+      running.set(builtInNames.has(name) ? `plugin ${name}` : name, guarded);
     }
   } catch (error) {
     await stop();

@@ -50,6 +50,8 @@ export type RunningFeature<Api = unknown> = {
   status?(): unknown;
   /** Its measurements in `GET /v1/metrics`: few, and cheap to compute. */
   gauges?(): readonly Gauge[];
+  /** @internal Gets the names of its gauges that the metrics have left out as duplicates. */
+  onDuplicateGauges?(names: readonly string[]): void;
   /** What is wrong now, for all verdicts. Cheap to compute, and without I/O: health hooks poll it. */
   problems?(): readonly Problem[];
   /** Its checks of `coterie doctor`, which must cover its problems (`checksOf`). Without it, `doctor` lists those under its name. */

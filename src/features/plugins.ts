@@ -14,13 +14,16 @@ export type Plugin = {
 };
 
 /** Loads modules by their paths, which may be relative to the data directory. Throws `BAD_CONFIG`. */
-export function loadPlugins(paths: readonly string[], dataDir: string): Promise<Plugin[]> {
+export function loadPlugins(
+  paths: readonly string[],
+  dataDir: string,
+): Promise<(Plugin & { readonly path: string })[]> {
   if (paths.length > 0) keepStartDirectory();
   return Promise.all(
     paths.map(async (path) => {
       try {
         const plugin = (await import(pathToFileURL(resolve(dataDir, path)).href)) as Plugin;
-        if (typeof plugin.feature?.start === "function") return plugin;
+        if (typeof plugin.feature?.start === "function") return { ...plugin, path };
         throw new CoterieError("BAD_CONFIG", "it exports no feature");
       } catch (error) {
         const message = `cannot load the plugin ${path}: ${toCoterieError(error).message}`;

@@ -311,6 +311,12 @@ export const problemRegistry = {
     meaning: "The network has not admitted this node, or has removed it.",
     fix: "If the node is joining, bring an admin online. Otherwise follow the message, which says why it was refused.",
   },
+  PLUGIN_FAULTY: {
+    severity: "warning",
+    meaning:
+      "A callback of a plugin threw, timed out, or returned something invalid, which is left out.",
+    fix: "Repair the plugin that the message names, or remove it from the setting `plugins`. Then restart the daemon.",
+  },
   PORT_UNAVAILABLE: {
     severity: "warning",
     meaning: "The daemon cannot listen on the port of `metrics.listen` or `web.listen`.",
@@ -366,8 +372,9 @@ export const problemRegistry = {
   },
   SERVICE_UNHEALTHY: {
     severity: "warning",
-    meaning: "A service that this node exposes fails its health check.",
-    fix: "Start its program. `coterie service status NAME` shows the check.",
+    meaning:
+      "A service that this node exposes fails its health check. The message says what the check found.",
+    fix: "Start or repair its program. If the program works, adjust the check with the command that `coterie status` prints.",
   },
   SHARES_UNAVAILABLE: {
     severity: "error",

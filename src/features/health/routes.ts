@@ -135,10 +135,11 @@ function membershipOf({ admission, identity }: FeatureContext): Status["membersh
 }
 
 function featureSections({ daemon }: FeatureContext): Record<string, unknown> {
-  const sections = [...daemon.features()].flatMap(([name, feature]) =>
-    feature.status === undefined ? [] : [[name, feature.status()] as const],
+  const sections = Array.from(
+    daemon.features(),
+    ([name, each]) => [name, each.status?.()] as const,
   );
-  return Object.fromEntries(sections);
+  return Object.fromEntries(sections.filter(([, section]) => section !== undefined));
 }
 
 /**

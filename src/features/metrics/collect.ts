@@ -19,22 +19,27 @@ const durationHelp: Readonly<Record<DurationName, string>> = {
 export async function collectMetrics(context: FeatureContext): Promise<string> {
   const { daemon, metrics, node } = context;
   await node.durability.refresh(); // gauges read the receipts
-  const features = [...daemon.features().values()].flatMap((feature) => feature.gauges?.() ?? []);
-  const gauges = [
-    ...nodeGauges(context),
-    ...processGauges(),
-    await diskGauge(context),
-    ...features,
-  ];
+  const gauges = [...nodeGauges(context), ...processGauges(), await diskGauge(context)];
   const histograms = (Object.keys(durationHelp) as DurationName[]).map((name) => {
     const family = `coterie_${name.replace(".", "_")}_seconds`;
     return histogramFamily(family, durationHelp[name], metrics.duration(name));
   });
-  return encodeMetrics([
-    ...gauges.map(gaugeFamily),
-    ...histograms,
-    ...counterFamilies(metrics.read()),
+  const counters = counterFamilies(metrics.read());
+  const taken = new Set([
+    ...[...gauges, ...counters].map(({ name }) => name),
+    ...histograms.flatMap(({ name }) => [name, `${name}_bucket`, `${name}_sum`, `${name}_count`]),
   ]);
+  // Prometheus rejects a page that has a name twice. Plugins come last, so theirs are left out.
+  for (const feature of daemon.features().values()) {
+    const duplicates: string[] = [];
+    for (const gauge of feature.gauges?.() ?? []) {
+      if (taken.has(gauge.name)) duplicates.push(gauge.name);
+      else gauges.push(gauge);
+      taken.add(gauge.name);
+    }
+    feature.onDuplicateGauges?.(duplicates);
+  }
+  return encodeMetrics([...gauges.map(gaugeFamily), ...histograms, ...counters]);
 }
 
 function nodeGauges({ clock, members, net, node, state, store }: FeatureContext): Gauge[] {
