@@ -16,7 +16,7 @@ import type { FolderSettings } from "../folders/schema.ts";
 export function nodeTraps(paths: DataDirPaths, release: string): string[] {
   return [
     ...checked("the settings", settingTraps(paths.config, release)),
-    ...(release === "0.2.0" ? checked("the services", serviceTraps(paths.services)) : []),
+    ...checked("the services", serviceTraps(paths.services, release)),
   ];
 }
 
@@ -69,8 +69,15 @@ function* settingTraps(path: string, release: string): Generator<string> {
   }
 }
 
-function* serviceTraps(path: string): Generator<string> {
-  const { version = 1 } = JSON.parse(textOf(path) || "{}") as { version?: number };
-  if (version > 1)
+function* serviceTraps(path: string, release: string): Generator<string> {
+  const { version = 1, exposures = [] } = JSON.parse(textOf(path) || "{}") as {
+    version?: number;
+    exposures?: { name: string }[];
+  };
+  for (const service of exposures) {
+    if (["healthCodes", "healthTimeoutMs", "hostHeader"].some((field) => field in service))
+      yield `${release} ignores --health-codes, --health-timeout and --host-header, and may cut off service ${service.name}; if so, expose it with --health tcp`;
+  }
+  if (version > 1 && release === "0.2.0")
     yield "0.2.0 would ignore all services and forwards; start this version, remove --remote services, forwards to one member and served shares, then downgrade again";
 }

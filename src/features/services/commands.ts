@@ -1,7 +1,7 @@
 import type { ForwardView, ServiceListItem, ServiceProvider, ServiceStatus } from "./routes.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { humanBytes, plural, shortPeerId } from "../../cli/format.ts";
+import { humanBytes, humanDuration, plural, shortPeerId } from "../../cli/format.ts";
 import {
   choiceOption,
   parseCountOption,
@@ -40,6 +40,13 @@ export function serviceCommands(service: Command): void {
       collectOption,
     )
     .option("--health <check>", "tcp or http:/path, checked every second")
+    .option("--health-codes <codes>", "HTTP statuses that pass, such as 200-399,401 (200-399)")
+    .option(
+      "--health-timeout <time>",
+      "how long a check may take, up to 1m (1s)",
+      parseDurationOption,
+    )
+    .option("--host-header <host>", "what gateways and the check send as Host; all members see it")
     .option("--weight <n>", "share of the traffic among providers, 1 to 1000 (1)", parseCountOption)
     .examples(
       "coterie service expose notes --tcp 3000 --http --allow all --health http:/",
@@ -102,14 +109,16 @@ type ExposeOptions = {
   readonly http?: boolean;
   readonly allow?: readonly string[];
   readonly health?: string;
+  readonly healthCodes?: string;
+  readonly healthTimeout?: number;
+  readonly hostHeader?: string;
   readonly weight?: number;
 };
 
-async function expose(
-  { client, out }: CommandContext,
-  name: string,
-  { tcp, remote, unix, http = false, allow = [], health, weight }: ExposeOptions,
-): Promise<void> {
+async function expose(call: CommandContext, name: string, options: ExposeOptions): Promise<void> {
+  const { client, out } = call;
+  const { tcp, remote, unix, http = false, allow = [], weight } = options;
+  const { health, healthCodes, healthTimeout, hostHeader } = options;
   const json = {
     ...(tcp === undefined ? {} : { tcp }),
     ...(remote && { remote }),
@@ -117,11 +126,25 @@ async function expose(
     http,
     allow,
     ...(health === undefined ? {} : { health }),
+    ...(healthCodes === undefined ? {} : { healthCodes }),
+    ...(healthTimeout === undefined ? {} : { healthTimeoutMs: healthTimeout }),
+    ...(hostHeader === undefined ? {} : { hostHeader }),
     ...(weight === undefined ? {} : { weight }),
   };
   const exposed = await client.request("PUT /v1/services/{name}/exposure", { name, json });
-  if (out.json) await out.printJson(exposed);
-  else out.note(exposedNote(exposed));
+  if (out.json) return out.printJson(exposed);
+  out.note(exposedNote(exposed));
+  noteCheck(call, exposed);
+}
+
+function noteCheck(call: CommandContext, { exposed }: ServiceStatus): void {
+  if (exposed?.check === undefined) return;
+  const { codes, timeoutMs, found, problem } = exposed.check;
+  const wanted = `${codes ?? "a connection"} within ${humanDuration(timeoutMs)}`;
+  call.out.note(`health check ${exposed.health} (${wanted}): ${found ?? "no result yet"}`);
+  if (problem === undefined) return;
+  call.out.note(`warning: ${problem.message}`);
+  call.out.note(call.runnable(problem.fix));
 }
 
 function exposedNote({ name, exposed }: ServiceStatus): string {
@@ -181,11 +204,16 @@ const providerColumns: readonly Column<ServiceProvider>[] = [
   { title: "PEER", plain: ({ peerId }) => peerId, human: ({ peerId }) => shortPeerId(peerId) },
 ];
 
-async function status({ client, out }: CommandContext, name: string): Promise<void> {
+async function status(call: CommandContext, name: string): Promise<void> {
+  const { client, out } = call;
   const answer = await client.request("GET /v1/services/{name}", { name });
   if (out.json) return out.printJson(answer);
   await out.printTable(providerColumns, answer.providers);
   for (const line of localUseTexts(answer)) out.noteOnTerminal(line);
+  for (const { name: member, peerId, self, found } of answer.providers) {
+    if (!self && found !== undefined) out.note(`health check on ${member ?? peerId}: ${found}`);
+  }
+  noteCheck(call, answer);
 }
 
 /** What this node does with the service, beside using it. */

@@ -9,6 +9,7 @@ import type { PeerId } from "../../core/ports.ts";
 import type { FeatureContext } from "../feature.ts";
 import { Balancer, type ProviderStats, type PickOptions, type RequestOutcome } from "./balancer.ts";
 import { sendEarly } from "./early-data.ts";
+import { type Finding, findingText } from "./health-finding.ts";
 import { serviceLimits } from "./limits.ts";
 import type { ServiceRegistry } from "./registry.ts";
 import type { Selection } from "./selection.ts";
@@ -54,8 +55,12 @@ const refusalMessages: Readonly<Record<Refusal, string>> = {
 export class TunnelRefusedError extends CoterieError {
   readonly refusal: Refusal;
 
-  constructor(refusal: Refusal) {
-    super(refusal === "forbidden" ? "REFUSED" : "UNREACHABLE", refusalMessages[refusal]);
+  constructor(refusal: Refusal, found?: Finding) {
+    const message =
+      refusal === "unhealthy" && found !== undefined
+        ? `the service fails its health check: ${findingText(found)}`
+        : refusalMessages[refusal];
+    super(refusal === "forbidden" ? "REFUSED" : "UNREACHABLE", message);
     this.refusal = refusal;
   }
 }
@@ -158,12 +163,13 @@ export class Connector {
       signal.throwIfAborted();
       await channel.write(encodeTunnelRequest(service));
       if (early !== undefined) stopSending = sendEarly(early, channel);
-      const { clock } = this.#deps;
+      const { clock, registry } = this.#deps;
       const { head, rest } = await readFirstFrame(channel, decodeTunnelAnswer, {
         clock,
         withinMs: serviceLimits.tunnelOpenMs,
       });
-      if (head.answer !== "ok") throw new TunnelRefusedError(head.answer);
+      if (head.answer !== "ok")
+        throw new TunnelRefusedError(head.answer, registry.provider(service, peer)?.found);
       return rest;
     } catch (error) {
       const cause = toCoterieError(error);

@@ -112,7 +112,11 @@ export function checkServiceName(name: string): string {
 }
 
 /** Connects to the program behind a service. Rejects `UNREACHABLE` or `TIMEOUT`. Each half closes on its own. */
-export function connectTarget(target: ServiceTarget, clock: Clock): Promise<Socket> {
+export function connectTarget(
+  target: ServiceTarget,
+  clock: Clock,
+  withinMs: number,
+): Promise<Socket> {
   const where =
     target.kind === "unix" ? { path: target.path } : { ...tcpOptions(target), noDelay: true };
   return new Promise((resolve, reject) => {
@@ -121,7 +125,7 @@ export function connectTarget(target: ServiceTarget, clock: Clock): Promise<Sock
       socket.destroy();
       reject(error);
     };
-    const cancel = clock.after(serviceLimits.targetConnectMs, () => {
+    const cancel = clock.after(withinMs, () => {
       fail(
         new CoterieError("TIMEOUT", "the program behind the service did not accept the connection"),
       );

@@ -1,35 +1,32 @@
-/** Health checks of an exposed service: the program accepts connections, or answers an HTTP request. */
-import { request } from "node:http";
-import { CoterieError } from "../../core/errors.ts";
-import type { Clock } from "../../core/ports.ts";
-import { connectTarget, isRemote, type ServiceTarget, tcpOptions } from "./endpoint.ts";
+/** Repeats the health check of an exposed service, and decides from its findings whether the service is up. */
+import type { Clock, Log } from "../../core/ports.ts";
+import { type HealthCheck, passes, probe } from "./health-check.ts";
+import { type Finding, findingText } from "./health-finding.ts";
 import { serviceLimits } from "./limits.ts";
+import type { ExposedService } from "./local-services.ts";
 
-export type HealthCheck =
-  | { readonly kind: "tcp" }
-  | { readonly kind: "http"; readonly path: string };
+type CheckerDeps = {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly onHealthChange: () => void;
+};
 
 /** Checks one service every `healthIntervalMs` until it is stopped. */
 export class HealthChecker {
+  readonly service: ExposedService;
+  /** Resolves after the first check. */
+  readonly checked: Promise<void>;
   readonly #health = new HealthState();
-  readonly #target: ServiceTarget;
-  readonly #clock: Clock;
-  readonly #onChange: () => void;
+  readonly #deps: CheckerDeps;
+  readonly #stopped = new AbortController();
   #cancel: (() => void) | undefined;
-  #stopped = false;
+  #last: Finding | undefined;
+  #failure: Finding | undefined;
 
-  constructor(
-    {
-      target,
-      health,
-    }: { readonly target: ServiceTarget; readonly health: HealthCheck | undefined },
-    clock: Clock,
-    onChange: () => void,
-  ) {
-    this.#target = target;
-    this.#clock = clock;
-    this.#onChange = onChange;
-    if (health !== undefined) void this.#check(health);
+  constructor(service: ExposedService, deps: CheckerDeps) {
+    this.service = service;
+    this.#deps = deps;
+    this.checked = service.health === undefined ? Promise.resolve() : this.#check(service.health);
   }
 
   /** A service without a health check always counts as up. */
@@ -37,16 +34,54 @@ export class HealthChecker {
     return this.#health.up;
   }
 
+  get last(): Finding | undefined {
+    return this.#last;
+  }
+
+  /** Why it is not up. */
+  get failure(): Finding | undefined {
+    return this.#failure;
+  }
+
+  /**
+   * A program that is slow or asks for a password still gets connections, which clients open only if no provider is up. Codes that the
+   * user has chosen apply strictly.
+   */
+  get accepts(): boolean {
+    if (this.#failure === 401) return this.service.health?.codes === undefined;
+    return this.up || this.#failure === "late" || this.#failure === "silent";
+  }
+
   stop(): void {
-    this.#stopped = true;
+    this.#stopped.abort();
     this.#cancel?.();
   }
 
   async #check(check: HealthCheck): Promise<void> {
-    const healthy = await isHealthy(this.#target, check, this.#clock);
-    if (this.#stopped) return;
-    if (this.#health.record(healthy)) this.#onChange();
-    this.#cancel = this.#clock.after(serviceLimits.healthIntervalMs, () => void this.#check(check));
+    const { clock } = this.#deps;
+    const found = await probe(this.service, check, clock, this.#stopped.signal);
+    if (this.#stopped.signal.aborted) return;
+    this.#record(found, passes(check, found));
+    this.#cancel = clock.after(serviceLimits.healthIntervalMs, () => void this.#check(check));
+  }
+
+  #record(found: Finding, hasPassed: boolean): void {
+    const hasTurned = this.#health.record(hasPassed);
+    // Each change is logged and replicated, so a new cause must be found twice in a row.
+    const isNewCause = !this.up && !hasPassed && found === this.#last && found !== this.#failure;
+    // Timeouts that alternate with passes show that the earlier cause is gone.
+    const isOnlySlow = !this.accepts && !hasTurned && found === "late" && this.#hasJustPassed();
+    this.#last = found;
+    if (!hasTurned && !isNewCause && !isOnlySlow) return;
+    this.#failure = this.up ? undefined : found;
+    const fields = { service: this.service.name, found: findingText(found) };
+    if (this.up) this.#deps.log.info("a service passes its health check again", fields);
+    else this.#deps.log.warn("a service fails its health check", fields);
+    this.#deps.onHealthChange();
+  }
+
+  #hasJustPassed(): boolean {
+    return this.#last !== undefined && passes(this.service.health!, this.#last);
   }
 }
 
@@ -75,51 +110,4 @@ export class HealthState {
     this.#contradicting = 0;
     return true;
   }
-}
-
-/** Parses `tcp` or `http:/path`. Throws `BAD_REQUEST`. */
-export function parseHealthCheck(text: string): HealthCheck {
-  if (text === "tcp") return { kind: "tcp" };
-  const [, path] = /^http:(\/[\x21-\x7e]{0,1023})$/.exec(text) ?? [];
-  if (path !== undefined) return { kind: "http", path };
-  throw new CoterieError("BAD_REQUEST", `${JSON.stringify(text)} is not a health check`, {
-    hint: "give tcp, or http:/path",
-  });
-}
-
-export function healthCheckText(check: HealthCheck): string {
-  return check.kind === "tcp" ? "tcp" : `http:${check.path}`;
-}
-
-async function isHealthy(
-  target: ServiceTarget,
-  check: HealthCheck,
-  clock: Clock,
-): Promise<boolean> {
-  if (check.kind === "http") return isHttpHealthy(target, check.path, clock);
-  try {
-    const socket = await connectTarget(target, clock);
-    socket.destroy();
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-/** Any status below 400 within `healthAnswerMs` is healthy. */
-function isHttpHealthy(target: ServiceTarget, path: string, clock: Clock): Promise<boolean> {
-  const address = target.kind === "unix" ? { socketPath: target.path } : tcpOptions(target);
-  const headers = target.kind === "tcp" && isRemote(target) ? {} : { host: "localhost" };
-  return new Promise((resolve) => {
-    const probe = request({ ...address, path, agent: false, headers });
-    const settle = (healthy: boolean): void => {
-      cancel();
-      probe.destroy();
-      resolve(healthy);
-    };
-    const cancel = clock.after(serviceLimits.healthAnswerMs, () => settle(false));
-    probe.on("response", ({ statusCode = 500 }) => settle(statusCode < 400));
-    probe.on("error", () => settle(false));
-    probe.end();
-  });
 }

@@ -4,8 +4,9 @@
  */
 import type { Feature } from "../feature.ts";
 import { feature as files } from "../files/index.ts";
-import { type Problem, published, warning } from "../problem.ts";
+import { type Problem, warning } from "../problem.ts";
 import { underWay } from "../reporting.ts";
+import { healthProblem } from "./health-problem.ts";
 import { type ServiceList, serviceRoutes } from "./routes.ts";
 import { Services } from "./services.ts";
 import { listServices, servicesSummary } from "./status.ts";
@@ -33,11 +34,9 @@ export const feature: Feature<{ list(): ServiceList }> = {
 function problemsOf({ problems, exposed, provider }: Services): Problem[] {
   const found = problems.map((message) => warning("SERVICE_UNAVAILABLE", message, fix));
   for (const name of exposed.keys()) {
-    if (provider.isUp(name)) continue;
-    const remedy = `start its program; to see the check, run: coterie service status ${name}`;
-    found.push(
-      published(warning("SERVICE_UNHEALTHY", `service ${name} fails its health check`, remedy)),
-    );
+    const health = provider.health(name);
+    const problem = health && healthProblem(health);
+    if (problem !== undefined) found.push(problem);
   }
   return found;
 }

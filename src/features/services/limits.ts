@@ -23,6 +23,8 @@ export const serviceLimits = {
   tunnelOpenMs: 15_000,
   /** Timeout of a provider for its target; below `tunnelAttemptMs`, so that the error arrives in time. */
   targetConnectMs: 900,
+  /** Time to pass on the response of a web server that has reset its connection. */
+  earlyResponseMs: 500,
   /** An idle tunnel is closed after this time. */
   tunnelIdleMs: 7_200_000,
   /** Interval between access checks of open tunnels; changes of the rules are checked immediately. */
@@ -35,6 +37,9 @@ export const serviceLimits = {
   drainStopMs: 1_000,
   healthIntervalMs: 1_000,
   healthAnswerMs: 1_000,
+  healthAnswerMsMax: 60_000,
+  /** How long `expose` waits for the first check. */
+  healthFirstMs: 5_000,
   /** Checks in a row that change the health of a service. */
   healthFall: 2,
   healthRise: 2,

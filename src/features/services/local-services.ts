@@ -17,7 +17,8 @@ import {
   type ServiceTarget,
   type TcpEndpoint,
 } from "./endpoint.ts";
-import { type HealthCheck, healthCheckText, parseHealthCheck } from "./health.ts";
+import { isHostHeader } from "./gateway/host-header.ts";
+import { type HealthCheck, healthCheckText, parseHealthCheck } from "./health-check.ts";
 import { serviceLimits } from "./limits.ts";
 import { ServiceExpose, ServiceForward } from "./routes.ts";
 import type { Selection } from "./selection.ts";
@@ -28,6 +29,7 @@ export type ExposedService = {
   readonly http: boolean;
   readonly allow: readonly AllowRule[];
   readonly health: HealthCheck | undefined;
+  readonly hostHeader: string | undefined;
   readonly weight: number;
 };
 
@@ -78,15 +80,7 @@ export async function writeLocalServices(
 ): Promise<void> {
   const file: Static<typeof ServicesFile> = {
     version: 1,
-    exposures: exposed.map(({ name, target, http, allow, health, weight }) => ({
-      name,
-      ...(target.kind === "tcp" ? { tcp: endpointText(target) } : { unix: target.path }),
-      ...(target.kind === "tcp" && isRemote(target) && { remote: true }),
-      http,
-      allow: allow.map(allowRuleText),
-      ...(health === undefined ? {} : { health: healthCheckText(health) }),
-      weight,
-    })),
+    exposures: exposed.map((service) => ({ name: service.name, ...settingsOf(service) })),
     forwards: forwards.map(({ name, peer, listen, policy }) => {
       return { name, ...(peer !== undefined && { peer }), listen: endpointText(listen), policy };
     }),
@@ -102,18 +96,45 @@ export async function writeLocalServices(
   await writeJsonFile(path, file);
 }
 
+/** The reverse of `parseExposedService`. */
+export function settingsOf(service: ExposedService): ServiceExpose {
+  const { target, http, allow, health, hostHeader, weight } = service;
+  return {
+    ...(target.kind === "tcp" ? { tcp: endpointText(target) } : { unix: target.path }),
+    ...(target.kind === "tcp" && isRemote(target) && { remote: true }),
+    http,
+    allow: allow.map(allowRuleText),
+    ...(health !== undefined && { health: healthCheckText(health) }),
+    ...(health?.codes !== undefined && { healthCodes: health.codes }),
+    ...(health?.timeoutMs !== undefined && { healthTimeoutMs: health.timeoutMs }),
+    ...(hostHeader !== undefined && { hostHeader }),
+    weight,
+  };
+}
+
 /** Throws `BAD_REQUEST`, `REFUSED` for a target on another machine, and what `parseRule` throws. */
 export function parseExposedService(
   name: string,
-  { tcp, unix, remote, http = false, allow = [], health, weight = 1 }: ServiceExpose,
+  settings: ServiceExpose,
   parseRule: (text: string) => AllowRule,
 ): ExposedService {
+  const { tcp, unix, remote, http = false, allow = [], hostHeader, weight = 1 } = settings;
+  if (hostHeader !== undefined && !(http && isHostHeader(hostHeader))) {
+    throw new CoterieError(
+      "BAD_REQUEST",
+      `cannot use the Host header ${JSON.stringify(hostHeader)}`,
+      {
+        hint: "give --http, and a host with an optional port, such as printer.lan:631",
+      },
+    );
+  }
   return {
     name: checkServiceName(name),
     target: parseTarget(tcp, unix, remote),
     http,
     allow: allow.map(parseRule),
-    health: health === undefined ? undefined : parseHealthCheck(health),
+    health: parseHealthCheck(settings),
+    hostHeader,
     weight,
   };
 }

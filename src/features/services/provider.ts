@@ -11,6 +11,7 @@ import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { FeatureContext } from "../feature.ts";
 import { isAllowed } from "../../membership/access.ts";
+import { keepEarlyResponse } from "./early-response.ts";
 import { connectTarget, sameTarget } from "./endpoint.ts";
 import { HealthChecker } from "./health.ts";
 import { serviceLimits } from "./limits.ts";
@@ -67,10 +68,9 @@ export class TunnelServer {
 
   /** Exposes a service or changes its settings. A new target closes the tunnels to the old one. */
   expose(service: ExposedService): void {
-    const { clock, onHealthChange } = this.#deps;
     const known = this.#running.get(service.name);
     known?.health.stop();
-    const health = new HealthChecker(service, clock, onHealthChange);
+    const health = new HealthChecker(service, this.#deps);
     if (known === undefined) {
       this.#running.set(service.name, {
         service,
@@ -100,8 +100,8 @@ export class TunnelServer {
     this.#draining.delete(known);
   }
 
-  isUp(name: string): boolean {
-    return this.#running.get(name)?.health.up ?? false;
+  health(name: string): HealthChecker | undefined {
+    return this.#running.get(name)?.health;
   }
 
   counts(name: string): TunnelCounts | undefined {
@@ -180,7 +180,9 @@ export class TunnelServer {
     };
     known.open.add(tunnel);
     try {
-      socket = await connectTarget(known.service.target, clock).catch(() => undefined);
+      const { target, health, http } = known.service;
+      const withinMs = Math.max(serviceLimits.targetConnectMs, health?.timeoutMs ?? 0);
+      socket = await connectTarget(target, clock, withinMs).catch(() => undefined);
       if (socket === undefined) return await this.#refuse(rest, "unhealthy");
       if (!known.open.has(tunnel)) {
         socket.destroy(); // access was revoked while it connected
@@ -189,7 +191,8 @@ export class TunnelServer {
       known.tunnels++;
       metrics.count("services.tunnels");
       await rest.write(encodeTunnelAnswer("ok"));
-      await pipeTunnel(rest, socket, { clock, traffic: known.traffic });
+      const piped = http ? keepEarlyResponse(rest, socket, clock) : rest;
+      await pipeTunnel(piped, socket, { clock, traffic: known.traffic });
     } catch (error) {
       if (socket !== undefined) abortSocket(socket); // The client left before the answer.
       throw error;
@@ -202,7 +205,7 @@ export class TunnelServer {
     if (this.#stopping) return "draining";
     if (known === undefined) return "unknown";
     if (!isAllowed(known.service.allow, peer, this.#deps)) return "forbidden";
-    if (!known.health.up) return "unhealthy";
+    if (!known.health.accepts) return "unhealthy";
     const open = [...known.open].filter((tunnel) => tunnel.peer === peer).length;
     return open < serviceLimits.tunnelsPerServiceMax ? undefined : "busy";
   }

@@ -13,6 +13,8 @@ import { getRegister, registerEntry, registerKeys } from "../../crdt/register.ts
 import type { FeatureContext } from "../feature.ts";
 import { isDenied } from "../../membership/access.ts";
 import { isServiceName } from "./endpoint.ts";
+import { isHostHeader } from "./gateway/host-header.ts";
+import { type Finding, isFinding } from "./health-finding.ts";
 import { serviceLimits } from "./limits.ts";
 import type { Selection } from "./selection.ts";
 
@@ -24,6 +26,10 @@ export type ServiceRecord = {
   readonly weight: number;
   /** False while the provider's own health checks fail. */
   readonly up: boolean;
+  /** Why they fail. */
+  readonly found?: Finding | undefined;
+  /** What gateways send as `Host` instead of their own. */
+  readonly hostHeader?: string | undefined;
 };
 
 export type RegisteredProvider = ServiceRecord & {
@@ -225,8 +231,8 @@ export class ServiceRegistrar {
   }
 }
 
-function formatServiceRecord({ http, weight, up }: ServiceRecord): string {
-  return JSON.stringify({ http, weight, up });
+function formatServiceRecord({ http, weight, up, found, hostHeader }: ServiceRecord): string {
+  return JSON.stringify({ http, weight, up, found, hostHeader });
 }
 
 /** Undefined for anything that is not a JSON object. Invalid fields get their defaults, and unknown ones are ignored. */
@@ -234,8 +240,14 @@ export function parseServiceRecord(bytes: Uint8Array): ServiceRecord | undefined
   if (bytes.length > limits.valueBytesMax) return undefined;
   const record = parseJsonFields(bytes);
   if (record === undefined) return undefined;
-  const { http, weight, up } = record;
-  return { http: http === true, weight: isWeight(weight) ? weight : 1, up: up !== false };
+  const { http, weight, up, found, hostHeader } = record;
+  return {
+    http: http === true,
+    weight: isWeight(weight) ? weight : 1,
+    up: up !== false,
+    ...(up === false && isFinding(found) && { found }),
+    ...(isHostHeader(hostHeader) && { hostHeader }),
+  };
 }
 
 function isWeight(value: unknown): value is number {

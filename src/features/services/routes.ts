@@ -36,6 +36,21 @@ export const ServiceExpose = Type.Object(
       }),
     ),
     health: Type.Optional(Type.String({ maxLength: 1_100, description: "tcp, or http:/path" })),
+    healthCodes: Type.Optional(
+      Type.String({
+        maxLength: 256,
+        description: "HTTP statuses that pass, such as 200-399,401; 200-399 by default",
+      }),
+    ),
+    healthTimeoutMs: Type.Optional(
+      Type.Integer({ minimum: 1, maximum: serviceLimits.healthAnswerMsMax }),
+    ),
+    hostHeader: Type.Optional(
+      Type.String({
+        maxLength: 260,
+        description: "what gateways and the check send as Host; all members see it",
+      }),
+    ),
     weight: Type.Optional(Type.Integer({ minimum: 1, maximum: serviceLimits.serviceWeightMax })),
   },
   { title: "ServiceExpose", additionalProperties: false },
@@ -99,6 +114,7 @@ export const ServiceProvider = Type.Object(
     http: Type.Boolean(),
     weight: Count,
     up: Type.Boolean({ description: "result of its own health checks" }),
+    found: Type.Optional(Type.String({ description: "why they fail" })),
     status: Type.Union([
       Type.Literal("alive"),
       Type.Literal("suspect"),
@@ -117,6 +133,13 @@ export const ServiceProvider = Type.Object(
 );
 export type ServiceProvider = Static<typeof ServiceProvider>;
 
+const CheckView = Type.Object({
+  timeoutMs: Count,
+  codes: NullableText,
+  found: Type.Union([Type.String(), Type.Null()], { description: "the last result, if any" }),
+  problem: Type.Optional(Type.Object({ message: Type.String(), fix: Type.String() })),
+});
+
 export const ServiceStatus = Type.Object(
   {
     name: Type.String(),
@@ -127,6 +150,8 @@ export const ServiceStatus = Type.Object(
         http: Type.Boolean(),
         allow: Type.Array(Type.String()),
         health: NullableText,
+        check: Type.Optional(CheckView),
+        hostHeader: Type.Optional(Type.String()),
         up: Type.Boolean(),
         weight: Count,
         open: Count,

@@ -1,4 +1,5 @@
 import { endpointText } from "../../api/local-port.ts";
+import { settledWithin } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { isPeerId } from "../../core/ids.ts";
 import { normalizeName } from "../../core/names.ts";
@@ -130,6 +131,8 @@ export class Services {
       this.exposed.set(name, service);
       this.provider.expose(service);
     });
+    const checked = this.provider.health(name)?.checked;
+    if (checked) await settledWithin(this.context.clock, serviceLimits.healthFirstMs, checked);
     await this.#registrar.publish();
   }
 
@@ -268,8 +271,9 @@ export class Services {
   }
 
   #records(): Map<string, ServiceRecord> {
-    const records = [...this.exposed.values()].map(({ name, http, weight }) => {
-      return [name, { http, weight, up: this.provider.isUp(name) }] as const;
+    const records = [...this.exposed.values()].map(({ name, http, weight, hostHeader }) => {
+      const { up = false, failure: found } = this.provider.health(name) ?? {};
+      return [name, { http, weight, up, found, hostHeader }] as const;
     });
     return new Map(records);
   }

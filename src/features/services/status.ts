@@ -4,7 +4,10 @@ import type { ServicesSummary } from "../../api/schema.ts";
 import { allowRuleText } from "../../membership/access.ts";
 import { targetText } from "./endpoint.ts";
 import type { Forwarder } from "./forwarder.ts";
-import { healthCheckText } from "./health.ts";
+import { defaultCodes, type HealthCheck, healthCheckText, timeoutMsOf } from "./health-check.ts";
+import { findingText } from "./health-finding.ts";
+import { healthProblem } from "./health-problem.ts";
+import type { HealthChecker } from "./health.ts";
 import type { RegisteredProvider } from "./registry.ts";
 import type {
   ForwardView,
@@ -67,18 +70,31 @@ export function serviceStatus(services: Services, text: string): ServiceStatus {
   };
 }
 
-function exposedStatus({ exposed, provider }: Services, name: string): ServiceStatus["exposed"] {
-  const [service, counts] = [exposed.get(name), provider.counts(name)];
-  if (service === undefined || counts === undefined) return null;
-  const { target, http, allow, health, weight } = service;
+function exposedStatus({ provider }: Services, name: string): ServiceStatus["exposed"] {
+  const checker = provider.health(name);
+  const counts = provider.counts(name);
+  if (checker === undefined || counts === undefined) return null;
+  const { target, http, allow, health, hostHeader, weight } = checker.service;
   return {
     target: targetText(target),
     http,
     allow: allow.map(allowRuleText),
     health: health === undefined ? null : healthCheckText(health),
-    up: provider.isUp(name),
+    ...(health !== undefined && { check: checkView(health, checker) }),
+    ...(hostHeader !== undefined && { hostHeader }),
+    up: checker.up,
     weight,
     ...counts,
+  };
+}
+
+function checkView(check: HealthCheck, checker: HealthChecker) {
+  const problem = healthProblem(checker);
+  return {
+    timeoutMs: timeoutMsOf(check),
+    codes: check.path === undefined ? null : (check.codes ?? defaultCodes),
+    found: checker.last === undefined ? null : findingText(checker.last),
+    ...(problem && { problem: { message: problem.message, fix: problem.fix } }),
   };
 }
 
@@ -103,7 +119,7 @@ export function forwardStatus({ forward, openConnections, port }: Forwarder): Fo
 function providerStatus(
   { connector, context: { members, net } }: Services,
   service: string,
-  { peer, status, http, weight, up }: RegisteredProvider,
+  { peer, status, http, weight, up, found }: RegisteredProvider,
 ): ServiceProvider {
   const stats = connector.stats(service, peer);
   return {
@@ -113,6 +129,7 @@ function providerStatus(
     http,
     weight,
     up,
+    ...(found !== undefined && { found: findingText(found) }),
     status,
     ejected: stats?.ejected ?? false,
     open: stats?.open ?? 0,

@@ -106,6 +106,6 @@ test.for(["127.0.0.1", "::1"])(
     const tcp = `localhost:${(server.address() as AddressInfo).port}`;
     await provider.expose("vite", { tcp, http: true, allow: ["all"], health: "http:/" });
     expect((await fetchBy(gateway, "vite")).body).toBe("here");
-    expect(provider.provider.isUp("vite")).toBe(true);
+    expect(provider.provider.health("vite")?.up).toBe(true);
   },
 );

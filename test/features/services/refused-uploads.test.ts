@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { servicesSummary } from "../../../src/features/services/status.ts";
 import { connections, upload } from "../../support/upload.ts";
 import { Cluster } from "./cluster.ts";
+import { web } from "./web.ts";
 
 test.each(connections)("the gateway's refusal of an upload arrives: %s", async (_what, of) => {
   const cluster = await Cluster.start();
@@ -11,5 +12,16 @@ test.each(connections)("the gateway's refusal of an upload arrives: %s", async (
   for (let round = 0; round < 10; round++) {
     const { text } = await upload({ port, agent, method: "POST", headers });
     expect(text).toContain("NO_PROVIDER");
+  }
+});
+
+test.each(connections)("a program's refusal arrives although it resets: %s", async (_what, of) => {
+  const { port, host } = await web(({ socket }, response) => {
+    response.writeHead(413).end("too large", () => socket.resetAndDestroy());
+  });
+  const agent = of();
+  for (let round = 0; round < 5; round++) {
+    const { text } = await upload({ port, agent, method: "POST", headers: { host } });
+    expect(text).toBe("too large");
   }
 });

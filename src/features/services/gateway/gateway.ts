@@ -123,7 +123,12 @@ export class Gateway {
           const options = { service, from, mayReuse, signal: closed.signal };
           const { lease, upstream } = await this.#openRequest(request, options);
           const { clock, answerMs } = this.#deps;
-          await proxyRequest(request, response, upstream, { clock, lease, answerMs });
+          await proxyRequest(request, response, upstream, {
+            clock,
+            lease,
+            answerMs,
+            from: this.#forProvider(from, service, lease),
+          });
         };
         if (!isRepeatable(request)) return proxy(false);
         await proxy(true).catch((error: unknown) => {
@@ -145,9 +150,13 @@ export class Gateway {
     request: IncomingMessage,
     { service, from, mayReuse, signal: closed }: OpenRequestOptions,
   ) {
-    const headers = [...requestHeaders(request.rawHeaders, from), ...framingHeaders(request)];
     const begin = async (lease: ProviderAttempt, signal: AbortSignal) => {
       const agent = this.#agent(service.name, lease.peer);
+      const forwarded = this.#forProvider(from, service, lease);
+      const headers = [
+        ...requestHeaders(request.rawHeaders, forwarded),
+        ...framingHeaders(request),
+      ];
       const upstream = ask({
         method: request.method,
         path: request.url,
@@ -189,7 +198,11 @@ export class Gateway {
         const { lease, channel } = await connector.connect(service, options, closed.signal);
         const provider = new TunnelSocket(channel);
         try {
-          await proxyWebSocket(request, socket, provider, { from, clock, answerMs });
+          await proxyWebSocket(request, socket, provider, {
+            from: this.#forProvider(from, service, lease),
+            clock,
+            answerMs,
+          });
         } finally {
           provider.destroy();
           lease.end();
@@ -231,6 +244,10 @@ export class Gateway {
       if (left > 0) this.#running.set(service, left);
       else this.#running.delete(service);
     }
+  }
+
+  #forProvider(from: ForwardedInfo, { name }: Selection, { peer }: ProviderAttempt): ForwardedInfo {
+    return { ...from, hostHeader: this.#deps.registry.provider(name, peer)?.hostHeader };
   }
 
   #pickOptions({ address }: ForwardedInfo): PickOptions {

@@ -34,7 +34,7 @@ export async function proxyRequest(
   request: IncomingMessage,
   response: ServerResponse,
   upstream: ClientRequest,
-  { clock, lease, answerMs }: ProxyRequestDeps,
+  { clock, lease, answerMs, from }: ProxyRequestDeps & { readonly from: ForwardedInfo },
 ): Promise<void> {
   const idle = new IdleTimer(clock, serviceLimits.gatewayIdleMs, () => upstream.destroy());
   const leave = (): void => void upstream.destroy();
@@ -44,7 +44,7 @@ export async function proxyRequest(
     const answer = await sendRequest({ request, response, upstream, idle }, parts);
     const { statusCode = 502, statusMessage = "", rawHeaders } = answer;
     response.sendDate = false;
-    response.writeHead(statusCode, statusMessage, responseHeaders(rawHeaders));
+    response.writeHead(statusCode, statusMessage, responseHeaders(rawHeaders, from));
     flushHead(response); // the first server-sent event may come much later
     await forwardResponse(answer, response, idle);
   } finally {

@@ -12,6 +12,7 @@ import { type IncomingMessage, STATUS_CODES } from "node:http";
 import { escapeHtml } from "../../../core/html.ts";
 import { isServiceName } from "../endpoint.ts";
 import { serviceLimits } from "../limits.ts";
+import { replaceHost } from "./host-header.ts";
 
 const safeMethods: ReadonlySet<string> = new Set(["GET", "HEAD"]);
 
@@ -120,6 +121,8 @@ export type ForwardedInfo = {
   /** Address of the local client. */
   readonly address: string;
   readonly host: string;
+  /** The host that the chosen provider wants instead. */
+  readonly hostHeader?: string | undefined;
 };
 
 /**
@@ -128,14 +131,14 @@ export type ForwardedInfo = {
  */
 export function requestHeaders(
   rawHeaders: readonly string[],
-  { address, host }: ForwardedInfo,
+  { address, host, hostHeader }: ForwardedInfo,
 ): string[] {
   const kept = endToEndHeaders(rawHeaders).filter(
     ([name]) => !forwardingHeaders.test(name.toLowerCase()),
   );
   const node = address.includes(":") ? `"[${address}]"` : address;
   return [
-    ...kept.flat(),
+    ...kept.flatMap((header) => replaceHost(header, host, hostHeader)),
     "Forwarded",
     `for=${node};host="${host}";proto=http`,
     "X-Forwarded-For",
@@ -148,8 +151,10 @@ export function requestHeaders(
 }
 
 /** Headers for the client, as a flat list of names and values. */
-export function responseHeaders(rawHeaders: readonly string[]): string[] {
-  return endToEndHeaders(rawHeaders).flat();
+export function responseHeaders(rawHeaders: readonly string[], from?: ForwardedInfo): string[] {
+  return endToEndHeaders(rawHeaders).flatMap((header) =>
+    replaceHost(header, from?.hostHeader, from?.host),
+  );
 }
 
 /** HTTP status of each error. Codes are part of the API. */
