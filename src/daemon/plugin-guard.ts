@@ -152,7 +152,7 @@ export class PluginGuard {
 
   /** An invalid item does not take the valid ones with it. */
   #list<T>(part: string, read: () => readonly T[] | undefined, valid: (item: T) => T): T[] {
-    const items = [this.#call(part, read) ?? []].flat() as T[];
+    const items = ([] as T[]).concat(this.#call(part, read) ?? []);
     return items.flatMap((item) => {
       try {
         return [valid(item)];

@@ -3,11 +3,12 @@ import { durationText } from "../../core/units.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { type Problem, published, warning } from "../problem.ts";
 import { targetText } from "./endpoint.ts";
+import { settingsOf } from "./exposure-settings.ts";
 import { defaultCodes, type HealthCheck, timeoutMsOf } from "./health-check.ts";
 import { type Finding, findingText } from "./health-finding.ts";
 import type { HealthChecker } from "./health.ts";
 import { serviceLimits } from "./limits.ts";
-import { type ExposedService, settingsOf } from "./local-services.ts";
+import type { ExposedService } from "./local-services.ts";
 
 const advisedTimeoutMsMin = 10_000;
 

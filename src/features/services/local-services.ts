@@ -4,7 +4,7 @@
  */
 import { type Static, Type } from "typebox";
 import { CoterieError } from "../../core/errors.ts";
-import { type AllowRule, allowRuleText, parseAllowRule } from "../../membership/access.ts";
+import { type AllowRule, parseAllowRule } from "../../membership/access.ts";
 import { readJsonFile, writeJsonFile } from "../json-file.ts";
 import { balancerPolicies, type BalancerPolicy } from "./balancer.ts";
 import { endpointText } from "../../api/local-port.ts";
@@ -13,12 +13,12 @@ import {
   checkServiceName,
   checkTcpTarget,
   checkUnixPath,
-  isRemote,
   type ServiceTarget,
   type TcpEndpoint,
 } from "./endpoint.ts";
+import { settingsOf } from "./exposure-settings.ts";
 import { isHostHeader } from "./gateway/host-header.ts";
-import { type HealthCheck, healthCheckText, parseHealthCheck } from "./health-check.ts";
+import { type HealthCheck, parseHealthCheck } from "./health-check.ts";
 import { serviceLimits } from "./limits.ts";
 import { ServiceExpose, ServiceForward } from "./routes.ts";
 import type { Selection } from "./selection.ts";
@@ -94,22 +94,6 @@ export async function writeLocalServices(
   )
     file.version = 2;
   await writeJsonFile(path, file);
-}
-
-/** The reverse of `parseExposedService`. */
-export function settingsOf(service: ExposedService): ServiceExpose {
-  const { target, http, allow, health, hostHeader, weight } = service;
-  return {
-    ...(target.kind === "tcp" ? { tcp: endpointText(target) } : { unix: target.path }),
-    ...(target.kind === "tcp" && isRemote(target) && { remote: true }),
-    http,
-    allow: allow.map(allowRuleText),
-    ...(health !== undefined && { health: healthCheckText(health) }),
-    ...(health?.codes !== undefined && { healthCodes: health.codes }),
-    ...(health?.timeoutMs !== undefined && { healthTimeoutMs: health.timeoutMs }),
-    ...(hostHeader !== undefined && { hostHeader }),
-    weight,
-  };
 }
 
 /** Throws `BAD_REQUEST`, `REFUSED` for a target on another machine, and what `parseRule` throws. */
