@@ -39,6 +39,7 @@ const measurements: Readonly<Record<string, string>> = {
   "hostile-jobs": "how fast jobs that use too much memory, disk or time are ended",
   replay: "recorded editing histories as documents",
   yjs: "opening a Yjs document of many updates, and keystrokes beside y-websocket",
+  carets: "how long a Yjs caret takes to another member",
   scale: "simulated groups of up to 1,000 nodes, against theory and real daemons",
 };
 /** Simulating 10,000 nodes takes more memory than Node allows by default. */

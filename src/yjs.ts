@@ -14,6 +14,8 @@ export {
   type DocProviderEvents,
   type DocProviderOptions,
 } from "./features/logs/doc-provider.ts";
+export type { DocWait } from "./features/logs/doc-wait.ts";
+export { createInitialContent } from "./features/logs/initial-content.ts";
 
 export type TextBindingOptions = {
   /** From `connect`. */

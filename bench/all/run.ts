@@ -74,6 +74,7 @@ const speed: Readonly<Record<string, Step>> = {
   tunnels: bench("tunnels"),
   batch: bench("batch"),
   yjs: bench("yjs"),
+  carets: bench("carets"),
   "council-speed": bench("council-speed"),
   "hostile-jobs": bench("hostile-jobs"),
   "slow-link": bench("slow-link"),

@@ -89,6 +89,7 @@ const resourcesWithKey = new Set([
   "counter",
   "set",
   "log",
+  "room",
   "doc",
   "explain",
 ]);

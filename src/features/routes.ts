@@ -11,6 +11,7 @@ import type { hookRoutes } from "./hooks/routes.ts";
 import type { lendingRoutes } from "./jobs/worker/lending-routes.ts";
 import type { jobRoutes } from "./jobs/submitter/routes.ts";
 import type { kvRoutes } from "./kv/index.ts";
+import type { roomRoutes } from "./events/rooms/routes.ts";
 import type { logRoutes } from "./logs/routes.ts";
 import type { dhtRoutes } from "./members/dht-routes.ts";
 import type { faultRoutes } from "./members/faults.ts";
@@ -54,6 +55,7 @@ declare const route: ReturnType<
   | typeof rankRoutes
   | typeof recordRoutes
   | typeof recoveryRoutes
+  | typeof roomRoutes
   | typeof scheduleRoutes
   | typeof serviceRoutes
   | typeof setRoutes

@@ -4,7 +4,16 @@ import * as Y from "yjs";
 import { pause } from "../../api/client/pause.ts";
 import type { Client } from "../../client/client.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { AwarenessLink } from "./awareness-link.ts";
+import {
+  type DocWait,
+  earlySyncWarning,
+  waitForAnswers,
+  waitForRest,
+  waitForUpgrade,
+} from "./doc-wait.ts";
 import { LogMirror } from "./log-mirror.ts";
+import type { AwaitedMember, RoomEvent } from "../../api/log-schema.ts";
 import type { LogItemView, LogTail } from "./routes.ts";
 
 export type DocProviderOptions = {
@@ -18,6 +27,11 @@ export type DocProviderOptions = {
   readonly connect?: boolean;
   /** An `Awareness` of y-protocols, if the application has its own. */
   readonly awareness?: object;
+  /**
+   * If the daemon lacks the document, true delays `sync` until it arrives, or no member can have it. By default, the document counts as
+   * empty at once, with a warning on the console if a member is unreachable. False omits the warning.
+   */
+  readonly waitForMembers?: boolean;
 };
 
 export type DocProviderEvents = {
@@ -27,11 +41,13 @@ export type DocProviderEvents = {
   synced: boolean;
   /** Emitted when `hasUnsent` changes. */
   unsent: boolean;
+  /** Emitted when `waiting` changes. */
+  waiting: DocWait | undefined;
   /** The provider keeps trying to connect. */
   "connection-error": CoterieError;
   /** A connection, or an attempt at one, has ended. The event is null, as in y-websocket when it has no `CloseEvent`. */
   "connection-close": null;
-  /** An item was skipped, or the daemon has refused a change, which is offered again. Without a listener, it goes to the console. */
+  /** An item was skipped, or the daemon has refused the presence, or a change, which is offered again. Without a listener, it goes to the console. */
   error: CoterieError;
 };
 type Listener<Name extends keyof DocProviderEvents> = (event: DocProviderEvents[Name]) => void;
@@ -61,10 +77,17 @@ export class DocProvider {
   /** Defined while it is synced. */
   #session: Session | undefined;
   #hasUnsent = false;
+  #link: AwarenessLink | undefined;
+  /** What to do if the log is empty. */
+  #ifEmpty: "wait" | "warn" | "accept";
+  #waiting: { readonly session: Session; readonly wait: DocWait } | undefined;
 
   constructor(options: DocProviderOptions) {
     this.doc = options.doc;
     this.#options = options;
+    this.#awareness = options.awareness as Awareness | undefined;
+    const { waitForMembers } = options;
+    this.#ifEmpty = waitForMembers === undefined ? "warn" : waitForMembers ? "wait" : "accept";
     this.doc.on("update", this.#onUpdate);
     this.doc.on("destroy", this.#onDestroy);
     if (options.connect !== false) this.connect();
@@ -89,10 +112,19 @@ export class DocProvider {
     return this.#hasUnsent;
   }
 
-  /** An `Awareness` of y-protocols, for editors that need one. It stays in this page, so others' cursors are not shown. */
+  /** What `waitForMembers` is waiting for, if anything. */
+  get waiting(): DocWait | undefined {
+    return this.#waiting?.wait;
+  }
+
+  /** An `Awareness` of y-protocols, with the cursors and presence of all who have the document open. */
   // oxlint-disable-next-line typescript/no-explicit-any -- These declarations must not need y-protocols.
   get awareness(): any {
-    return this.#options.awareness ?? (this.#awareness ??= new Awareness(this.doc));
+    if (!this.#awareness) {
+      this.#awareness = new Awareness(this.doc);
+      this.#link?.attach(this.#awareness);
+    }
+    return this.#awareness;
   }
 
   on<Name extends keyof DocProviderEvents>(name: Name, listener: Listener<Name>): void {
@@ -117,6 +149,12 @@ export class DocProvider {
     void this.#run(this.#wanted.signal);
   }
 
+  /** Starts with what the daemon has, although other members may have more. */
+  stopWaiting(): void {
+    this.#ifEmpty = "accept";
+    if (this.#waiting !== undefined) this.#receive(this.#waiting.session, []);
+  }
+
   /** Changes that were made while it was synced are still sent, unless that fails. */
   disconnect(): void {
     if (this.#wanted === undefined) return;
@@ -130,7 +168,7 @@ export class DocProvider {
     this.disconnect();
     this.doc.off("update", this.#onUpdate);
     this.doc.off("destroy", this.#onDestroy);
-    this.#awareness?.destroy();
+    if (!this.#options.awareness) this.#awareness?.destroy();
     this.#listeners.clear();
   }
 
@@ -154,7 +192,10 @@ export class DocProvider {
         lost: new AbortController(),
         sending: "idle",
       };
-      const close = (): void => session.lost.abort();
+      const close = (): void => {
+        session.lost.abort();
+        if (this.#waiting?.session === session) this.#setWaiting(session, undefined);
+      };
       wanted.addEventListener("abort", close);
       this.#emit("status", { status: "connecting" });
       try {
@@ -180,16 +221,66 @@ export class DocProvider {
       ...target,
       query: { limit: 1 },
     });
-    if (last.items.length === 0) this.#receive(session, []);
+    const isEmpty = last.items.length === 0;
+    if (isEmpty && this.#ifEmpty !== "wait") this.#receive(session, []);
     let isOpen = false;
-    for await (const item of node.client.stream("GET /v1/log/{ns}/{key}/follow", {
-      ...target,
-      query: { tail: 1 },
-    })) {
+    for await (const { item, seat, presence, awaited } of this.#events(session, isEmpty)) {
+      target.signal.throwIfAborted();
+      if (seat !== undefined) this.#takeSeat(session, seat);
+      if (presence !== undefined) this.#link?.receive(presence);
+      if (awaited !== undefined) this.#onAwaited(session, awaited);
+      if (item === undefined) continue;
       this.#receive(session, isOpen ? [item] : await this.#readAll(session));
       if (!isOpen) onOpen();
       isOpen = true;
     }
+  }
+
+  /** A daemon before 0.6.0 has no rooms, and streams only the log. */
+  async *#events(session: Session, isEmpty: boolean): AsyncGenerator<RoomEvent> {
+    const { node, namespace: ns, key } = this.#options;
+    const target = { ns, key, signal: session.lost.signal };
+    const queries = { wait: { search: "ask" }, warn: { search: "list" }, accept: {} } as const;
+    try {
+      const query = isEmpty ? queries[this.#ifEmpty] : {};
+      yield* node.client.stream("GET /v1/room/{ns}/{key}", { ...target, query });
+      return;
+    } catch (error) {
+      if (toCoterieError(error).code !== "NO_ROUTE") throw error;
+    }
+    target.signal.throwIfAborted();
+    if (isEmpty && this.#ifEmpty === "wait") this.#setWaiting(session, waitForUpgrade);
+    else if (isEmpty) this.#receive(session, []);
+    const input = { ...target, query: { tail: 1 } };
+    for await (const item of node.client.stream("GET /v1/log/{ns}/{key}/follow", input))
+      yield { item };
+  }
+
+  #takeSeat({ lost: { signal } }: Session, seat: string): void {
+    const { node, namespace: ns, key } = this.#options;
+    this.#link = new AwarenessLink({
+      origin: this,
+      signal,
+      publish: (presence) =>
+        node.client.request("PUT /v1/room/{ns}/{key}", {
+          ns,
+          key,
+          signal,
+          json: { seat, ...presence },
+        }),
+      onError: (error) => this.#emit("error", error),
+    });
+    if (this.#awareness) this.#link.attach(this.#awareness);
+  }
+
+  #onAwaited(session: Session, members: readonly AwaitedMember[]): void {
+    if (this.#ifEmpty === "wait" && members.length > 0)
+      return this.#setWaiting(session, waitForAnswers(members));
+    const away = members.filter(({ reason }) => reason === "unreachable");
+    if (this.#ifEmpty === "warn" && away.length > 0)
+      console.warn(earlySyncWarning(this.#options.key, away));
+    this.#ifEmpty = "accept";
+    this.#receive(session, []);
   }
 
   /** The oldest first, in which order Yjs has to hold the fewest updates back. */
@@ -225,6 +316,12 @@ export class DocProvider {
       );
     }
     if (this.#session === session || lost.signal.aborted) return;
+    if (this.#ifEmpty === "wait") {
+      if (!mirror.hasContent) return this.#setWaiting(session, waitForRest);
+      this.#ifEmpty = "accept";
+    }
+    this.#setWaiting(session, undefined);
+    if (lost.signal.aborted) return; // A listener has disconnected.
     // The document's observers may change it while it gets what had waited in the log.
     while (this.#offer(session, mirror.lacksOf(this.doc)));
     this.#setSession(session);
@@ -272,6 +369,12 @@ export class DocProvider {
     this.#session = session;
     if (session !== undefined) this.#emit("status", { status: "connected" });
     for (const name of ["synced", "sync"] as const) this.#emit(name, session !== undefined);
+  }
+
+  #setWaiting(session: Session, wait: DocWait | undefined): void {
+    if (wait === this.waiting) return;
+    this.#waiting = wait && { session, wait };
+    this.#emit("waiting", wait);
   }
 
   #setUnsent(hasUnsent: boolean): void {

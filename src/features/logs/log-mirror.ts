@@ -19,6 +19,11 @@ export class LogMirror {
     this.#items = new UpdateItems(this.#mirror.clientID);
   }
 
+  /** False while all updates wait for earlier ones, or for their other parts. */
+  get hasContent(): boolean {
+    return this.#mirror.store.clients.size > 0;
+  }
+
   get hasUnsent(): boolean {
     return this.#updates.length + this.#appending.length > 0;
   }

@@ -1,10 +1,11 @@
 /** Routes of the data type `log`; the daemon's own log is part of the feature `admin`. */
 import { type Static, Type } from "typebox";
+import { LogItemView } from "../../api/log-schema.ts";
 import { eventStream, listReply } from "../../api/reply.ts";
 import { defineRoute, listOptions, ListQuery } from "../../api/route.ts";
 import { keyParam } from "../../api/router.ts";
 import { jsonReply } from "../../api/reply.ts";
-import { NameList, WriteResult, WrittenValue } from "../../api/schema.ts";
+import { NameList, WriteResult } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { authorBytes, peerIdOf } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
@@ -25,15 +26,8 @@ import { followLog, readTail } from "./follow.ts";
 import { logLimits } from "./limits.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
 
-/** Exactly one of `value` and `valueBase64` is present. */
-export const LogItemView = Type.Object(
-  {
-    position: Type.String({ description: "identifies the item in its log, and sorts like it" }),
-    ...WrittenValue.properties,
-  },
-  { title: "LogItem" },
-);
-export type LogItemView = Static<typeof LogItemView>;
+export { LogItemView };
+
 export const LogTail = Type.Object(
   {
     items: Type.Array(LogItemView),

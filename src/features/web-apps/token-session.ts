@@ -25,6 +25,8 @@ export class TokenSession {
   readonly #expiresAt: number | null;
   readonly #ending = new AbortController();
   readonly #requests = new TokenBucket(requestRate);
+  /** Counted apart, so that moving cursors cannot hold edits up. */
+  readonly #presenceRequests = new TokenBucket(requestRate);
   readonly #uploads = new TokenBucket(uploadRate);
   #cancelTimer = (): void => undefined;
 
@@ -32,15 +34,17 @@ export class TokenSession {
     this.#deps = deps;
     this.#expiresAt = token.expiresAt;
     const reserve = createBodyMemoryLimiter(bodyBytesMax);
+    const match = createRouter(routesInScope(routesOf(deps.daemon), token));
     this.context = {
       clock: deps.clock,
       log: deps.log,
       metrics: deps.metrics,
-      checkHeaders: () => {
-        this.#endWhenExpired();
-        this.#countRequest();
+      checkHeaders: () => this.#endWhenExpired(),
+      match: (method, target) => {
+        const isPresence = method === "PUT" && target.startsWith("/v1/room/");
+        this.#countRequest(isPresence ? this.#presenceRequests : this.#requests);
+        return match(method, target);
       },
-      match: createRouter(routesInScope(routesOf(deps.daemon), token)),
       reserveBodyMemory: () => this.#limitUpload(reserve()),
       warning: () => undefined,
       stopping: this.#ending.signal,
@@ -72,8 +76,8 @@ export class TokenSession {
     this.#cancelTimer = this.#deps.clock.after(delayMs, () => this.#endWhenExpired());
   }
 
-  #countRequest(): void {
-    if (this.#requests.take(this.#deps.clock.monotonicMs())) return;
+  #countRequest(bucket: TokenBucket): void {
+    if (bucket.take(this.#deps.clock.monotonicMs())) return;
     throw new CoterieError(
       "OVERLOADED",
       `a token is limited to ${requestRate.perSecond} requests/s`,

@@ -12,10 +12,20 @@ const codeMirror = `
   const showCode = (text, awareness) =>
     new EditorView({ parent: document.body, doc: text.toString(), extensions: yCollab(text, awareness) });`;
 
+/** Both bindings would use the field `cursor` of the awareness, so only Tiptap gets it. */
 const bothEditors = `${codeMirror}
   import * as example from ${JSON.stringify(join(root, "examples/rich-text.js"))};
-  const code = showCode(example.doc.getText("code"), example.provider.awareness);
+  const code = showCode(example.doc.getText("code"), null);
   Object.assign(globalThis, example, { code });`;
+
+const providedEditor = `${codeMirror}
+  import * as Y from "yjs";
+  import { connect } from "coterie/browser";
+  import { DocProvider } from "coterie/yjs";
+  const node = connect({ url: "http://127.0.0.1:8781", token: location.hash.slice(1) });
+  globalThis.provider = new DocProvider({ node, namespace: "board", key: "code", doc: new Y.Doc(), waitForMembers: true });
+  provider.awareness.setLocalStateField("user", { name: new URLSearchParams(location.search).get("name") });
+  showCode(provider.doc.getText(), provider.awareness);`;
 
 /** The query names the document, and says whether a cache is loaded before the binding or after it. */
 const boundEditor = `${codeMirror}
@@ -67,6 +77,35 @@ export function testYjsEditors(setup: () => Setup): void {
       key,
       json: { edits: [[at, 0, words]] },
     });
+
+  test.for([
+    [".tiptap", ".ProseMirror-yjs-cursor", bothEditors],
+    [".cm-content", ".cm-ySelectionCaret", providedEditor],
+  ] as const)(
+    "%s shows the caret from another daemon until its tab closes, even with five tabs and no WebSockets",
+    async ([editor, caret, program]) => {
+      await addApplication(
+        setup(),
+        "carets",
+        `${program} if (!location.search.includes("Ann")) delete globalThis.WebSocket;`,
+      );
+      const ann = await (await newBrowser("one"))("carets.html?name=Ann");
+      const open = await newBrowser("other");
+      for (let count = 0; count < 4; count++) await open("carets.html");
+      const bob = await open("carets.html?name=Bob");
+      for (const page of [ann, bob]) {
+        await page.waitForFunction(
+          "globalThis.provider?.synced && provider.awareness.getStates().size === 6",
+        );
+        await type(page, editor, "X");
+        await page.waitForFunction("!provider.hasUnsent");
+      }
+      await ann.locator(caret, { hasText: "Bob" }).waitFor({ state: "attached" });
+      await bob.locator(caret, { hasText: "Ann" }).waitFor({ state: "attached" });
+      await ann.close();
+      await bob.locator(caret, { hasText: "Ann" }).waitFor({ state: "detached", timeout: 20_000 });
+    },
+  );
 
   test("two pages have each edit once after a partition, a restart, an offline reload and a large paste", async () => {
     const { folder, one } = setup();

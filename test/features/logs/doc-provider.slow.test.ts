@@ -174,3 +174,23 @@ test("connection-close is emitted once for a failed attempt, and once for a disc
   provider.disconnect();
   await expect.poll(() => events).toEqual(["connection-close"]);
 });
+
+test("with waitForMembers, a log that lacks its first update does not count as empty", async () => {
+  const [source, doc] = [new Y.Doc(), new Y.Doc()];
+  onTestFinished(() => doc.destroy());
+  const updates: Uint8Array[] = [];
+  source.on("update", (update: Uint8Array) => updates.push(update));
+  for (const card of [1, 2]) source.getArray().push([card]);
+  await append("gap", updates[1]!);
+  const provider = new DocProvider({
+    node: fixture,
+    namespace: "default",
+    key: "gap",
+    doc,
+    waitForMembers: true,
+  });
+  await expect.poll(() => provider.waiting?.reason).toBe("incomplete");
+  await append("gap", updates[0]!);
+  await untilSaved(provider);
+  expect([provider.waiting, doc.getArray().toArray()]).toEqual([undefined, [1, 2]]);
+});

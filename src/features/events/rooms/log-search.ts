@@ -1,0 +1,145 @@
+/**
+ * Tells an empty log from one that has not arrived yet. Any writer with a copy can have created it offline, so each of them must say that
+ * it has none. An answer counts only if both sides know the same writers, since a newcomer has yet to hear of some, and shards move.
+ */
+import { encodeUtf8 } from "../../../core/codec.ts";
+import { CoterieError } from "../../../core/errors.ts";
+import { toHex } from "../../../core/hex.ts";
+import { sha256 } from "../../../core/identity.ts";
+import { isNamespace, peerIdOf } from "../../../core/ids.ts";
+import type { MemberCalls, PeerId } from "../../../core/ports.ts";
+import { Semaphore } from "../../../core/semaphore.ts";
+import { logKeyRef, logPages } from "../../../crdt/log.ts";
+import { isNothing } from "../../../durability/amount.ts";
+import { scopeDataId } from "../../../durability/scope-data.ts";
+import { runsVersionBefore } from "../../../membership/versions.ts";
+import { scopeNamespace } from "../../../scopes/genesis.ts";
+import type { FeatureContext } from "../../feature.ts";
+import { callLimits, memberCalls } from "../../member-calls.ts";
+import { memberName } from "../../namespace-errors.ts";
+import { openNamespace } from "../../namespace-resolver.ts";
+import { roomLimits } from "./limits.ts";
+import { checkShared, policyOf } from "./access.ts";
+import { decodeMessage, encodeMessage, RoomId, SearchAnswer, searchProtocol } from "./protocol.ts";
+import type { AwaitedMember } from "../../../api/log-schema.ts";
+
+type Finding = AwaitedMember["reason"] | "lacks";
+
+export class LogSearch {
+  readonly stop: () => void;
+  readonly #context: FeatureContext;
+  readonly #calls: MemberCalls;
+
+  constructor(context: FeatureContext) {
+    this.#context = context;
+    this.#calls = memberCalls(context, searchProtocol);
+    this.stop = this.#calls.serve(async (peer, request) => {
+      const id = decodeMessage(RoomId, request);
+      checkShared(context, id, peer);
+      const hasLog = this.#hasLog(id);
+      if (hasLog === undefined) throw new CoterieError("UNREACHABLE", "it has no copy");
+      return encodeMessage({ hasLog, writers: this.#writersHash(id) });
+    });
+  }
+
+  /** Yields the members that may have the log whenever they change, starting before any is asked. Ends when none may, or the log is here. */
+  async *run(
+    id: RoomId,
+    signal: AbortSignal,
+    hasArrived: () => boolean,
+  ): AsyncGenerator<AwaitedMember[], void> {
+    const findings = new Map<PeerId, Finding>();
+    const turns = new Semaphore(roomLimits.searchesAtOnce);
+    let writers = this.#writersHash(id);
+    let awaited = this.#awaited(id, findings);
+    if (awaited.length === 0 && this.#hasLog(id) === true) return;
+    yield awaited;
+    while (awaited.length > 0) {
+      const ask = async (peer: PeerId): Promise<unknown> =>
+        findings.set(
+          peer,
+          await this.#ask(id, peer, writers, signal).catch(() => "unreachable" as const),
+        );
+      await Promise.all(awaited.map(({ peerId }) => turns.run(() => ask(peerId))));
+      if (hasArrived() || this.#hasLog(id) === true) return;
+      if (writers !== this.#writersHash(id)) findings.clear();
+      writers = this.#writersHash(id);
+      const before = JSON.stringify(awaited);
+      awaited = this.#awaited(id, findings);
+      if (JSON.stringify(awaited) !== before) yield awaited;
+      await this.#context.clock.sleep(roomLimits.searchAgainMs, signal);
+    }
+  }
+
+  /** A member that the user has hidden counts as gone for good. */
+  #awaited(id: RoomId, findings: ReadonlyMap<PeerId, Finding>): AwaitedMember[] {
+    const { members, net } = this.#context;
+    return this.#writers(id).flatMap((peerId) => {
+      const reason =
+        findings.get(peerId) ?? (members.status(peerId) === "alive" ? "asking" : "unreachable");
+      if (reason === "lacks" || peerId === net.self || members.isHidden(peerId)) return [];
+      return { peerId, name: memberName(this.#context, peerId), reason };
+    });
+  }
+
+  async #ask(id: RoomId, peer: PeerId, writers: string, signal: AbortSignal): Promise<Finding> {
+    const { members } = this.#context;
+    signal.throwIfAborted();
+    checkShared(this.#context, id, peer);
+    if (members.isDown(peer)) return "unreachable";
+    if (runsVersionBefore(members, peer, searchProtocol.since))
+      return this.#audit(id, peer, signal);
+    const answer = decodeMessage(
+      SearchAnswer,
+      await this.#calls.call(peer, encodeMessage(id), signal),
+    );
+    return answer.hasLog || answer.writers !== writers ? "syncing" : "lacks";
+  }
+
+  /** An older member cannot be asked about one log, but an audit shows whether this node's copy has all of its data. */
+  async #audit(id: RoomId, peer: PeerId, signal: AbortSignal): Promise<Finding> {
+    const { durability, publicData } = this.#context.node;
+    const wanted = isNamespace(id.ns) ? publicData.id : scopeDataId(id.ns.slice(1));
+    for await (const { dataSets } of durability.sync({
+      copies: 0,
+      members: [peer],
+      select: (data) => data.id === wanted,
+      timeoutMs: callLimits.callMsMax,
+      signal,
+    })) {
+      const member = dataSets[0]?.members.find((each) => each.peer === peer);
+      if (member === undefined || member.contact === "tooOld") return "tooOld";
+      if (member.offers !== undefined && isNothing(member.offers)) return "lacks";
+      if (member.contact === "offline") return "unreachable";
+    }
+    return "syncing";
+  }
+
+  /** Undefined on a member without a copy. */
+  #hasLog({ ns, key }: RoomId): boolean | undefined {
+    const { state, namespace } = isNamespace(ns)
+      ? openNamespace(this.#context, { ns })
+      : {
+          state: this.#context.node.scopes.get(ns.slice(1))?.current.state,
+          namespace: scopeNamespace,
+        };
+    return (
+      state &&
+      logPages(state, logKeyRef(namespace, key), { items: 1, bytes: Infinity }).next().done !== true
+    );
+  }
+
+  #writers(id: RoomId): PeerId[] {
+    const policy = policyOf(this.#context, id);
+    if (!isNamespace(id.ns))
+      return policy?.holders().filter((peer) => policy.accessOf(peer) === "write") ?? [];
+    const standings = [...this.#context.admission.roster.standings.byKey.values()];
+    return standings
+      .flatMap((each) => (each.kind === "member" ? peerIdOf(each.grant.subject) : []))
+      .toSorted();
+  }
+
+  #writersHash(id: RoomId): string {
+    return toHex(sha256(encodeUtf8(this.#writers(id).join())));
+  }
+}

@@ -1,0 +1,50 @@
+/** Why `DocProvider` cannot tell yet whether a document is empty. */
+import type { AwaitedMember } from "../../api/log-schema.ts";
+
+export type DocWait = {
+  /** `incomplete`: the log has items, but none that Yjs can apply yet. */
+  readonly reason: "members" | "incomplete" | "daemonTooOld";
+  readonly members: readonly AwaitedMember[];
+  /** For showing to the user. */
+  readonly message: string;
+};
+
+const namedMax = 5;
+const reasonTexts = {
+  asking: "being asked",
+  unreachable: "unreachable",
+  syncing: "syncing",
+  tooOld: "needs an upgrade",
+};
+
+function namesOf(members: readonly AwaitedMember[]): string {
+  const names = members
+    .slice(0, namedMax)
+    .map(({ name, reason }) => `${name} (${reasonTexts[reason]})`);
+  return (
+    names.join(", ") + (members.length > namedMax ? ` and ${members.length - namedMax} more` : "")
+  );
+}
+
+export const waitForAnswers = (members: readonly AwaitedMember[]): DocWait => ({
+  reason: "members",
+  members,
+  message: `waiting for members that may have the document: ${namesOf(members)}`,
+});
+
+export const waitForRest: DocWait = {
+  reason: "incomplete",
+  members: [],
+  message: "waiting for the rest of the document",
+};
+
+export const waitForUpgrade: DocWait = {
+  reason: "daemonTooOld",
+  members: [],
+  message:
+    "the daemon lacks the document, and is too old to ask other members; upgrade it to 0.6.0 or later",
+};
+
+export const earlySyncWarning = (key: string, members: readonly AwaitedMember[]): string =>
+  `coterie: ${key} was reported as synced and empty, but other members may have it: ${namesOf(members)}. ` +
+  "Content that is created now can replace theirs. Use waitForMembers: true and createInitialContent.";
