@@ -191,6 +191,9 @@ class RemovalSimulation extends World<Outcome> {
       setFull(true);
       return () => setFull(false);
     }
+    // A write was sent even if its receiver loses it in this power cut.
+    for (const write of this.#writes)
+      write.wasSent ||= write.node !== node && disks.some(({ disk }) => has(disk, write.key));
     node.crash(kind === "kill" ? kind : "power cut");
     const backup = this.#backups.get(node);
     if (kind === "restore" && backup !== undefined && !disks.includes(backup)) {
