@@ -114,6 +114,20 @@ test("a removed folder leaves its files, and its directories can be shared again
     expect(readdirSync(at(name)).toSorted()).toEqual([".coterie", "first", "second"]);
 });
 
+test("a hook says that its namespace was removed, and continues with the successor", async () => {
+  const { folder, run, untilPrints } = await namedDaemons(["ann"]);
+  const file = join(folder, "events");
+  const script = "fs.appendFileSync(process.argv[1], fs.readFileSync(0))";
+  await run("ann", "namespace create @m --copies 1");
+  await run("ann", "on change -n @m --", process.execPath, "-e", script, file);
+  await run("ann", "namespace rm @m --yes");
+  expect(storesOf(folder, "ann")).toEqual([]);
+  await untilPrints("ann", "--json status", "@m was removed by ann");
+  await run("ann", "namespace create @m --copies 1");
+  await run("ann", "kv put -n @m later v");
+  await expect.poll(() => readFileSync(file, "utf8"), soon).toContain("later");
+});
+
 test("a member of 0.5.0 loses access, uses the successor, and deletes its copy once upgraded", async () => {
   const builds: Record<string, string> = { old: buildRelease("db03673") };
   const { folder, daemons, start, stop, run, output, untilPrints, details } = await namedDaemons(
