@@ -160,7 +160,7 @@ export class Auditor {
     const copy = data.holders().get(peer);
     const ask: Ask = async (dataSet, question) => {
       if (!data.mayAsk(peer)) throw new Obstacle("the member has no access");
-      return this.#call(this.#host.questions, peer, encodeRequest(dataSet, question), signal);
+      return this.askerOf(peer, signal)(dataSet, question);
     };
     metrics.count("durability.audits");
     let lack = await this.#unlessFailed(peer, raceSignal(snapshot.audit(ask, peer), signal));
@@ -243,6 +243,12 @@ export class Auditor {
     if (!data.mayAsk(peer)) throw new Obstacle("the member has no access");
     const calls = this.#host.confirmations ?? this.#host.questions;
     return this.#call(calls, peer, encodeRequest(data.id, question), signal);
+  }
+
+  /** @internal See `Durability.askerOf`. */
+  askerOf(peer: PeerId, signal: AbortSignal): Ask {
+    return (dataSet, question) =>
+      this.#call(this.#host.questions, peer, encodeRequest(dataSet, question), signal);
   }
 
   async #unlessFailed(peer: PeerId, work: Promise<Lack>): Promise<Lack | PeerObstacle | undefined> {

@@ -6,7 +6,7 @@ import type { PeerId } from "../core/ports.ts";
 import { isNothing } from "./amount.ts";
 import { Auditor, type DataReport, type DurabilityDeps, type DurabilityHost } from "./auditor.ts";
 import { type CopiesRequest, type CopiesResult, CopyWait, type CopyWaitDeps } from "./copy-wait.ts";
-import type { DataSet } from "./data-set.ts";
+import type { Ask, DataSet } from "./data-set.ts";
 import { EntryQuestions } from "./entry-questions.ts";
 import { durabilityLimits } from "./limits.ts";
 import { pairKey, type Receipt } from "./receipts.ts";
@@ -181,6 +181,14 @@ export class Durability {
    */
   async awaitCopies(request: CopiesRequest): Promise<CopiesResult> {
     return new CopyWait(this.#started.copyWaits, request).run();
+  }
+
+  /**
+   * Asks a member about public data, for decisions that must not rest on a receipt.
+   * @internal
+   */
+  askerOf(peer: PeerId, signal: AbortSignal): Ask {
+    return this.#auditor.askerOf(peer, signal);
   }
 
   get #auditor(): Auditor {

@@ -72,6 +72,11 @@ export const problemRegistry = {
     meaning: "The daemon accepts requests to inject faults, as in a testnet.",
     fix: "Unless this is a test, start it without `--enable-faults`.",
   },
+  FILES_OVER_QUOTA: {
+    severity: "warning",
+    meaning: "Files exceed `files.quota`, and this node cannot hand over enough replicas.",
+    fix: "Start a member with room, see what to remove with `coterie usage`, or raise `files.quota`.",
+  },
   FILES_QUOTA: {
     severity: "warning",
     meaning: "The setting `files.quota` leaves no room for a share that this node should keep.",
@@ -401,6 +406,17 @@ export const problemRegistry = {
     severity: "warning",
     meaning: "A share has fewer reachable copies than its minimum.",
     fix: "Start more members, or make room for a copy on those that are running.",
+  },
+  SHARE_PIN_OUTDATED: {
+    severity: "warning",
+    meaning: "A share was updated after this node pinned it by name.",
+    fix: "Follow it with `coterie share pin NAME --follow`, keep the version with `coterie share pin CID`, or unpin it.",
+  },
+  SHARE_PIN_STALLED: {
+    severity: "warning",
+    meaning:
+      "This node cannot fetch the update of a followed pin, or the content of a restored one.",
+    fix: "Start a member that has it, raise `files.quota` if that is full, or unpin it.",
   },
   SHARE_UNREACHABLE: {
     severity: "error",

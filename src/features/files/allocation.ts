@@ -34,6 +34,8 @@ export interface AllocationCandidates {
 export type ReplicationTarget = Pick<Share, "root" | "bytes" | "copiesMin" | "copiesMax"> & {
   /** The copies of the versions that it has replaced. */
   readonly earlier?: readonly EarlierCopy[];
+  /** The holders that want to give up their copy (`handover.ts`). */
+  readonly leaving?: readonly PeerId[];
 };
 
 /** A root with the members that share it, which never drop their own copy. */
@@ -51,7 +53,7 @@ export type AllocationOptions = {
 /**
  * What this member should do about a shared root. `holders` are the members that report a copy.
  *
- * 1. Holders that failed or left do not count. A suspected one does, since most suspicions are refuted.
+ * 1. Holders that failed, left or are handing over do not count. A suspected one does, since most suspicions are refuted.
  * 2. Below `copiesMin`, the members with the highest scores among the others fetch it, as many as are missing.
  * 3. Above `copiesMax`, surplus holders drop it, those with the lowest hash first and owners never. Only holders that are
  *    alive are compared, so no member drops a copy because a suspected one has another.
@@ -65,7 +67,9 @@ export function allocationOf(
 ): Allocation {
   const statusOf = (peer: PeerId): MemberStatus | undefined => candidates.get(peer)?.status;
   if (holders.includes(self) && isAliveOrSuspect(statusOf(self))) {
-    const counted = [...new Set(holders)].filter((peer) => peer === self || counts(peer));
+    const counted = [...new Set(holders)].filter(
+      (peer) => peer === self || (counts(peer) && !share.leaving?.includes(peer)),
+    );
     const alive = counted.filter((peer) => statusOf(peer) === "alive");
     return isExcessCopy(self, share, alive) ? "drop" : "stay";
   }
@@ -83,7 +87,8 @@ export function expectedFetchers(
   const present = [...new Set(holders)].filter((peer) =>
     isAliveOrSuspect(candidates.get(peer)?.status),
   );
-  const missing = share.copiesMin - present.filter(counts).length;
+  const staying = present.filter((peer) => !share.leaving?.includes(peer));
+  const missing = share.copiesMin - staying.filter(counts).length;
   if (missing <= 0) return [];
   const ranked = rankCandidates(share, [...candidates.values()]);
   const able = new Set([...ranked, ...updaters(share, candidates)]);

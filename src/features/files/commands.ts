@@ -17,7 +17,9 @@ import { writeChunksToFile } from "../../cli/output-file.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
+import { normalizeName } from "../../core/names.ts";
 import { leftOutWarning } from "../../host/data-dir/guard.ts";
+import { pinColumns, pinText } from "./pins/pin-text.ts";
 import type { AddedShare, FilesProgress, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
 import { serveCommand } from "./serve-command.ts";
 import { fileNameProblem } from "../../host/platform/file-names.ts";
@@ -84,7 +86,8 @@ export function shareCommands(share: Command): void {
   share
     .command("ls")
     .summary("list the shares of the network")
-    .examples("coterie share ls")
+    .option("--pins", "list this node's pins instead")
+    .examples("coterie share ls", "coterie share ls --pins")
     .run(ls);
   share
     .command("status")
@@ -104,7 +107,8 @@ export function shareCommands(share: Command): void {
     .command("pin")
     .summary("keep a file or folder on this node")
     .argument("<name|cid>", shareOrCid)
-    .examples("coterie share pin photos")
+    .option("--follow", "replace the pinned version with each update, once that is complete")
+    .examples("coterie share pin photos", "coterie share pin photos --follow")
     .run(pin);
   share
     .command("unpin")
@@ -260,9 +264,17 @@ const shareColumns: readonly Column<ShareView>[] = [
   },
 ];
 
-async function ls({ client, out }: CommandContext): Promise<void> {
+async function ls(
+  { client, out }: CommandContext,
+  options: { readonly pins?: boolean },
+): Promise<void> {
   const answer = await client.request("GET /v1/shares");
-  await (out.json ? out.printJson(answer) : out.printTable(shareColumns, answer.shares));
+  const { shares, pins = [] } = answer;
+  if (out.json) return out.printJson(options.pins ? { pins } : answer);
+  if (options.pins) return out.printTable(pinColumns, pins);
+  await out.printTable(shareColumns, shares);
+  // Scripts expect only shares on stdout.
+  for (const each of pins) out.note(`pinned: ${each.name ?? "-"} ${pinText(each)}`);
 }
 
 /** `nameOf` describes a member by its peer id. */
@@ -277,6 +289,7 @@ function statusLines(share: ShareStatus, nameOf: (peer: string) => string): stri
     `owner        ${nameOf(share.owner)}`,
     `here         ${share.isHere ? `whole (${held.join(", ")})` : "no"}`,
     `last repair  ${lastRepairAt === null ? "-" : isoTime(lastRepairAt)}`,
+    ...(share.pins ?? []).map((each) => `pin          ${pinText(each)}`),
     ...earlierLines(share, nameOf),
   ];
 }
@@ -321,17 +334,28 @@ async function rm(
   else out.note(`${name} is no longer shared`);
 }
 
-async function pin(call: CommandContext, what: string): Promise<void> {
+async function pin(
+  call: CommandContext,
+  what: string,
+  { follow }: { readonly follow?: boolean },
+): Promise<void> {
   const { client, out } = call;
-  const pinned = await showProgress(call, client.stream("PUT /v1/files/{what}/pin", { what }));
+  const query = follow ? { follow } : {};
+  const pinned = await showProgress(
+    call,
+    client.stream("PUT /v1/files/{what}/pin", { what, query }),
+  );
   if (out.json) await out.printJson(pinned);
-  else out.note(`pinned ${pinned.root}`);
+  else out.note(`pinned ${pinned.root}${follow ? "; the pin follows updates" : ""}`);
 }
 
 async function unpin({ client, out }: CommandContext, what: string): Promise<void> {
   await client.request("DELETE /v1/files/{what}/pin", { what });
-  if (out.json) await out.printJson({ ok: true });
-  else out.note("unpinned; it stays on this node only while other members need this copy");
+  if (out.json) return out.printJson({ ok: true });
+  out.note("unpinned; it stays on this node only while other members need this copy");
+  const { pins = [] } = await client.request("GET /v1/shares");
+  for (const each of pins.filter(({ name }) => name === normalizeName(what)))
+    out.note(`still pinned under this name: ${pinText(each)}`);
 }
 
 async function gc(call: CommandContext, { cache }: { readonly cache?: boolean }): Promise<void> {

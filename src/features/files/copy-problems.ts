@@ -1,6 +1,9 @@
 /** Says which shares have too few copies, are damaged or cannot be fetched, for `coterie status` and `doctor`. */
+import { humanBytes } from "../../cli/format.ts";
+import { quote } from "../../host/platform/shell.ts";
 import { failure, type Problem, published, warning } from "../problem.ts";
 import type { DamagedCopy } from "./copy-repair.ts";
+import type { Excess } from "./handover.ts";
 import type { FailedFetch, ShortShare } from "./replicator.ts";
 import { quotaAdvice } from "./limits.ts";
 
@@ -78,6 +81,33 @@ export function* fetchProblems(fetches: readonly FailedFetch[]): Generator<Probl
       warning("SHARE_FETCH_FAILED", message, "see why with: coterie share diag NAME"),
     );
   }
+}
+
+export function* excessProblems(excess: Excess | undefined): Generator<Problem, void> {
+  if (excess === undefined) return;
+  const { usedBytes, quotaBytes, stuck } = excess;
+  const [first] = stuck;
+  const why =
+    first === undefined
+      ? "own shares, pins, earlier versions and the files of jobs cannot be handed over"
+      : `too few other members have confirmed a copy of ${listNames(stuck)}`;
+  const remedy =
+    first === undefined
+      ? "see what to remove with: coterie usage"
+      : `on a member with room and no copy, run: ${shareCommand("pin", first)}`;
+  yield published(
+    warning(
+      "FILES_OVER_QUOTA",
+      `files take ${humanBytes(usedBytes)}, over files.quota (${humanBytes(quotaBytes)}): ${why}`,
+      `${remedy}; or raise the quota with: coterie config set files.quota ${Math.ceil(usedBytes / 2 ** 20)}MiB; then run: coterie config reload`,
+    ),
+  );
+}
+
+/** A command that can be pasted, whatever the name contains. */
+export function shareCommand(words: string, name: string): string {
+  const operands = name.startsWith("-") ? ["--", name] : [name];
+  return `coterie share ${words} ${operands.map((word) => quote(word)).join(" ")}`;
 }
 
 function namesOf(shares: readonly { readonly name: string }[]): string {

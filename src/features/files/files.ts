@@ -3,7 +3,7 @@
  * in the replicated state. `nameOrCid` is the name of a share or the CID of any file or folder.
  */
 import { CID } from "multiformats/cid";
-import { createYielder } from "../../core/concurrency.ts";
+import { createYielder, settledWithin } from "../../core/concurrency.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { normalizeName } from "../../core/names.ts";
 import type { PeerId } from "../../core/ports.ts";
@@ -21,14 +21,18 @@ import { diagnose } from "./diagnose.ts";
 import { earlierVersionsOf, isReadable, withEarlierVersion } from "./earlier-versions.ts";
 import { checkPathFree, extract } from "./extract.ts";
 import type { HeldVersions } from "./held-versions.ts";
+import { fileLimits } from "./limits.ts";
 import { OnlineDag } from "./online-dag.ts";
 import { PartialDag } from "./partial-dag.ts";
+import type { PinFetcher } from "./pins/pin-fetcher.ts";
+import type { Pins } from "./pins/pins.ts";
 import { countBytes, type ProgressCount, reportProgress } from "./progress.ts";
 import type {
   DiagnosisStep,
   FilesProgress,
   FilesUsage,
   OutsideLinks,
+  PinView,
   Share,
   ShareStatus,
   ShareView,
@@ -45,6 +49,8 @@ export type FilesDeps = {
   readonly hasher: Hasher;
   readonly shares: ShareState;
   readonly held: HeldVersions;
+  readonly pins: Pins;
+  readonly pinFetcher: PinFetcher;
   readonly protection: ShareProtection;
   readonly candidates: AllocationCandidates;
   readonly fetcher: DagFetcher;
@@ -53,6 +59,8 @@ export type FilesDeps = {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
+  /** Releases now what the background would release soon. */
+  releaseUnneeded(): Promise<void>;
   /** When this node last fetched the root as a replica, Unix ms. */
   repairedAt(root: string): number | undefined;
 };
@@ -193,6 +201,7 @@ export class Files {
         for (const root of roots) {
           const bytes = await this.#offline.sizeOf(root, inner);
           await blocks.retain(root, "pinned", { whole: true, bytes });
+          await this.#deps.pins.add(root.toV1().toString(), null);
         }
         return { roots: roots.map(String) };
       }),
@@ -224,6 +233,7 @@ export class Files {
     return views.map((share) => ({
       ...share,
       earlier,
+      pins: this.pins().filter((pin) => pin.name === share.name || pin.root === share.root),
       readableRoot: [share, ...earlier].find(isReadable)?.root ?? null,
       held: [...(blocks.root(parseRootCid(share.root))?.reasons ?? [])],
       lastRepairAt: repairedAt(share.root) ?? null,
@@ -243,21 +253,36 @@ export class Files {
   pin(nameOrCid: string, signal: AbortSignal) {
     return this.#progress(signal, async (progress, inner) => {
       const { root } = await this.#open(nameOrCid, inner, progress, "pinned");
-      const { held, shares } = this.#deps;
+      const { held, pins, shares } = this.#deps;
+      await pins.add(root.toString(), isCid(nameOrCid) ? null : normalizeName(nameOrCid));
       for (const copy of shares.earlier())
         if (copy.root === root.toString()) held.add(copy.root, copy.name);
       return { root: root.toString() };
     });
   }
 
+  /** Pins a share, and each later version in place of the one before. */
+  follow(name: string, signal: AbortSignal) {
+    return this.#progress(signal, async (progress, inner) => {
+      if (isCid(name)) {
+        throw new CoterieError("BAD_REQUEST", "a CID never changes, so it cannot be followed", {
+          hint: "give the name of a share, or leave out --follow",
+        });
+      }
+      const share = this.#sharesNamed(name)[0]!;
+      const onFetched = (bytes: number): void => void (progress.bytes = bytes);
+      await this.#deps.pinFetcher.follow(share.name, { signal: inner, onFetched });
+      return { root: share.root };
+    });
+  }
+
   async unpin(nameOrCid: string): Promise<void> {
-    const root = this.resolve(nameOrCid);
-    const { blocks } = this.#deps;
-    if (!blocks.root(root)?.reasons.includes("pinned")) {
-      throw new CoterieError("NOT_FOUND", `${root.toString()} is not pinned`);
-    }
-    if (this.#isNeededAsReplica(root.toString())) await blocks.retain(root, "kept");
-    blocks.release(root, "pinned");
+    await this.#deps.pins.remove(nameOrCid);
+    this.#deps.pinFetcher.onUnpinned();
+  }
+
+  pins(): PinView[] {
+    return this.#deps.pins.list();
   }
 
   usage(): FilesUsage {
@@ -267,8 +292,12 @@ export class Files {
   /** Collects all garbage now, and with `cache` also what is only cached. */
   collect(signal: AbortSignal, { cache = false }: { readonly cache?: boolean } = {}) {
     return this.#progress(signal, async (_progress, inner) => {
-      if (cache) await this.#deps.blocks.evictAll(inner);
-      const freedBytes = await this.#deps.blocks.collect(inner);
+      const { blocks, clock, releaseUnneeded } = this.#deps;
+      const before = this.usage().diskBytes;
+      await settledWithin(clock, fileLimits.releaseWaitMs, releaseUnneeded());
+      if (cache) await blocks.evictAll(inner);
+      await blocks.collect(inner);
+      const freedBytes = Math.max(0, before - this.usage().diskBytes);
       return { freedBytes, ...this.usage() };
     });
   }
@@ -327,19 +356,6 @@ export class Files {
     throw new CoterieError("NOT_FOUND", `there is no share named ${JSON.stringify(name)}`, {
       hint: "list all shares with: coterie share ls",
     });
-  }
-
-  /** True if a share would lack copies without this node's, or keeps the root as an earlier version. */
-  #isNeededAsReplica(root: string): boolean {
-    const { candidates, held, shares } = this.#deps;
-    const present = presentMembers(candidates);
-    const others = shares
-      .holders(root)
-      .filter((peer) => peer !== candidates.self && present.has(peer));
-    return held
-      .namesOf(root)
-      .flatMap((name) => shares.get(name))
-      .some((share) => share.root !== root || others.length < share.copiesMin);
   }
 
   /** `others` has all shares of this name. */

@@ -12,17 +12,29 @@ import { Announcer } from "./announcer.ts";
 import { BlockStore } from "./blocks/block-store.ts";
 import { ContentCache } from "./content-cache.ts";
 import { createContentStore, unavailableContent } from "./content.ts";
-import { copyProblems, damageProblems, fetchProblems, updateProblems } from "./copy-problems.ts";
+import {
+  copyProblems,
+  damageProblems,
+  excessProblems,
+  fetchProblems,
+  updateProblems,
+} from "./copy-problems.ts";
 import { CopyRepair } from "./copy-repair.ts";
 import { earlierHoldings, earlierVersionsOf } from "./earlier-versions.ts";
 import { Files } from "./files.ts";
 import { FreeSpaceCache, freeSpaceOf, publishFreeSpace } from "./free-space.ts";
+import { Handover } from "./handover.ts";
 import { HeldVersions } from "./held-versions.ts";
 import { type ShareSites, shareSites } from "./http/sites.ts";
+import { PinFetcher } from "./pins/pin-fetcher.ts";
+import { openPinFile, pinFileName } from "./pins/pin-file.ts";
+import { outdatedPinProblems, stalledPinProblem } from "./pins/pin-problems.ts";
+import { Pins } from "./pins/pins.ts";
 import { Replicator } from "./replicator.ts";
+import { Rounds } from "./rounds.ts";
 import { filesRoutes } from "./routes.ts";
 import { ShareCatalog } from "./share-catalog.ts";
-import { ShareData, unavailableData } from "./share-data.ts";
+import { confirmsCopy, ShareData, unavailableData } from "./share-data.ts";
 import { ShareProtection } from "./share-protection.ts";
 import { createShareState, sharedAt } from "./shares.ts";
 import { createRateLimiters, type RateLimiters, startTransfers } from "./transfer/transfer.ts";
@@ -71,6 +83,7 @@ export const feature: Feature<FilesApi> = {
         },
         dataSets: () => [unavailableData(reason)],
         content,
+        backupFiles: [pinFileName],
         routes: filesRoutes(unavailable),
         status: () => null,
         problems: () => [
@@ -113,8 +126,9 @@ async function startFiles(
   context: FeatureContext,
   tools: TransferTools,
 ): Promise<RunningFeature<FilesApi>> {
-  const { identity, machine, members, clock, paths } = context;
+  const { identity, machine, members, clock, log, paths } = context;
   const settings = () => context.config().files;
+  const pinFile = await openPinFile(paths.pins);
   const blocks = await BlockStore.open({
     ...context,
     folder: paths.blocks,
@@ -153,12 +167,28 @@ async function startFiles(
     },
   };
   const concurrent = (): number => (machine.isMetered ? 0 : context.config().files.concurrent);
-  const replicator = new Replicator({ ...deps, concurrent });
+  const protection = new ShareProtection({ ...deps, self, nameOf: (peer) => members.name(peer) });
+  const pins = new Pins(deps, pinFile);
+  await pins.adopt(() => protection.knownNames());
+  const pinFetcher = new PinFetcher({ ...deps, pins, concurrent });
   const catalog = new ShareCatalog(deps);
   await catalog.start();
+  const handover = new Handover({
+    ...deps,
+    catalog,
+    audit: (peer, share, signal) =>
+      confirmsCopy(context.node.durability.askerOf(peer, signal), share),
+  });
+  const handovers = new Rounds(log, "could not hand over replicas", (signal) =>
+    handover.round(signal),
+  );
+  const pinFetches = new Rounds(log, "could not update pins", (signal) => pinFetcher.round(signal));
+  const onScanned = (): void => void Promise.all([handovers.run(), pinFetches.run()]);
+  const replicator = new Replicator({ ...deps, concurrent, onScanned });
   const repair = new CopyRepair({ ...deps, catalog, concurrent });
   const onDamaged = repair.add.bind(repair);
-  const data = new ShareData({ ...deps, catalog, replicator, onDamaged }, () =>
+  const isDropping = handover.isDropping.bind(handover);
+  const data = new ShareData({ ...deps, catalog, replicator, onDamaged, isDropping }, () =>
     context.node.durability.onChange(),
   );
   replicator.start();
@@ -168,7 +198,10 @@ async function startFiles(
   const filesDeps = {
     ...deps,
     fetcher: cache.explaining(deps.fetcher),
-    protection: new ShareProtection({ ...deps, self, nameOf: (peer) => members.name(peer) }),
+    protection,
+    pins,
+    pinFetcher,
+    releaseUnneeded: () => replicator.scanNow().then(() => handovers.run()),
     repairedAt: (root: string) => replicator.repairedAt.get(root),
   };
   const files = new Files(filesDeps);
@@ -178,6 +211,9 @@ async function startFiles(
     ...copyProblems(replicator.shortShares),
     ...updateProblems(replicator.shortShares, (name) => earlierVersionsOf(deps, name).length > 0),
     ...fetchProblems(replicator.failedFetches),
+    ...excessProblems(handover.excess),
+    ...outdatedPinProblems(pins.list()),
+    ...pinFetcher.stalled.map(stalledPinProblem),
   ];
   const sites = shareSites(() => files, sharedAt.bind(undefined, context));
   const isEarlierVersion = (root: string): boolean => deps.held.has(root) && !catalog.get(root);
@@ -198,6 +234,7 @@ async function startFiles(
     dataSets: () => data.dataSets(),
     answerers: () => [data.answerer],
     content,
+    backupFiles: [pinFileName],
     routes: filesRoutes(() => files),
     status: () => ({ ...blocks.usage(), problems: messagesOf(problems()) }),
     problems,
@@ -212,7 +249,8 @@ async function startFiles(
       catalog.stop();
       data.stop();
       transfers.stopServing();
-      await Promise.all([hasher.stop(), replicator.stop(), announcer.stop(), repair.stop()]);
+      const parts = [handovers, pinFetches, hasher, replicator, announcer, repair];
+      await Promise.all(parts.map((part) => part.stop()));
       await blocks.close();
     },
   };

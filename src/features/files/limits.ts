@@ -66,6 +66,10 @@ export const fileLimits = {
   updateRetryMs: 86_400_000,
   /** Time after storing a root in which its share may still be created, so that the root is not removed. */
   shareSettleMs: 60_000,
+  /** The longest random delay before a round of handovers. */
+  handoverJitterMs: 500,
+  /** How long `share gc` waits for unneeded copies to be released. */
+  releaseWaitMs: 15_000,
   filesProgressMs: 250,
   /** One step of the garbage collection. */
   collectBlocks: 256,
@@ -163,6 +167,10 @@ export const fileLimits = {
   /** An idle channel is closed after this time. */
   blockIdleMs: 60_000,
 } as const;
+
+/** The time that a member is given to fetch this much. */
+export const transferMs = (bytes: number): number =>
+  (bytes * 1_000) / fileLimits.copyFetchBytesPerSecond;
 
 /** Shares, pins and jobs can each fill the quota, and only `usage` knows which of them does. */
 export const quotaAdvice =

@@ -70,6 +70,11 @@ const RemoveQuery = Type.Object(
   { additionalProperties: false },
 );
 
+const PinQuery = Type.Object(
+  { follow: Type.Optional(Type.Boolean({ description: "follow the share through updates" })) },
+  { additionalProperties: false },
+);
+
 const bytesType = "application/octet-stream";
 const carType = "application/vnd.ipld.car";
 
@@ -92,7 +97,7 @@ function shareRoutes(files: () => Files) {
     defineRoute("GET /v1/shares", {
       summary: "List the shares of the network and their holders",
       response: { as: "json", schema: ShareList },
-      handle: async () => jsonReply({ shares: await files().list() }),
+      handle: async () => jsonReply({ shares: await files().list(), pins: files().pins() }),
     }),
     defineRoute("POST /v1/shares", {
       summary: "Share a file or folder of this host",
@@ -157,8 +162,10 @@ function contentRoutes(files: () => Files) {
     }),
     defineRoute("PUT /v1/files/{what}/pin", {
       summary: "Fetch a file or folder and keep it on this node",
+      query: PinQuery,
       response: { as: "events", schema: progressSchema(PinResult) },
-      handle: ({ params: { what }, signal }) => progressReply(files().pin(what, signal)),
+      handle: ({ params: { what }, query, signal }) =>
+        progressReply(query.follow ? files().follow(what, signal) : files().pin(what, signal)),
     }),
     defineRoute("DELETE /v1/files/{what}/pin", {
       summary: "Unpin a file or folder; it stays as long as its share needs a copy here",

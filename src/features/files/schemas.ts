@@ -49,7 +49,24 @@ export const ShareView = Type.Object(
   { title: "ShareView" },
 );
 export type ShareView = Static<typeof ShareView>;
-export const ShareList = Type.Object({ shares: Type.Array(ShareView) }, { title: "ShareList" });
+
+export const PinView = Type.Object({
+  name: Type.Union([Type.String(), Type.Null()], { description: "null for a pin by CID" }),
+  root: Type.String(),
+  follows: Type.Boolean({ description: "it moves to each new version of the name" }),
+  bytes: Count,
+  isHere: Type.Boolean({ description: "false until a restored node has fetched it" }),
+  state: Type.Enum(["current", "outdated", "removed", "unnamed"], {
+    description: "how the root relates to the share of that name",
+  }),
+});
+export type PinView = Static<typeof PinView>;
+const pins = Type.Optional(Type.Array(PinView, { description: "this node's pins" }));
+
+export const ShareList = Type.Object(
+  { shares: Type.Array(ShareView), pins },
+  { title: "ShareList" },
+);
 
 const RetentionReason = Type.Union([
   Type.Literal("shared"),
@@ -77,6 +94,7 @@ export const ShareStatus = Type.Object(
           "replaced versions that are kept until this one has its copies, the latest first",
       }),
     ),
+    pins,
     readableRoot: Type.Optional(
       Type.Union([Type.String(), Type.Null()], {
         description: "the latest version that this node or a present member has complete",

@@ -25,6 +25,7 @@ export type ShareAnswersDeps = {
   readonly candidates: Pick<AllocationCandidates, "self">;
   readonly replicator: Pick<Replicator, "hurry" | "progressOf">;
   readonly clock: Clock;
+  readonly isDropping?: (root: string) => boolean;
   readonly onDamaged?: (root: CID) => void;
 };
 
@@ -90,7 +91,7 @@ export class ShareAnswers {
     if (row?.complete !== true) return false;
     if (row.reasons.includes("pinned")) return true;
     const isReplica = row.reasons.includes("shared") || row.reasons.includes("kept");
-    if (!isReplica) return false;
+    if (!isReplica || this.#deps.isDropping?.(root)) return false;
     if (catalog.get(root) !== undefined) return !this.#isSurplus(root);
     // An earlier version stays until what replaces it is safe.
     return catalog.named(held.namesOf(root)).length > 0;

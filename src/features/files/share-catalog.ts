@@ -73,6 +73,7 @@ export class ShareCatalog {
         ...all.reduce<SharedRoot | undefined>(mergeCopies, undefined)!,
         name: names[0]!,
         earlier: names.flatMap((name) => this.#deps.shares.earlier(name)),
+        leaving: this.#deps.shares.leaving(root),
         holders: this.#deps.shares.holders(root),
       });
     }

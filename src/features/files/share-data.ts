@@ -26,6 +26,12 @@ export function unavailableData({ code }: CoterieError): DataSet {
   return { ...strandedData(names, because("noBlockStore", code)), mayAsk: () => true };
 }
 
+/** True if the member has all of a root on disk, and is not about to drop it. */
+export async function confirmsCopy(ask: Ask, { root, bytes }: CatalogEntry): Promise<boolean> {
+  const question = encodeQuestion({ root, bytes, isUrgent: false });
+  return isNothing(decodeLack(await ask(questionsId, question)));
+}
+
 export class ShareData {
   /** Takes the questions about all roots, so that a member can also say why it has no copy yet. */
   readonly answerer: Answerer;

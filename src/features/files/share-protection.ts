@@ -8,7 +8,7 @@ import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, toCoterieError, quotePath } from "../../core/errors.ts";
 import { normalizeName } from "../../core/names.ts";
 import type { Hasher, Log, PeerId, Store } from "../../core/ports.ts";
-import { metaKey } from "../../state/tables.ts";
+import { metaKey, prefixEnd } from "../../state/tables.ts";
 import { rootOfPath } from "./add.ts";
 import { checkPathFree } from "./extract.ts";
 import { fileLimits } from "./limits.ts";
@@ -49,6 +49,17 @@ export class ShareProtection {
       const { code, message } = toCoterieError(error);
       log.warn("could not save which version of a share is known", { name, code, reason: message });
     }
+  }
+
+  /** The names under which the user got or shared versions, by root. */
+  knownNames(): Map<string, string> {
+    const from = knownKey("");
+    const names = new Map<string, string>();
+    for (const { key, value } of this.#deps.store.range({ from, to: prefixEnd(from) })) {
+      for (const root of decodeUtf8(value).split(" "))
+        names.set(root, decodeUtf8(key.subarray(from.length)));
+    }
+    return names;
   }
 
   /** Throws `CONFLICT` if a new share must not replace these of its name. */

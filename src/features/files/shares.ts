@@ -57,6 +57,10 @@ export interface ShareState {
   holders(root: string): readonly PeerId[];
   /** Reports a complete copy on this member, or withdraws the report. */
   setHeld(root: string, isHeld: boolean): Promise<void>;
+  /** The holders that want to give up their copy. */
+  leaving(root: string): readonly PeerId[];
+  /** Changes this member's report of a copy, if it has one. */
+  setLeaving(root: string, isLeaving: boolean): Promise<void>;
   /** The reports of earlier versions of one name, or of all names. */
   earlier(name?: string): readonly EarlierCopy[];
   /** Reports that this member keeps an earlier version, or withdraws the report. */
@@ -89,10 +93,13 @@ export function createShareState({
 }: Pick<FeatureContext, "clock" | "state" | "node" | "identity">): ShareState {
   const self = identity.peer;
   const missingSinceMs = new Map<string, number>();
-  const setReport = async (key: string, isSet: boolean, fields = {}): Promise<void> => {
-    if (isSet === (getRegister(state, namespace, key)?.author === self)) return;
+  const isReported = (key: string): boolean => getRegister(state, namespace, key)?.author === self;
+  const writeReport = async (key: string, isSet: boolean, fields: object): Promise<void> => {
     const bytes = encodeUtf8(JSON.stringify({ v: recordVersion, ...fields }));
     await node.write(namespace, [registerEntry(key, isSet ? { kind: "json", bytes } : undefined)]);
+  };
+  const setReport = async (key: string, isSet: boolean, fields = {}): Promise<void> => {
+    if (isSet !== isReported(key)) await writeReport(key, isSet, fields);
   };
   return {
     pages: () => sharePages(state),
@@ -120,7 +127,15 @@ export function createShareState({
       missingSinceMs.set(name, sinceMs);
       return (node.inSyncAgoMs() ?? Infinity) < nowMs - sinceMs;
     },
-    holders: (root) => listHolders(state, root),
+    holders: (root) => holderReports(state, root).map(({ author }) => author),
+    leaving: (root) =>
+      holderReports(state, root)
+        .filter(({ value }) => parseJsonFields(value.bytes)?.["leaving"] === true)
+        .map(({ author }) => author),
+    setLeaving: async (root, leaving) => {
+      const key = holderKey(root, self);
+      if (isReported(key)) await writeReport(key, true, { leaving });
+    },
     setHeld: (root, isHeld) => setReport(holderKey(root, self), isHeld),
     earlier: (name) => listEarlier(state, name === undefined ? name : normalizeName(name)),
     setEarlier: ({ name, root, bytes, storedAt }, isKept) =>
@@ -161,10 +176,10 @@ function sharesIn(record: MultiValueRecord | undefined): Share[] {
   });
 }
 
-function listHolders(state: State, root: string): PeerId[] {
-  return registersUnder(state, holderKey(root, ""))
-    .filter(({ key, author }) => key === holderKey(root, author))
-    .map(({ author }) => author);
+function holderReports(state: State, root: string): RegisterRecord[] {
+  return registersUnder(state, holderKey(root, "")).filter(
+    ({ key, author }) => key === holderKey(root, author),
+  );
 }
 
 /** Skips invalid reports, since any member can write one. */

@@ -69,6 +69,8 @@ export type DataDirPaths = {
   readonly schedules: string;
   /** Whose jobs this node accepts. */
   readonly lending: string;
+  /** @internal The shares that this node has pinned. */
+  readonly pins: string;
   /** Working folders of jobs, and the files that they read. */
   readonly jobs: string;
   /** Hashes of the tokens of web applications. */
@@ -126,6 +128,7 @@ export function dataDirPaths(root: string): DataDirPaths {
     hooks: join(root, "hooks.json"),
     schedules: join(root, "schedules.json"),
     lending: join(root, "lending.json"),
+    pins: join(root, "pins.json"),
     jobs: join(root, "jobs"),
     tokens: join(root, "tokens.json"),
     page: join(root, "page.json"),

@@ -7,6 +7,9 @@ import { Announcer } from "../../../src/features/files/announcer.ts";
 import { createContentStore } from "../../../src/features/files/content.ts";
 import { Files } from "../../../src/features/files/files.ts";
 import { HeldVersions } from "../../../src/features/files/held-versions.ts";
+import { PinFetcher } from "../../../src/features/files/pins/pin-fetcher.ts";
+import { openPinFile, pinFileName } from "../../../src/features/files/pins/pin-file.ts";
+import { Pins } from "../../../src/features/files/pins/pins.ts";
 import { Replicator } from "../../../src/features/files/replicator.ts";
 import type { FilesProgress } from "../../../src/features/files/schemas.ts";
 import { ShareProtection } from "../../../src/features/files/share-protection.ts";
@@ -44,6 +47,7 @@ export async function member(
 ) {
   const opened = disk ?? (await blocksOfTest({ quotaBytes: () => quotaBytes, clock }));
   const { blocks, folder, store } = opened;
+  const pinFile = await openPinFile(join(folder, pinFileName));
   network.join(peer, blocks);
   const { providers } = network;
   const parts = {
@@ -63,8 +67,13 @@ export async function member(
   const replicator = new Replicator({ ...parts, concurrent });
   if (isReplicating) replicator.start();
   onTestFinished(() => replicator.stop());
+  const pins = new Pins(parts, pinFile);
+  const pinFetcher = new PinFetcher({ ...parts, pins, concurrent });
   const deps = {
     ...parts,
+    pins,
+    pinFetcher,
+    releaseUnneeded: async () => (isReplicating ? replicator.scanNow() : undefined),
     protection: new ShareProtection({
       self: peer,
       store,
@@ -76,7 +85,7 @@ export async function member(
   };
   const files = new Files(deps);
   const content = createContentStore(deps, files);
-  return { ...parts, files, replicator, content, store, folder, peer };
+  return { ...parts, files, pins, pinFetcher, replicator, content, store, folder, peer };
 }
 
 /** Waits until each of the members has scanned all shares that many more times. */

@@ -26,6 +26,7 @@ export class Network {
   onTransferred: (bytes: number) => Promise<void> = async () => undefined;
   readonly #shares = new Map<string, Share[]>();
   readonly #held = new Map<string, Set<string>>();
+  readonly #leaving = new Set<string>();
   readonly #earlier = new Map<string, EarlierCopy>();
   readonly #listeners = new Set<(changed: readonly string[]) => void>();
 
@@ -78,11 +79,17 @@ export class Network {
         this.changed(copy.name);
       },
       holders: (root) => [...(this.#held.get(root) ?? [])],
+      leaving: (root) => this.holders(root).filter((peer) => this.#leaving.has(`${root} ${peer}`)),
+      setLeaving: async (root, isLeaving) => {
+        this.#leaving[isLeaving ? "add" : "delete"](`${root} ${self}`);
+        this.changed(root);
+      },
       setHeld: async (root, isHeld) => {
         const held = this.#held.get(root) ?? new Set();
         if (held.has(self) === isHeld) return;
         if (isHeld) held.add(self);
         else held.delete(self);
+        this.#leaving.delete(`${root} ${self}`);
         this.#held.set(root, held);
         this.changed(root);
       },

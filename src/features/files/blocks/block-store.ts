@@ -230,6 +230,11 @@ export class BlockStore implements Blocks {
     return this.#collector.collectAll(signal);
   }
 
+  /** @internal See `GarbageCollector.trim`. */
+  trim(signal: AbortSignal): Promise<number> {
+    return this.#collector.trim(signal);
+  }
+
   /**
    * Turns all that is only cached into garbage.
    * @internal

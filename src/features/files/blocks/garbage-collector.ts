@@ -82,14 +82,28 @@ export class GarbageCollector {
     const before = this.#deps.packs.diskBytes;
     const pause = async (): Promise<void> => signal.throwIfAborted();
     await this.#sweep(pause);
-    // the quota may have been lowered
-    while (this.#deps.packs.liveBytes > this.#deps.quotaBytes() && this.#evict()) {
-      await this.#sweep(pause);
-    }
+    await this.trim(signal);
     this.#stuck.clear();
     await this.#deps.packs.sealIfGarbage(garbageShareMinWhenShort);
     while (await this.#compact(garbageShareMinWhenShort, pause));
     return Math.max(0, before - this.#deps.packs.diskBytes);
+  }
+
+  /** Removes garbage and cached roots while a lowered quota is exceeded. Returns the bytes still over it. */
+  async trim(signal: AbortSignal): Promise<number> {
+    const { packs, quotaBytes } = this.#deps;
+    // Unlike the packs, the index counts a block once while it is being moved.
+    const excess = (): number => Math.max(0, packs.index.liveBytes - quotaBytes());
+    if (excess() === 0) return 0;
+    const breathe = createYielder(this.#deps.clock);
+    do {
+      await this.#sweep(async () => {
+        await breathe();
+        signal.throwIfAborted();
+      });
+    } while (excess() > 0 && this.#evict());
+    this.wake();
+    return excess();
   }
 
   /** Releases all roots that are only cached. */

@@ -1,0 +1,35 @@
+/** What the user has pinned, and under which names. Unlike the block index, this file is part of a backup. */
+import { type Static, Type } from "typebox";
+import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
+import { readJsonFile, writeJsonFile } from "../../json-file.ts";
+import { parseRootCid } from "../blocks/cid.ts";
+import { PinView } from "../schemas.ts";
+
+export const pinFileName = "pins.json";
+
+const { name, root, follows } = PinView.properties;
+const Pin = Type.Object({ name, root, follows });
+export type Pin = Static<typeof Pin>;
+
+const Content = Type.Object({ version: Type.Literal(1), pins: Type.Array(Pin) });
+
+export type PinFile = {
+  /** The oldest first. */
+  readonly saved: readonly Pin[];
+  save(pins: readonly Pin[]): Promise<void>;
+};
+
+/** Rejects with `BAD_DATA_DIR` if the file is unreadable or invalid. */
+export async function openPinFile(path: string): Promise<PinFile> {
+  try {
+    const content = await readJsonFile(path, Content, { secret: false });
+    const saved = content?.pins.map((pin) => ({ ...pin, root: parseRootCid(pin.root).toString() }));
+    return { saved: saved ?? [], save: (pins) => writeJsonFile(path, { version: 1, pins }) };
+  } catch (cause) {
+    const message = `${quotePath(path)} cannot be used: ${toCoterieError(cause).message}`;
+    throw new CoterieError("BAD_DATA_DIR", message, {
+      cause,
+      hint: "repair it, or delete it, which keeps all pins but stops them following; then run: coterie restart",
+    });
+  }
+}

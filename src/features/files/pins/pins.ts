@@ -1,0 +1,167 @@
+/**
+ * The pins of this node. A root is `pinned` in the block store for as long as any pin refers to it.
+ * A name has several pins if several of its versions were pinned, or were shared concurrently.
+ */
+import PQueue from "p-queue";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { normalizeName } from "../../../core/names.ts";
+import type { Log } from "../../../core/ports.ts";
+import { presentMembers } from "../allocation.ts";
+import { isCid, parseRootCid } from "../blocks/cid.ts";
+import type { PinView } from "../schemas.ts";
+import type { SuccessionDeps } from "../succession.ts";
+import type { Pin, PinFile } from "./pin-file.ts";
+
+type PinsDeps = SuccessionDeps & { readonly log: Log };
+
+export class Pins {
+  readonly #deps: PinsDeps;
+  readonly #file: PinFile;
+  readonly #changes = new PQueue({ concurrency: 1 });
+  #pins: readonly Pin[];
+
+  constructor(deps: PinsDeps, file: PinFile) {
+    this.#deps = deps;
+    this.#file = file;
+    this.#pins = file.saved;
+  }
+
+  /**
+   * Records the pins that only the block store knows, as those of releases before 0.6.0. It must run
+   * before the replicator, which forgets the names of replaced versions.
+   */
+  async adopt(knownNames: () => ReadonlyMap<string, string>): Promise<void> {
+    const { blocks, held, log } = this.#deps;
+    const recorded = new Set(this.#pins.map(({ root }) => root));
+    const roots = [...blocks.roots()]
+      .filter(({ cid, reasons }) => reasons.includes("pinned") && !recorded.has(cid.toString()))
+      .toSorted((a, b) => a.usedAt - b.usedAt)
+      .map(({ cid }) => cid.toString());
+    if (roots.length === 0) return;
+    const known = knownNames();
+    const nameOf = (root: string) => held.namesOf(root)[0] ?? known.get(root) ?? null;
+    const adopted = roots.map((root) => ({ name: nameOf(root), root, follows: false }));
+    this.#pins = [...this.#pins, ...adopted];
+    // On a full disk, shares must still start, so that space can be freed.
+    await this.#file.save(this.#pins).catch((error: unknown) => {
+      log.warn("could not save the names of pins", { reason: toCoterieError(error).message });
+    });
+  }
+
+  list(): PinView[] {
+    return this.#pins.map((pin) => {
+      const row = this.#deps.blocks.root(parseRootCid(pin.root));
+      const isHere = row?.reasons.includes("pinned") === true;
+      return { ...pin, bytes: row?.bytes ?? 0, isHere, state: this.#stateOf(pin) };
+    });
+  }
+
+  /** Pins one version, which must be here. Its name is no longer followed. */
+  add(root: string, name: string | null): Promise<void> {
+    return this.#change([root], (pins) => [
+      ...pins
+        .filter((pin) => pin.name !== name || pin.root !== root)
+        .map((pin) => (pin.name === name ? { ...pin, follows: false } : pin)),
+      { name, root, follows: false },
+    ]);
+  }
+
+  /** Moves the latest pin of a name to these versions, which must be here, and makes it follow. */
+  follow(name: string, roots: readonly string[]): Promise<void> {
+    return this.#change(roots, (pins) => {
+      const latest = pins.findLast((pin) => pin.name === name);
+      return withFollowed(
+        pins.filter((pin) => pin !== latest),
+        name,
+        roots,
+      );
+    });
+  }
+
+  /** Takes what was fetched in the background for a pin, unless that was removed meanwhile. */
+  advance({ name, follows }: Pin, roots: readonly string[]): Promise<void> {
+    return this.#change(roots, (pins) => {
+      const isFollowed = follows && pins.some((pin) => pin.name === name && pin.follows);
+      return isFollowed ? withFollowed(pins, name, roots) : pins;
+    });
+  }
+
+  /** Rejects with `NOT_FOUND`. */
+  remove(nameOrCid: string): Promise<void> {
+    return this.#change([], (pins) => {
+      const removed = this.#meantBy(nameOrCid);
+      if (removed.length > 0) return pins.filter((pin) => !removed.includes(pin));
+      throw new CoterieError("NOT_FOUND", `${nameOrCid} is not pinned`, {
+        hint: "list this node's pins with: coterie share ls --pins",
+      });
+    });
+  }
+
+  /** A name means its current pin, or else its outdated ones, or else any plain pin of its content. */
+  #meantBy(nameOrCid: string): readonly Pin[] {
+    if (isCid(nameOrCid))
+      return this.#pins.filter(({ root }) => root === parseRootCid(nameOrCid).toString());
+    const name = normalizeName(nameOrCid);
+    const current = this.#deps.shares.get(name).map(({ root }) => root);
+    const named = this.#pins.filter((pin) => pin.name === name);
+    const choices = [
+      named.filter(({ root, follows }) => follows || current.includes(root)),
+      named,
+      this.#pins.filter(({ root, follows }) => !follows && current.includes(root)),
+    ];
+    return choices.find((pins) => pins.length > 0) ?? [];
+  }
+
+  #stateOf({ name, root }: Pin): PinView["state"] {
+    if (name === null) return "unnamed";
+    const current = this.#deps.shares.get(name);
+    if (current.length === 0) return "removed";
+    return current.some((share) => share.root === root) ? "current" : "outdated";
+  }
+
+  /** Keeps the `fetched` roots that the new pins refer to, before it releases any other. */
+  #change(fetched: readonly string[], edit: (pins: readonly Pin[]) => readonly Pin[]) {
+    const { blocks } = this.#deps;
+    return this.#changes.add(async () => {
+      const before = this.#pins;
+      const after = edit(before);
+      const wanted = new Set(after.map(({ root }) => root));
+      for (const root of fetched) {
+        if (wanted.has(root)) await blocks.retain(parseRootCid(root), "pinned");
+        else await this.#release(root);
+      }
+      for (const { root, name } of before.filter((pin) => !wanted.has(pin.root))) {
+        await this.#release(root);
+        // A download from before the pin would keep the space from `share gc`.
+        if (name !== null) blocks.release(parseRootCid(root), "cached");
+      }
+      this.#pins = after;
+      await this.#file.save(after);
+    });
+  }
+
+  async #release(root: string): Promise<void> {
+    const { blocks } = this.#deps;
+    const cid = parseRootCid(root);
+    if (this.#isNeededAsReplica(root)) await blocks.retain(cid, "kept");
+    blocks.release(cid, "pinned");
+  }
+
+  /** True if a share would lack copies without this node's, or keeps the root as an earlier version. */
+  #isNeededAsReplica(root: string): boolean {
+    const { candidates, held, shares } = this.#deps;
+    const present = presentMembers(candidates);
+    const others = shares
+      .holders(root)
+      .filter((peer) => peer !== candidates.self && present.has(peer));
+    return held
+      .namesOf(root)
+      .flatMap((name) => shares.get(name))
+      .some((share) => share.root !== root || others.length < share.copiesMin);
+  }
+}
+
+function withFollowed(pins: readonly Pin[], name: Pin["name"], roots: readonly string[]): Pin[] {
+  const others = pins.filter((pin) => pin.name !== name || !pin.follows);
+  return [...others, ...roots.map((root) => ({ name, root, follows: true }))];
+}
