@@ -10,7 +10,16 @@ const newerLines = [
     "2b4864b",
     ["usage", "peers --dht", "cas ls", "ping ann --address 127.0.0.1", "share gc --cache"],
   ],
-  ["db03673", ["config reload"]],
+  [
+    "db03673",
+    [
+      "config reload",
+      "share pin photos --follow",
+      "share ls --pins",
+      "service expose notes --tcp 3000 --http --allow all --health http:/ --health-codes 401",
+      "namespace rm @pay --yes",
+    ],
+  ],
 ] as const;
 
 test.each(newerLines)(
@@ -19,6 +28,7 @@ test.each(newerLines)(
     const dataDir = temporaryFolder();
     await daemonOfTest({ build: buildRelease(release), dataDir, words: ["--name", "ann"] });
     const run = (line: string) => coterie(line.split(" "), { dataDir, build: testedBuild() });
+    await run("namespace create @pay");
     await run("config set network.publicDht false");
     for (const line of lines) {
       const { code, err } = await run(line);

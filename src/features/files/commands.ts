@@ -269,6 +269,8 @@ async function ls(
   options: { readonly pins?: boolean },
 ): Promise<void> {
   const answer = await client.request("GET /v1/shares");
+  if (options.pins && answer.pins === undefined)
+    throw new CoterieError("NO_ROUTE", "it does not list its pins");
   const { shares, pins = [] } = answer;
   if (out.json) return out.printJson(options.pins ? { pins } : answer);
   if (options.pins) return out.printTable(pinColumns, pins);

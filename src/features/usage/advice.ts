@@ -46,7 +46,9 @@ export const advice = {
   folderDownloads: "removed when the folder is up to date",
 
   ownShares: `remove one with: coterie share rm NAME; ${thenCollect}`,
-  replicas: `remove one for all members with: coterie share rm NAME --force; ${thenCollect}`,
+  replicas:
+    "to hand them over to members with room, lower the quota: coterie config set files.quota SIZE; then run: coterie config reload",
+  incompleteReplicas: "being fetched or repaired",
   earlierVersions: `kept until the latest version has its copies, or until you run: coterie share rm NAME --force; ${thenCollect}`,
   pins: (largest: string) =>
     `unpin the largest with: coterie share unpin ${largest}; ${thenCollect}`,

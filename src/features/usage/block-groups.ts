@@ -31,7 +31,7 @@ export async function blockGroups(survey: Survey): Promise<Group[]> {
     part("inputs", bytesOf("input"), advice.jobInputs),
     part("results for other members", bytesOf("lent"), advice.lentResults),
   ];
-  const incomplete = part("incomplete replicas", bytesOf("incomplete"), advice.replicas);
+  const incomplete = part("incomplete replicas", bytesOf("incomplete"), advice.incompleteReplicas);
   const cache = part("cache", bytesOf("cached"), advice.cache);
   const delivered = part("delivered results", bytesOf("delivered"), advice.cache);
 

@@ -120,7 +120,7 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
     for (const name of ["pinned", "cached"]) await ann("share add --copies 1..1", file(name));
     await untilBobPrints("share ls", "cached");
     await shell(
-      `coterie share add --copies 1..1 ${file("own")}; coterie share pin pinned; coterie share get cached -o ${folder}/got`,
+      `coterie share add --copies 1..1 ${file("own")}; coterie share pin pinned --follow; coterie share get cached -o ${folder}/got`,
     );
     await pollBytes("shares/replicas").toBeGreaterThan(3 * MiB);
     await ann("share add --replace --copies 1..2", join(folder, "replicated"));
@@ -129,7 +129,9 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
     await follow("shares/own shares", { values: { NAME: "own" } });
     await ann("share add --replace", file("updated")); // Bob has no room for it.
     await follow("shares/earlier versions", { values: { NAME: "updated" } });
-    await follow("shares/replicas", { values: { NAME: "replicated" } });
+    await follow("shares/replicas", { values: { SIZE: "1MiB" } });
+    await shell("coterie share gc");
+    expect(await ann("share ls")).toContain("replicated");
     await pollBytes("shares/garbage and overhead").toBeLessThan(MiB);
     return followed;
   },

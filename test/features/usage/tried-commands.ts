@@ -28,6 +28,8 @@ export const triedCommands = {
     "coterie share rm NAME",
     "coterie share rm NAME --force",
     "coterie share unpin *",
+    "coterie config set files.quota SIZE",
+    "coterie config reload",
     "coterie share gc",
     "coterie share gc --cache",
   ],
