@@ -65,13 +65,9 @@ export class RollCall {
 
   /** Schedules a roll call if one of the signs is recent, and about another member. */
   #beginAfter(signs: readonly (Sign | undefined)[], peer: PeerId, nowMs: number): void {
-    if (
-      signs.some(
-        (sign) =>
-          sign && sign.peer !== peer && nowMs - sign.atMs < membershipLimits.rollCallSignsMs,
-      )
-    )
-      this.#beginMs = Math.max(nowMs, this.#endMs);
+    const sinceMs = nowMs - membershipLimits.rollCallSignsMs;
+    const isSecond = signs.some((sign) => sign && sign.peer !== peer && sign.atMs > sinceMs);
+    if (isSecond) this.#beginMs = Math.max(nowMs, this.#endMs);
   }
 
   /** Sends the current update about a member to all neighbours soon, if a roll call is open. */
@@ -104,8 +100,10 @@ export class RollCall {
   tick(nowMs: number): boolean {
     if (nowMs >= this.#roundMs) this.#sendNews();
     if (nowMs < this.#beginMs) return false;
-    const { aliveNeighbours, members, prober } = this.#deps;
-    if (this.#beginMs > this.#endMs && !this.#deps.pushPull.isAlone && !this.#isFullMesh()) {
+    const { aliveNeighbours, members, prober, pushPull } = this.#deps;
+    // Only the first of a series holds suspicions, or a hostile member could keep them open for ever.
+    const isFirst = this.#beginMs > this.#endMs;
+    if (isFirst && !pushPull.isAlone && !this.#isFullMesh()) {
       this.regroupedMs = nowMs + this.#regroupMs();
       members.holdSuspicions(this.regroupedMs);
     }

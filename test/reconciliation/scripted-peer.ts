@@ -29,6 +29,7 @@ export class ScriptedPeer {
   readonly sync: Sync;
   heard: { peer: PeerId; ageMs: number }[] = [];
   nowMs = 1_000_000;
+  slowdown = 1;
   #wakeupMs: number | undefined;
 
   constructor(seed = 1) {
@@ -41,6 +42,7 @@ export class ScriptedPeer {
       recentlyHeard: () => this.heard,
       isReady: () => true,
       intervalMs,
+      slowdown: () => this.slowdown,
     });
   }
 

@@ -1,6 +1,8 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { simulateSilentSplits } from "../../sim/network/silent-splits.ts";
 import { simulateSplit } from "../../sim/split.ts";
+import { ProcessClock } from "../../sim/virtual-clock.ts";
+import { Neighbours } from "../../src/host/net/neighbours/neighbours.ts";
 
 test("healing a split over slow links fails no member that stayed reachable", async () => {
   const outcome = await simulateSplit({ seed: 1, nodes: 12, slowdownMs: 1_500 });
@@ -15,4 +17,16 @@ test("20 members notice silent splits, and fail nobody of their own side", async
   const { violations, happened } = await simulateSilentSplits(5, {}, { members: 20, cuts });
   expect(violations).toEqual([]);
   expect(happened).toEqual({ "one-way split": 1, "silent split": 1, "silent outage": 1 });
+});
+
+test("members that stay starved heal a split, and stop deferring their dials", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(ProcessClock.prototype, "slowdown").mockReturnValue(2);
+  const { mock } = vi.spyOn(Neighbours.prototype, "canWait");
+  const cuts = [{ size: 10, isOneWay: false, outageMs: 60_000 }];
+  const { violations } = await simulateSilentSplits(5, {}, { members: 20, cuts });
+  expect(violations).toEqual([]);
+  const deferred = [...mock.results.keys()].filter((at) => mock.results[at]!.value);
+  expect(deferred.length).toBeGreaterThan(0);
+  for (const at of deferred) expect((mock.contexts[at] as Neighbours).canWait(...mock.calls[at]!)).toBe(false);
 });
