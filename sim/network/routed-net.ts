@@ -86,6 +86,10 @@ export class RoutedNet extends SimNet {
     return this.overlay.bytesArrived(peer);
   }
 
+  isDialDeferred(peer: PeerId): boolean {
+    return this.overlay.neighbours.isDialDeferred(peer);
+  }
+
   isConnecting(peer: PeerId): boolean {
     return this.overlay.isConnecting(peer);
   }

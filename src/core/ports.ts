@@ -13,7 +13,10 @@ export interface Clock {
   after(delayMs: number, run: () => void): () => void;
   /** Resolves after `delayMs`, or rejects with the signal's reason. */
   sleep(delayMs: number, signal?: AbortSignal): Promise<void>;
-  /** The factor of `Slowdown`, if this clock measures it. */
+  /**
+   * The factor of `Slowdown`, if this clock measures it.
+   * @internal
+   */
   slowdown?(): number;
 }
 
@@ -167,6 +170,11 @@ export interface Net {
    * @internal
    */
   isConnecting?(peer: PeerId): boolean;
+  /**
+   * True while this node is too busy to dial the peer in the background.
+   * @internal
+   */
+  isDialDeferred?(peer: PeerId): boolean;
   /** When anything last arrived from the peer, in Unix ms; still known when it goes down. */
   lastArrivalAt?(peer: PeerId): number | undefined;
   /** Opens a stream for reconciliation, and dials a live member if necessary. Rejects with `UNREACHABLE` or `TIMEOUT`. */

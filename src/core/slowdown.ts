@@ -14,8 +14,9 @@ const fallMs = 8_000;
 const lateMsMax = 2 * slowdownMax * usualLateMs;
 const weightMax = 0.3;
 
-/** Background work is then deferred, but each kind only for a limited time. */
+/** Background work is then deferred, for at most `deferredMsMax`. What a user asks for never is. */
 export const isStarved = (slowdown: number): boolean => slowdown >= 1.5;
+export const deferredMsMax = 60_000;
 
 export const slowdownOf = (clock: Clock): number => clock.slowdown?.() ?? 1;
 

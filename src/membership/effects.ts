@@ -21,6 +21,7 @@ export type FailureDetectorDeps = {
   readonly roundTripMs: (peer: PeerId) => number;
   readonly bytesArrived?: (peer: PeerId) => number;
   readonly isConnecting?: (peer: PeerId) => boolean;
+  readonly isDialDeferred?: (peer: PeerId) => boolean;
   /** As in `Clock`. */
   readonly slowdown?: () => number;
   /** Between two probes of a connected member. */

@@ -8,19 +8,19 @@ function trio() {
   return { group, ann: ann!, bob: bob!, cat: cat! };
 }
 
-test("a node that stays starved defers its audits by half a minute, but not those of sync", async () => {
+test("a node that stays starved defers its audits by a minute, but not those of sync", async () => {
   const { group, ann, bob } = trio();
   ann.clock.slowdown = () => 6;
   ann.put("a");
   ann.sendTo(bob);
-  await group.run(25_000);
+  await group.run(55_000);
   expect(ann.called.size).toBe(0);
   await group.run(10_000);
   expect(ann.report.onlyHere.items).toBe(0);
   ann.put("b");
   ann.sendTo(bob);
   expect(await ann.sync()).toMatchObject({ copies: 1 });
-  expect(group.time.nowMs).toBeLessThan(40_000);
+  expect(group.time.nowMs).toBeLessThan(70_000);
 });
 
 describe("holders that are no neighbours", () => {

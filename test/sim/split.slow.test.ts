@@ -22,11 +22,13 @@ test("20 members notice silent splits, and fail nobody of their own side", async
 test("members that stay starved heal a split, and stop deferring their dials", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(ProcessClock.prototype, "slowdown").mockReturnValue(2);
-  const { mock } = vi.spyOn(Neighbours.prototype, "canWait");
-  const cuts = [{ size: 10, isOneWay: false, outageMs: 60_000 }];
+  const { mock } = vi.spyOn(Neighbours.prototype, "isDialDeferred");
+  // The second cut separates nobody, and only lets time pass.
+  const cuts = [10, 0].map((size) => ({ size, isOneWay: false, outageMs: 60_000 }));
   const { violations } = await simulateSilentSplits(5, {}, { members: 20, cuts });
   expect(violations).toEqual([]);
   const deferred = [...mock.results.keys()].filter((at) => mock.results[at]!.value);
   expect(deferred.length).toBeGreaterThan(0);
-  for (const at of deferred) expect((mock.contexts[at] as Neighbours).canWait(...mock.calls[at]!)).toBe(false);
+  for (const at of deferred)
+    expect((mock.contexts[at] as Neighbours).isDialDeferred(...mock.calls[at]!)).toBe(false);
 });

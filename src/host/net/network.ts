@@ -158,6 +158,10 @@ class Libp2pNet implements RunningNet {
     return this.#overlay.pulse.lastArrivalAt(peer);
   }
 
+  isDialDeferred(peer: PeerId): boolean {
+    return this.#overlay.neighbours.isDialDeferred(peer);
+  }
+
   isConnecting(peer: PeerId): boolean {
     return this.#overlay.isConnecting(peer);
   }

@@ -115,7 +115,7 @@ export class Overlay<Connection extends PeerConnection> {
       connected: () => peers.size,
       missing: () => capacity.sought - peers.size,
       handshakeMs: () => deps.handshakes.recentMs,
-      canWait: (peer) => this.neighbours.canWait(peer),
+      isDialDeferred: (peer) => this.neighbours.isDialDeferred(peer),
       isSpare: (peer) => isReplaced(members, peer),
       isUp: (peer) => peers.isUp(peer),
       ipsOf: (peer) => routes.ipsOf(peer),

@@ -28,8 +28,8 @@ export type ReconnectQueueDeps = {
    * for that, so such peers take turns.
    */
   isSpare?(peer: PeerId): boolean;
-  /** True while the link to a wanted peer can wait. */
-  canWait?(peer: PeerId): boolean;
+  /** As in `Net`. */
+  isDialDeferred?(peer: PeerId): boolean;
   /** How long handshakes take at present. */
   handshakeMs?(): number;
   isUp(peer: PeerId): boolean;
@@ -139,6 +139,11 @@ export class ReconnectQueue {
   /** True if a list of `setWanted` names the peer. */
   isKept(peer: PeerId): boolean {
     return this.#wanted.has(peer);
+  }
+
+  /** The names of those lists. */
+  listsWith(peer: PeerId): string[] {
+    return [...this.#wantedLists].flatMap(([list, peers]) => (peers.includes(peer) ? list : []));
   }
 
   peerConnected(peer: PeerId): void {
@@ -280,7 +285,7 @@ export class ReconnectQueue {
     const { connectionsWanted, connectionsMax } = this.#deps;
     const connected = this.#deps.connected();
     if (this.#deps.isBlocked(peer) || connected >= connectionsMax) return true;
-    if (this.#deps.canWait?.(peer) === true) return true;
+    if (this.#deps.isDialDeferred?.(peer) === true) return true;
     return this.#isOptional(peer, target) && connected >= connectionsWanted;
   }
 

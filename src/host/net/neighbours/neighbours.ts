@@ -4,12 +4,12 @@ import { backoffDelayMs } from "../../../core/backoff.ts";
 import { raceSignal, settledWithin } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { PeerId, Random } from "../../../core/ports.ts";
-import { isStarved, slowdownOf } from "../../../core/slowdown.ts";
 import type { ReconnectQueue } from "../connections/reconnect.ts";
 import { netLimits } from "../limits.ts";
 import type { FailureLog } from "../paths/failure-log.ts";
 import type { PathFinder } from "../paths/path-finder.ts";
 import type { PeerConnection, PeerStream } from "../swarm.ts";
+import { Deferral } from "./deferral.ts";
 import type { Presence } from "./member-ring.ts";
 import { Parting, type PartingDeps } from "./parting.ts";
 import {
@@ -49,8 +49,8 @@ type LinkState = {
 const changeMs = 50;
 /** A node that has just met its group dials first, so that the two ends do not both dial. */
 const headStartMs = 1_500;
-/** This leaves time for the dial before the failure detector probes a member that has returned. */
-const returnedWaitMsMax = 15_000;
+/** The lists of wanted peers that no feature depends on: probe partners, and the ring. */
+const backgroundLists = new Set(["", "neighbours"]);
 /** Streams that every link has, and those that are in use for as long as they are open. */
 const standingProtocols = /^\/(meshsub|ipfs|coterie\/(probe|pull|part))\//;
 const lastingProtocols = /^\/coterie\/(sync|bulk|relay|relayed)\//;
@@ -61,8 +61,7 @@ export class Neighbours {
   /** The oldest first. */
   readonly #links = new Map<PeerId, LinkState>();
   readonly #liveSinceMs = new Map<PeerId, number>();
-  /** The live members of a larger group that were absent before. */
-  readonly #returned = new Set<PeerId>();
+  readonly #deferral: Deferral;
   readonly #dials = new Map<PeerId, Promise<void>>();
   /** When this node first had a connection and knew another member. */
   #metAtMs = Infinity;
@@ -74,6 +73,10 @@ export class Neighbours {
   constructor(deps: NeighboursDeps) {
     this.#deps = deps;
     this.#parting = new Parting(deps);
+    this.#deferral = new Deferral(
+      deps.clock,
+      () => deps.peers.names().filter((peer) => deps.peers.isAnswering(peer)).length,
+    );
     this.#evaluation = new Alarm(deps.clock, () => this.#evaluate());
     deps.members.set(deps.self, "live");
     deps.peers.onChange((peer, up, isAgreed) => this.#onPeer(peer, up, isAgreed));
@@ -92,10 +95,11 @@ export class Neighbours {
     if (peer === self || !members.set(peer, presence)) return;
     if (presence === "live") this.#liveSinceMs.set(peer, this.#nowMs);
     else this.#liveSinceMs.delete(peer);
-    if (presence === "live" && wasReplaced) this.#returned.add(peer);
-    else this.#returned.delete(peer);
-    // The member is back through other links, and is dialled again only if it is chosen anew.
-    if (presence === "live" && wasReplaced && this.#links.size > 0) redial.forget(peer);
+    if (presence === "live" && wasReplaced) {
+      this.#deferral.onReturned(peer);
+      // The member is back through other links, and is dialled again only if it is chosen anew.
+      if (this.#links.size > 0) redial.forget(peer);
+    }
     if (presence === "live") redial.hurry(peer, this.#dialDelayMs(peer));
     failures.forget(peer);
     this.#evaluation.after(changeMs);
@@ -107,15 +111,13 @@ export class Neighbours {
     this.#evaluation.after(changeMs);
   }
 
-  /**
-   * After a split, nearly all nodes get other partners. The handshakes would take most of a starved node's time, while its present links
-   * already carry what it has missed.
-   */
-  canWait(peer: PeerId): boolean {
-    if (!this.#returned.has(peer) || this.#links.size < netLimits.firstPeersWanted) return false;
+  /** As in `Net`. */
+  isDialDeferred(peer: PeerId): boolean {
+    const { members, redial } = this.#deps;
     return (
-      isStarved(slowdownOf(this.#deps.clock)) &&
-      this.#nowMs < this.#liveSinceMs.get(peer)! + returnedWaitMsMax
+      !this.#links.has(peer) &&
+      this.#deferral.covers(peer, isReplaced(members, peer)) &&
+      redial.listsWith(peer).every((list) => backgroundLists.has(list))
     );
   }
 
@@ -199,6 +201,7 @@ export class Neighbours {
   #evaluate(): void {
     const { members, redial } = this.#deps;
     redial.setWanted(keptMembers(this.#deps), "neighbours", (peer) => this.#dialDelayMs(peer));
+    if (this.#deferral.isActive) return this.#evaluation.after(netLimits.linkSettleMs);
     this.#explore();
     if (this.#links.size === 0) return;
     if (members.live.length > 1) this.#metAtMs = Math.min(this.#metAtMs, this.#nowMs);
