@@ -10,6 +10,7 @@
  */
 import type { Connection } from "@libp2p/interface";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
+import { slowdownOf } from "../../../core/slowdown.ts";
 import { onTick } from "../../../core/ticks.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import type { GossipRouter } from "./gossipsub.ts";
@@ -83,9 +84,11 @@ export class GossipRepair {
 
   #check(): void {
     const { peers, clock } = this.#deps;
+    // A starved node's streams take seconds to open, and restarting them would only add to its load.
+    const mayRepair = this.#ticks % Math.floor(slowdownOf(clock)) === 0;
     for (const peer of peers.names()) {
       if (this.#streams.areOpen(peer) && this.#isSubscribed(peer)) this.#outages.delete(peer);
-      else this.#repairPeer(peer);
+      else if (mayRepair) this.#repairPeer(peer);
     }
     for (const [peer, { seenMs }] of this.#outages) {
       if (clock.monotonicMs() - seenMs > outageKeptMs) this.#outages.delete(peer);
