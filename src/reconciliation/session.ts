@@ -15,6 +15,7 @@ import {
   toCoterieError,
 } from "../core/errors.ts";
 import type { Bound, PeerId, RefusalNames, Replica } from "../core/ports.ts";
+import { isStarved } from "../core/slowdown.ts";
 import type { CorruptionChecker } from "./corruption-checker.ts";
 import type { Now, SessionId, SyncEffect } from "./effects.ts";
 import { decodeFrame, encodeFrame, type Frame } from "./frames.ts";
@@ -41,6 +42,8 @@ export type SessionContext = {
   readonly isReady: () => boolean;
   /** True while the replica refuses all entries. Sessions then only give: a refused entry is not asked for again for a long time. */
   readonly isFrozen?: (() => boolean) | undefined;
+  /** As in `Clock`. */
+  readonly slowdown?: () => number;
   readonly emit: (effect: SyncEffect) => void;
 };
 
@@ -127,7 +130,9 @@ export class Session {
 
   get deadlineMs(): number {
     const endMs = this.startedMs + syncLimits.syncSessionMsMax;
-    const answerMs = this.#answerDeadlineMs + this.#unansweredBytes / slowestBytesPerMs;
+    // On a starved node, starting again would cost more than waiting.
+    const starvedMs = isStarved(this.#context.slowdown?.() ?? 1) ? syncLimits.syncAnswerMs : 0;
+    const answerMs = this.#answerDeadlineMs + starvedMs + this.#unansweredBytes / slowestBytesPerMs;
     return this.hasWork ? endMs : Math.min(endMs, answerMs);
   }
 

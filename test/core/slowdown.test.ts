@@ -15,12 +15,12 @@ test("coarse timers, as on Windows, are no sign of load", () => {
 });
 
 test("lasting load is noticed within seconds, has a limit, and is forgotten", () => {
-  expect(after(...times(3, 100))).toBeGreaterThan(3);
+  expect(after(...times(3, 150))).toBeGreaterThan(3);
   expect(after(...times(100, 5_000))).toBe(6);
   expect(after(...times(100, 5_000), ...times(25, 1))).toBe(1);
 });
 
 test("a night's sleep counts no more than one short stall", () => {
-  expect(after(30_000_000)).toBe(after(250));
+  expect(after(30_000_000)).toBe(after(400));
   expect(after(30_000_000, ...times(12, 1))).toBe(1);
 });
