@@ -102,7 +102,10 @@ test("a member that accuses others all the time gets one roll call at a time, wi
   const counts = [...Map.groupBy(updates(), ({ record }) => record.peer).values()].map(
     ({ length }) => length,
   );
-  expect(Math.max(...counts)).toBe(3 * membershipLimits.rollCallUpdatesMax);
+  const inRollCalls = 3 * membershipLimits.rollCallUpdatesMax;
+  const routineNotices = 30_000 / membershipLimits.suspectNotifyMs;
+  expect(Math.max(...counts)).toBeGreaterThanOrEqual(inRollCalls);
+  expect(Math.max(...counts)).toBeLessThanOrEqual(inRollCalls + routineNotices);
 });
 
 test("when 500 of 1,000 members vanish, a node dials few, and stays far below its neighbours' rate limits", () => {
