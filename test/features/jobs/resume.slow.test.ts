@@ -104,6 +104,19 @@ test("a superseded result goes, except for edited files and those of another com
   expect(list("out")).toBe("x.ac x.r");
 });
 
+test("the results of repeated runs stay, and --resume supersedes only the last", async () => {
+  const { list, run, write } = projectOf({ x: "" });
+  const runOn = (day: string, option: string) => {
+    write("in/x", day);
+    return run("touch $(cat {})", `--out ./out ${option}`);
+  };
+  await runOn("mon", "--replace");
+  await runOn("tue", "--replace");
+  expect(list("out")).toBe("mon tue");
+  await runOn("wed", "--resume");
+  expect(list("out")).toBe("mon wed");
+});
+
 test("a failed attempt's file goes, and one that another job also wrote stays", async () => {
   const { list, run, write } = projectOf({
     a: "touch both",

@@ -38,7 +38,7 @@ type Line =
       readonly task?: string;
       /** The folder of `--each`, relative to this one. */
       readonly each?: string;
-      /** An equal file was already there, from the user or from another task. */
+      /** It is never removed: an equal file was already there, or a later run without `--resume` left it. */
       readonly isShared?: boolean;
     }
   | { readonly delivered: string; readonly files: Hashes; readonly task?: string }

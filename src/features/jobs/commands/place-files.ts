@@ -16,6 +16,7 @@ import { hashOf, hashOfFile } from "./job-keys.ts";
 export type OutFolder = {
   readonly path: string;
   readonly record: BatchRecord;
+  readonly isResumed: boolean;
   /** Which good files a successful job replaces: `own` are the unedited results of earlier jobs for the same input. */
   readonly replaces: "none" | "own" | "all";
 };

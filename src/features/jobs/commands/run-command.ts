@@ -133,7 +133,8 @@ async function openOutFolder(
   await removeLeftovers(out);
   const record = await BatchRecord.open(dataDir, out, Date.now());
   const unasked = resume ? "own" : "none";
-  return { path: resolve(out), record, replaces: replace ? "all" : unasked };
+  const replaces = replace ? "all" : unasked;
+  return { path: resolve(out), record, replaces, isResumed: resume === true };
 }
 
 function resumeWords(call: CommandContext, words: readonly string[], options: RunOptions): string {

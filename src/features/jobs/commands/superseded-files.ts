@@ -1,7 +1,7 @@
 /** Deals with the files of an earlier result that the new result for the same input lacks. */
 import { realpath, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { Hashes } from "./batch-record.ts";
+import type { Hashes, Placed } from "./batch-record.ts";
 import { contentOf, type OutFolder } from "./place-files.ts";
 
 type Result = { readonly name: string; readonly task: string; readonly files: Hashes };
@@ -11,29 +11,30 @@ const folded = (path: string): string => path.normalize().toLowerCase();
 
 /**
  * Removes the unedited files that only this task wrote. The others stay, since another command for the same input may as well be a
- * second batch that shares the folder. Resolves with the paths of both kinds.
+ * second batch that shares the folder. Without `--resume`, good files stay for good, since repeated runs may collect dated results.
+ * Resolves with the paths of both kinds.
  */
 export async function removeSuperseded(
-  { record, replaces }: OutFolder,
+  { record, isResumed }: OutFolder,
   { name, task, files }: Result,
 ) {
   const current = new Set(Object.keys(files).map(folded));
   const removed: string[] = [];
   const kept: string[] = [];
-  for (const { placed, task: lastTask } of record.placedFor(name)) {
-    if (Object.hasOwn(files, placed) || (replaces === "none" && lastTask !== task)) continue;
+  const spared: Placed[] = [];
+  for (const { placed, task: lastTask, isShared } of record.placedFor(name)) {
+    if (Object.hasOwn(files, placed) || (!isResumed && (lastTask !== task || isShared))) continue;
     const path = join(record.folder, placed);
     const content = await contentOf(path);
     if (content === undefined) continue;
     const origin = record.originOf(placed, content);
+    const isSpared = !isResumed && origin?.isGood === true;
+    if (origin && isSpared) spared.push({ ...origin, isShared: true });
     const mayRemove =
-      origin?.task === task &&
-      !origin.isShared &&
-      (replaces !== "none" || !origin.isGood) &&
-      !current.has(folded(placed));
+      origin?.task === task && !origin.isShared && !isSpared && !current.has(folded(placed));
     (mayRemove && (await tryToRemove(path)) ? removed : kept).push(placed);
   }
-  record.add(removed.map((path) => ({ removed: path })));
+  record.add([...spared, ...removed.map((path) => ({ removed: path }))]);
   return { removed, kept };
 }
 
