@@ -171,10 +171,15 @@ export function findHeld(context: ResolverContext, name: PrivateName) {
 }
 
 /** The names of the copies that get no more updates. Reading one takes its full name, so that nobody does by mistake. */
-export function frozenNames(held: HeldScope, { id, genesis, removal }: Policy): string[] {
-  const name = removal ? nameWithId(genesis.name, id) : `@${genesis.name}`;
+export function frozenNames(held: HeldScope, policy: Policy): string[] {
   const kept = held.access === "none" ? [held.current.generation] : [];
-  return [...held.setAside, ...kept].map((generation) => `${name}.old-${generation}`);
+  return [...held.setAside, ...kept].map((generation) => frozenName(policy, generation));
+}
+
+/** @internal The copy of a removed namespace needs its id, since the plain name means the successor. */
+export function frozenName({ id, genesis, removal }: Policy, generation: number): string {
+  const name = removal ? nameWithId(genesis.name, id) : `@${genesis.name}`;
+  return `${name}.old-${generation}`;
 }
 
 function checkFrozen(

@@ -2,6 +2,7 @@ import { toCoterieError } from "../../core/errors.ts";
 import { nameWithId } from "../../scopes/genesis.ts";
 import {
   answersHere,
+  frozenNames,
   isBound,
   openNamespace,
   type ResolverContext,
@@ -47,5 +48,10 @@ export function nodeSources(
       return { namespace, reason, ...(held.access !== "none" && { failed: true }) };
     }
   });
-  return [...context.state.namespaces().map(open), ...privates];
+  const removed = scopes.policies.removed().flatMap((policy): LeftOut[] => {
+    const held = scopes.get(policy.id);
+    const reason = "its namespace was removed; export this copy with --namespace";
+    return held ? frozenNames(held, policy).map((namespace) => ({ namespace, reason })) : [];
+  });
+  return [...context.state.namespaces().map(open), ...privates, ...removed];
 }

@@ -9,6 +9,7 @@ import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import type { State } from "../../state/state.ts";
 import type { Usage } from "../../state/usage.ts";
+import { frozenName } from "../namespace-resolver.ts";
 import { advice } from "./advice.ts";
 import { countEntries, emptyTally, type Tally } from "./count-entries.ts";
 import { usageLimits } from "./limits.ts";
@@ -68,7 +69,7 @@ export async function setAsideGroups(survey: Survey, held: HeldScope, policy: Po
   const groups: Group[] = [];
   const frozen = held.access === "none" ? [held.current.generation] : [];
   for (const generation of [...held.setAside, ...frozen]) {
-    const name = `@${policy.genesis.name}.old-${generation}`;
+    const name = frozenName(policy, generation);
     const bytes = await survey.meter.measure(scopePaths(survey.paths, held.id, generation).root);
     groups.push(group("setAside", name, [part("store", bytes, advice.setAside(name))]));
   }

@@ -82,7 +82,9 @@ test("a member that was away saves its unsent writes, and can bring them into a 
   await run("bob", advice(status, "import"));
   await untilPrints("ann", "kv get -n @keys unsent", /^mine/);
   expect(await run("ann", "kv ls -n @keys")).not.toContain("old");
-  for (const line of ["usage", "export", "namespace ls"]) await run("bob", line);
+  await run("bob", "namespace ls");
+  const [kept] = /@counts\.\w+\.old-1/.exec(status)!;
+  for (const line of ["--json usage", "export"]) expect(await run("bob", line)).toContain(kept);
   const file = join(folder, "counts.jsonl");
   await run("bob", advice(status, "export").replace(" counts.jsonl", ""), file);
   await run("bob", advice(status, "namespace purge"));
