@@ -78,8 +78,8 @@ export class DocProvider {
   #session: Session | undefined;
   #hasUnsent = false;
   #link: AwarenessLink | undefined;
-  /** What to do if the log is empty. */
-  #ifEmpty: "wait" | "warn" | "accept";
+  /** What to do if the log is empty. `wait` becomes `search` until the daemon has heard the members, even if items arrive meanwhile. */
+  #ifEmpty: "wait" | "search" | "warn" | "accept";
   #waiting: { readonly session: Session; readonly wait: DocWait } | undefined;
 
   constructor(options: DocProviderOptions) {
@@ -222,13 +222,15 @@ export class DocProvider {
       query: { limit: 1 },
     });
     const isEmpty = last.items.length === 0;
-    if (isEmpty && this.#ifEmpty !== "wait") this.#receive(session, []);
+    if (isEmpty && this.#ifEmpty === "wait") this.#ifEmpty = "search";
+    if (isEmpty) this.#receive(session, []);
     let isOpen = false;
     for await (const { item, seat, presence, awaited } of this.#events(session, isEmpty)) {
       target.signal.throwIfAborted();
       if (seat !== undefined) this.#takeSeat(session, seat);
       if (presence !== undefined) this.#link?.receive(presence);
-      if (awaited !== undefined) this.#onAwaited(session, awaited);
+      if (awaited?.length === 0 && this.#ifEmpty === "search") await this.#endSearch(session);
+      else if (awaited !== undefined) this.#onAwaited(session, awaited);
       if (item === undefined) continue;
       this.#receive(session, isOpen ? [item] : await this.#readAll(session));
       if (!isOpen) onOpen();
@@ -240,15 +242,17 @@ export class DocProvider {
   async *#events(session: Session, isEmpty: boolean): AsyncGenerator<RoomEvent> {
     const { node, namespace: ns, key } = this.#options;
     const target = { ns, key, signal: session.lost.signal };
-    const queries = { wait: { search: "ask" }, warn: { search: "list" }, accept: {} } as const;
+    const warn = isEmpty ? ({ search: "list" } as const) : {};
+    const queries = { search: { search: "ask" }, warn, wait: {}, accept: {} } as const;
     try {
-      const query = isEmpty ? queries[this.#ifEmpty] : {};
+      const query = queries[this.#ifEmpty];
       yield* node.client.stream("GET /v1/room/{ns}/{key}", { ...target, query });
       return;
     } catch (error) {
       if (toCoterieError(error).code !== "NO_ROUTE") throw error;
     }
     target.signal.throwIfAborted();
+    if (this.#ifEmpty === "search") this.#ifEmpty = "wait";
     if (isEmpty && this.#ifEmpty === "wait") this.#setWaiting(session, waitForUpgrade);
     else if (isEmpty) this.#receive(session, []);
     const input = { ...target, query: { tail: 1 } };
@@ -274,13 +278,19 @@ export class DocProvider {
   }
 
   #onAwaited(session: Session, members: readonly AwaitedMember[]): void {
-    if (this.#ifEmpty === "wait" && members.length > 0)
-      return this.#setWaiting(session, waitForAnswers(members));
+    if (this.#ifEmpty === "search") return this.#setWaiting(session, waitForAnswers(members));
     const away = members.filter(({ reason }) => reason === "unreachable");
     if (this.#ifEmpty === "warn" && away.length > 0)
       console.warn(earlySyncWarning(this.#options.key, away));
     this.#ifEmpty = "accept";
     this.#receive(session, []);
+  }
+
+  /** The end of the search can overtake items in the stream, so the log is read again. */
+  async #endSearch(session: Session): Promise<void> {
+    const items = await this.#readAll(session);
+    if (this.#ifEmpty === "search") this.#ifEmpty = items.length > 0 ? "wait" : "accept";
+    this.#receive(session, items);
   }
 
   /** The oldest first, in which order Yjs has to hold the fewest updates back. */
@@ -315,7 +325,7 @@ export class DocProvider {
         new CoterieError("BAD_FORMAT", message, { hint: "use this log for the document only" }),
       );
     }
-    if (this.#session === session || lost.signal.aborted) return;
+    if (this.#session === session || lost.signal.aborted || this.#ifEmpty === "search") return;
     if (this.#ifEmpty === "wait") {
       if (!mirror.hasContent) return this.#setWaiting(session, waitForRest);
       this.#ifEmpty = "accept";

@@ -63,6 +63,11 @@ test("a member that lacks a document waits for it, and so does not erase it", as
   await stop("bob");
   const ann = open("ann", "default", "board", { waitForMembers: false });
   ann.doc.clientID = 1;
+  // The cards come last in a log that takes several messages.
+  for (let page = 0; page < 20; page++) {
+    ann.doc.getText("notes").insert(0, "x".repeat(200_000));
+    await untilSaved(ann);
+  }
   ann.doc.getMap().set("cards", Y.Array.from([1, 2, 3]));
   await untilSaved(ann);
   await stop("ann");

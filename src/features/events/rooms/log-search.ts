@@ -1,6 +1,7 @@
 /**
  * Tells an empty log from one that has not arrived yet. Any writer with a copy can have created it offline, so each of them must say that
  * it has none. An answer counts only if both sides know the same writers, since a newcomer has yet to hear of some, and shards move.
+ * A log arrives item by item, so it counts as complete only after an audit of the members that have it.
  */
 import { encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
@@ -23,7 +24,7 @@ import { checkShared, policyOf } from "./access.ts";
 import { decodeMessage, encodeMessage, RoomId, SearchAnswer, searchProtocol } from "./protocol.ts";
 import type { AwaitedMember } from "../../../api/log-schema.ts";
 
-type Finding = AwaitedMember["reason"] | "lacks";
+type Finding = AwaitedMember["reason"] | "lacks" | "delivered";
 
 export class LogSearch {
   readonly stop: () => void;
@@ -42,7 +43,7 @@ export class LogSearch {
     });
   }
 
-  /** Yields the members that may have the log whenever they change, starting before any is asked. Ends when none may, or the log is here. */
+  /** Yields the members that may have the log whenever they change, starting before any is asked. The last list is empty. */
   async *run(
     id: RoomId,
     signal: AbortSignal,
@@ -52,7 +53,7 @@ export class LogSearch {
     const turns = new Semaphore(roomLimits.searchesAtOnce);
     let writers = this.#writersHash(id);
     let awaited = this.#awaited(id, findings);
-    if (awaited.length === 0 && this.#hasLog(id) === true) return;
+    let wasHere = false;
     yield awaited;
     while (awaited.length > 0) {
       const ask = async (peer: PeerId): Promise<unknown> =>
@@ -61,11 +62,15 @@ export class LogSearch {
           await this.#ask(id, peer, writers, signal).catch(() => "unreachable" as const),
         );
       await Promise.all(awaited.map(({ peerId }) => turns.run(() => ask(peerId))));
-      if (hasArrived() || this.#hasLog(id) === true) return;
-      if (writers !== this.#writersHash(id)) findings.clear();
+      const isHere = this.#hasLog(id);
+      // A node without a copy cannot audit, and relies on the holder that it reads from.
+      const isComplete = isHere === undefined ? hasArrived() : isHere && isDelivered(findings);
+      // A member that lacked the log may have created it since.
+      if (writers !== this.#writersHash(id) || (isHere && !wasHere)) findings.clear();
+      wasHere = isHere === true;
       writers = this.#writersHash(id);
       const before = JSON.stringify(awaited);
-      awaited = this.#awaited(id, findings);
+      awaited = isComplete ? [] : this.#awaited(id, findings);
       if (JSON.stringify(awaited) !== before) yield awaited;
       await this.#context.clock.sleep(roomLimits.searchAgainMs, signal);
     }
@@ -77,7 +82,8 @@ export class LogSearch {
     return this.#writers(id).flatMap((peerId) => {
       const reason =
         findings.get(peerId) ?? (members.status(peerId) === "alive" ? "asking" : "unreachable");
-      if (reason === "lacks" || peerId === net.self || members.isHidden(peerId)) return [];
+      if (reason === "lacks" || reason === "delivered") return [];
+      if (peerId === net.self || members.isHidden(peerId)) return [];
       return { peerId, name: memberName(this.#context, peerId), reason };
     });
   }
@@ -93,10 +99,11 @@ export class LogSearch {
       SearchAnswer,
       await this.#calls.call(peer, encodeMessage(id), signal),
     );
+    if (answer.hasLog && this.#hasLog(id) === true) return this.#audit(id, peer, signal);
     return answer.hasLog || answer.writers !== writers ? "syncing" : "lacks";
   }
 
-  /** An older member cannot be asked about one log, but an audit shows whether this node's copy has all of its data. */
+  /** Finds out whether this node's copy has all of a member's data. This also works with members that cannot be asked about one log. */
   async #audit(id: RoomId, peer: PeerId, signal: AbortSignal): Promise<Finding> {
     const { durability, publicData } = this.#context.node;
     const wanted = isNamespace(id.ns) ? publicData.id : scopeDataId(id.ns.slice(1));
@@ -109,7 +116,8 @@ export class LogSearch {
     })) {
       const member = dataSets[0]?.members.find((each) => each.peer === peer);
       if (member === undefined || member.contact === "tooOld") return "tooOld";
-      if (member.offers !== undefined && isNothing(member.offers)) return "lacks";
+      if (member.offers !== undefined && isNothing(member.offers))
+        return this.#hasLog(id) === true ? "delivered" : "lacks";
       if (member.contact === "offline") return "unreachable";
     }
     return "syncing";
@@ -142,4 +150,10 @@ export class LogSearch {
   #writersHash(id: RoomId): string {
     return toHex(sha256(encodeUtf8(this.#writers(id).join())));
   }
+}
+
+/** True if a member has sent all that it has, or is too old to say so, and no other is still sending. */
+function isDelivered(findings: ReadonlyMap<PeerId, Finding>): boolean {
+  const found = new Set(findings.values());
+  return !found.has("syncing") && (found.has("delivered") || found.has("tooOld"));
 }
