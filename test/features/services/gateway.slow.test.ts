@@ -269,6 +269,15 @@ test.each([
   expect(program.seen.connections).toBe(1); // it was not asked again: it had the request
 });
 
+test("the timeout of a hung provider says what its health check found", async () => {
+  const { gateway, provider, program } = await web(() => undefined, 200);
+  const settings = { tcp: program.address, http: true, allow: ["all"], health: "http:/" };
+  await provider.expose("notes", settings);
+  await expect
+    .poll(() => fetchBy(gateway, "notes"), { timeout: 10_000 })
+    .toMatchObject({ status: 504, body: expect.stringContaining("fails its health check") });
+});
+
 test("each failure has its page, for programs and for people", async () => {
   const { gateway, provider, program } = await web(() => undefined, 200);
   const silent = await fetchBy(gateway, "notes", { headers: { accept: "text/html" } });

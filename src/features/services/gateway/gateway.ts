@@ -15,6 +15,7 @@ import type { PickOptions } from "../balancer.ts";
 import { type Connector, type ProviderAttempt, TunnelRefusedError } from "../connector.ts";
 import type { TcpEndpoint } from "../endpoint.ts";
 import { endpointText, LocalPort } from "../../../api/local-port.ts";
+import { findingText } from "../health-finding.ts";
 import { serviceLimits } from "../limits.ts";
 import type { ServiceRegistry } from "../registry.ts";
 import { parseSelection, type Selection, splitSelection } from "../selection.ts";
@@ -227,7 +228,17 @@ export class Gateway {
     if (providers.length > 0 && !providers.some(({ http }) => http)) {
       throw new GatewayError("NOT_HTTP", `the service ${named} does not speak HTTP`);
     }
-    return this.#withinLimit(service.name, () => work(service));
+    return this.#withinLimit(service.name, () => work(service)).catch((error: unknown) => {
+      throw this.#withFinding(this.#toGatewayError(error), service);
+    });
+  }
+
+  /** A slow provider is tried as a last resort, so its timeout has to say what the health check found. */
+  #withFinding(error: GatewayError, service: Selection): GatewayError {
+    const [found, ...others] = this.#deps.registry.selected(service).map((each) => each.found);
+    if (error.code !== "TIMEOUT" || found === undefined || others.includes(undefined)) return error;
+    const message = `${error.message}; the service fails its health check: ${findingText(found)}`;
+    return new GatewayError("TIMEOUT", message);
   }
 
   /** Refuses requests over the limit of a service or share. */
