@@ -8,7 +8,7 @@ import { nothing } from "../durability/amount.ts";
 import { type DataSet, Obstacle } from "../durability/data-set.ts";
 import type { DoctorCheckResult, FeatureContext, RunningFeature } from "../features/feature.ts";
 import { Status } from "../features/health/schema.ts";
-import { type Problem, warning } from "../features/problem.ts";
+import { failure, type Problem, warning } from "../features/problem.ts";
 import { checksOf } from "../features/reporting.ts";
 import { quote } from "../host/platform/shell.ts";
 import {
@@ -189,7 +189,9 @@ export class PluginGuard {
     const change = others.length === 0 ? "unset plugins" : `set plugins ${quote(others.join(","))}`;
     const message = `plugin ${this.#name} is faulty: ${faults.map((each) => each.join(": ")).join("; ")}`;
     const fix = `repair ${this.#path} and restart the daemon; to remove it, run: coterie config ${change}; coterie restart`;
-    return [warning("PLUGIN_FAULTY", message, fix)];
+    // The problems that were left out may include an error.
+    const report = faults.some(([part]) => part === "problems()") ? failure : warning;
+    return [report("PLUGIN_FAULTY", message, fix)];
   }
 }
 

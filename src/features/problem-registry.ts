@@ -317,9 +317,9 @@ export const problemRegistry = {
     fix: "If the node is joining, bring an admin online. Otherwise follow the message, which says why it was refused.",
   },
   PLUGIN_FAULTY: {
-    severity: "warning",
+    severity: "either",
     meaning:
-      "A callback of a plugin threw, timed out, or returned something invalid, which is left out.",
+      "A callback of a plugin threw, timed out, or returned something invalid, which is left out. It is an error if that callback is `problems()`.",
     fix: "Repair the plugin that the message names, or remove it from the setting `plugins`. Then restart the daemon.",
   },
   PORT_UNAVAILABLE: {

@@ -17,13 +17,11 @@ const good = `gauges: () => [${gauge("good_level")}], status: () => 42`;
 /** The members of what each plugin's `start` returns. */
 const faulty = {
   gaugesThrow: "gauges() { throw new Error('broken'); }",
-  problemsThrow: "problems() { throw Object.create(null); }",
   statusThrows: "status() { throw 'broken'; }",
   checksReject: "async checks() { throw new Error('broken'); }",
   dataSetsThrow: "dataSets() { throw new Error('broken'); }",
   dataSetEmpty: "dataSets: () => [{ id: 'x', kind: 'x', name: 'x' }]",
   checksHang: "checks: () => new Promise(() => {})",
-  problemsHang: "problems: () => new Promise(() => {})",
   gaugesReject: "async gauges() { throw new Error('broken'); }",
   badName: `gauges: () => [${gauge("bad-name")}, ${gauge("kept_level")}]`,
   badValue: `gauges: () => [${gauge("a", "null")}]`,
@@ -31,7 +29,6 @@ const faulty = {
   badSample: `gauges: () => [${gauge("c", "{ label: 'a', values: { x: 'many' } }")}]`,
   badCount: "api: context.metrics.count('own.events', 'many')",
   badStatus: "status: () => ({ size: 1n })",
-  badProblem: "problems: () => [null]",
   badCheck: "checks: async () => [{ name: 'x', detail: '', verdict: 'fine' }]",
   ownTwice: `gauges: () => [${gauge("d")}, ${gauge("d")}]`,
   othersGauge: `gauges: () => [${gauge("good_level", "2")}]`,
@@ -95,4 +92,17 @@ test("the advice removes the faulty plugin and keeps the others", slow, async ()
   }
   expect((await run("status")).out).not.toContain("is faulty");
   expect(JSON.parse((await run("--json status")).out)).toMatchObject({ good: 42 });
+});
+
+test("a plugin that cannot report its problems fails the check, and is named", slow, async () => {
+  const plugins = {
+    problemsThrow: "problems() { throw Object.create(null); }",
+    problemsHang: "problems: () => new Promise(() => {})",
+    badProblem: "problems: () => [null]",
+  };
+  const { run, listen } = await withPlugins(plugins);
+  expect(await (await fetch(`http://${listen}/metrics`)).text()).toContain("\ncoterie_healthy 0\n");
+  const { out } = await run("status");
+  for (const name of Object.keys(plugins)) expect(out).toContain(`plugin ${name} is faulty`);
+  expect(await run("status --check")).toMatchObject({ code: 1 });
 });
