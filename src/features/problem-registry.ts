@@ -415,8 +415,8 @@ export const problemRegistry = {
   SHARE_PIN_STALLED: {
     severity: "warning",
     meaning:
-      "This node cannot fetch the update of a followed pin, or the content of a restored one.",
-    fix: "Start a member that has it, raise `files.quota` if that is full, or unpin it.",
+      "This node cannot fetch the update of a followed pin, or the content of a restored one, or cannot read `pins.json`.",
+    fix: "Start a member that has it, raise `files.quota` if that is full, or unpin it. Repair or delete an invalid file, and restart.",
   },
   SHARE_UNREACHABLE: {
     severity: "error",

@@ -28,7 +28,7 @@ import { HeldVersions } from "./held-versions.ts";
 import { type ShareSites, shareSites } from "./http/sites.ts";
 import { PinFetcher } from "./pins/pin-fetcher.ts";
 import { openPinFile, pinFileName } from "./pins/pin-file.ts";
-import { outdatedPinProblems, stalledPinProblem } from "./pins/pin-problems.ts";
+import { outdatedPinProblems, pinFileProblems, stalledPinProblem } from "./pins/pin-problems.ts";
 import { Pins } from "./pins/pins.ts";
 import { Replicator } from "./replicator.ts";
 import { Rounds } from "./rounds.ts";
@@ -212,6 +212,7 @@ async function startFiles(
     ...updateProblems(replicator.shortShares, (name) => earlierVersionsOf(deps, name).length > 0),
     ...fetchProblems(replicator.failedFetches),
     ...excessProblems(handover.excess),
+    ...pinFileProblems(pinFile),
     ...outdatedPinProblems(pins.list()),
     ...pinFetcher.stalled.map(stalledPinProblem),
   ];

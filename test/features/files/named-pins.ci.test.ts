@@ -1,7 +1,10 @@
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { parseRootCid } from "../../../src/features/files/blocks/cid.ts";
+import { openPinFile, pinFileName } from "../../../src/features/files/pins/pin-file.ts";
+import { pinFileProblems } from "../../../src/features/files/pins/pin-problems.ts";
+import { Pins } from "../../../src/features/files/pins/pins.ts";
 import { MiB } from "./fixture.ts";
 import { done, member, options, plant, signal } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
@@ -92,3 +95,16 @@ test.each(["kept", "cached"] as const)(
     expect((await done(nas.files.collect(signal))).freedBytes).toBeGreaterThan(2 * MiB);
   },
 );
+
+test("an invalid pin file is reported and left alone, and its pins stay", async () => {
+  const { nas, first } = await pair();
+  await done(nas.files.follow("taxes", signal));
+  const path = join(nas.folder, pinFileName);
+  writeFileSync(path, "{");
+  const file = await openPinFile(path);
+  const pins = new Pins(nas, file);
+  await pins.adopt(() => new Map());
+  expect(pins.list()).toMatchObject([{ root: first.root, isHere: true, follows: false }]);
+  expect([...pinFileProblems(file)]).toMatchObject([{ fix: expect.stringContaining("repair") }]);
+  expect(readFileSync(path, "utf8")).toBe("{");
+});

@@ -49,6 +49,7 @@ export class PinFetcher {
 
   /** Fetches the current versions of a name, and follows it from then on. */
   async follow(name: string, options: FetchOptions): Promise<void> {
+    if (this.#deps.pins.fault !== undefined) throw this.#deps.pins.fault;
     const roots = this.#currentRoots(name);
     await this.#fetch(name, roots, options);
     await this.#deps.pins.follow(name, roots);

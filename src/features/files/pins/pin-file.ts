@@ -16,10 +16,11 @@ const Content = Type.Object({ version: Type.Literal(1), pins: Type.Array(Pin) })
 export type PinFile = {
   /** The oldest first. */
   readonly saved: readonly Pin[];
+  /** Why the file cannot be used. It is then left as it is, and only the block index records pins. */
+  readonly fault?: CoterieError;
   save(pins: readonly Pin[]): Promise<void>;
 };
 
-/** Rejects with `BAD_DATA_DIR` if the file is unreadable or invalid. */
 export async function openPinFile(path: string): Promise<PinFile> {
   try {
     const content = await readJsonFile(path, Content, { secret: false });
@@ -27,9 +28,10 @@ export async function openPinFile(path: string): Promise<PinFile> {
     return { saved: saved ?? [], save: (pins) => writeJsonFile(path, { version: 1, pins }) };
   } catch (cause) {
     const message = `${quotePath(path)} cannot be used: ${toCoterieError(cause).message}`;
-    throw new CoterieError("BAD_DATA_DIR", message, {
+    const fault = new CoterieError("BAD_DATA_DIR", message, {
       cause,
       hint: "repair it, or delete it, which keeps all pins but stops them following; then run: coterie restart",
     });
+    return { saved: [], fault, save: () => Promise.resolve() };
   }
 }

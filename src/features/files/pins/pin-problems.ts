@@ -4,6 +4,12 @@ import { shareCommand } from "../copy-problems.ts";
 import { quotaAdvice } from "../limits.ts";
 import type { PinView } from "../schemas.ts";
 import type { StalledPin } from "./pin-fetcher.ts";
+import type { PinFile } from "./pin-file.ts";
+
+export function* pinFileProblems({ fault }: PinFile): Generator<Problem, void> {
+  if (fault === undefined) return;
+  yield warning("SHARE_PIN_STALLED", `no pin follows updates: ${fault.message}`, fault.hint ?? "");
+}
 
 /** A version that is also pinned by its CID, or beside the current one, is kept on purpose. */
 export function* outdatedPinProblems(pins: readonly PinView[]): Generator<Problem, void> {

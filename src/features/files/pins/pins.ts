@@ -48,6 +48,11 @@ export class Pins {
     });
   }
 
+  /** See `PinFile.fault`. */
+  get fault(): CoterieError | undefined {
+    return this.#file.fault;
+  }
+
   list(): PinView[] {
     return this.#pins.map((pin) => {
       const row = this.#deps.blocks.root(parseRootCid(pin.root));
