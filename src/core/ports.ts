@@ -86,6 +86,8 @@ export interface Store extends StoreReader {
   checkFiles?(): void;
   /** @internal Returns `STORE_FULL` while the disk is too full for ordinary transactions. */
   spaceProblem?(): CoterieError | undefined;
+  /** @internal If the disk is too full for the store to release free pages, returns the free space that this needs. */
+  bytesNeededToShrink?(): number | undefined;
   /**
    * While the disk lags behind, a promise that resolves once it has made progress. Writers that do not wait for `flushed` wait for
    * this, or else a transaction would end up doing the disk's work on the event loop.

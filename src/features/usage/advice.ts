@@ -1,5 +1,5 @@
 /** How to free each part of the report. A test fails for any command that no other test runs on a full disk. */
-import { plural } from "../../cli/format.ts";
+import { humanBytes, plural } from "../../cli/format.ts";
 import { quote } from "../../host/platform/shell.ts";
 
 const thenCollect = "then run: coterie share gc";
@@ -34,7 +34,9 @@ export const advice = {
     `collected after ${plural(graceDays, "day")}, once all holders have seen them`,
   markers: "deleted counters, records, logs and documents leave these for good",
   stateHistory: lowerSetting("state.historySize"),
-  storeOverhead: "free pages are released automatically, given free space of twice the data",
+  storeOverhead: "free pages are released automatically",
+  cannotShrink: (neededBytes: number) =>
+    `this store cannot shrink until the disk has ${humanBytes(neededBytes)} free or most of its data is deleted, so free other space first`,
   setAside: (copy: string) =>
     `export what you need, then run: coterie namespace purge ${quote(copy)} --force`,
 

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { toCoterieError } from "../../core/errors.ts";
 import { systemNamespaces } from "../../core/ids.ts";
+import type { Store } from "../../core/ports.ts";
 import { parseByteSize } from "../../core/units.ts";
 import { scopePaths } from "../../host/store/scope-stores.ts";
 import { scopeNamespace } from "../../scopes/genesis.ts";
@@ -20,6 +21,7 @@ import type { Survey } from "./survey.ts";
 
 export async function publicGroups(survey: Survey): Promise<Group[]> {
   const { identity, meter, paths, state } = survey;
+  const warn = shrinkWarning(survey, survey.store);
   const tallies = [...(await talliesOf(survey, state, "the public namespaces"))];
   const bytesOf = ({ live, deletions, markers, deletedPaths, history }: Tally): number =>
     live + deletions + markers + deletedPaths + history;
@@ -59,8 +61,8 @@ export async function publicGroups(survey: Survey): Promise<Group[]> {
     ),
   ];
   return [
-    group("state", null, [...own.map(fit), overhead(all.map(fit), diskBytes)], quotas),
-    ...listed.map(({ name, parts }) => group("namespace", name, parts.map(fit))),
+    group("state", null, [...own.map(fit), warn(overhead(all.map(fit), diskBytes))], quotas),
+    ...listed.map(({ name, parts }) => group("namespace", name, parts.map(fit).map(warn))),
   ];
 }
 
@@ -84,14 +86,16 @@ export async function scopeStore(
   liveAdvice: (tally: Tally) => string | null,
 ): Promise<{ parts: Part[]; quotas: Quota[]; historyBytes: number }> {
   const name = `@${policy.genesis.name}`;
-  const { state } = held.current;
+  const { state, store } = held.current;
+  const warn = shrinkWarning(survey, store);
   const { quota } = state;
   const quotas = entryQuotas("quota", quota.usage(), quota.stateBytes, quota.footprintBytes.state);
   const tally = (await talliesOf(survey, state, name)).get(scopeNamespace) ?? emptyTally();
   const estimates = entryParts(survey, name, tally, liveAdvice(tally));
   const diskBytes = await survey.meter.measure(join(survey.paths.scopes, held.id));
   const parts = estimates.map(scaleToFit(estimates, diskBytes));
-  return { parts: [...parts, overhead(parts, diskBytes)], quotas, historyBytes: tally.history };
+  const all = [...parts, overhead(parts, diskBytes)].map(warn);
+  return { parts: all, quotas, historyBytes: tally.history };
 }
 
 export async function privateGroup(survey: Survey, held: HeldScope, policy: Policy) {
@@ -122,6 +126,20 @@ function entryParts(survey: Survey, name: string, tally: Tally, liveAdvice: stri
     part("deleted paths", tally.deletedPaths, advice.deletedPaths(name)),
     part("history", tally.history, advice.stateHistory),
   ];
+}
+
+/** Returns a function that puts a warning before a part's advice if its store has no room to shrink. */
+function shrinkWarning({ meter }: Survey, store: Store): (one: Part) => Part {
+  let neededBytes: number | undefined;
+  try {
+    neededBytes = store.bytesNeededToShrink?.();
+  } catch (error) {
+    meter.problems.push(`the free pages of a store: ${toCoterieError(error).message}`);
+  }
+  return (one) =>
+    neededBytes === undefined || one.advice === null
+      ? one
+      : { ...one, advice: `${advice.cannotShrink(neededBytes)}; ${one.advice}` };
 }
 
 function overhead(parts: readonly Part[], diskBytes: number): Part {

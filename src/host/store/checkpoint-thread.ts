@@ -35,12 +35,12 @@ export class CheckpointThread {
   }
 
   /** Takes `changes` over. */
-  write(generation: number, changes: Uint8Array<ArrayBuffer>): Promise<void> {
-    return this.#ask({ file: this.#file, generation, changes }, [changes.buffer]);
+  write(generation: number, changes: Uint8Array<ArrayBuffer>, inSteps = false): Promise<void> {
+    return this.#ask({ file: this.#file, generation, changes, inSteps }, [changes.buffer]);
   }
 
-  vacuum(): Promise<void> {
-    return this.#ask({ vacuum: this.#file }, []);
+  vacuum(inSteps: boolean): Promise<void> {
+    return this.#ask({ vacuum: this.#file, inSteps }, []);
   }
 
   async #ask(request: CheckpointRequest | VacuumRequest, transfer: ArrayBuffer[]): Promise<void> {

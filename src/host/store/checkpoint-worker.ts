@@ -10,9 +10,10 @@ export type CheckpointRequest = {
   readonly file: HeldFile;
   readonly generation: number;
   readonly changes: Uint8Array<ArrayBuffer>;
+  readonly inSteps: boolean;
 };
 
-export type VacuumRequest = { readonly vacuum: HeldFile };
+export type VacuumRequest = { readonly vacuum: HeldFile; readonly inSteps: boolean };
 
 /** A checkpoint writes in key order, so a larger cache would save it no reads or writes. */
 const cacheKiB = 512;
@@ -29,21 +30,26 @@ function toFixedLength(resizable: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuff
   return fixed;
 }
 
-function vacuum(file: HeldFile): WorkerAnswer {
+function vacuum({ vacuum: file, inSteps }: VacuumRequest): WorkerAnswer {
   try {
     checkHeld(file);
-    Database.vacuum(file.path);
+    if (inSteps) Database.vacuumInSteps(file.path);
+    else Database.vacuum(file.path);
     return { value: null };
   } catch (error) {
     return { error: storeError(error, "cannot vacuum the store").toBody() };
   }
 }
 
-function checkpoint({ file, generation, changes }: CheckpointRequest): WorkerAnswer {
+function checkpoint({ file, generation, changes, inSteps }: CheckpointRequest): WorkerAnswer {
   try {
     checkHeld(file);
-    using database = new Database(file.path, cacheKiB);
-    database.checkpoint(generation, Memtable.decode(generation, changes).changes());
+    const decoded = Memtable.decode(generation, changes).changes();
+    if (inSteps) Database.checkpointInSteps(file.path, generation, [...decoded]);
+    else {
+      using database = new Database(file.path, cacheKiB);
+      database.checkpoint(generation, decoded);
+    }
     return { value: generation };
   } catch (error) {
     return { error: storeError(error, "cannot write to the store").toBody() };
@@ -52,7 +58,7 @@ function checkpoint({ file, generation, changes }: CheckpointRequest): WorkerAns
 
 parentPort?.on("message", (request: CheckpointRequest | VacuumRequest) => {
   if ("vacuum" in request) {
-    parentPort?.postMessage(vacuum(request.vacuum), []);
+    parentPort?.postMessage(vacuum(request), []);
     return;
   }
   const changes = toFixedLength(request.changes);

@@ -3,6 +3,7 @@
  * `WITHOUT ROWID` table, SQLite loads the whole row.
  */
 import { randomInt } from "node:crypto";
+import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { BinaryReader, BinaryWriter, plainBytes } from "../../core/codec.ts";
@@ -24,6 +25,9 @@ const smallRowBytesMax = 960;
 /** Its row has the generation of the last checkpoint. No other key is empty. */
 const generationKey = Buffer.alloc(1).subarray(1); // an array without memory would be bound as NULL
 
+/** Work in steps keeps SQLite's log at about half a MiB, plus one row. Changed pages reach the log when they leave the cache. */
+const step = { cacheKiB: 128, logBytes: 384 * 1024, vacuumPages: 96 };
+
 // secure_delete: a repair reads every page, and must not find removed rows on free ones
 const settings = `PRAGMA busy_timeout = 600000; PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA secure_delete = ON;
   PRAGMA wal_autocheckpoint = 0; PRAGMA cell_size_check = ON`;
@@ -41,7 +45,7 @@ const queries = {
   get: "SELECT coalesce(value, (SELECT value FROM large WHERE key = rows.key), x'') AS bytes FROM rows WHERE key = ?",
   valueBytes:
     "SELECT coalesce(length(value), (SELECT length(value) FROM large WHERE key = rows.key), 0) AS bytes FROM rows WHERE key = ?",
-  space: "SELECT page_count, freelist_count FROM pragma_page_count, pragma_freelist_count",
+  space: "SELECT * FROM pragma_page_count, pragma_freelist_count, pragma_auto_vacuum",
   ascending: pageQuery("ASC"),
   descending: pageQuery("DESC"),
   insert: "INSERT OR IGNORE INTO rows VALUES (?, ?)",
@@ -58,7 +62,12 @@ export type PageRow = {
   readonly value: Uint8Array | undefined;
 };
 
-export type DatabaseSpace = { readonly totalBytes: number; readonly freeBytes: number };
+export type DatabaseSpace = {
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+  /** False for a file of 0.5.0 or earlier, until it is rewritten. */
+  readonly shrinksInSteps: boolean;
+};
 
 /** All methods throw errors of SQLite, and `STORE_DAMAGED`. */
 export class Database {
@@ -81,7 +90,7 @@ export class Database {
     const db = database.#db;
     db.exec(
       `PRAGMA page_size = ${pageBytes}; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -65536;
-      BEGIN; ${tables.join(";")}`,
+      PRAGMA auto_vacuum = INCREMENTAL; BEGIN; ${tables.join(";")}`,
     );
     database.#setGeneration(randomInt(2 ** 32)); // so that the journals of another store never fit
     fill?.({
@@ -99,10 +108,44 @@ export class Database {
     using database = new Database(path);
     const db = database.#db;
     try {
+      db.exec("PRAGMA auto_vacuum = INCREMENTAL");
       db.exec(`PRAGMA temp_store_directory = '${dirname(path).replaceAll("'", "''")}'; VACUUM`);
     } finally {
       db.exec("PRAGMA temp_store_directory = ''; PRAGMA wal_checkpoint(TRUNCATE)");
     }
+  }
+
+  /** Moves the last pages into free ones and truncates the file, which needs almost no free disk space. */
+  static vacuumInSteps(path: string): void {
+    using database = new Database(path);
+    for (let left = database.space().freeBytes / pageBytes; left > 0; left -= step.vacuumPages)
+      database.#transact(() => database.#db.exec(`PRAGMA incremental_vacuum(${step.vacuumPages})`));
+  }
+
+  /**
+   * As `checkpoint`, for a disk without room for its log, which includes every freed page. The journals must be flushed: the generation
+   * is set last, so after a crash they complete what was written.
+   */
+  static checkpointInSteps(path: string, generation: number, changes: readonly Change[]): void {
+    using database = new Database(path, step.cacheKiB);
+    const before = database.generation;
+    if (before >= generation) return;
+    // Removals go first, so that new rows reuse their pages.
+    const left = changes
+      .toSorted((a, b) => Number(a.value !== null) - Number(b.value !== null))
+      .toReversed();
+    const writeSome = (): boolean => {
+      if (database.generation !== before) return false;
+      for (let change = left.pop(); change !== undefined; change = left.pop()) {
+        database.#write(change);
+        if (statSync(`${path}-wal`).size >= step.logBytes) return true;
+      }
+      database.#setGeneration(generation);
+      return false;
+    };
+    while (database.#transact(writeSome));
+    // This writes only if another connection has put an older journal over the steps.
+    database.checkpoint(generation, changes);
   }
 
   get generation(): number {
@@ -126,6 +169,7 @@ export class Database {
     return {
       totalBytes: pageBytes * Number(pages["page_count"]),
       freeBytes: pageBytes * Number(pages["freelist_count"]),
+      shrinksInSteps: pages["auto_vacuum"] !== 0,
     };
   }
 
@@ -154,13 +198,19 @@ export class Database {
 
   /** Writes the changes of a journal, unless another connection has done so, and flushes them. */
   checkpoint(generation: number, changes: Iterable<Change>): void {
+    this.#transact(() => {
+      if (this.generation >= generation) return;
+      for (const change of changes) this.#write(change);
+      this.#setGeneration(generation);
+    });
+  }
+
+  #transact<T>(work: () => T): T {
     try {
       this.#db.exec("BEGIN IMMEDIATE");
-      if (this.generation < generation) {
-        for (const change of changes) this.#write(change);
-        this.#setGeneration(generation);
-      }
+      const result = work();
       this.#db.exec("COMMIT");
+      return result;
     } finally {
       this.holdSnapshot(false);
       this.#db.exec("PRAGMA wal_checkpoint(TRUNCATE)"); // after a failure too, which may have filled the disk

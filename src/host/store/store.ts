@@ -5,8 +5,10 @@
  * A full or read-only disk aborts the transaction, and the next one tries again. After damage, a failed flush or the loss of a file the
  * store has failed: `onFailure` is called once, and from then on all reads and writes throw.
  */
+import { statfsSync } from "node:fs";
 import { join } from "node:path";
 import { CoterieError } from "../../core/errors.ts";
+import { limits } from "../../core/limits.ts";
 import type {
   Log,
   RangeOptions,
@@ -15,6 +17,7 @@ import type {
   StoreWriter,
   TransactionOptions,
 } from "../../core/ports.ts";
+import { freeBytesOn } from "../files.ts";
 import { hostLimits } from "../limits.ts";
 import { systemClock } from "../system.ts";
 import { CheckpointThread } from "./checkpoint-thread.ts";
@@ -367,14 +370,28 @@ class DiskStore implements Store {
 
   async #writeInThread(generation: number): Promise<void> {
     this.checkFiles();
-    await this.#thread.write(generation, joinMemtables(this.#layers.memtables.slice(1)));
+    const changes = joinMemtables(this.#layers.memtables.slice(1));
+    const spareBytes = freeBytesOn(statfsSync(this.#file)) - this.#removedBytes;
+    const inSteps = this.#retryMs > 0 || spareBytes < limits.storeHeadroomBytes;
+    if (inSteps) {
+      await this.#flushes.flushed(true);
+      this.#throwFailure();
+    }
+    await this.#thread.write(generation, changes, inSteps);
+  }
+
+  get #removedBytes(): number {
+    return this.#layers.memtables.reduce((sum, each) => sum + each.removedBytes, 0);
   }
 
   #space(): DatabaseSpace | undefined {
     if (this.#closing ?? this.#failure) return undefined;
-    const { totalBytes, freeBytes } = this.#database.space();
-    const removedBytes = this.#layers.memtables.reduce((sum, each) => sum + each.removedBytes, 0);
-    return { totalBytes, freeBytes: freeBytes + removedBytes };
+    const space = this.#database.space();
+    return { ...space, freeBytes: space.freeBytes + this.#removedBytes };
+  }
+
+  bytesNeededToShrink(): number | undefined {
+    return this.#vacuums.bytesNeeded();
   }
 
   /** Begins with a checkpoint: removals are small, so they may never fill their memtable. */
@@ -382,7 +399,7 @@ class DiskStore implements Store {
     this.#shrinkStep = "checkpoint";
     try {
       await this.#checkpoint;
-      if (!this.#vacuums.isDue()) return;
+      if (this.#vacuums.due() === undefined) return;
       if (this.#active.length > 0) this.#addMemtable();
       const [, newest] = this.#layers.memtables;
       if (newest !== undefined) {
@@ -390,18 +407,19 @@ class DiskStore implements Store {
         await (this.#checkpoint = this.#checkpointInThread(newest.generation));
         if (this.#retryMs > 0) return; // a successful retry schedules the vacuum again
       }
-      if (this.#vacuums.isDue()) await this.#vacuum();
+      const kind = this.#vacuums.due();
+      if (kind !== undefined) await this.#vacuum(kind === "steps");
     } finally {
       this.#shrinkStep = this.#checkpoint = undefined;
       this.#startCheckpoint();
     }
   }
 
-  #vacuum(): Promise<void> {
+  #vacuum(inSteps: boolean): Promise<void> {
     this.#shrinkStep = "vacuum";
     this.#database.holdSnapshot(false);
     this.#congestedAt = this.#layers.memtables.at(-1)!.generation + waitingMemtablesMax;
-    const vacuum = this.#thread.vacuum();
+    const vacuum = this.#thread.vacuum(inSteps);
     this.#checkpoint = vacuum.catch(() => undefined); // the caller reports it
     return vacuum;
   }

@@ -45,26 +45,31 @@ export class VacuumScheduler {
     this.#cancel = undefined;
   }
 
-  /** Throws `STORE_FULL` if a vacuum is due, but would fill the disk or stop writes. */
-  isDue(): boolean {
+  /** The kind of vacuum that is due, if any. Throws `STORE_FULL` if it would fill the disk or stop writes. */
+  due(): "rewrite" | "steps" | undefined {
     const space = this.#deps.space();
-    if (space === undefined) return false;
-    const { totalBytes, freeBytes } = space;
-    const { vacuumFreeBytesMin, vacuumFreeShareMin } = hostLimits;
-    if (freeBytes < Math.max(vacuumFreeBytesMin, totalBytes * vacuumFreeShareMin)) return false;
+    if (space === undefined || space.freeBytes < hostLimits.vacuumFreeBytesMin) return undefined;
     const available = freeBytesOn(statfsSync(this.#deps.file));
-    // once writes have stopped, a vacuum within the headroom may let them resume
-    const reserved = available < limits.storeHeadroomBytes ? 0 : limits.storeHeadroomBytes;
-    const needed = diskBytesPerUsedByte * (totalBytes - freeBytes);
-    if (available - reserved >= needed) return true;
-    const neededMiB = Math.ceil((needed + limits.storeHeadroomBytes) / 2 ** 20);
+    if (space.freeBytes < space.totalBytes * hostLimits.vacuumFreeShareMin)
+      return space.shrinksInSteps && available < limits.storeHeadroomBytes ? "steps" : undefined;
+    const needed = roomAwaited(space, available);
+    if (needed === undefined) return "rewrite";
+    if (space.shrinksInSteps) return "steps";
+    const neededMiB = Math.ceil(needed / 2 ** 20);
     throw new CoterieError("STORE_FULL", `a vacuum needs ${neededMiB} MiB of free disk space`);
+  }
+
+  /** See `Store.bytesNeededToShrink`. */
+  bytesNeeded(): number | undefined {
+    const space = this.#deps.space();
+    if (space === undefined || space.shrinksInSteps) return undefined;
+    return roomAwaited(space, freeBytesOn(statfsSync(this.#deps.file)));
   }
 
   async #run(): Promise<void> {
     this.#cancel = undefined;
     try {
-      if (this.isDue()) await this.#deps.shrink();
+      if (this.due() !== undefined) await this.#deps.shrink();
       this.#failures = 0;
     } catch (thrown) {
       this.#deps.onError(thrown);
@@ -73,4 +78,12 @@ export class VacuumScheduler {
       this.schedule();
     }
   }
+}
+
+/** The free disk space that a rewrite needs, or undefined if it fits now. */
+function roomAwaited(space: DatabaseSpace, available: number): number | undefined {
+  // Once writes have stopped, a rewrite within the headroom may let them resume.
+  const reserved = available < limits.storeHeadroomBytes ? 0 : limits.storeHeadroomBytes;
+  const needed = diskBytesPerUsedByte * (space.totalBytes - space.freeBytes);
+  return available - reserved >= needed ? undefined : needed + limits.storeHeadroomBytes;
 }

@@ -8,7 +8,8 @@ import { fits, triedCommands } from "./tried-commands.ts";
 
 test("each command that usage advises is run by a story", () => {
   const patterns = Object.values(triedCommands).flat();
-  const untried = [...Object.values(advice), ...deletionAdvice.values()]
+  const { cannotShrink, ...others } = advice;
+  const untried = [cannotShrink(1), ...Object.values(others), ...deletionAdvice.values()]
     .map((one) => (typeof one === "string" ? one : one("@name" as never, ["path"])))
     .flatMap(commandsIn)
     .filter((command) => !patterns.some((pattern) => fits(command, pattern)));

@@ -36,12 +36,8 @@ export async function crowdedNode(words: readonly string[] = []) {
   const build = testedBuild();
   // Root would run jobs as another user, and the disk's namespace has no other.
   const through = [...disk.through!, "unshare", "--map-user=1000", "--map-group=1000"];
-  const daemon = await daemonOfTest({
-    ...disk,
-    through,
-    build,
-    words: ["--name", "bob", ...words],
-  });
+  const start = () => daemonOfTest({ ...disk, through, build, words: ["--name", "bob", ...words] });
+  const daemon = await start();
   const env = { ...plainEnvironment(), COTERIE_DATA_DIR: disk.dataDir };
   /** Rejects if a command fails. */
   const shell = async (script: string): Promise<string> => {
@@ -72,5 +68,5 @@ export async function crowdedNode(words: readonly string[] = []) {
     await pollBytes(path).toBeLessThanOrEqual(leftBytes);
     followed.push(...commands);
   };
-  return { ...daemon, disk, shell, partAt, pollBytes, follow, followed };
+  return { ...daemon, disk, start, shell, partAt, pollBytes, follow, followed };
 }

@@ -1,10 +1,24 @@
 /** With 10 MiB left on a real file system. `COTERIE_TEST_BUILDS=db03673` fails each story. */
+import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { noSmallDisk } from "../../daemon/small-disk.ts";
+import { removePointerMaps } from "../../host/store/older-database.ts";
+import { soon } from "../../support/named-daemons.ts";
 import { skipAllFor } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { crowdedNode, MiB, plant } from "./crowded-node.ts";
+
+/** The namespace `app` has the keys `k0`, `k1` and so on, with 100,000 bytes each. */
+async function nodeWithKeys(count: number) {
+  const node = await crowdedNode();
+  const value = { type: "application/octet-stream", body: Buffer.alloc(100_000) } as const;
+  const put = (key: string) =>
+    node.client.request("PUT /v1/kv/{ns}/{key}", { ns: "app", key, ...value });
+  for (let key = 0; key < count; key++) await put(`k${key}`);
+  const isWritable = async () => (await node.client.request("GET /v1/status")).state.writable;
+  return { ...node, put, isWritable };
+}
 
 describe("on a nearly full disk", { timeout: 120_000 }, () => {
   skipAllFor(noSmallDisk());
@@ -35,13 +49,36 @@ describe("on a nearly full disk", { timeout: 120_000 }, () => {
     expect(log().filter(({ message }) => /pack|block/.test(message))).toEqual([]);
   });
 
+  test("deleting keys frees a store that has no room to be rewritten", async () => {
+    const { client, disk, isWritable, partAt, shell } = await nodeWithKeys(1_000);
+    // Writes may resume halfway, and the remaining values would then move to the history.
+    await shell("coterie config set state.historySize 0B; coterie restart");
+    disk.leave(10 * MiB);
+    await expect.poll(isWritable).toBe(false);
+    expect((await partAt("app/live data"))?.advice).toMatch(/^delete what/);
+    for (let key = 0; key < 700; key++)
+      await client.request("DELETE /v1/kv/{ns}/{key}", { ns: "app", key: `k${key}` });
+    await expect.poll(() => disk.freeBytes(), soon).toBeGreaterThan(50 * MiB);
+    await shell("coterie kv put k v; coterie restart; coterie kv get -n app k999");
+  });
+
+  test("usage says that a store of an earlier release cannot shrink", async () => {
+    const { disk, shell, start } = await nodeWithKeys(100);
+    await shell("coterie down");
+    // SQLite would resolve the link through which the small disk is seen.
+    const file = join(disk.seenAt!, disk.dataDir, "store/data.db");
+    const copy = join(temporaryFolder(), "data.db");
+    copyFileSync(file, copy);
+    removePointerMaps(copy);
+    copyFileSync(copy, file);
+    await start();
+    expect(await shell("coterie --json usage")).not.toContain("cannot shrink");
+    disk.leave(10 * MiB);
+    expect(await shell("coterie --json usage")).toContain("cannot shrink");
+  });
+
   test("deletions pass among refused puts, and neither uses up the rest", async () => {
-    const { client, disk } = await crowdedNode();
-    const value = { type: "application/octet-stream", body: Buffer.alloc(100_000) } as const;
-    const put = (key: string) =>
-      client.request("PUT /v1/kv/{ns}/{key}", { ns: "app", key, ...value });
-    const isWritable = async () => (await client.request("GET /v1/status")).state.writable;
-    for (let key = 0; key < 20; key++) await put(`k${key}`);
+    const { client, disk, isWritable, put } = await nodeWithKeys(20);
     disk.leave(10 * MiB);
     await expect.poll(isWritable).toBe(false);
     for (let key = 0; key < 20; key++) {

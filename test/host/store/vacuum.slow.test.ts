@@ -1,4 +1,4 @@
-import fs, { statSync } from "node:fs";
+import fs, { cpSync, statSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
@@ -7,11 +7,13 @@ import { openDatabase } from "../../../src/host/sqlite.ts";
 import { CheckpointThread } from "../../../src/host/store/checkpoint-thread.ts";
 import { Database, databaseFile } from "../../../src/host/store/database.ts";
 import { storeOrigin } from "../../../src/host/store/store-origin.ts";
+import { scanStore } from "../../../src/host/store/store-folder.ts";
 import { openStore, type StoreOptions } from "../../../src/host/store/store.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { openState, register, wallMs } from "../../state/fixture.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { removePointerMaps } from "./older-database.ts";
 
 const MiB = 2 ** 20;
 const keyOf = (index: number) => Uint8Array.of(1, index >> 8, index);
@@ -44,6 +46,7 @@ async function filledStore(valueBytes = 60_000) {
 /** As an earlier release leaves it: most pages are free. */
 async function emptiedStore() {
   const filled = await filledStore();
+  removePointerMaps(filled.file);
   using database = new Database(filled.file);
   const removals = filled.unwanted.map(({ key }) => ({ key, value: null }));
   database.checkpoint(database.generation + 1, removals);
@@ -128,8 +131,11 @@ test.for([
   const store = open();
   await until(() => free.mock.calls.length > 2);
   expect(vacuum).not.toHaveBeenCalled();
+  expect(store.bytesNeededToShrink?.()).toBeGreaterThan(17 * MiB);
   free.mockReturnValue({ ...disk, bavail: after });
   await shrunk(store);
+  free.mockReturnValue({ ...disk, bavail: before });
+  expect(store.bytesNeededToShrink?.()).toBeUndefined();
 });
 
 test("a failed vacuum is retried, and closing waits for it", async () => {
@@ -158,4 +164,29 @@ test("replacing large values shrinks the store although their batches stay", asy
   onTestFinished(() => store.close());
   write(store, { large: "" });
   await shrunk(store);
+});
+
+test("the journal completes a checkpoint that ended between two steps", async () => {
+  const { root, open, kept, unwanted } = await filledStore();
+  const store = open({ vacuumDelayMs: 600_000 });
+  store.transaction((tx) => unwanted.forEach(({ key }) => tx.remove(key)));
+  await store.flushed();
+  const image = temporaryFolder();
+  cpSync(join(root, "store"), image, { recursive: true });
+  {
+    const file = join(image, databaseFile);
+    using database = new Database(file);
+    const removals = unwanted.slice(0, 50).map(({ key }) => ({ key, value: null }));
+    const crash = {
+      get key(): Uint8Array {
+        throw new Error("crash");
+      },
+      value: null,
+    };
+    const next = database.generation + 1;
+    expect(() => Database.checkpointInSteps(file, next, [...removals, crash])).toThrow("crash");
+    expect(database.space().freeBytes).toBeGreaterThan(MiB);
+  }
+  await openStore(image).close();
+  expect(scanStore(image)).toMatchObject({ rows: kept.length, damagedRows: 0, damagedPages: 0 });
 });
