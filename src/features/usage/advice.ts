@@ -28,6 +28,8 @@ export const advice = {
   shardedData: "move this node's copies to other members with: coterie namespace drain",
   keptShard: (namespace: string) =>
     `stop keeping a copy here with: coterie namespace join ${quote(namespace)}; then run: coterie namespace drain`,
+  neededShard: (users: string, removals: readonly string[]) =>
+    `remove what needs this copy (${users}) with: ${removals.join("; then run: ")}`,
   wholeNamespace: (namespace: string) =>
     `remove it from all members with: coterie namespace rm ${quote(namespace)}`,
   deletions: (graceDays: number) =>

@@ -102,7 +102,7 @@ export async function privateGroup(survey: Survey, held: HeldScope, policy: Poli
   const name = `@${policy.genesis.name}`;
   const kind = policy.sharding === undefined ? "private" : "sharded";
   const { parts, quotas, historyBytes } = await scopeStore(survey, held, policy, (tally) =>
-    privateAdvice(held, policy, tally, survey.identity.peer),
+    privateAdvice(survey, held, policy, tally),
   );
   return group(kind, name, parts, [...quotas, historyQuota(survey, historyBytes)]);
 }

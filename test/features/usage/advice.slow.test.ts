@@ -77,13 +77,13 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
     };
     await expect.poll(placeShard, soon).toContain(info.peerId);
     await pollBytes(`${shard}/live data`).toBeGreaterThan(0);
-    await shell(`coterie namespace join ${shard} --keep`);
+    await shell(`coterie namespace join ${shard} --keep; coterie on change -n ${shard} -- true`);
     await ann("namespace deny @denied bob --yes");
     await follow("@denied.old-1/store");
     await follow("@read/live data", { only: "purge" });
     await follow("@own/live data", { only: "kv del", values: { KEY: "k" } });
     await follow("@gone/live data", { only: "namespace rm", flags: "--yes" });
-    await follow(`${shard}/live data`, { only: "join|drain" });
+    await follow(`${shard}/live data`, { only: "on rm|join|drain" });
     expect(await shell(`coterie kv get -n ${shard} k`)).toBe("v\n");
     return followed;
   },

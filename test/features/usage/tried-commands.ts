@@ -15,6 +15,7 @@ export const triedCommands = {
   namespaces: [
     "coterie namespace purge *",
     "coterie namespace purge * --force",
+    "coterie on rm *",
     "coterie namespace join *",
     "coterie namespace drain",
     "coterie namespace rm *",
