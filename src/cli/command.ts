@@ -39,6 +39,8 @@ const invalidChoice = /^command-argument value '(.*)' is invalid for .*Allowed c
 export class Command extends Commander {
   /** A reader that goes away (`| head`) does not end it or its subcommands. */
   ignoresClosedOutput = false;
+  /** @internal What to tell users who give an option of another command or tool. */
+  readonly unknownOptionHints: Map<string, string> = new Map();
   /** What the last parse found; set on the root. */
   invocation: Invocation | undefined;
   #declare: (() => Promise<(command: Command) => void>) | undefined;
@@ -166,6 +168,8 @@ export class Command extends Commander {
       /^error: (.*?)\.?(?:\n\(Did you mean (.*)\?\))?$/s.exec(message) ?? [];
     // The value of a mistyped option may be a secret, such as a ticket or a proxy's password.
     const text = full.replace(/^(unknown option '[^=:]+[=:]).+/s, "$1…'");
+    const hint = this.unknownOptionHints.get(/^unknown option '([^=']+)/.exec(text)?.[1] ?? "");
+    if (hint !== undefined) return this.#refuse(text, hint);
     if (meant !== undefined) return this.#refuse(text, `did you mean "${meant}"?`);
     const [, word, choices] = invalidChoice.exec(text) ?? [];
     if (word !== undefined) return this.#refuseCommand(word, choices?.split(", "));

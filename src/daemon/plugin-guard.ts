@@ -186,9 +186,12 @@ export class PluginGuard {
     const faults = [...this.#faults].filter(([, fault]) => fault !== null);
     if (faults.length === 0) return [];
     const others = this.#deps.config().plugins.filter((path) => path !== this.#path);
-    const change = others.length === 0 ? "unset plugins" : `set plugins ${quote(others.join(","))}`;
+    const change =
+      others.length === 0
+        ? "coterie config unset plugins"
+        : `coterie config set plugins ${quote(others.join(","))}`;
     const message = `plugin ${this.#name} is faulty: ${faults.map((each) => each.join(": ")).join("; ")}`;
-    const fix = `repair ${this.#path} and restart the daemon; to remove it, run: coterie config ${change}; coterie restart`;
+    const fix = `repair ${this.#path} and restart the daemon; to remove it, run: ${change}; coterie restart`;
     // The problems that were left out may include an error.
     const report = faults.some(([part]) => part === "problems()") ? failure : warning;
     return [report("PLUGIN_FAULTY", message, fix)];

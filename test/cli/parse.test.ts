@@ -188,7 +188,9 @@ describe("the commands", () => {
 
   test("mean the same by one option name or letter everywhere", () => {
     const letters = new Map<string, string>();
-    for (const { short, long } of all.flatMap((command) => command.options)) {
+    // Published exercises dictate the letters of this command.
+    const own = all.filter(({ path }) => path !== "maelstrom test");
+    for (const { short, long } of own.flatMap((command) => command.options)) {
       if (short === undefined || long === undefined) continue;
       expect(letters.get(short) ?? long, short).toBe(long);
       letters.set(short, long);

@@ -1,5 +1,4 @@
 import { availableParallelism } from "node:os";
-import { Option } from "commander";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import {
@@ -101,21 +100,17 @@ export function testCommand(testnet: Command): void {
       "coterie testnet test --program ./server --model set --faults kill,partition",
     )
     .run(test);
-  for (const flag of maelstromFlags) command.addOption(refusedOption(flag));
+  for (const flag of maelstromFlags)
+    command.unknownOptionHints.set(
+      flag,
+      "the flags of Maelstrom work with: coterie maelstrom test",
+    );
 }
 
 const maelstromFlags =
   "-w --workload --bin --node-count --time-limit --latency --nemesis --concurrency --availability --topology --consistency-models".split(
     " ",
   );
-
-function refusedOption(flag: string): Option {
-  return new Option(`${flag} <value>`).hideHelp().argParser(() => {
-    throw new CoterieError("USAGE", `${flag} is a flag of Maelstrom`, {
-      hint: "its command lines work with: coterie maelstrom test",
-    });
-  });
-}
 
 type TestOptions = {
   readonly program?: string;

@@ -29,7 +29,7 @@ export function maelstromCommands(maelstrom: Command): void {
     )
     .argument("[args...]", "arguments of the program, after --")
     .option("-w, --workload <name>", `${workloadNames.join(", ")} (lin-kv)`, parseWorkload)
-    .requiredOption("--bin <file>", "required: the executable that runs a node")
+    .option("--bin <file>", "required: the executable that runs a node")
     .option("--node-count <n>", "how many nodes (5)", countTo(nodesMax))
     .option("--time-limit <seconds>", "how long the clients send requests (60)", seconds)
     .option(
@@ -60,7 +60,7 @@ export function maelstromCommands(maelstrom: Command): void {
     .option("--report <dir>", "folder of the reports and scenario files", "./coterie-report")
     .examples(
       "coterie maelstrom test -w echo --bin ./node --node-count 1 --time-limit 10",
-      "coterie maelstrom test -w broadcast --bin ./node --time-limit 20 --rate 10 --nemesis partition",
+      "coterie maelstrom test -w broadcast --bin ./node --nemesis partition",
     )
     .run(test);
 }
@@ -73,7 +73,7 @@ function parseAvailability(text: string): number {
 
 type TestOptions = MaelstromFlags & {
   readonly workload?: WorkloadName;
-  readonly bin: string;
+  readonly bin?: string;
   readonly nodeCount?: number;
   readonly timeLimit?: number;
   readonly nemesis?: readonly RandomFaultKind[];
@@ -132,7 +132,12 @@ function test(
 }
 
 /** Throws `USAGE`. */
-function executablePath(file: string): string {
+function executablePath(file: string | undefined): string {
+  if (file === undefined) {
+    throw new CoterieError("USAGE", "--bin is missing", {
+      hint: "give the path of your program, as in --bin ./node",
+    });
+  }
   const path = resolve(file);
   if (statSync(path, { throwIfNoEntry: false })?.isFile() !== true) {
     throw new CoterieError("USAGE", `--bin: ${path} is not a file`, {

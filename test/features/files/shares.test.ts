@@ -21,7 +21,7 @@ test("a share is found by its name in either Unicode normal form", async () => {
     expect(shares).toMatchObject([{ name: composed }]);
   }
   await client.request("DELETE /v1/shares/{name}", { name: decomposed });
-  expect(await client.request("GET /v1/shares")).toEqual({ shares: [] });
+  expect(await client.request("GET /v1/shares")).toEqual({ shares: [], pins: [] });
 });
 
 test("a name that two requests take at the same time goes to one of them", async () => {

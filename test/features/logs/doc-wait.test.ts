@@ -7,7 +7,10 @@ test.each([false, true])("half a document is not synced (reconnecting: %s)", asy
   onTestFinished(() => doc.destroy());
   const items: object[] = [];
   ann.on("update", (update: Uint8Array) => {
-    items.push({ position: `${items.length}`, valueBase64: Buffer.from(update).toString("base64") });
+    items.push({
+      position: `${items.length}`,
+      valueBase64: Buffer.from(update).toString("base64"),
+    });
   });
   const client = {
     request: async () => ({ items: [...items], before: null }),

@@ -107,5 +107,5 @@ test.each([
 
 test("a flag of Maelstrom leads to the command that takes it", async () => {
   const { code, said } = await run("echo", program, "--latency 100").ended;
-  expect([code, said]).toEqual([2, expect.stringMatching(/^coterie: --latency .* maelstrom test/)]);
+  expect([code, said]).toEqual([2, expect.stringMatching(/--latency.* maelstrom test/)]);
 });
