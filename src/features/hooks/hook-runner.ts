@@ -1,6 +1,7 @@
 import { backoffDelayMs } from "../../core/backoff.ts";
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
+import { freeingSpace } from "../../core/headroom.ts";
 import type { Semaphore } from "../../core/semaphore.ts";
 import { runLoggedCommand } from "../../host/process/logged-command.ts";
 import { metaKey } from "../../state/tables.ts";
@@ -166,5 +167,5 @@ export function readPosition({ store }: FeatureContext, hook: string): string | 
 
 /** Throws the store's errors. */
 export function removePosition({ store }: FeatureContext, hook: string): void {
-  store.transaction((tx) => tx.remove(positionKey(hook)));
+  store.transaction((tx) => tx.remove(positionKey(hook)), freeingSpace);
 }

@@ -1,5 +1,6 @@
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { freeingSpace } from "../../core/headroom.ts";
 import type { Semaphore } from "../../core/semaphore.ts";
 import { runLoggedCommand } from "../../host/process/logged-command.ts";
 import { metaKey } from "../../state/tables.ts";
@@ -226,5 +227,5 @@ async function writeClaims({ store }: FeatureContext, schedule: string, claims: 
 
 /** Throws the store's errors. */
 export function removeClaims({ store }: FeatureContext, schedule: string): void {
-  store.transaction((tx) => tx.remove(claimsKey(schedule)));
+  store.transaction((tx) => tx.remove(claimsKey(schedule)), freeingSpace);
 }
