@@ -8,6 +8,7 @@
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import { setBounded } from "../../../core/bounded-map.ts";
 import type { Clock, PeerId, Random } from "../../../core/ports.ts";
+import { isStarved, slowdownOf } from "../../../core/slowdown.ts";
 import { TokenBucket } from "../../../core/token-bucket.ts";
 import { netLimits } from "../limits.ts";
 
@@ -76,6 +77,8 @@ const promisingMs = 500;
 const fewTargets = 3 * netLimits.meshMembersMax;
 /** Once an absent member has answered, the others are probably back too, and gossip will say so within this time. */
 const spareRestMs = 30_000;
+/** The longest turn of a starved node, before it is multiplied by its slowdown. */
+const starvedTurnMsMax = 8_000;
 const idleMs = 1_000;
 const tickMsMin = 20;
 
@@ -241,6 +244,10 @@ export class ReconnectQueue {
       const isOptional = this.#isOptional(key, target);
       const takesTurns = this.#takesTurns(key, target, nowMs);
       if (takesTurns && nowMs < this.#spareTurnAtMs) continue;
+      if (takesTurns && this.#isPaced()) {
+        const { clock, random } = this.#deps;
+        this.#spareTurnAtMs = nowMs + random.float() * starvedTurnMsMax * slowdownOf(clock);
+      }
       if (
         target.kind === "rendezvous" ? !this.#isWanted(key, target) : isOptional && missing <= 0
       ) {
@@ -250,7 +257,7 @@ export class ReconnectQueue {
       } else if (isOptional && room-- <= 0) {
         continue;
       } else if (this.#mayStart()) {
-        if (takesTurns) this.#spareTurnAtMs = nowMs + this.yieldMs;
+        if (takesTurns) this.#spareTurnAtMs = Math.max(this.#spareTurnAtMs, nowMs + this.yieldMs);
         void this.#attempt(key, target);
       } else {
         break;
@@ -266,7 +273,15 @@ export class ReconnectQueue {
   /** A node that is alone or has just moved needs any link at once. */
   #takesTurns(key: string, { wasUp }: ReconnectTarget, nowMs: number): boolean {
     if (this.#deps.connected() === 0 || nowMs < this.#restartedMs + restartMs) return false;
-    return wasUp && !this.isKept(key) && this.#deps.isSpare?.(key) === true;
+    return this.#deps.isSpare?.(key) === true && (this.#isPaced() || (wasUp && !this.isKept(key)));
+  }
+
+  /** A few links heal a split, so starved nodes dial all absent members in long turns instead of all at once. */
+  #isPaced(): boolean {
+    return (
+      isStarved(slowdownOf(this.#deps.clock)) &&
+      this.#deps.connected() >= netLimits.firstPeersWanted
+    );
   }
 
   #promisingDials(nowMs: number): number {
