@@ -56,6 +56,7 @@ class PageScanner {
     return { ...this.#found, isTruncated };
   }
 
+  /** A pointer map that begins with a free page looks like an interior page without cells. */
   #cellsOf(page: Buffer): { payload: Buffer; isLarge: boolean }[] {
     if (!Object.values(pageTypes).includes(page[0]!)) return [];
     const isLarge = page[0] === pageTypes.tableLeaf;
