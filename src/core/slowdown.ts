@@ -6,7 +6,7 @@ import type { Clock } from "./ports.ts";
 
 /** Timers that are this late on average are normal. Windows rounds them up to 16 ms. */
 const usualLateMs = 30;
-const slowdownMax = 6;
+export const slowdownMax = 6;
 /** The mean rises quickly and falls slowly, since load comes in waves. */
 const riseMs = 1_000;
 const fallMs = 8_000;

@@ -6,6 +6,7 @@ import QuickLRU from "quick-lru";
 import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
 import { membershipLimits } from "./limits.ts";
+import type { MemberRecord } from "./messages.ts";
 import type { Prober } from "./probe.ts";
 import type { PushPull } from "./push-pull.ts";
 
@@ -27,15 +28,20 @@ export class Refutations {
     this.#latest.set(peer, { atMs: nowMs, probedMs: Number.NEGATIVE_INFINITY });
   }
 
-  /** Returns true if a new suspicion of the member is not to be believed. Then the member is probed. */
-  checks(peer: PeerId, nowMs: number): boolean {
+  isRecent(peer: PeerId, nowMs: number): boolean {
+    return nowMs - (this.#latest.get(peer)?.atMs ?? -Infinity) <= membershipLimits.refutedMs;
+  }
+
+  /** Returns true if a new suspicion of the member is not to be believed. Then the member is probed, and told, since others may believe it. */
+  checks(record: MemberRecord, nowMs: number): boolean {
+    const { peer } = record;
     const refutation = this.#latest.get(peer);
-    if (refutation === undefined || nowMs - refutation.atMs > membershipLimits.refutedMs)
-      return false;
+    if (refutation === undefined || !this.isRecent(peer, nowMs)) return false;
     if (!this.#pushPull.isConnected(peer)) return false;
     if (nowMs - refutation.probedMs > limits.probeIntervalMs) {
       refutation.probedMs = nowMs;
       this.#prober.probeSoon(peer, nowMs);
+      this.#pushPull.sendUpdates(peer, [{ record, suspected: true }]);
     }
     return true;
   }

@@ -130,3 +130,27 @@ test("a starved node waits longer for a refutation, but not for ever", () => {
   run(1_000);
   expect(seen.failed.size).toBe(1);
 });
+
+test("a neighbour that is accused again is told, although this node does not believe it", () => {
+  const { seen, run, tell, updates } = nodeAmong(30);
+  tell(7, 1, true);
+  tell(7, 2, false);
+  tell(7, 2, true);
+  expect(updates()).toContainEqual({
+    record: expect.objectContaining({ incarnation: 2 }),
+    suspected: true,
+  });
+  run(10_000);
+  expect(seen.failed.size).toBe(0);
+});
+
+test("under load, a member that has just refuted a suspicion gets the longest time for the next", () => {
+  const { seen, run, tell } = nodeAmong(30, 2);
+  tell(10, 1, true);
+  tell(10, 2, false);
+  tell(10, 2, true);
+  run(15_000);
+  expect(seen.failed.size).toBe(0);
+  run(1_000);
+  expect(seen.failed.size).toBe(1);
+});
