@@ -40,7 +40,8 @@ export function* registerDependencies(key: KeyHistory): Generator<Dependency> {
 /** The longest read of a list shows the order of its appends, and the appends that it lacks came later. */
 export function* listDependencies(key: KeyHistory): Generator<Dependency> {
   const order = (longestRead(key)?.items ?? []).map((item) => key.writes.get(item)!);
-  const unseen = [...new Set(key.writes.values()).difference(new Set(order))];
+  const ordered = new Set(order);
+  const unseen = [...new Set(key.writes.values())].filter((write) => !ordered.has(write));
   const readsOf = Map.groupBy(key.reads, (read) => sourceOf(key, read));
   const mayCount = ({ by }: Write): boolean => by.outcome !== "fail";
   for (const [at, source] of [undefined, ...order].entries()) {
