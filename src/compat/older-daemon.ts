@@ -49,6 +49,8 @@ export async function explainOlderDaemon(
     return explained(`${daemon} is too old for this command: ${message}`, upgrade);
   if (unknownOption.test(message))
     return explained(`${daemon} is too old for one of these options: ${message}`, upgrade);
+  // A near miss is more likely a typo than something new.
+  if (hint?.startsWith("did you mean")) return thrown;
   const note = `${daemon} is older than this command; ${upgrade}`;
   return explained(message, hint === undefined ? note : `${hint}; ${note}`);
 }
