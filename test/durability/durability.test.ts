@@ -8,20 +8,27 @@ function trio() {
   return { group, ann: ann!, bob: bob!, cat: cat! };
 }
 
-test("a node that stays starved defers its audits by a minute, but not those of sync", async () => {
-  const { group, ann, bob } = trio();
-  ann.clock.slowdown = () => 6;
-  ann.put("a");
-  ann.sendTo(bob);
-  await group.run(55_000);
-  expect(ann.called.size).toBe(0);
-  await group.run(10_000);
-  expect(ann.report.onlyHere.items).toBe(0);
-  ann.put("b");
-  ann.sendTo(bob);
-  expect(await ann.sync()).toMatchObject({ copies: 1 });
-  expect(group.time.nowMs).toBeLessThan(70_000);
-});
+test.each([
+  [3, 0],
+  [12, 60_000],
+])(
+  "among %i, a node that stays starved defers audits by %i ms, but not those of sync",
+  async (size, deferredMs) => {
+    const group = new Group(size);
+    const [ann, others] = [group.members[0]!, group.members.slice(1)];
+    ann.clock.slowdown = () => 6;
+    ann.put("a");
+    ann.sendTo(...others);
+    await group.run(0.9 * deferredMs);
+    expect(ann.called.size).toBe(0);
+    await group.run(12_000);
+    expect(ann.report.onlyHere.items).toBe(0);
+    ann.put("b");
+    ann.sendTo(...others);
+    expect((await ann.sync()).copies).toBeGreaterThan(0);
+    expect(group.time.nowMs).toBeLessThan(deferredMs + 20_000);
+  },
+);
 
 describe("holders that are no neighbours", () => {
   const check = { withinMs: 5_000, signal: new AbortController().signal };

@@ -65,7 +65,9 @@ class PrecedenceGraph {
     const shared = this.#addVertex(writers);
     for (const { by: from } of dependency.from) {
       const own = this.#commits.get(from)!;
-      const to = writers.has(own) ? this.#addVertex(new Set([...writers].filter((writer) => writer !== own))) : shared;
+      const to = writers.has(own)
+        ? this.#addVertex(new Set([...writers].filter((writer) => writer !== own)))
+        : shared;
       this.edges[this.#snapshots.get(from)!]!.push({ to, label: { from, dependency } });
     }
   }
