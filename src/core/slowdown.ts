@@ -30,9 +30,12 @@ export class Slowdown {
   }
 
   onTimer(lateMs: number, nowMs: number): void {
-    const changeMs = Math.min(lateMs, lateMsMax) - this.#meanLateMs;
-    const weight = 1 - Math.exp((this.#sampledMs - nowMs) / (changeMs > 0 ? riseMs : fallMs));
-    this.#meanLateMs += Math.min(weight, weightMax) * changeMs;
+    const elapsedMs = nowMs - this.#sampledMs;
     this.#sampledMs = nowMs;
+    // The whole process shares the mean, so a program's fake timers, or its delay of NaN, must not spoil it.
+    if (Number.isNaN(elapsedMs) || elapsedMs < 0) return;
+    const changeMs = Math.min(lateMs, lateMsMax) - this.#meanLateMs;
+    const weight = 1 - Math.exp(-elapsedMs / (changeMs > 0 ? riseMs : fallMs));
+    this.#meanLateMs += Math.min(weight, weightMax) * changeMs;
   }
 }

@@ -24,3 +24,15 @@ test("a night's sleep counts no more than one short stall", () => {
   expect(after(30_000_000)).toBe(after(400));
   expect(after(30_000_000, ...times(12, 1))).toBe(1);
 });
+
+test.each([0, Number.NaN])(
+  "a timer at the time %s, after later ones, does not spoil the mean",
+  (nowMs) => {
+    const slowdown = new Slowdown();
+    slowdown.onTimer(1, 86_400_000);
+    slowdown.onTimer(0, nowMs);
+    expect(slowdown.factor).toBe(1);
+    for (let second = 1; second <= 30; second++) slowdown.onTimer(90, 1_000 * second);
+    expect(slowdown.factor).toBeCloseTo(3);
+  },
+);
