@@ -150,14 +150,19 @@ export class MemberTable {
     }
   }
 
-  /** Marks members as failed whose suspicion was not refuted in time. Returns true if there were any. */
-  expire(nowMs: number): boolean {
+  /**
+   * Marks members as failed whose suspicion was not refuted in time. Returns true if there were any. A starved node grants `graceMs` more.
+   * That follows its present load, so that the short burst of work after a split does not delay the verdict.
+   */
+  expire(nowMs: number, graceMs = 0): boolean {
     if (nowMs < this.#expiryMs) return false;
     const failedBefore = this.#failed.size;
     this.#expiryMs = Number.POSITIVE_INFINITY;
     for (const state of this.#suspects) {
-      if (nowMs < state.suspicionEndMs!) {
-        this.#expiryMs = Math.min(this.#expiryMs, state.suspicionEndMs!);
+      const endMs = state.suspicionEndMs!;
+      if (nowMs < endMs + graceMs) {
+        const checkMs = nowMs < endMs ? endMs : nowMs + membershipLimits.graceCheckMs;
+        this.#expiryMs = Math.min(this.#expiryMs, checkMs);
         continue;
       }
       state.recheckIntervalMs = membershipLimits.suspectNotifyMs;

@@ -9,6 +9,7 @@
  * Any member can provoke roll calls, so their work is bounded. They never overlap, and in each a neighbour gets one probe, one batch per
  * round, and a few updates about each member.
  */
+import { median } from "../core/percentile.ts";
 import type { PeerId } from "../core/ports.ts";
 import { membershipLimits } from "./limits.ts";
 import type { MemberState, MemberTable } from "./member-table.ts";
@@ -119,8 +120,9 @@ export class RollCall {
   #regroupMs(): number {
     const { pushPull, roundTripMs } = this.#deps;
     const { rollCallRegroupMs, rollCallRegroupRoundTrips } = membershipLimits;
-    const slowestMs = Math.max(...Array.from(pushPull.neighbours(), roundTripMs));
-    return rollCallRegroupMs + Math.min(rollCallRegroupMs, rollCallRegroupRoundTrips * slowestMs);
+    // The slowest round trip is often one that met a busy process, and says nothing about the links.
+    const usualMs = median(Array.from(pushPull.neighbours(), roundTripMs));
+    return rollCallRegroupMs + Math.min(rollCallRegroupMs, rollCallRegroupRoundTrips * usualMs);
   }
 
   #isFullMesh(): boolean {

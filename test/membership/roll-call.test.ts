@@ -84,7 +84,8 @@ function nodeAmong(count: number, slowdown = 1) {
   seen.toLast.length = 0;
   const updates = () =>
     seen.toLast.flatMap((frame) => (frame.kind === "pushPull" ? frame.updates : []));
-  return { seen, run, tell, updates };
+  const relax = () => (slowdown = 1);
+  return { seen, run, tell, updates, relax };
 }
 
 test("a member that accuses others all the time gets one roll call at a time, with few updates", () => {
@@ -131,6 +132,16 @@ test("a starved node waits longer for a refutation, but not for ever", () => {
   expect(seen.failed.size).toBe(1);
 });
 
+test("a burst of load does not prolong a suspicion after it has passed", () => {
+  const { seen, run, tell, relax } = nodeAmong(30, 6);
+  tell(10, 1, true);
+  run(4_000);
+  expect(seen.failed.size).toBe(0);
+  relax();
+  run(500);
+  expect(seen.failed.size).toBe(1);
+});
+
 test("a neighbour that is accused again is told, although this node does not believe it", () => {
   const { seen, run, tell, updates } = nodeAmong(30);
   tell(7, 1, true);
@@ -149,7 +160,7 @@ test("under load, a member that has just refuted a suspicion gets the longest ti
   tell(10, 1, true);
   tell(10, 2, false);
   tell(10, 2, true);
-  run(15_000);
+  run(18_000);
   expect(seen.failed.size).toBe(0);
   run(1_000);
   expect(seen.failed.size).toBe(1);
