@@ -75,7 +75,8 @@ async function* figuresOf(group: SplitGroup, build: string): AsyncGenerator<Figu
   const parts = partsOf(build);
   await rest(group);
   if (parts.includes("split")) {
-    const split = await splitAndHeal(group);
+    // Reading all metrics would load the daemons just before the cut, and this benchmark reports no counts.
+    const split = await splitAndHeal({ ...group, counts: () => Promise.resolve({}) });
     yield split.times;
     await rest(group);
     yield { [falseFailures]: countFalse(members, "failed", split) };

@@ -7,12 +7,11 @@ import type { Clock } from "./ports.ts";
 /** Timers that are this late on average are normal. Windows rounds them up to 16 ms. */
 const usualLateMs = 30;
 export const slowdownMax = 6;
-/** The mean rises quickly and falls slowly, since load comes in waves. */
-const riseMs = 1_000;
-const fallMs = 8_000;
+/** The mean spans about this time. A shorter one would take a burst of work, or a garbage collection, for starvation. */
+const meanMs = 6_000;
 /** These two limit the effect of a single stall, such as a sleep. */
 const lateMsMax = 2 * slowdownMax * usualLateMs;
-const weightMax = 0.3;
+const weightMax = 0.1;
 
 /** Background work is then deferred, for at most `deferredMsMax`. What a user asks for never is. */
 export const isStarved = (slowdown: number): boolean => slowdown >= 1.5;
@@ -35,7 +34,7 @@ export class Slowdown {
     // The whole process shares the mean, so a program's fake timers, or its delay of NaN, must not spoil it.
     if (Number.isNaN(elapsedMs) || elapsedMs < 0) return;
     const changeMs = Math.min(lateMs, lateMsMax) - this.#meanLateMs;
-    const weight = 1 - Math.exp(-elapsedMs / (changeMs > 0 ? riseMs : fallMs));
+    const weight = 1 - Math.exp(-elapsedMs / meanMs);
     this.#meanLateMs += Math.min(weight, weightMax) * changeMs;
   }
 }

@@ -20,6 +20,8 @@ export type MemberState = {
   /** When that record arrived, or else when the member was listed. */
   learnedMs: number;
   status: MemberStatus;
+  /** For a suspect: when the suspicion began. */
+  suspectedMs: number;
   /** When the suspicion turns into `failed`. */
   suspicionEndMs: number | undefined;
   /** For a failed member: when to ask others about it again, and the last interval between two such questions. */
@@ -101,6 +103,7 @@ export class MemberTable {
         publicKey: publicKeyOf(peer),
         record: undefined,
         learnedMs: nowMs,
+        suspectedMs: nowMs,
         status: "suspect",
         suspicionEndMs: nowMs + membershipLimits.unheardMs,
         ...noRecheck,
@@ -123,6 +126,7 @@ export class MemberTable {
         publicKey,
         record,
         learnedMs: nowMs,
+        suspectedMs: nowMs,
         status,
         suspicionEndMs,
         ...noRecheck,
@@ -134,33 +138,35 @@ export class MemberTable {
     }
     state.record = record;
     state.learnedMs = nowMs;
+    state.suspectedMs = nowMs;
     this.#setStatus(state, status, suspicionEndMs);
   }
 
-  suspect(state: MemberState, untilMs: number): void {
+  suspect(state: MemberState, untilMs: number, nowMs: number): void {
+    state.suspectedMs = nowMs;
     this.#setStatus(state, "suspect", untilMs);
   }
 
   /** Treats the members that are alive as not heard from yet. Without their records, this suspicion cannot spread. */
-  forgetAlive(untilMs: number): void {
+  forgetAlive(nowMs: number): void {
     for (const state of this.live.successors()) {
       if (state.status !== "alive") continue;
       state.record = undefined;
-      this.suspect(state, untilMs);
+      this.suspect(state, nowMs + membershipLimits.unheardMs, nowMs);
     }
   }
 
   /**
-   * Marks members as failed whose suspicion was not refuted in time. Returns true if there were any. A starved node grants `graceMs` more.
-   * That follows its present load, so that the short burst of work after a split does not delay the verdict.
+   * Marks members as failed whose suspicion was not refuted in time, and has lasted for `durationMsMin`. Returns true if there were any.
+   * That minimum follows the node's present load, so that a burst of work that has passed does not delay the verdict.
    */
-  expire(nowMs: number, graceMs = 0): boolean {
+  expire(nowMs: number, durationMsMin = 0): boolean {
     if (nowMs < this.#expiryMs) return false;
     const failedBefore = this.#failed.size;
     this.#expiryMs = Number.POSITIVE_INFINITY;
     for (const state of this.#suspects) {
       const endMs = state.suspicionEndMs!;
-      if (nowMs < endMs + graceMs) {
+      if (nowMs < Math.max(endMs, state.suspectedMs + durationMsMin)) {
         const checkMs = nowMs < endMs ? endMs : nowMs + membershipLimits.graceCheckMs;
         this.#expiryMs = Math.min(this.#expiryMs, checkMs);
         continue;

@@ -160,7 +160,7 @@ test("under load, a member that has just refuted a suspicion gets the longest ti
   tell(10, 1, true);
   tell(10, 2, false);
   tell(10, 2, true);
-  run(18_000);
+  run(15_000);
   expect(seen.failed.size).toBe(0);
   run(1_000);
   expect(seen.failed.size).toBe(1);
