@@ -1,5 +1,6 @@
 /** Takes the stores of a node back to schema 5, in place. Each transaction but the last leaves a valid store of schema 6. */
 import { existsSync } from "node:fs";
+import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter, bytesKey, concatBytes } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Row, Store, StoreWriter } from "../core/ports.ts";
@@ -81,10 +82,20 @@ async function downgradeStore(store: Store): Promise<boolean> {
   }
   for (const prefix of droppedPrefixes)
     await changeRows(store, prefix, (tx, { key }) => tx.remove(key));
+  await dropOwnSpan(store);
   await renumberHistory(store);
   store.transaction((tx) => tx.put(metaKeys.schema, encodeSchema(previousSchema)));
   await store.flushed();
   return true;
+}
+
+/** 0.2.0 adds its own writer to the stored version vector. Peers would ban it for listing that writer twice. */
+async function dropOwnSpan(store: Store): Promise<void> {
+  const nonce = store.get(metaKeys.writer)?.slice();
+  if (nonce === undefined) return;
+  await changeRows(store, Uint8Array.of(tables.versions), (tx, { key }) => {
+    if (equals(key.subarray(-nonce.length), nonce)) tx.remove(key);
+  });
 }
 
 /**

@@ -90,7 +90,7 @@ test("an admin restores the sharding that 4a53f3e dropped with a voided creator"
 test("a node goes back to 4a53f3e with all that it wrote since, and is upgraded again", async () => {
   const old = buildRelease("4a53f3e");
   const builds = { ann: old };
-  const { folder, start, stop, run, output, untilPrints } = await namedDaemons(
+  const { daemons, folder, start, stop, run, output, untilPrints } = await namedDaemons(
     ["ann", "bob"],
     builds,
   );
@@ -134,7 +134,10 @@ test("a node goes back to 4a53f3e with all that it wrote since, and is upgraded 
 
   expect(await run("ann", "downgrade 0.2.0")).toContain("converted 4 stores");
   rmSync(join(there, "gone"));
+  // Only a reconciliation brings this key, whereas the later writes travel by gossip.
+  await run("bob", "kv put missed meanwhile");
   await startAs(old);
+  await untilPrints("ann", "kv get missed", /^meanwhile/);
   await write("back");
   expect(await run("ann", "cas get leader")).toMatch(/^ann/);
   await expect.poll(() => existsSync(join(here, "gone")), soon).toBe(false);
@@ -146,4 +149,7 @@ test("a node goes back to 4a53f3e with all that it wrote since, and is upgraded 
     expect(await run("ann", `kv undo -n ${ns} k`)).toBe("restored k: back\n");
   for (const each of [here, there])
     expect(readdirSync(each).toSorted()).toEqual([".coterie", "plan"]);
+  expect((await daemons.get("bob")!.client.status()).counters).not.toHaveProperty([
+    "peers.penalized",
+  ]);
 });
