@@ -80,12 +80,12 @@ function nodeAmong(count: number, slowdown = 1) {
   feed({ kind: "members", peers: others.map(({ peer }) => peer) });
   for (const peer of neighbours) feed({ kind: "peer", peer, up: true });
   for (const index of others.keys()) tell(index, 1, false);
-  run(31_000);
+  run(slowdown > 1 ? 180_000 : 31_000);
   seen.toLast.length = 0;
   const updates = () =>
     seen.toLast.flatMap((frame) => (frame.kind === "pushPull" ? frame.updates : []));
-  const relax = () => (slowdown = 1);
-  return { seen, run, tell, updates, relax };
+  const slowDown = (factor: number) => (slowdown = factor);
+  return { seen, run, tell, updates, slowDown };
 }
 
 test("a member that accuses others all the time gets one roll call at a time, with few updates", () => {
@@ -132,12 +132,20 @@ test("a starved node waits longer for a refutation, but not for ever", () => {
   expect(seen.failed.size).toBe(1);
 });
 
-test("a burst of load does not prolong a suspicion after it has passed", () => {
-  const { seen, run, tell, relax } = nodeAmong(30, 6);
+test("load that has only just begun hardly prolongs a suspicion", () => {
+  const { seen, run, tell, slowDown } = nodeAmong(30);
+  slowDown(6);
+  tell(10, 1, true);
+  run(5_000);
+  expect(seen.failed.size).toBe(1);
+});
+
+test("load does not prolong a suspicion after it has passed", () => {
+  const { seen, run, tell, slowDown } = nodeAmong(30, 6);
   tell(10, 1, true);
   run(4_000);
   expect(seen.failed.size).toBe(0);
-  relax();
+  slowDown(1);
   run(500);
   expect(seen.failed.size).toBe(1);
 });
