@@ -10,6 +10,7 @@ export const falseFailures = "false failures";
 /** The group's counts in each phase, per member. */
 export type Work = { readonly split: Figures; readonly healing: Figures };
 type Split = Cut & { readonly times: Figures; readonly work: Work };
+type SplitOptions = { readonly rest?: () => Promise<unknown>; readonly apartMsMin?: number };
 
 function mark({ events }: SplitGroup, what: string, time = Date.now()): number {
   events.push({ what, time });
@@ -23,7 +24,7 @@ function mark({ events }: SplitGroup, what: string, time = Date.now()): number {
  */
 export async function splitAndHeal(
   group: SplitGroup,
-  rest?: () => Promise<unknown>,
+  { rest, apartMsMin = 0 }: SplitOptions = {},
 ): Promise<Split> {
   const { members, link } = group;
   const [left, right] = halvesOf(members);
@@ -37,6 +38,7 @@ export async function splitAndHeal(
   const detectedMs = mark(group, "detected", Math.max(leftMs, rightMs));
   const apart = await group.counts();
   await rest?.();
+  await sleep(Math.max(0, cutMs + apartMsMin - Date.now()));
   const restoredMs = mark(group, "restored");
   await link.restore();
   await untilWritten();

@@ -45,7 +45,7 @@ export async function runOverloaded(
   await pin(group, [core]);
   const percentBefore = await untilCalm(group);
   await untilAllAlive(members);
-  const { times, work, ...cut } = await splitAndHeal(group, () => untilCalm(group));
+  const { times, work, ...cut } = await splitAndHeal(group, { rest: () => untilCalm(group) });
   await untilCalm(group);
   const figures = {
     ...times,

@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- split [--nodes 30] [--runs 3] [--builds current,db03673,serf] [--only split,outage,frozen] [--rest-seconds 20]
- * [--logs DIR]`: packets between the halves of a group are dropped until all have noticed, and later for 5 s. Then one member freezes.
- * A build is `current`, a commit, the path of a built checkout, or `serf`.
+ * [--apart-seconds 35] [--logs DIR]`: packets between the halves of a group are dropped for that time or until all have noticed, and later
+ * for 5 s. Then one member freezes. A build is `current`, a commit, the path of a built checkout, or `serf`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -42,12 +42,14 @@ const { values } = parseArgs({
     builds: { type: "string", default: `current,${release},serf` },
     only: { type: "string", default: allParts.join(",") },
     "rest-seconds": { type: "string", default: "20" },
+    "apart-seconds": { type: "string", default: "35" },
     logs: { type: "string" },
   },
 });
 const size = wholeNumber("--nodes", values.nodes, 2);
 const runs = wholeNumber("--runs", values.runs, 1);
 const restMs = 1_000 * wholeNumber("--rest-seconds", values["rest-seconds"], 0);
+const apartMsMin = 1_000 * wholeNumber("--apart-seconds", values["apart-seconds"], 0);
 const only = values.only.split(",");
 requireThat(
   only.every((part) => allParts.includes(part)),
@@ -69,14 +71,19 @@ async function rest({ members }: SplitGroup): Promise<void> {
   await untilAllAlive(members);
 }
 
+/** All builds stay apart for equally long. One that notices sooner would otherwise heal while its halves are still regrouping. */
+function splitEvenly(group: SplitGroup): ReturnType<typeof splitAndHeal> {
+  // Reading all metrics would load the daemons just before the cut, and this benchmark reports no counts.
+  return splitAndHeal({ ...group, counts: () => Promise.resolve({}) }, { apartMsMin });
+}
+
 /** Accusations are counted after the rest that follows a fault, since some come late. */
 async function* figuresOf(group: SplitGroup, build: string): AsyncGenerator<Figures> {
   const { members } = group;
   const parts = partsOf(build);
   await rest(group);
   if (parts.includes("split")) {
-    // Reading all metrics would load the daemons just before the cut, and this benchmark reports no counts.
-    const split = await splitAndHeal({ ...group, counts: () => Promise.resolve({}) });
+    const split = await splitEvenly(group);
     yield split.times;
     await rest(group);
     yield { [falseFailures]: countFalse(members, "failed", split) };
