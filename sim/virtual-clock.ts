@@ -177,6 +177,10 @@ export class ProcessClock implements Clock {
     return this.#slowdown.factor;
   }
 
+  lastingSlowdown(): number {
+    return this.#slowdown.lastingFactor;
+  }
+
   wallMs(): number {
     return this.#wallMs();
   }

@@ -18,6 +18,8 @@ export interface Clock {
    * @internal
    */
   slowdown?(): number;
+  /** @internal */
+  lastingSlowdown?(): number;
 }
 
 export interface Random {

@@ -7,34 +7,54 @@ import type { Clock } from "./ports.ts";
 /** Timers that are this late on average are normal. Windows rounds them up to 16 ms. */
 const usualLateMs = 30;
 export const slowdownMax = 6;
-/** The mean spans about this time. A shorter one would take a burst of work, or a garbage collection, for starvation. */
-const meanMs = 6_000;
-/** These two limit the effect of a single stall, such as a sleep. */
+/** A single stall, such as a sleep, counts for no more. */
 const lateMsMax = 2 * slowdownMax * usualLateMs;
-const weightMax = 0.1;
+
+/** How quickly a mean rises and falls, and the most that one timer weighs in it. */
+type Smoothing = { readonly riseMs: number; readonly fallMs: number; readonly weightMax: number };
+
+/** Work has to be deferred at once, and for a while, since load comes in waves. */
+const present: Smoothing = { riseMs: 1_000, fallMs: 8_000, weightMax: 0.3 };
+/** Timeouts must outlast overload, but ignore the seconds of hard work that every split causes just when it should be noticed. */
+const lasting: Smoothing = { riseMs: 45_000, fallMs: 45_000, weightMax: 0.05 };
 
 /** Background work is then deferred, for at most `deferredMsMax`. What a user asks for never is. */
 export const isStarved = (slowdown: number): boolean => slowdown >= 1.5;
 export const deferredMsMax = 60_000;
 
 export const slowdownOf = (clock: Clock): number => clock.slowdown?.() ?? 1;
+export const lastingSlowdownOf = (clock: Clock): number => clock.lastingSlowdown?.() ?? 1;
 
 export class Slowdown {
-  #meanLateMs = 0;
+  #presentLateMs = 0;
+  #lastingLateMs = 0;
   #sampledMs = 0;
 
   /** From 1 on a machine with CPU time to spare, up to 6. */
   get factor(): number {
-    return Math.max(1, Math.min(slowdownMax, this.#meanLateMs / usualLateMs));
+    return factorOf(this.#presentLateMs);
+  }
+
+  /** The same, over about the last minute. */
+  get lastingFactor(): number {
+    return factorOf(this.#lastingLateMs);
   }
 
   onTimer(lateMs: number, nowMs: number): void {
     const elapsedMs = nowMs - this.#sampledMs;
     this.#sampledMs = nowMs;
-    // The whole process shares the mean, so a program's fake timers, or its delay of NaN, must not spoil it.
+    // The whole process shares the means, so a program's fake timers, or its delay of NaN, must not spoil them.
     if (Number.isNaN(elapsedMs) || elapsedMs < 0) return;
-    const changeMs = Math.min(lateMs, lateMsMax) - this.#meanLateMs;
-    const weight = 1 - Math.exp(-elapsedMs / meanMs);
-    this.#meanLateMs += Math.min(weight, weightMax) * changeMs;
+    const next = (meanMs: number, { riseMs, fallMs, weightMax }: Smoothing): number => {
+      const changeMs = Math.min(lateMs, lateMsMax) - meanMs;
+      const weight = 1 - Math.exp(-elapsedMs / (changeMs > 0 ? riseMs : fallMs));
+      return meanMs + Math.min(weight, weightMax) * changeMs;
+    };
+    this.#presentLateMs = next(this.#presentLateMs, present);
+    this.#lastingLateMs = next(this.#lastingLateMs, lasting);
   }
+}
+
+function factorOf(meanLateMs: number): number {
+  return Math.max(1, Math.min(slowdownMax, meanLateMs / usualLateMs));
 }

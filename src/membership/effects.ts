@@ -24,6 +24,7 @@ export type FailureDetectorDeps = {
   readonly isDialDeferred?: (peer: PeerId) => boolean;
   /** As in `Clock`. */
   readonly slowdown?: () => number;
+  readonly lastingSlowdown?: () => number;
   /** Between two probes of a connected member. */
   readonly probeIntervalMs: () => number;
 };

@@ -34,7 +34,8 @@ test("one crash calls no roll, and two in a full mesh are noticed as quickly", (
 });
 
 /** One detector with eight neighbours that answer pings, and know nothing of other members. No dial succeeds. */
-function nodeAmong(count: number, slowdown = 1) {
+function nodeAmong(count: number, lastingSlowdown = 1) {
+  let slowdown = lastingSlowdown;
   const others = Array.from({ length: count - 1 }, (_, index) => identityOf(`m${index}`));
   const neighbours = others.slice(0, 8).map(({ peer }) => peer);
   const timing = { roundTripMs: () => 1, probeIntervalMs: () => 2_000, slowdown: () => slowdown };
@@ -43,6 +44,7 @@ function nodeAmong(count: number, slowdown = 1) {
     network,
     incarnation: 0,
     random: seededRandom(1),
+    lastingSlowdown: () => lastingSlowdown,
     ...timing,
   });
   const seen = { calls: 0, keptMax: 0, failed: new Set<string>(), toLast: [] as ProbeFrame[] };
@@ -80,7 +82,7 @@ function nodeAmong(count: number, slowdown = 1) {
   feed({ kind: "members", peers: others.map(({ peer }) => peer) });
   for (const peer of neighbours) feed({ kind: "peer", peer, up: true });
   for (const index of others.keys()) tell(index, 1, false);
-  run(slowdown > 1 ? 180_000 : 31_000);
+  run(31_000);
   seen.toLast.length = 0;
   const updates = () =>
     seen.toLast.flatMap((frame) => (frame.kind === "pushPull" ? frame.updates : []));
@@ -132,11 +134,11 @@ test("a starved node waits longer for a refutation, but not for ever", () => {
   expect(seen.failed.size).toBe(1);
 });
 
-test("load that has only just begun hardly prolongs a suspicion", () => {
+test("load that has only just begun prolongs no suspicion", () => {
   const { seen, run, tell, slowDown } = nodeAmong(30);
   slowDown(6);
   tell(10, 1, true);
-  run(5_000);
+  run(3_000);
   expect(seen.failed.size).toBe(1);
 });
 
@@ -164,7 +166,7 @@ test("a neighbour that is accused again is told, although this node does not bel
 });
 
 test("under load, a member that has just refuted a suspicion gets the longest time for the next", () => {
-  const { seen, run, tell } = nodeAmong(30, 2);
+  const { seen, run, tell } = nodeAmong(30, 3);
   tell(10, 1, true);
   tell(10, 2, false);
   tell(10, 2, true);

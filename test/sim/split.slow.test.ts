@@ -22,6 +22,7 @@ test("20 members notice silent splits, and fail nobody of their own side", async
 test("members that stay starved heal a split, and stop deferring their dials", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(ProcessClock.prototype, "slowdown").mockReturnValue(2);
+  vi.spyOn(ProcessClock.prototype, "lastingSlowdown").mockReturnValue(2);
   const { mock } = vi.spyOn(Neighbours.prototype, "isDialDeferred");
   // The second cut separates nobody, and only lets time pass.
   const cuts = [10, 0].map((size) => ({ size, isOneWay: false, outageMs: 60_000 }));
