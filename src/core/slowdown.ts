@@ -6,7 +6,7 @@ import type { Clock } from "./ports.ts";
 
 /** Timers that are this late on average are normal. Windows rounds them up to 16 ms. */
 const usualLateMs = 30;
-export const slowdownMax = 6;
+const slowdownMax = 6;
 /** A single stall, such as a sleep, counts for no more. */
 const lateMsMax = 2 * slowdownMax * usualLateMs;
 

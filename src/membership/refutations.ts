@@ -28,15 +28,12 @@ export class Refutations {
     this.#latest.set(peer, { atMs: nowMs, probedMs: Number.NEGATIVE_INFINITY });
   }
 
-  isRecent(peer: PeerId, nowMs: number): boolean {
-    return nowMs - (this.#latest.get(peer)?.atMs ?? -Infinity) <= membershipLimits.refutedMs;
-  }
-
   /** Returns true if a new suspicion of the member is not to be believed. Then the member is probed, and told, since others may believe it. */
   checks(record: MemberRecord, nowMs: number): boolean {
     const { peer } = record;
     const refutation = this.#latest.get(peer);
-    if (refutation === undefined || !this.isRecent(peer, nowMs)) return false;
+    if (refutation === undefined || nowMs - refutation.atMs > membershipLimits.refutedMs)
+      return false;
     if (!this.#pushPull.isConnected(peer)) return false;
     if (nowMs - refutation.probedMs > limits.probeIntervalMs) {
       refutation.probedMs = nowMs;

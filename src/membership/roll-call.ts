@@ -11,6 +11,7 @@
  */
 import { median } from "../core/percentile.ts";
 import type { PeerId } from "../core/ports.ts";
+import type { LocalAwareness } from "./awareness.ts";
 import { membershipLimits } from "./limits.ts";
 import type { MemberState, MemberTable } from "./member-table.ts";
 import type { MemberUpdate } from "./messages.ts";
@@ -23,7 +24,7 @@ type RollCallDeps = {
   readonly prober: Prober;
   readonly aliveNeighbours: () => readonly MemberState[];
   readonly roundTripMs: (peer: PeerId) => number;
-  readonly slowdown: () => number;
+  readonly awareness: LocalAwareness;
 };
 
 type Sign = { readonly peer: PeerId; readonly atMs: number };
@@ -79,7 +80,7 @@ export class RollCall {
     this.#news.set(peer, new Set());
     this.#roundMs = Math.min(
       this.#roundMs,
-      nowMs + membershipLimits.rollCallRoundMs * this.#deps.slowdown(),
+      nowMs + membershipLimits.rollCallRoundMs * this.#deps.awareness.slowdown(),
     );
   }
 
@@ -101,7 +102,7 @@ export class RollCall {
   tick(nowMs: number): boolean {
     if (nowMs >= this.#roundMs) this.#sendNews();
     if (nowMs < this.#beginMs) return false;
-    const { aliveNeighbours, members, prober, pushPull } = this.#deps;
+    const { aliveNeighbours, awareness, members, prober, pushPull } = this.#deps;
     // Only the first of a series holds suspicions, or a hostile member could keep them open for ever.
     const isFirst = this.#beginMs > this.#endMs;
     if (isFirst && !pushPull.isAlone && !this.#isFullMesh()) {
@@ -111,7 +112,9 @@ export class RollCall {
     this.#beginMs = never;
     this.#endMs = nowMs + membershipLimits.rollCallMs;
     this.#sent.clear();
-    for (const { peer } of aliveNeighbours()) prober.probeSoon(peer, nowMs);
+    // Under overload, probing again would accuse slow neighbours, and each accusation would prolong the series.
+    if (isFirst || !awareness.isOverloaded)
+      for (const { peer } of aliveNeighbours()) prober.probeSoon(peer, nowMs);
     for (const { peer, status } of members.suspectedOrFailed())
       if (status === "suspect") this.spread(peer, nowMs);
     return true;

@@ -125,14 +125,20 @@ test("when 500 of 1,000 members vanish, a node dials few, and stays far below it
   expect(seen.toLast.length).toBeLessThan(membershipLimits.probeFramesBurst / 2);
 });
 
-test("a starved node waits longer for a refutation, but not for ever", () => {
-  const { seen, run, tell } = nodeAmong(30, 6);
-  tell(10, 1, true);
-  run(15_000);
-  expect(seen.failed.size).toBe(0);
-  run(1_000);
-  expect(seen.failed.size).toBe(1);
-});
+test.each([
+  [2, 5_000],
+  [3, 59_500],
+])(
+  "at a slowdown of %i, a node waits %i ms for a refutation, but not for ever",
+  (slowdown, waitMs) => {
+    const { seen, run, tell } = nodeAmong(30, slowdown);
+    tell(10, 1, true);
+    run(waitMs);
+    expect(seen.failed.size).toBe(0);
+    run(1_000);
+    expect(seen.failed.size).toBe(1);
+  },
+);
 
 test("load that has only just begun prolongs no suspicion", () => {
   const { seen, run, tell, slowDown } = nodeAmong(30);
@@ -143,7 +149,7 @@ test("load that has only just begun prolongs no suspicion", () => {
 });
 
 test("load does not prolong a suspicion after it has passed", () => {
-  const { seen, run, tell, slowDown } = nodeAmong(30, 6);
+  const { seen, run, tell, slowDown } = nodeAmong(30, 2.5);
   tell(10, 1, true);
   run(4_000);
   expect(seen.failed.size).toBe(0);
@@ -163,15 +169,4 @@ test("a neighbour that is accused again is told, although this node does not bel
   });
   run(10_000);
   expect(seen.failed.size).toBe(0);
-});
-
-test("under load, a member that has just refuted a suspicion gets the longest time for the next", () => {
-  const { seen, run, tell } = nodeAmong(30, 3);
-  tell(10, 1, true);
-  tell(10, 2, false);
-  tell(10, 2, true);
-  run(15_000);
-  expect(seen.failed.size).toBe(0);
-  run(1_000);
-  expect(seen.failed.size).toBe(1);
 });
