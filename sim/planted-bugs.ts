@@ -35,14 +35,14 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/state/local-writes.ts",
     from: "?? this.#deps.store.flushed()",
     to: "?? this.#deps.clock.sleep(1)",
-    found: { mode: [], seed: 4, seedsMax: 60, violation: lostWrite, needs: "stream" },
+    found: { mode: [], seed: 9, seedsMax: 60, violation: lostWrite, needs: "stream" },
   },
   /** An open batch is published before its seal is on disk. */
   "publish-before-seal": {
     file: "src/state/put-stream.ts",
     from: "await state.flushSigned();",
     to: "",
-    found: { mode: [], seed: 136, seedsMax: 400, violation: /^fork: /, needs: "stream" },
+    found: { mode: [], seed: 291, seedsMax: 400, violation: /^fork: /, needs: "stream" },
   },
   /** Of two entries of one stamp each node keeps the one it had first. */
   "no-tie-break": {
