@@ -22,6 +22,10 @@ export type MemberState = {
   status: MemberStatus;
   /** For a suspect: when the suspicion began. */
   suspectedMs: number;
+  /** When it last refuted a suspicion, or returned from a crash. */
+  refutedMs?: number;
+  /** No suspicion of it ends before this time. */
+  busyUntilMs?: number;
   /** When the suspicion turns into `failed`. */
   suspicionEndMs: number | undefined;
   /** For a failed member: when to ask others about it again, and the last interval between two such questions. */
@@ -136,6 +140,7 @@ export class MemberTable {
       this.#evictNonMembers();
       return;
     }
+    if (state.record?.offline === false && !offline) noteRefutation(state, nowMs);
     state.record = record;
     state.learnedMs = nowMs;
     state.suspectedMs = nowMs;
@@ -165,7 +170,7 @@ export class MemberTable {
     const failedBefore = this.#failed.size;
     this.#expiryMs = Number.POSITIVE_INFINITY;
     for (const state of this.#suspects) {
-      const endMs = state.suspicionEndMs!;
+      const endMs = Math.max(state.suspicionEndMs!, state.busyUntilMs ?? 0);
       if (nowMs < Math.max(endMs, state.suspectedMs + durationMsMin)) {
         const checkMs = nowMs < endMs ? endMs : nowMs + membershipLimits.graceCheckMs;
         this.#expiryMs = Math.min(this.#expiryMs, checkMs);
@@ -236,4 +241,13 @@ export class MemberTable {
       for (const set of [this.#unlisted, this.#suspects, this.#failed]) set.delete(state);
     }
   }
+}
+
+/** A slow member that has moved works off its handshakes for a while, and would be listed as failed again and again. */
+function noteRefutation(state: MemberState, nowMs: number): void {
+  const { busyMemberMs, suspicionMs } = membershipLimits;
+  const gapMs = nowMs - (state.refutedMs ?? -Infinity);
+  // One that keeps up with a stream of accusations is not slow.
+  if (gapMs >= suspicionMs && gapMs < busyMemberMs) state.busyUntilMs = nowMs + busyMemberMs;
+  state.refutedMs = nowMs;
 }

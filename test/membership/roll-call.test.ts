@@ -170,3 +170,22 @@ test("a neighbour that is accused again is told, although this node does not bel
   run(10_000);
   expect(seen.failed.size).toBe(0);
 });
+
+test.each([
+  [500, 2_000],
+  [6_000, 14_500],
+  [30_000, 2_000],
+])(
+  "a member that refuted twice, %i ms apart, has %i ms for the next suspicion",
+  (apartMs, waitMs) => {
+    const { seen, run, tell } = nodeAmong(30);
+    tell(10, 2, false);
+    run(apartMs);
+    tell(10, 3, false);
+    tell(10, 3, true);
+    run(waitMs);
+    expect(seen.failed.size).toBe(0);
+    run(1_000);
+    expect(seen.failed.size).toBe(1);
+  },
+);
