@@ -35,6 +35,8 @@ export class RollCall {
   readonly #deps: RollCallDeps;
   /** No suspicion ends before this time, since its member may have no working link on which to refute it. */
   regroupedMs: number = Number.NEGATIVE_INFINITY;
+  /** When the hold on suspicions began, until it has run out once. */
+  #heldSinceMs: number | undefined;
   #beginMs = never;
   #endMs = Number.NEGATIVE_INFINITY;
   #roundMs = never;
@@ -101,11 +103,13 @@ export class RollCall {
   /** Returns true if a roll call has begun. */
   tick(nowMs: number): boolean {
     if (nowMs >= this.#roundMs) this.#sendNews();
+    if (nowMs >= this.regroupedMs) this.#holdAgainIfCutOff();
     if (nowMs < this.#beginMs) return false;
     const { aliveNeighbours, awareness, members, prober, pushPull } = this.#deps;
     // Only the first of a series holds suspicions, or a hostile member could keep them open for ever.
     const isFirst = this.#beginMs > this.#endMs;
     if (isFirst && !pushPull.isAlone && !this.#isFullMesh()) {
+      this.#heldSinceMs = nowMs;
       this.regroupedMs = nowMs + this.#regroupMs();
       members.holdSuspicions(this.regroupedMs);
     }
@@ -118,6 +122,16 @@ export class RollCall {
     for (const { peer, status } of members.suspectedOrFailed())
       if (status === "suspect") this.spread(peer, nowMs);
     return true;
+  }
+
+  /** A node that nobody has answered cannot have heard a refutation. On a small side, its sweep has most of the group to dial. */
+  #holdAgainIfCutOff(): void {
+    const { members, prober } = this.#deps;
+    const sinceMs = this.#heldSinceMs;
+    this.#heldSinceMs = undefined;
+    if (sinceMs === undefined || prober.hasAnswerSince(sinceMs)) return;
+    this.regroupedMs += membershipLimits.rollCallRegroupMs;
+    members.holdSuspicions(this.regroupedMs);
   }
 
   #regroupMs(): number {

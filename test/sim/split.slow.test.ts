@@ -33,3 +33,9 @@ test("members that stay starved heal a split, and stop deferring their dials", a
   for (const at of deferred)
     expect((mock.contexts[at] as Neighbours).isDialDeferred(...mock.calls[at]!)).toBe(false);
 });
+
+test("two members that only hear the others find each other before they believe them", async () => {
+  const { violations, happened } = await simulateSilentSplits(95_600_145);
+  expect(violations).toEqual([]);
+  expect(happened).toHaveProperty(["one-way split"]);
+});
