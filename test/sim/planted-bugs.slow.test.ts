@@ -88,5 +88,8 @@ test.for(plantNames)("the simulator finds %s", { timeout: 600_000 }, async (name
   const seed = await findBug(name, found, signal);
   await expectControlToPass(found, seed);
   if (seed === found.seed) return;
-  console.warn(`${name} has moved: record seed ${seed} in sim/planted-bugs.ts to save the search`);
+  // The reporter hides the console output of a test that passes.
+  process.stderr.write(
+    `${name} has moved: record seed ${seed} in sim/planted-bugs.ts to save the search\n`,
+  );
 });
