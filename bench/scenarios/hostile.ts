@@ -43,9 +43,12 @@ try {
     authors: Number(values.authors),
   });
   const { arena, curve, equalMs, longestMs, written } = report;
-  const misjudged = arena.attackers
-    .filter(({ net, attack }) => arena.isBannedSomewhere(net.self) !== (attack.ends === "banned"))
-    .map(({ name }) => name);
+  const misjudged = [
+    ...arena.honest.filter(({ net }) => arena.isBannedSomewhere(net.self)),
+    ...arena.attackers.filter(
+      ({ net, attack }) => arena.isBannedSomewhere(net.self) !== (attack.ends === "banned"),
+    ),
+  ].map(({ name }) => name);
   const summary = {
     honest: honestNodes,
     hostile: arena.attackers.length,

@@ -1,12 +1,6 @@
 /** Attacks with signed and mostly well-formed batches that no honest writer would send. */
-import { concatBytes } from "../../src/core/codec.ts";
 import { sha256 } from "../../src/core/identity.ts";
-import {
-  encodeBundleMessage,
-  encodeBatchAnnouncement,
-  stateTopic,
-} from "../../src/gossip/messages.ts";
-import { splitBatch } from "../../src/state/bundle.ts";
+import { encodeBundleMessage, stateTopic } from "../../src/gossip/messages.ts";
 import { mergeClasses, encodeEntry, type Entry } from "../../src/state/entry.ts";
 import {
   type Batch,
@@ -297,23 +291,6 @@ export const stolenCard: Attack = {
       const message = encodeBundleMessage(batch.bundle())!;
       for (const { net } of attacker.victims) attacker.net.gossip.force(net.self, topic, message);
     }
-  },
-};
-
-export const wrongBodies: Attack = {
-  name: "wrong bodies",
-  ends: "banned",
-  answer(attacker) {
-    const wrong = concatBytes(Uint8Array.of(2), sha256(Uint8Array.of(7)));
-    attacker.net.answerPulls(() => [wrong]);
-  },
-  async run(attacker) {
-    const entries = Array.from({ length: 90 }, (_, index) =>
-      register(own(attacker, `${index}`), "v"),
-    );
-    const { head, body } = splitBatch(batchOf(attacker, { entries }).bundle());
-    const message = encodeBatchAnnouncement({ head, size: body.length, hash: sha256(body) });
-    for (const { net } of attacker.victims) attacker.net.gossip.force(net.self, topic, message);
   },
 };
 

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { type Identity, sha256 } from "../../src/core/identity.ts";
 import type { Clock, Metrics, PeerId, Store } from "../../src/core/ports.ts";
+import { gossipLimits } from "../../src/gossip/limits.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
@@ -120,7 +121,8 @@ export class Arena {
   async attack(forMs: number): Promise<void> {
     const within = (ms: number): AbortSignal =>
       AbortSignal.any([this.#stop.signal, AbortSignal.timeout(ms)]);
-    const [stop, deadline] = [within(forMs), within(forMs + 20_000)];
+    const stop = within(forMs);
+    const deadline = within(forMs + gossipLimits.bodyRequestBackoffMs + 20_000);
     await Promise.all(
       this.attackers.map(({ attack, ...attacker }) =>
         attack.run(attacker, attack.ends === "banned" ? deadline : stop),

@@ -1,4 +1,5 @@
 /** Peers that break the protocol, or keep to it and give nothing. */
+import { concatBytes } from "../../src/core/codec.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import { encodeBatchAnnouncement } from "../../src/gossip/messages.ts";
 import { splitBatch } from "../../src/state/bundle.ts";
@@ -6,7 +7,7 @@ import { MessageWriter } from "../../src/reconciliation/negentropy.ts";
 import { endBound, startBound } from "../../src/state/tables.ts";
 import { register } from "../state/fixture.ts";
 import { batchOf, topic } from "./content-attacks.ts";
-import type { Attack } from "./hostile-network.ts";
+import type { Attack, Attacker } from "./hostile-network.ts";
 import { answerWith, claim, type Talk, talkTo } from "./manual-session.ts";
 import { shardOf } from "../../src/state/shards.ts";
 
@@ -63,6 +64,32 @@ async function lie(talk: Talk, asked: string, seed: number, wallMs: number): Pro
   }
 }
 
+function announceBatch(attacker: Attacker, round: number): void {
+  const entries = Array.from({ length: 60 }, (_, index) =>
+    register(`${attacker.name} ${index}`, "v"),
+  );
+  const batch = batchOf(attacker, { seq: BigInt(round), entries });
+  const { head, body } = splitBatch(batch.bundle());
+  const message = encodeBatchAnnouncement({ head, size: body.length, hash: sha256(body) });
+  for (const { net } of attacker.victims) attacker.net.gossip.force(net.self, topic, message);
+}
+
+export const wrongBodies: Attack = {
+  name: "wrong bodies",
+  ends: "banned",
+  answer(attacker) {
+    const wrong = concatBytes(Uint8Array.of(2), sha256(Uint8Array.of(7)));
+    attacker.net.answerPulls(() => [wrong]);
+  },
+  /** The other attackers share the event loop, and can hold an answer up until the victim has stopped waiting for it. */
+  async run(attacker, stop) {
+    for (let round = 1; !stop.aborted && attacker.net.connected().length > 0; round++) {
+      announceBatch(attacker, round);
+      await pause(1_000, stop);
+    }
+  },
+};
+
 export const silence: Attack = {
   name: "silence",
   ends: "tolerated",
@@ -76,13 +103,7 @@ export const silence: Attack = {
       for (const victim of attacker.victims) {
         await talkTo(attacker, victim, (talk) => talk.say(claim(60, 1)));
       }
-      const entries = Array.from({ length: 60 }, (_, index) =>
-        register(`${attacker.name} ${index}`, "v"),
-      );
-      const batch = batchOf(attacker, { seq: BigInt(++round), entries });
-      const { head, body } = splitBatch(batch.bundle());
-      const message = encodeBatchAnnouncement({ head, size: body.length, hash: sha256(body) });
-      for (const { net } of attacker.victims) attacker.net.gossip.force(net.self, topic, message);
+      announceBatch(attacker, ++round);
       await pause(100, stop);
     }
   },
