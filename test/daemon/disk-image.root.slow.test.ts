@@ -1,7 +1,8 @@
 /** A rollback that no inode or file time reveals. `COTERIE_TEST_BUILDS=db03673` fails it. */
 import { execFileSync, spawnSync } from "node:child_process";
+import { closeSync, constants, openSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { foundGroup, switchOff, switchOn } from "../support/laptops.ts";
 import { createNamespace, untilCollected, untilCopiesEqual } from "../support/private-copies.ts";
 import { needsProgram } from "../support/skipping.ts";
@@ -9,6 +10,10 @@ import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const run = (program: string, ...words: string[]) =>
   execFileSync(program, words, { encoding: "utf8" });
+
+/** A mount namespace that another test has made meanwhile keeps the device mounted, and an exclusive open fails until it ends. */
+const untilUnmounted = (device: string) =>
+  vi.waitFor(() => closeSync(openSync(device, constants.O_EXCL)), { timeout: 120_000 });
 
 test("a disk image that is rolled back gets all 500 later keys back", async (context) => {
   needsProgram(context, "mkfs.ext4");
@@ -24,8 +29,9 @@ test("a disk image that is rolled back gets all 500 later keys back", async (con
     spawnSync("umount", ["--lazy", mountPoint]);
     run("losetup", "--detach", device);
   });
-  const copyDisk = (from: string, to: string): void => {
+  const copyDisk = async (from: string, to: string): Promise<void> => {
     run("umount", mountPoint);
+    await untilUnmounted(device);
     run("dd", `if=${from}`, `of=${to}`, "bs=4M", "conv=fsync", "status=none");
     run("mount", device, mountPoint);
   };
@@ -34,7 +40,7 @@ test("a disk image that is rolled back gets all 500 later keys back", async (con
   await createNamespace("@p", "--write all", ann, bob);
   await ann.run("kv put -n @p gone v --copies 1");
   await ann.stop();
-  copyDisk(device, snapshot);
+  await copyDisk(device, snapshot);
 
   await ann.start(0);
   const keys = Array.from({ length: 500 }, (_, index) => `precious ${1_000 + index}`);
@@ -44,7 +50,7 @@ test("a disk image that is rolled back gets all 500 later keys back", async (con
   await switchOn(35, ann, bob);
   await untilCollected("@p", ann, bob);
   await switchOff(ann, bob);
-  copyDisk(snapshot, device);
+  await copyDisk(snapshot, device);
 
   // The clock is set only after the start, so the store sees no long pause, and keeps its writer.
   await ann.start(0);
