@@ -184,7 +184,7 @@ export const times: Attack = {
   ends: "tolerated",
   async run(attacker) {
     let seq = 1n;
-    // The nearer future must not come due before a test ends, even on a busy machine.
+    // The entry that is five minutes ahead must stay in quarantine until the test ends, even on a busy machine.
     for (const ms of [Date.now() + 10 * year, Date.now() + 300_000, 1, 2 ** 48 - 2]) {
       const entries = [register(own(attacker, `at ${ms}`), "v"), register("contested", `${ms}`)];
       const batch = batchOf(attacker, { seq: seq++, stamp: stampOf(ms), entries });

@@ -122,6 +122,7 @@ export class Arena {
     const within = (ms: number): AbortSignal =>
       AbortSignal.any([this.#stop.signal, AbortSignal.timeout(ms)]);
     const stop = within(forMs);
+    // After a late answer, a victim requests nothing from that attacker until its back-off ends.
     const deadline = within(forMs + gossipLimits.bodyRequestBackoffMs + 20_000);
     await Promise.all(
       this.attackers.map(({ attack, ...attacker }) =>
