@@ -104,7 +104,7 @@ export class Auditor {
 
   contactOf(peer: PeerId): Contact {
     const { clock, members } = this.#deps;
-    const { contact = "online", atMs = 0 } = this.#failures.get(peer) ?? {};
+    const { contact = "online", atMs = 0 } = this.#failureOf(peer) ?? {};
     if (members.isConnected(peer)) return contact;
     if (members.isDown(peer)) return "offline";
     if (this.#host.isTooOld?.(peer)) return "tooOld";
@@ -220,6 +220,13 @@ export class Auditor {
     const answer = await this.#unlessFailed(peer, asked.then(decodeLack));
     if (answer instanceof PeerObstacle || answer?.reason === undefined) return undefined;
     return { reason: answer.reason, code: answer.code };
+  }
+
+  /** A member that has just been upgraded refuses calls while it starts, possibly before its new version is known here. */
+  #failureOf(peer: PeerId): Failure | undefined {
+    const failure = this.#failures.get(peer);
+    const isUpgraded = failure?.contact === "tooOld" && this.#host.isTooOld?.(peer) === false;
+    return isUpgraded ? { ...failure, contact: "silent" } : failure;
   }
 
   /** A gap with a reason, such as a paused folder, does not close by itself. */

@@ -111,6 +111,7 @@ export class Member {
       reverseAudits,
       receipts,
       dataSets: () => [this.data, ...this.more],
+      isTooOld: (peer) => memberOf(peer).link === "old",
     });
   }
 
