@@ -25,7 +25,7 @@ class Machine {
     this.name = name;
     this.#home = join(folder, name);
     mkdirSync(this.#home);
-    this.install({ version: "0.1.0" });
+    this.install({ version: "90.1.0" });
   }
 
   install(difference: Parameters<typeof installCopy>[1]): void {
@@ -81,14 +81,14 @@ test("a group is upgraded one by one; a member with another protocol is named, a
   await ann.runWell(blocks[0]!);
   await ann.runWell("coterie kv put before upgrade");
 
-  for (const machine of [ann, bob]) machine.install({ version: "0.2.0" });
+  for (const machine of [ann, bob]) machine.install({ version: "90.2.0" });
   const said = await ann.runWell(blocks[1]!);
   expect(said).toMatch(
-    /^ann: 0\.1\.0 -> 0\.2\.0, healthy after .* m?s\nbob: 0\.1\.0 -> 0\.2\.0, healthy after .* m?s\n$/,
+    /^ann: 90\.1\.0 -> 90\.2\.0, healthy after .* m?s\nbob: 90\.1\.0 -> 90\.2\.0, healthy after .* m?s\n$/,
   );
   expect(await bob.runWell("coterie kv get before")).toBe("upgrade\n");
 
-  bob.install({ version: "0.3.0", protocol: "2.0.0" });
+  bob.install({ version: "90.3.0", protocol: "2.0.0" });
   let late: Outcome | undefined;
   for (const timeout of ["5s", "10s", "30s"]) {
     late = await bob.run(`coterie restart --wait-healthy --timeout ${timeout}`);
@@ -97,7 +97,7 @@ test("a group is upgraded one by one; a member with another protocol is named, a
   expect(late).toMatchObject({
     code: 4,
     err: expect.stringMatching(
-      /runs version 0\.3\.0, but is not healthy after .*: Ann runs a version that cannot/,
+      /runs version 90\.3\.0, but is not healthy after .*: Ann runs a version that cannot/,
     ),
   });
   const { members } = JSON.parse(await ann.runWell("coterie members --json")) as {
@@ -109,21 +109,21 @@ test("a group is upgraded one by one; a member with another protocol is named, a
 
 test("a store of a newer version is refused by the older one, and moves to it in a backup", async () => {
   const ann = new Machine(temporaryFolder(), "ann");
-  ann.install({ version: "0.2.0", schema: 99 });
+  ann.install({ version: "90.2.0", schema: 99 });
   await ann.up();
   await ann.runWell("coterie kv put written by-the-newer");
   const [stopping = "", restoring = ""] = blocks[4]!.split(/^# install the other version\n/m);
 
   await ann.runWell("coterie backup moving.backup");
-  ann.install({ version: "0.1.0" });
+  ann.install({ version: "90.1.0" });
   const refused = await ann.run("coterie restart");
   expect(refused).toMatchObject({ code: 1, out: "" });
   expect(refused.err).toContain("the store has schema version 99");
 
-  ann.install({ version: "0.2.0", schema: 99 });
+  ann.install({ version: "90.2.0", schema: 99 });
   await ann.up();
   await ann.runWell(stopping);
-  ann.install({ version: "0.1.0" });
+  ann.install({ version: "90.1.0" });
   await ann.runWell(restoring);
   expect(await ann.runWell("coterie kv get written")).toBe("by-the-newer\n");
 });

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { root } from "./daemon-process.ts";
 
 type Difference = {
+  /** Must not precede the real version, since members infer from it which requests the copy answers. */
   readonly version: string;
   /** Of the sync protocol. */
   readonly protocol?: string;
