@@ -200,7 +200,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: {
       mode: ["--sharded"],
-      seed: 5,
+      seed: 6,
       seedsMax: 40,
       violation: /^5: .* deleted the last copy/,
     },
@@ -233,7 +233,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "index.intents.set(path, undefined);",
     found: {
       mode: ["--folders"],
-      seed: 513,
+      seed: 1046,
       seedsMax: 600,
       violation: /^3: .* was replaced or deleted/,
     },
@@ -245,7 +245,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "false",
     found: {
       mode: ["--folders"],
-      seed: 74,
+      seed: 76,
       seedsMax: 200,
       violation: /^3: .* was replaced or deleted/,
     },
@@ -255,7 +255,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/engine/hidden-edits.ts",
     from: "readsAll || !stat?.isSettled",
     to: "readsAll",
-    found: { mode: ["--folders"], seed: 5, seedsMax: 60, violation: lostContent },
+    found: { mode: ["--folders"], seed: 9, seedsMax: 60, violation: lostContent },
   },
   /** With `--folders`: a write to a file that was just replaced stays in history. */
   "late-writes-lost": {
@@ -269,7 +269,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/engine/shelf.ts",
     from: "index.shelf.set(path, undefined);",
     to: "",
-    found: { mode: ["--folders"], seed: 4, seedsMax: 40, violation: /^6: .* a shelved base$/ },
+    found: { mode: ["--folders"], seed: 5, seedsMax: 40, violation: /^6: .* a shelved base$/ },
   },
   /** With `--sync`: a member confirms entries before it has flushed them. */
   "unflushed-audits": {
@@ -283,7 +283,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/durability/copy-wait.ts",
     from: 'rest.length === 0 ? "confirmed" : "asking"',
     to: '"confirmed"',
-    found: { mode: ["--copies"], seed: 12, seedsMax: 40, violation: /^lost with/ },
+    found: { mode: ["--copies"], seed: 24, seedsMax: 40, violation: /^lost with/ },
   },
   /** An expiry is an ordinary deletion, as a user's sweeper would write it. */
   "expiry-beats-refresh": {
@@ -311,7 +311,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: {
       mode: ["--sync"],
-      seed: 55,
+      seed: 78,
       seedsMax: 60,
       violation: /^sync of .* could lose entries/,
     },
@@ -335,7 +335,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: {
       mode: ["--folders", "--sync"],
-      seed: 3,
+      seed: 5,
       seedsMax: 20,
       violation: /^sync: only .* after a success$/,
     },
