@@ -104,7 +104,7 @@ export class DataSync {
   readonly #exchanges = new Map<PeerId, Exchange>();
   #snapshot: Snapshot | undefined;
   #obstacle: Reason | undefined;
-  /** When the snapshot was taken, or when to try next. */
+  /** When the snapshot was taken or reused, or when to try next. */
   #snapshotMs = -Infinity;
   #restarts = 0;
   #isReleased = false;
@@ -117,11 +117,8 @@ export class DataSync {
   /** Starts what is due, and says how far it is. */
   step(data: DataSet): DataProgress {
     const nowMs = this.#deps.clock.monotonicMs();
-    if (
-      nowMs > this.#snapshotMs + snapshotRetryMs * 2 ** this.#restarts &&
-      this.#isOnOfferNow(data)
-    )
-      this.#startOver();
+    if (nowMs > this.#snapshotMs + snapshotRetryMs * 2 ** this.#restarts)
+      this.#retryWithheld(data, nowMs);
     if (this.#snapshot === undefined && this.#snapshotMs <= nowMs) void this.#takeSnapshot(data);
     const holders = data.holders();
     for (const [peer, { copy }] of this.#exchanges)
@@ -159,18 +156,17 @@ export class DataSync {
     this.#snapshot?.release();
   }
 
-  /** True once the user has released what the snapshot leaves out, as by resuming a folder. */
-  #isOnOfferNow(data: DataSet): boolean {
-    return (
-      !isNothing(this.#snapshot?.withheld?.() ?? nothing) && isNothing(data.withheld?.() ?? nothing)
-    );
-  }
-
-  #startOver(): void {
-    this.#snapshot?.release();
-    this.#snapshot = undefined;
+  /** Starts over if the user may have released what the snapshot leaves out, as by resuming a folder. */
+  #retryWithheld(data: DataSet, nowMs: number): void {
+    if (isNothing(this.#snapshot?.withheld?.() ?? nothing)) return;
+    if (!isNothing(data.withheld?.() ?? nothing)) return;
     this.#exchanges.clear();
     this.#restarts++;
+    this.#snapshotMs = nowMs;
+    // A share waits for members, not for a scan. Its snapshot stays, so a timeout can give the reason.
+    if (data.withheld === undefined) return;
+    this.#snapshot?.release();
+    this.#snapshot = undefined;
   }
 
   async #takeSnapshot(data: DataSet): Promise<void> {

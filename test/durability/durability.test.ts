@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { nothing } from "../../src/durability/amount.ts";
 import { Obstacle } from "../../src/durability/data-set.ts";
 import { Group } from "./group.ts";
 
@@ -129,6 +130,44 @@ describe("sync", () => {
     group.time.at(3_000, () => ann.sendTo(bob));
     expect(await ann.sync()).toMatchObject({ outcome: "synced" });
     expect(group.time.nowMs).toBeGreaterThan(3_000);
+  });
+
+  describe("of content that members decline until they pin it", () => {
+    const reason = "it is pinned only here";
+
+    function pinnedElsewhereAt(atMs: number) {
+      const { group, ann } = trio();
+      ann.data.snapshot = async () => {
+        let isConfirmed = false;
+        return {
+          version: "",
+          isEmpty: false,
+          withheld: () => (isConfirmed ? nothing : { ...nothing, reason }),
+          audit: async () => {
+            isConfirmed = group.time.nowMs >= atMs;
+            return isConfirmed ? nothing : { items: 1, bytes: 1, declined: 1 };
+          },
+          release() {},
+        };
+      };
+      return ann;
+    }
+
+    test("gives the reason whenever it times out", async () => {
+      for (let timeoutMs = 100; timeoutMs <= 4_000; timeoutMs += 50) {
+        expect(
+          await pinnedElsewhereAt(Infinity).sync({ timeoutMs }),
+          `${timeoutMs} ms`,
+        ).toMatchObject({
+          phase: "waiting",
+          withheld: { reason },
+        });
+      }
+    });
+
+    test("succeeds if a member pins it meanwhile", async () => {
+      expect(await pinnedElsewhereAt(2_000).sync()).toMatchObject({ outcome: "synced" });
+    });
   });
 
   test("succeeds only when a power cut takes nothing", async () => {
