@@ -1,4 +1,5 @@
 /** The versions of a conflict side by side. */
+import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
 import { readLocalBlocks } from "./engine/local-blocks.ts";
@@ -7,9 +8,10 @@ import type { Folder } from "./folder.ts";
 import { folderLimits } from "./limits.ts";
 import { bytesId, type Content, hasSameBytes, levelSizes, parseHashList } from "./model/content.ts";
 import { originalOf } from "./model/paths.ts";
-import { contendersOf, winnerOf } from "./model/planner.ts";
+import { contendersOf } from "./model/planner.ts";
 import type { Comparison } from "./schema.ts";
-import { liveOf, liveVersions } from "./store/versions.ts";
+import { findWinner } from "./store/live-children.ts";
+import { liveVersions } from "./store/versions.ts";
 
 /** `given` is a conflict copy, or a path with concurrent versions. Throws `NOT_FOUND`. */
 export async function compare(
@@ -25,7 +27,7 @@ export async function compare(
     });
   }
   const original = kind === "copy" ? originalOf(given) : given;
-  const winner = winnerOf(liveOf(state, original));
+  const winner = await findWinner(state, original, createYielder(context.clock));
   const versions: Comparison["versions"] = [];
   for (const path of new Set([original, given])) {
     // of equal ones the earliest, since a member that received a version has a later time for it

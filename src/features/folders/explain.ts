@@ -1,4 +1,5 @@
 /** Who changed a path, why a version won, and which conflicts there are. */
+import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
 import { memberName } from "../namespace-errors.ts";
@@ -6,9 +7,10 @@ import type { Folder } from "./folder.ts";
 import { folderLimits } from "./limits.ts";
 import { bytesId, type Content, hasSameBytes, isSameContent } from "./model/content.ts";
 import { conflictCopyOf, isConflictCopy, pathProblem } from "./model/paths.ts";
-import { contendersOf, type Version, winnerOf } from "./model/planner.ts";
+import { contendersOf, type Version } from "./model/planner.ts";
 import type { Conflicts, Explanation } from "./schema.ts";
-import { liveOf, liveVersions } from "./store/versions.ts";
+import { findWinner } from "./store/live-children.ts";
+import { liveVersions } from "./store/versions.ts";
 
 /** Throws `BAD_REQUEST`. The empty path is the folder itself. */
 export function checkPath(given: string): string {
@@ -36,12 +38,15 @@ export function versionView(context: FeatureContext, { content, author, atMs }: 
   };
 }
 
-export function explain(context: FeatureContext, folder: Folder, path: string): Explanation {
+export async function explain(
+  context: FeatureContext,
+  folder: Folder,
+  path: string,
+): Promise<Explanation> {
   if (path === "") return { path, versions: [], here: "this is the folder itself" };
   const { state } = folder.open();
-  const situation = liveOf(state, path);
-  const { live } = situation;
-  const winner = winnerOf(situation);
+  const winner = await findWinner(state, path, createYielder(context.clock));
+  const live = liveVersions(state, path);
   // a loser that was moved aside leaves a deletion here, and its copy beside
   const copyOf = ({ content }: Version): string | undefined => {
     if (content.kind !== "deleted" || content.removed === undefined) return undefined;

@@ -141,8 +141,8 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       summary: "Show who changed a path, and why its version won",
       query: PathQuery,
       response: { as: "json", schema: schema.Explanation },
-      handle: ({ params, query }) =>
-        jsonReply(explain(context, folders.get(params.name), checkPath(query.path))),
+      handle: async ({ params, query }) =>
+        jsonReply(await explain(context, folders.get(params.name), checkPath(query.path))),
     }),
     defineRoute("GET /v1/folders/{name}/history", {
       summary: "List the versions that this node has had of a file, or of those in a directory",
@@ -169,7 +169,7 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
         const [folder, path] = [folders.get(params.name), checkPath(query.path)];
         if (!folder.mayWrite)
           throw new CoterieError("REFUSED", `this node only receives ${folder.name}`);
-        if (explain(context, folder, path).versions.length === 0) {
+        if ((await explain(context, folder, path)).versions.length === 0) {
           throw new CoterieError("NOT_FOUND", `no member has published ${quotePath(path)}`);
         }
         await folder.requireEngine().keep(path);

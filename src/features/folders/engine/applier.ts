@@ -14,6 +14,7 @@ import type { Intent } from "../store/folder-index.ts";
 import { liveVersions } from "../store/versions.ts";
 import { reread, thorough } from "./hidden-edits.ts";
 import type { History } from "./history.ts";
+import type { LiveCache } from "./live-cache.ts";
 import type { Marker } from "./marker.ts";
 import { baseFor, type Operation, type OperationDeps, Operations } from "./operations.ts";
 import type { Seen, Task } from "./parts.ts";
@@ -22,6 +23,7 @@ import type { Scanner } from "./scanner.ts";
 
 type ApplierDeps = OperationDeps & {
   readonly history: History;
+  readonly liveCache: LiveCache;
   readonly marker: Marker;
   readonly scanner: Scanner;
   /** Called in the transaction before the ignore file is changed for another member. */

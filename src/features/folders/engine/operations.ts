@@ -124,24 +124,24 @@ export class Operations {
     if (download !== undefined && (kind === "file" || kind === "deleted")) {
       const change = {
         ...this.#put(task, download.temp, winner),
-        ...this.#protection(task, download),
+        ...(await this.#protection(task, download)),
       };
       return { ...this.#reaching(task, change), blocks: download.blocks };
     }
     if (kind !== "deleted") return this.#remove(task, task.isRestore ? task.base : undefined);
-    if (winner.kind !== "link") return this.#reaching(task, this.#makeDirectory(task));
+    if (winner.kind !== "link") return this.#reaching(task, await this.#makeDirectory(task));
     return this.#reaching(task, { kind: "link", path, target: winner.target });
   }
 
-  #makeDirectory(task: Task): Change {
+  async #makeDirectory(task: Task): Promise<Change> {
     const { path } = task;
     const isOccupied = this.#deps.backlog.problems.get(path)?.cause === "caseTwin";
-    const leftover = isOccupied ? this.#predecessors.leftoverAt(path) : undefined;
-    return { kind: "mkdir", path, leftover, ...this.#protection(task) };
+    const leftover = isOccupied ? await this.#predecessors.leftoverAt(path) : undefined;
+    return { kind: "mkdir", path, leftover, ...(await this.#protection(task)) };
   }
 
   /** Without a download, it is for a directory. */
-  #protection(task: Task, download?: Build): Protection {
+  async #protection(task: Task, download?: Build): Promise<Protection> {
     const { path, seen, live, winner } = task;
     if (!this.#deps.observer.hasModes) return {};
     const restored = task.isRestore ? this.#predecessors.restored(task) : undefined;
@@ -149,7 +149,7 @@ export class Operations {
     const kind = download ? "file" : "directory";
     const former = this.#predecessors.at(task, kind);
     const mayBeRenamed = former === undefined && download?.reusesChunks;
-    const renamed = mayBeRenamed && this.#predecessors.renamedTo(path, download.content);
+    const renamed = mayBeRenamed && (await this.#predecessors.renamedTo(path, download.content));
     const equals = live.map(({ content }) => content).filter((each) => hasSameBytes(each, winner));
     return {
       isPrivate: [winner, ...equals].some(isPrivate),

@@ -1,11 +1,14 @@
 /** Finds what a new file or directory takes the place of on this disk, since it must not be open to more users than that was. */
+import { createYielder } from "../../../core/concurrency.ts";
 import type { Former, Route } from "../disk/permissions.ts";
 import { isCaseTwin, type Protection } from "../disk/changes.ts";
 import { type FileContent, hasSameBytes } from "../model/content.ts";
 import { parentOf } from "../model/paths.ts";
 import { winnerOf } from "../model/planner.ts";
-import { liveOf } from "../store/versions.ts";
+import type { LiveCache } from "./live-cache.ts";
 import type { EngineDeps, Task } from "./parts.ts";
+
+type PredecessorDeps = EngineDeps & { readonly liveCache: LiveCache };
 
 /** Stands for a directory whose access was never recorded. `chown` leaves an id of -1 as it is. */
 const closed = { mode: 0o700, uid: -1, gid: -1 };
@@ -21,11 +24,11 @@ function onlyAbove(path: string, other: string): string[] {
 }
 
 export class Predecessors {
-  readonly #deps: EngineDeps;
+  readonly #deps: PredecessorDeps;
   /** Losers of conflicts, until the winner is at their path. */
   readonly #movedAside = new Map<string, Former>();
 
-  constructor(deps: EngineDeps) {
+  constructor(deps: PredecessorDeps) {
     this.#deps = deps;
   }
 
@@ -50,9 +53,12 @@ export class Predecessors {
   }
 
   /** For a rename whose two halves are applied apart: the deleted file that had this content. */
-  renamedTo(to: string, { hash }: FileContent): { former: Former; route: Route } | undefined {
+  async renamedTo(
+    to: string,
+    { hash }: FileContent,
+  ): Promise<{ former: Former; route: Route } | undefined> {
     const { index } = this.#deps;
-    const path = index.blocks.find(hash).find((holder) => this.#isDeleted(holder.path))?.path;
+    const path = await this.#firstDeleted(index.blocks.find(hash).map((holder) => holder.path));
     if (path === undefined) return undefined;
     const former = this.at({ path, base: index.base(path) }, "file");
     return former && { former, route: this.route(path, to) };
@@ -93,16 +99,21 @@ export class Predecessors {
   }
 
   /** A deleted directory whose name differs only in case, and which has stayed for its ignored files. */
-  leftoverAt(path: string): string | undefined {
+  leftoverAt(path: string): Promise<string | undefined> {
+    const twins: string[] = [];
     for (const [other, { content }] of this.#deps.index.children(parentOf(path))) {
       const isTwin = content.kind === "directory" && isCaseTwin(other, path);
-      if (isTwin && this.#isDeleted(other) && !this.#holdsFiles(other)) return other;
+      if (isTwin && !this.#holdsFiles(other)) twins.push(other);
     }
-    return undefined;
+    return this.#firstDeleted(twins);
   }
 
-  #isDeleted(path: string): boolean {
-    return winnerOf(liveOf(this.#deps.state, path)).kind === "deleted";
+  async #firstDeleted(paths: readonly string[]): Promise<string | undefined> {
+    const { clock, liveCache } = this.#deps;
+    const breathe = createYielder(clock);
+    for (const path of paths)
+      if (winnerOf(await liveCache.read(path, false, breathe)).kind === "deleted") return path;
+    return undefined;
   }
 
   #holdsFiles(directory: string): boolean {

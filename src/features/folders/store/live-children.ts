@@ -3,8 +3,21 @@ import { compareBytes, encodeUtf8 } from "../../../core/codec.ts";
 import type { State } from "../../../state/state.ts";
 import { folderLimits } from "../limits.ts";
 import { parentOf } from "../model/paths.ts";
-import { contendersOf } from "../model/planner.ts";
+import type { Content } from "../model/content.ts";
+import { contendersOf, winnerOf } from "../model/planner.ts";
 import { liveVersions, pathsBelow } from "./versions.ts";
+
+/** Finds a path's winner in slices, for requests that run beside the engine. */
+export async function findWinner(
+  state: State,
+  path: string,
+  breathe: () => Promise<void>,
+): Promise<Content> {
+  const own = winnerOf({ live: liveVersions(state, path), hasLiveChild: false });
+  if (own.kind === "directory") return own;
+  const hasLiveChild = await new LiveChildren(state).has(path, breathe);
+  return winnerOf({ live: liveVersions(state, path), hasLiveChild });
+}
 
 /** Serves one search at a time. */
 export class LiveChildren {
