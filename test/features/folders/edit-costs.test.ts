@@ -1,5 +1,5 @@
 /** An edit costs what it touches, on the member that makes it and on the one that follows. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { gracePeriodMs, type Machine } from "../../../sim/folders/machine.ts";
 import { move, remove, save, type Tree } from "../../../sim/folders/user.ts";
 import { createYielder } from "../../../src/core/concurrency.ts";
@@ -8,6 +8,7 @@ import { Backlog } from "../../../src/features/folders/engine/backlog.ts";
 import { Feed } from "../../../src/features/folders/engine/feed.ts";
 import { LiveCache } from "../../../src/features/folders/engine/live-cache.ts";
 import { folderLimits } from "../../../src/features/folders/limits.ts";
+import { findWinner } from "../../../src/features/folders/store/live-children.ts";
 import { group, notifyInOrder } from "./sim-of-test.ts";
 import { countWork, growth, type Work } from "./work-counts.ts";
 
@@ -56,6 +57,40 @@ test.for(["linux", "macos", "windows"] as const)(
     expect(growth(await beside(20), await beside(80), 1.4)).toEqual([]);
   },
 );
+
+test.for([
+  ["fat", "note", [3, 7]],
+  ["linux", "\u00e9".repeat(12), [2, 4]],
+] as const)(
+  "on %s, a save of %s lists its directory only to decide",
+  async ([platform, name, counts]) => {
+    const members = await group(
+      { ...filesIn("d", 20), [`d/${name}`]: "old" },
+      { platform },
+      { platform },
+    );
+    await members.world.run(120_000);
+    const listings = [0, 0];
+    for (const [at, machine] of members.world.machines.entries()) {
+      machine.files.bytesPerName = 4_000;
+      machine.beforeCall = (call, [path]) =>
+        void (call === "list" && path === "d" && listings[at]!++);
+    }
+    save(members.ann, `d/${name}`, "new");
+    await members.world.run(120_000);
+    expect(listings).toEqual(counts);
+    await workOf(members, (ann) => move(ann, `d/${name}`, `d/${name.toUpperCase()}`));
+    expect(members.trees()[1]).toHaveProperty([`d/${name.toUpperCase()}`], "new");
+  },
+);
+
+test("the winner of a deleted directory is found in slices", async () => {
+  const members = await group({ ...filesIn("kept", 20), ...filesIn("gone", 15) });
+  await workOf(members, (ann) => remove(ann, "gone"));
+  const breathe = vi.fn<() => Promise<void>>();
+  const winner = await findWinner(members.bob.running!.state, "gone", breathe);
+  expect([winner.kind, breathe.mock.calls.length]).toEqual(["deleted", 15]);
+});
 
 test("each file of a deleted tree costs the same at any depth", async () => {
   const deleting = async (count: number, depth: number): Promise<Work[]> => {

@@ -1,6 +1,7 @@
 /** The only code that changes the user's files. Each change first checks that the path is as the planner saw it. */
 import { errnoOf, fileProblem } from "../../../host/files.ts";
 import { childOf, nameOf, parentOf } from "../model/paths.ts";
+import { hasOneSpelling } from "../model/spellings.ts";
 import { type Cause, causeOf } from "./causes.ts";
 import {
   attempt,
@@ -104,7 +105,12 @@ export class Changes {
 
   /** The path as the disk spells it. Undefined unless all its parents are directories, and so no links. */
   #spell(path: string): string | undefined {
-    const parent = this.#listings.open(parentOf(path), nameOf(path));
+    const name = nameOf(path);
+    // A lookup can cost a listing, and cannot change the result for a name with one spelling.
+    const parent = this.#listings.open(
+      parentOf(path),
+      hasOneSpelling.test(name) ? undefined : name,
+    );
     if (!("at" in parent)) return undefined;
     for (let above = parent.at; above !== ""; above = parentOf(above)) {
       const found = this.#fs.stat(above);
@@ -112,7 +118,7 @@ export class Changes {
       this.#parents.set(above, found);
     }
     if (!this.#parents.has("")) this.#parents.set("", this.#fs.stat("")!);
-    return childOf(parent.at, parent.names.get(nameOf(path))?.[0] ?? nameOf(path));
+    return childOf(parent.at, parent.names.get(name)?.[0] ?? name);
   }
 
   #apply(change: Change, at: string): Outcome {

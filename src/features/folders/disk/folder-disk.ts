@@ -170,6 +170,13 @@ export class FolderDisk {
     return { found, hidden, markers: this.markers().filter((marker) => before.includes(marker)) };
   }
 
+  /** See `Listings.findAgain`. */
+  findAgain(
+    files: readonly { readonly path: string; readonly stat: FileStat | undefined }[],
+  ): Found[] {
+    return files.map(({ path, stat }) => this.#listings.findAgain(path, stat));
+  }
+
   /** After many names, it leaves the other directories to the next request. */
   scan(requests: readonly ScanRequest[]): Scanned[] {
     const results: Scanned[] = [];

@@ -6,7 +6,7 @@ import { fileProblem } from "../../../host/files.ts";
 import { dataDirReason, mayBeDataDir } from "../../../host/data-dir/guard.ts";
 import { childOf, linkProblem, nameOf, ownDirectory, parentOf } from "../model/paths.ts";
 import { type Cause, causeOf } from "./causes.ts";
-import { type FileStat, type FileSystem, type Inode, statOf } from "./file-system.ts";
+import { type FileStat, type FileSystem, type Inode, isSameStat, statOf } from "./file-system.ts";
 import { NameLookup } from "./name-lookup.ts";
 import type { StatReader } from "./stat-list.ts";
 
@@ -92,6 +92,15 @@ export class Listings {
     return beside.kind !== "absent" && beside.names.get(placeholder)?.[0] !== undefined
       ? unknown("iCloud has removed its download; download it again in Finder")
       : { kind: "absent" };
+  }
+
+  /** As `find`, but a file with this stat data needs no listing. Use it only to read, since it misses a change of case. */
+  findAgain(path: string, stat: FileStat | undefined): Found {
+    for (const at of new Set([path, path.normalize("NFD")])) {
+      const found = this.#stat(path, at);
+      if (found.kind === "file" && isSameStat(stat, found.stat)) return found;
+    }
+    return this.find(path);
   }
 
   /** Returns a directory whose `names` are right about `name`, and may lack others. */

@@ -43,6 +43,8 @@ export type Effort = {
   settles(stat: FileStat): boolean;
   /** Whether many files are worth a flush of the whole file system. */
   readonly flushesInBulk?: boolean;
+  /** Whether a file with the same stat data counts although its name may have another case now. That can save a listing. */
+  readonly acceptsAliases?: boolean;
   /** When to stop reading, in monotonic ms. */
   readonly endMs?: number | undefined;
 };
@@ -99,7 +101,7 @@ export async function reread<Each extends Belief>(
     await writeBack.flush();
   for (let from = 0; from < all.length && !isOver(); from += folderLimits.rereadPaths) {
     const batch = all.slice(from, from + folderLimits.rereadPaths);
-    const found = await locate(deps, batch);
+    const found = await locate(deps, batch, effort);
     const files: { belief: Each; at: string; stat: FileStat; isSettled: boolean }[] = [];
     for (const [position, belief] of batch.entries()) {
       signal?.throwIfAborted();
@@ -143,10 +145,16 @@ export async function verify<Each extends Belief & { readonly id: number }>(
   return findings;
 }
 
-async function locate({ disk }: ReadingDeps, beliefs: readonly Belief[]): Promise<Found[]> {
+async function locate(
+  { disk }: ReadingDeps,
+  beliefs: readonly Belief[],
+  effort: Effort,
+): Promise<Found[]> {
   const known = beliefs.flatMap(({ found }) => found ?? []);
   if (known.length === beliefs.length) return known;
-  return (await disk.inspect(beliefs.map(({ path, file }) => file ?? path))).found;
+  const files = beliefs.map(({ path, file, stat }) => ({ path: file ?? path, stat }));
+  if (effort.acceptsAliases) return disk.findAgain(files);
+  return (await disk.inspect(files.map(({ path }) => path))).found;
 }
 
 /** Resolves with true if a hash that is taken from now on can be relied on. */

@@ -41,6 +41,7 @@ export class Verifier {
   #isSweeping = false;
   /** When the last complete sweep began, in Unix ms. */
   #sweptAt: number | undefined;
+  #dueMs = -Infinity;
   #cancelLook: (() => void) | undefined;
   #cancelSweep: (() => void) | undefined;
 
@@ -61,15 +62,29 @@ export class Verifier {
    * due since `lastAt`. A folder that is joining reads all files anyway.
    */
   sweep(lastAt?: number): void {
-    const { clock, index } = this.#deps;
     if (this.#signal.aborted) return;
-    this.#cancelSweep?.();
-    this.#cancelSweep = clock.after(folderLimits.scanMs, () => this.sweep(this.#sweptAt));
-    if (this.#isSweeping || needsFirstScan(index.meta)) return;
+    this.postpone(folderLimits.scanMs);
+    if (this.#isSweeping || needsFirstScan(this.#deps.index.meta)) return;
     this.#isSweeping = true;
     void this.#sweep(lastAt)
-      .catch((error: unknown) => this.#onFailure(error))
+      .catch((error: unknown) => {
+        this.#dueMs = -Infinity;
+        this.#onFailure(error);
+      })
       .finally(() => (this.#isSweeping = false));
+  }
+
+  /** When the next sweep is needed, in monotonic ms. An unfinished one is still due. */
+  get dueMs(): number {
+    return this.#isSweeping ? -Infinity : this.#dueMs;
+  }
+
+  postpone(delayMs: number): void {
+    const { clock } = this.#deps;
+    if (this.#signal.aborted) return;
+    this.#cancelSweep?.();
+    this.#cancelSweep = clock.after(delayMs, () => this.sweep(this.#sweptAt));
+    this.#dueMs = clock.monotonicMs() + delayMs;
   }
 
   async #sweep(lastAt: number | undefined): Promise<void> {
@@ -84,6 +99,7 @@ export class Verifier {
       folderBytesMax: folderLimits.sweptBytesMax,
       settles: (stat) => isWrittenBack(clock, stat),
       flushesInBulk: true,
+      acceptsAliases: true,
     };
     const { readsAll } = await doubtsOf(this.#deps, effort);
     const rows: Row[] = [];
@@ -162,7 +178,7 @@ export class Verifier {
       const row = pastId === undefined ? index.base(path) : index.pastVersion(path, pastId);
       if (row?.stat !== undefined && (isLast || !isLarge(row.stat))) rows.push({ ...row, path });
     }
-    await this.#verify(rows, { ...thorough, settles: isLarge });
+    await this.#verify(rows, { ...thorough, settles: isLarge, acceptsAliases: true });
   }
 
   async #verify(rows: readonly Row[], effort: Effort): Promise<void> {

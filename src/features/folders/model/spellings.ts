@@ -1,7 +1,7 @@
 /** The strings that Unicode takes for the same name (canonical equivalence, UAX #15). Most disks keep them apart. */
 
 /** Of all ASCII characters, only `K`, `;` and the backtick have a second code point. */
-const hasOneSpelling = /^[ -:<-JL-_a-~]*$/;
+export const hasOneSpelling: RegExp = /^[ -:<-JL-_a-~]*$/;
 /** No character beyond the first three planes has a decomposition. */
 const codePointsEnd = 0x30000;
 const blockLength = 128;
