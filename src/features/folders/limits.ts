@@ -53,6 +53,11 @@ export const folderLimits = {
 
   /** Time between full scans, with and without notifications from the file system. */
   scanMs: 3_600_000,
+  /** After a clean stop, a folder with more files and past versions than this postpones its hourly checks. */
+  checkedAtStartMax: 64,
+  postponedMsMax: 300_000,
+  /** Each restart shortens that delay by this much, so short sessions cannot put the checks off for ever. */
+  restartCountsMs: 60_000,
   /** A request for a scan ends after the directory in which it has seen this many names. */
   scannedNames: 4_096,
   /** A directory's packed stat data is rebuilt once this share of it is outdated. */

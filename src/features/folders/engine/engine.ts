@@ -13,6 +13,7 @@ import type { Wait } from "./awaited.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { Loop } from "./loop.ts";
 import type { EngineDeps } from "./parts.ts";
+import { postponeChecks } from "./postponed-checks.ts";
 import { confirm, keep, rescan } from "./requests.ts";
 import type { Restores } from "./restores.ts";
 import { EngineStatus } from "./status.ts";
@@ -117,6 +118,7 @@ export class Engine extends EngineStatus {
       this.#parts.onPass?.();
       return retryMs;
     });
+    if (isOpen(this.phase)) postponeChecks(this.#parts);
     await journal.stop(isOpen(this.phase));
     for (const unsubscribe of subscriptions) unsubscribe();
   }

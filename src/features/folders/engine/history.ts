@@ -57,7 +57,7 @@ export class History {
   #unchecked: { readonly path: string; readonly id: number }[] = [];
   #cancelCheck: (() => void) | undefined;
   #isCheckDue = false;
-  #prunedMs = -Infinity;
+  #pruneDueMs = -Infinity;
   #addedBytes = 0;
 
   constructor(deps: HistoryDeps) {
@@ -79,9 +79,18 @@ export class History {
     });
   }
 
+  /** When history next needs a check, in monotonic ms. */
+  get dueMs(): number {
+    return this.#unchecked.length > 0 || this.isDue ? -Infinity : this.#pruneDueMs;
+  }
+
+  postpone(delayMs: number): void {
+    this.#pruneDueMs = this.#deps.clock.monotonicMs() + delayMs;
+  }
+
   get isDue(): boolean {
     const { clock, historyBytes } = this.#deps;
-    return clock.monotonicMs() - this.#prunedMs >= pruneMs || this.#addedBytes > historyBytes() / 8;
+    return clock.monotonicMs() >= this.#pruneDueMs || this.#addedBytes > historyBytes() / 8;
   }
 
   /** Does what is due. No intent may be open. */
@@ -100,7 +109,8 @@ export class History {
     }
     if (!this.isDue) return;
     await this.#prune();
-    [this.#prunedMs, this.#addedBytes] = [clock.monotonicMs(), 0];
+    this.postpone(pruneMs);
+    this.#addedBytes = 0;
   }
 
   /** After a rollback, nothing records what was displaced since the journal was written. Its name shows a late write. */

@@ -2,6 +2,7 @@
 import { ownDirectory } from "../model/paths.ts";
 import type { JoinCause } from "../model/phase.ts";
 import type { Parts } from "./assemble.ts";
+import { startChecks } from "./postponed-checks.ts";
 import { replayJournal } from "./replay.ts";
 
 /** Starts over with whatever the directory has. */
@@ -27,7 +28,7 @@ export async function resumeWork(parts: Parts): Promise<void> {
   await applier.recover();
   feed.open();
   scanner.scanAll();
-  parts.verifier.sweep();
+  startChecks(parts);
 }
 
 /** As in git, ignore rules disregard case if the disk does. */

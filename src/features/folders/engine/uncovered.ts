@@ -24,6 +24,7 @@ export class Uncovered {
   readonly #rows: RenameRows;
   /** A copy of the rows, by new path. */
   readonly #moves: Map<string, Move>;
+  #postponedUntilMs = -Infinity;
 
   constructor(deps: UncoveredDeps) {
     this.#deps = deps;
@@ -75,6 +76,11 @@ export class Uncovered {
     return ignoredAs;
   }
 
+  /** Delays the search for inodes that are gone. */
+  postpone(delayMs: number): void {
+    this.#postponedUntilMs = this.#deps.clock.monotonicMs() + delayMs;
+  }
+
   /** Ends all holds. */
   release(): void {
     for (const path of this.#moves.keys()) this.#setMove(path, undefined);
@@ -85,6 +91,7 @@ export class Uncovered {
     const unfinished = new Set(undecided.flatMap((path) => [...upFrom(path)]));
     for (const [path, { isHeld }] of this.#moves)
       if (!isHeld && !unfinished.has(path)) this.#setMove(path, undefined);
+    if (this.#deps.clock.monotonicMs() < this.#postponedUntilMs) return;
     const nowMs = this.#deps.clock.wallMs();
     if (Math.abs(nowMs - (this.#rows.sweptMs ?? 0)) < folderLimits.placeSweepMs) return;
     this.#rows.sweptMs = nowMs;
