@@ -11,7 +11,7 @@ export const folderLimits = {
   /** Files that are fetched together, for a few round trips in all. */
   downloadFiles: 1_024,
   /** New files whose entries stay in memory during their download, at about 1 KiB each. */
-  cachedPathsMax: 16_384,
+  cachedPathsMax: 10_240,
   /** Larger files are hashed and downloaded one at a time, beside the small ones. */
   smallFileChunks: 8,
   /** The most that the disk thread reads for one request, so that other requests get their turn. */

@@ -1,19 +1,44 @@
 /** The files that are being built. Small ones have lanes of their own, so that a saved note does not wait for a video. */
 import { tempDirectory } from "../disk/folder-disk.ts";
 import { folderLimits } from "../limits.ts";
-import { type Content, type FileContent, hashOf, hasSameBytes } from "../model/content.ts";
+import {
+  type Content,
+  type FileContent,
+  hashOf,
+  hasSameBytes,
+  type HeldBlock,
+} from "../model/content.ts";
 import { childOf } from "../model/paths.ts";
 import type { Backlog } from "./backlog.ts";
 import { type Build, FileBuilder } from "./build-files.ts";
 import { type EngineDeps, type Problem, retryDelayMs } from "./parts.ts";
 import { Timetable } from "./timetable.ts";
 
-type Download = Build & {
-  isBuilt: boolean;
-  failures: number;
+/** A first sync has one for each file, so it stays small until its turn. */
+class Download implements Build {
+  readonly path: string;
+  readonly content: FileContent;
+  isCancelled = false;
+  isBuilt = false;
+  doneBytes = 0;
+  failures = 0;
+  blocks: HeldBlock[] = [];
+  problem: Problem | undefined;
   /** Why the last attempt could not write. It outlasts a retry, so that verdicts do not flap. */
-  writeProblem?: Problem | undefined;
-};
+  writeProblem: Problem | undefined;
+  #temp: string | undefined;
+
+  constructor(path: string, content: FileContent) {
+    this.path = path;
+    this.content = content;
+  }
+
+  /** Each path has one name, so that a new version reuses the chunks of an unfinished one. */
+  get temp(): string {
+    this.#temp ??= childOf(tempDirectory, hashOf(this.path).slice(0, 32));
+    return this.#temp;
+  }
+}
 
 type Lane = {
   /** The largest file and the largest batch, in chunks. */
@@ -81,10 +106,7 @@ export class Downloads {
     this.keepOnly(path, content);
     const known = this.#all.get(path);
     if (known !== undefined) return known.isBuilt ? known : undefined;
-    // one name for each path, so that a new version reuses the chunks of an unfinished one
-    const temp = childOf(tempDirectory, hashOf(path).slice(0, 32));
-    const state = { isCancelled: false, isBuilt: false, doneBytes: 0, failures: 0, blocks: [] };
-    const download = { path, content, temp, ...state };
+    const download = new Download(path, content);
     this.#all.set(path, download);
     this.#laneOf(download).queue.add(download);
     return undefined;

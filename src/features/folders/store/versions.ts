@@ -58,7 +58,8 @@ export function liveVersions(state: State, path: string): Version[] {
 }
 
 export function revisionsOf(state: State, path: string): bigint[] {
-  return Array.from(state.live({ ...space, key: path }), ({ revision }) => revision);
+  // Each gap keeps this array, and `Array.from` would leave room for 16 more items in it.
+  return [...state.live({ ...space, key: path })].map(({ revision }) => revision);
 }
 
 /** Includes deleted paths. */
