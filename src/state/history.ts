@@ -4,7 +4,7 @@
  * the difference of two keys.
  */
 import { equals } from "uint8arrays/equals";
-import { BinaryReader, BinaryWriter } from "../core/codec.ts";
+import { BinaryReader, BinaryWriter, decodeUtf8 } from "../core/codec.ts";
 import { authorBytes, systemNamespaces } from "../core/ids.ts";
 import { freeingSpace } from "../core/headroom.ts";
 import type { Row, Store, StoreReader, StoreWriter } from "../core/ports.ts";
@@ -27,7 +27,7 @@ import { stateLimits } from "./limits.ts";
 import { liveEntries, type LiveEntry } from "./live-entries.ts";
 import type { ApplyResult } from "./live-entries-writer.ts";
 import { noteReceived, readReceived, withPredecessor } from "./predecessors.ts";
-import { type KeyRef, keyRefOf, prefixEnd, tables } from "./tables.ts";
+import { type KeyRef, keyRefOf, keyTextOf, prefixEnd, tables } from "./tables.ts";
 
 export type HistoryLimits = { readonly ageMs: number; readonly bytes: number };
 
@@ -215,6 +215,26 @@ export class History {
     return { versions, completeSinceMs, next, hasMore: isFull() };
   }
 
+  /** @internal The size that counts for the limit. */
+  get bytes(): number {
+    return this.#next - this.#first;
+  }
+
+  /** @internal Yields what each version in a namespace adds to `bytes`. */
+  *sizesIn(namespace: string): Generator<number> {
+    const from = new BinaryWriter().u8(tables.history).text(namespace).u8(0).finish();
+    for (const row of this.#store.range({ from, to: prefixEnd(from) }))
+      yield sizeOf(row.key, decodeRow(row).version);
+  }
+
+  /** @internal Returns the namespace of the version that has this one of the `bytes`. */
+  namespaceAt(offset: number): string | undefined {
+    const range = { from: queueKey(0), to: queueKey(this.#first + offset + 1) };
+    const [queued] = this.#store.range({ ...range, reverse: true, limit: 1 });
+    // The version's key follows its size and time, and begins with its table.
+    return queued && decodeUtf8(keyTextOf(queued.value, 4 + 6 + 1));
+  }
+
   /** Adds a page of another copy's history. Throws errors of the store. */
   absorb({ versions, completeSinceMs }: HistoryPage, isFirst: boolean, nowMs: number): void {
     this.#store.transaction((tx) => {
@@ -262,7 +282,7 @@ export class History {
     tx.put(key, value);
     if (version.lifetimeMs !== undefined)
       tx.put(lifetimeKey(key), new BinaryWriter().u48(version.lifetimeMs).finish());
-    const bytes = 2 * key.length + authorBytes + (version.body?.length ?? 0) + overheadBytes;
+    const bytes = sizeOf(key, version);
     tx.put(queueKey(this.#next), new BinaryWriter().u32(bytes).u48(replacedMs).bytes(key).finish());
     this.#next += bytes;
     // a little more than needed, so that few writes pay for it
@@ -285,6 +305,10 @@ export class History {
     if (sinceMs > this.completeSinceMs) putSince(tx, sinceMs);
     return dropped === prunedMax;
   }
+}
+
+function sizeOf(key: Uint8Array, { body }: PastEntry): number {
+  return 2 * key.length + authorBytes + (body?.length ?? 0) + overheadBytes;
 }
 
 function readVersion(store: StoreReader, row: Row): PastEntry {

@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { PackFiles } from "../../src/features/files/blocks/pack-files.ts";
+import { usageLimits } from "../../src/features/usage/limits.ts";
 import { Layers } from "../../src/host/store/layers.ts";
 import { openNode, type OpenNode } from "../../src/index.ts";
 import { tables } from "../../src/state/tables.ts";
@@ -122,6 +123,7 @@ const keyLines = [
   "restart; sync",
   "sync",
   "status",
+  "usage",
   "namespace ls",
   "namespace show @own",
   "kv put lease v --ttl 1h; sync",
@@ -138,6 +140,7 @@ const keyLines = [
 const shareLines = [
   "sync",
   "status",
+  "usage",
   "share add FILE; sync",
   "share ls",
   "share status NAME",
@@ -151,6 +154,10 @@ test.each([
 ] as const)(
   "the cost of a command does not grow with the %s that it leaves alone",
   async (_, add, count, groups) => {
+    // What `usage` reads grows up to these limits, so the few keys must already exceed them.
+    const usual = { ...usageLimits };
+    Object.assign(usageLimits, { exactRowsMax: 64, sampleRows: 4 });
+    onTestFinished(() => void Object.assign(usageLimits, usual));
     const pair = new Pair();
     await pair.start();
     const counter = countWork();

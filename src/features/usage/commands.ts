@@ -3,7 +3,14 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanBytes } from "../../cli/format.ts";
 import { usageLimits } from "./limits.ts";
 import type { Group } from "./schema.ts";
-import { groupTitle, placeNames, quotaText, totalText, withoutIdleQuotas } from "./text.ts";
+import {
+  groupTitle,
+  partTitle,
+  placeNames,
+  quotaText,
+  totalText,
+  withoutIdleQuotas,
+} from "./text.ts";
 
 const nameColumns = 40;
 const sizeColumns = 10;
@@ -11,7 +18,7 @@ const sizeColumns = 10;
 export function usageCommand(command: Command): void {
   command
     .description(
-      "Lists live data, deletions, history and caches for each namespace and folder, the shares and the jobs, with their quotas and how to free them. The total is that of du for the data directory and the synchronized folders. It reads all stores and lists all folders, which takes a while on a large node.",
+      "Lists live data, deletions, history and caches for each namespace and folder, the shares and the jobs, with their quotas and how to free them. The total is that of du for the data directory and the synchronized folders. It samples large namespaces, and lists the directories of all folders.",
     )
     .option("--all", "also list the quotas of which less than 1% is used")
     .examples("coterie usage", "coterie usage --all", "coterie usage --json")
@@ -33,9 +40,10 @@ async function usage(call: CommandContext, { all }: { readonly all?: boolean }):
 async function printGroup(call: CommandContext, group: Group): Promise<void> {
   const { out } = call;
   await out.printWrapped(out.paint("bold", escapeText(groupTitle(group))));
-  for (const { name, bytes, place, advice } of group.parts) {
+  for (const part of group.parts) {
+    const { bytes, place, advice } = part;
     const size = humanBytes(bytes).padStart(sizeColumns);
-    await out.printWrapped(`  ${name.padEnd(nameColumns)}${size}  ${placeNames[place]}`);
+    await out.printWrapped(`  ${partTitle(part).padEnd(nameColumns)}${size}  ${placeNames[place]}`);
     if (advice !== null) await out.printWrapped(`    ${escapeText(call.runnable(advice))}`);
   }
   for (const quota of group.quotas) {

@@ -1,20 +1,25 @@
-/** Reads a state in slices, and adds up the bytes of its entries and of its history as their quotas count them. */
-import { createYielder } from "../../core/concurrency.ts";
-import type { Clock } from "../../core/ports.ts";
-import { scopeNamespace } from "../../scopes/genesis.ts";
-import type { Change } from "../../state/change-feed.ts";
+/**
+ * Finds the bytes of each namespace's entries, as the quota counts them. Small namespaces are read. The large ones have the rest of the
+ * quota's totals, and a sample shows how that is divided.
+ */
+import { readBatchRecord } from "../../state/batch-log.ts";
 import { isCollectable } from "../../state/deletions.ts";
-import { decodeEntry } from "../../state/entry.ts";
-import type { ReplacedVersion } from "../../state/history.ts";
-import { revisionOf } from "../../state/live-entries.ts";
+import { decodeEntry, type Entry } from "../../state/entry.ts";
+import type { LiveEntry } from "../../state/live-entries.ts";
+import { shardOf } from "../../state/shards.ts";
 import type { State } from "../../state/state.ts";
-import { bytesPerEntry, footprintOf } from "../../state/usage.ts";
+import { type EntryLocator, keyRefOf, tables } from "../../state/tables.ts";
+import { bytesPerEntry } from "../../state/usage.ts";
 import { isPathKey, versionOf } from "../folders/store/versions.ts";
 import { usageLimits } from "./limits.ts";
+import { apportion, firstEntries, namespacesIn, type Pause, sampleShard } from "./sampling.ts";
 
-/** In bytes. `markers` are the deletions that are never collected. */
-export type Tally = Record<Kind, number> & { readonly liveByType: Map<string, number> };
-type Kind = "live" | "deletions" | "markers" | "deletedPaths" | "history";
+/** In bytes. `markers` are the deletions that are never collected. Only the proportions of `liveByType` matter. */
+export type Tally = Record<Kind, number> & {
+  readonly liveByType: Map<string, number>;
+  readonly estimated: Set<Kind>;
+};
+export type Kind = "live" | "deletions" | "markers" | "deletedPaths" | "history";
 
 export const emptyTally = (): Tally => ({
   live: 0,
@@ -23,96 +28,118 @@ export const emptyTally = (): Tally => ({
   deletedPaths: 0,
   history: 0,
   liveByType: new Map(),
+  estimated: new Set(),
 });
 
-/** What a version's two rows take besides its names and its value. */
-const bytesPerVersion = 128;
+/** It stands for `weight` entries. */
+type Measured = { namespace: string; type: string; kind: Kind; bytes: number; weight: number };
 
-/** Returns a tally for each namespace. Entries that are written meanwhile are left out, so that it ends. */
-export async function countEntries(
+/** What the quota's two totals consist of, the usual kind first. */
+const valueKinds: readonly Kind[] = ["live", "deletedPaths"];
+const deletionKinds: readonly Kind[] = ["deletions", "markers"];
+
+/** Returns a tally for each namespace, without its history. */
+export async function countEntries(state: State, pause: Pause): Promise<Map<string, Tally>> {
+  const { exactRowsMax } = usageLimits;
+  const tallies = new Map<string, Tally>();
+  const large: string[] = [];
+  state.trySeal();
+  for (const namespace of namespacesIn(state.signed, tables.keys)) {
+    const entries = firstEntries(state.signed, namespace, exactRowsMax + 1);
+    if (entries.length > exactRowsMax) large.push(namespace);
+    else tallies.set(namespace, tallyOf(await measure(state, entries, 1, pause)));
+    await pause();
+  }
+  let { values, deletions } = state.quota.usage();
+  for (const tally of tallies.values()) {
+    values -= tally.live + tally.deletedPaths;
+    deletions -= tally.deletions + tally.markers;
+  }
+  const estimates = await estimate(state, large, pause);
+  scaleTo(values, valueKinds, [...estimates.values()]);
+  scaleTo(deletions, deletionKinds, [...estimates.values()]);
+  return new Map([...tallies, ...estimates]);
+}
+
+async function estimate(
   state: State,
-  clock: Clock,
-  signal: AbortSignal,
+  namespaces: readonly string[],
+  pause: Pause,
 ): Promise<Map<string, Tally>> {
   const tallies = new Map<string, Tally>();
-  const add = (namespace: string, kind: Kind, bytes: number, type = ""): void => {
-    if (!tallies.has(namespace)) tallies.set(namespace, emptyTally());
-    const tally = tallies.get(namespace)!;
-    tally[kind] += bytes;
-    if (kind === "live") tally.liveByType.set(type, (tally.liveByType.get(type) ?? 0) + bytes);
-  };
-  const breathe = createYielder(clock);
-  const last = state.revision();
-  for (let after = 0n; after < last;) {
-    const changes = state.changesAfter(after, usageLimits.sliceEntries);
-    for (const change of changes) {
-      if (change.revision > last) break;
-      const { namespace, type } = change.keyRef;
-      add(namespace, kindOf(change), change.encoded.length + bytesPerEntry, type);
+  for (const [shard, names] of Map.groupBy(namespaces, shardOf)) {
+    const { entries, weight } = await sampleShard(state.signed, shard, pause);
+    const sample = await measure(state, entries, weight, pause);
+    for (const name of names) {
+      // The sample can miss a namespace that shares its shard with a far larger one.
+      const first = firstEntries(state.signed, name, usageLimits.firstEntries);
+      const own = sample
+        .filter(({ namespace }) => namespace === name)
+        .concat(await measure(state, first, 1, pause));
+      const values = own.filter(({ kind }) => valueKinds.includes(kind));
+      const factor = state.valueCount(name) / values.reduce((sum, each) => sum + each.weight, 0);
+      for (const each of values) each.weight *= factor;
+      tallies.set(name, tallyOf(own));
     }
-    after = changes.at(-1)?.revision ?? last;
-    await breathe();
-    signal.throwIfAborted();
-  }
-  for (let page = { next: 0, hasMore: true }; page.hasMore;) {
-    const { versions, ...rest } = state.history.page(page.next, usageLimits.historySlice);
-    for (const each of versions) add(each.name.namespace, "history", bytesOf(each));
-    page = rest;
-    await breathe();
-    signal.throwIfAborted();
   }
   return tallies;
 }
 
-/** As `countEntries`. The quota knows the totals of a large folder, and evenly spaced batches show what share of them is deleted paths. */
-export async function countFolderEntries(
+/** Makes these kinds add up to `bytes` over all the tallies. */
+function scaleTo(bytes: number, kinds: readonly Kind[], tallies: readonly Tally[]): void {
+  const figures = tallies.flatMap((tally) => kinds.map((kind) => ({ tally, kind })));
+  const isSampled = figures.some(({ tally, kind }) => tally[kind] > 0);
+  // What is too rare for the sample counts as the usual kind, in equal shares.
+  const weights = figures.map(({ tally, kind }) =>
+    isSampled ? tally[kind] : Number(kind === kinds[0]),
+  );
+  const shares = apportion(bytes, weights);
+  for (const [at, { tally, kind }] of figures.entries()) {
+    tally[kind] = shares[at]!;
+    tally.estimated.add(kind);
+  }
+}
+
+function tallyOf(entries: readonly Measured[]): Tally {
+  const tally = emptyTally();
+  const { liveByType } = tally;
+  for (const { kind, type, bytes, weight } of entries) {
+    tally[kind] += bytes * weight;
+    if (kind === "live") liveByType.set(type, (liveByType.get(type) ?? 0) + bytes * weight);
+  }
+  return tally;
+}
+
+/** Reads each batch once. Entries that have left the store meanwhile are left out. */
+async function measure(
   state: State,
-  clock: Clock,
-  signal: AbortSignal,
-): Promise<Map<string, Tally>> {
-  const usage = state.quota.usage();
-  const stride = Math.floor(footprintOf(usage) / usageLimits.folderSampleBytes);
-  if (stride < 2) return countEntries(state, clock, signal);
-  const sample = emptyTally();
-  const breathe = createYielder(clock);
-  for (const changes of everyNthBatch(state, stride)) {
-    for (const change of changes) sample[kindOf(change)] += change.encoded.length + bytesPerEntry;
-    await breathe();
-    signal.throwIfAborted();
+  entries: readonly EntryLocator[],
+  weight: number,
+  pause: Pause,
+): Promise<Measured[]> {
+  const measured: Measured[] = [];
+  for (const [number, inBatch] of Map.groupBy(entries, (each) => each.batchNumber)) {
+    await pause();
+    const batch = readBatchRecord(state.signed, number);
+    if (batch === undefined) continue;
+    const { namespace, writer, stamp } = batch;
+    for (const { index } of inBatch) {
+      const encoded = batch.entry(index);
+      if (encoded === undefined) continue;
+      const entry = decodeEntry(encoded);
+      const kind = kindOf(entry, { keyRef: keyRefOf(namespace, entry), writer, stamp, encoded });
+      const bytes = encoded.length + bytesPerEntry;
+      measured.push({ namespace, type: entry.type, kind, bytes, weight });
+    }
   }
-  const deletedShare = sample.deletedPaths / Math.max(1, sample.deletedPaths + sample.live);
-  const deletedPaths = Math.round(usage.values * deletedShare);
-  const tally = {
-    ...emptyTally(),
-    live: usage.values - deletedPaths,
-    deletedPaths,
-    deletions: usage.deletions,
-  };
-  return new Map([[scopeNamespace, tally]]);
+  return measured;
 }
 
-/** Yields the live entries of the batches whose numbers are multiples of `stride`. */
-function* everyNthBatch(state: State, stride: number): Generator<Change[]> {
-  const batchOf = ({ revision }: Change): number => Number(revision / revisionOf(1, 0));
-  const last = state.revision();
-  for (let after = 0n; after < last;) {
-    const changes = state.changesAfter(after, usageLimits.sampleSliceEntries);
-    const end = changes.at(-1);
-    if (end === undefined) return;
-    yield changes.filter((change) => batchOf(change) % stride === 0);
-    const next = Math.ceil(batchOf(end) / stride) * stride;
-    after = next === batchOf(end) ? end.revision : revisionOf(next, 0) - 1n;
-  }
-}
-
-function kindOf(change: Change): Kind {
-  const entry = decodeEntry(change.encoded);
+function kindOf(
+  entry: Entry,
+  stored: Pick<LiveEntry, "keyRef" | "writer" | "stamp" | "encoded">,
+): Kind {
   if (entry.body === undefined) return isCollectable(entry) ? "deletions" : "markers";
-  const isDeletedPath = isPathKey(change.keyRef) && versionOf(change).content.kind === "deleted";
+  const isDeletedPath = isPathKey(stored.keyRef) && versionOf(stored).content.kind === "deleted";
   return isDeletedPath ? "deletedPaths" : "live";
-}
-
-function bytesOf({ name, version }: ReplacedVersion): number {
-  const names = Buffer.byteLength(name.namespace + name.key);
-  return 2 * names + (version.body?.length ?? 0) + bytesPerVersion;
 }

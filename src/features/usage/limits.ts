@@ -1,10 +1,11 @@
 export const usageLimits = {
-  /** Entries that are read without a pause. Each can have 256 KiB. */
-  sliceEntries: 64,
-  /** Of a folder's entries, about this many bytes are read, as its quota counts them. */
-  folderSampleBytes: 4 * 2 ** 20,
-  sampleSliceEntries: 8,
-  historySlice: { versionsMax: 256, bytesMax: 2 ** 20 },
+  /** A namespace with more entries is sampled, and so is a history with more versions or bytes. */
+  exactRowsMax: 2_000,
+  exactHistoryBytesMax: 2 * 2 ** 20,
+  /** The size of the sample of a shard or a history. */
+  sampleRows: 512,
+  /** Of a sampled namespace, these are read as well. */
+  firstEntries: 8,
   /** Public namespaces that are listed one by one. Members can create any number of them. */
   namespacesMax: 100,
   /** How long clients wait, since a folder may have millions of files. */

@@ -9,7 +9,8 @@ export function usageRoutes(context: FeatureContext) {
   const counting = new Semaphore(1);
   return [
     defineRoute("GET /v1/usage", {
-      summary: "Measure what takes this node's disk space; reads all stores and lists all folders",
+      summary:
+        "Measure what takes this node's disk space; samples large namespaces and lists all folders",
       response: { as: "json", schema: Usage },
       handle: async ({ signal }) =>
         jsonReply(await counting.run(() => reportUsage(context, signal), signal)),

@@ -8,6 +8,7 @@ const Advice = Type.Union([Type.String(), Type.Null()], {
 const Part = Type.Object({
   name: Type.String({ description: "such as live data, deletions, history or cache" }),
   bytes: Count,
+  estimated: Type.Optional(Type.Boolean({ description: "true if its size comes from a sample" })),
   place: Type.Enum(["data", "folder", "lending"], {
     description: "the data directory, a synchronized folder, or the folder of lend --folder",
   }),

@@ -1,5 +1,6 @@
 /** The stores: that of the public namespaces, and those of the private namespaces and folders. */
 import { join } from "node:path";
+import { createYielder } from "../../core/concurrency.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import { systemNamespaces } from "../../core/ids.ts";
 import type { Store } from "../../core/ports.ts";
@@ -10,10 +11,10 @@ import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import type { State } from "../../state/state.ts";
 import type { Usage } from "../../state/usage.ts";
-import { isFolder } from "../folders/folders.ts";
 import { frozenName } from "../namespace-resolver.ts";
 import { advice } from "./advice.ts";
-import { countEntries, countFolderEntries, emptyTally, type Tally } from "./count-entries.ts";
+import { countEntries, emptyTally, type Kind, type Tally } from "./count-entries.ts";
+import { addHistory } from "./count-history.ts";
 import { usageLimits } from "./limits.ts";
 import { privateAdvice, publicAdvice } from "./live-advice.ts";
 import { group, part, scaleToFit, sumOf } from "./parts.ts";
@@ -26,8 +27,13 @@ export async function publicGroups(survey: Survey): Promise<Group[]> {
   const tallies = [...(await talliesOf(survey, state, "the public namespaces"))];
   const bytesOf = ({ live, deletions, markers, deletedPaths, history }: Tally): number =>
     live + deletions + markers + deletedPaths + history;
-  const sum = (some: typeof tallies): number =>
-    some.reduce((all, [, one]) => all + bytesOf(one), 0);
+  const together = (title: string, some: typeof tallies): Part => ({
+    ...part(
+      title,
+      some.reduce((all, [, one]) => all + bytesOf(one), 0),
+    ),
+    ...(some.some(([, { estimated }]) => estimated.size > 0) && { estimated: true }),
+  });
   const system = tallies.filter(([name]) => systemNamespaces.includes(name));
   const others = tallies
     .filter(([name]) => !systemNamespaces.includes(name))
@@ -36,8 +42,8 @@ export async function publicGroups(survey: Survey): Promise<Group[]> {
     return { name, parts: entryParts(survey, name, tally, publicAdvice(name, tally)) };
   });
   const own = [
-    part("members, shares and access rules", sum(system)),
-    part("smaller namespaces", sum(others.slice(usageLimits.namespacesMax))),
+    together("members, shares and access rules", system),
+    together("smaller namespaces", others.slice(usageLimits.namespacesMax)),
   ];
   const all = [...own, ...listed.flatMap(({ parts }) => parts)];
   const diskBytes = await meter.measure(paths.store);
@@ -91,8 +97,7 @@ export async function scopeStore(
   const warn = shrinkWarning(survey, store);
   const { quota } = state;
   const quotas = entryQuotas("quota", quota.usage(), quota.stateBytes, quota.footprintBytes.state);
-  const count = isFolder(policy) ? countFolderEntries : countEntries;
-  const tally = (await talliesOf(survey, state, name, count)).get(scopeNamespace) ?? emptyTally();
+  const tally = (await talliesOf(survey, state, name)).get(scopeNamespace) ?? emptyTally();
   const estimates = entryParts(survey, name, tally, liveAdvice(tally));
   const diskBytes = await survey.meter.measure(join(survey.paths.scopes, held.id));
   const parts = estimates.map(scaleToFit(estimates, diskBytes));
@@ -110,14 +115,16 @@ export async function privateGroup(survey: Survey, held: HeldScope, policy: Poli
 }
 
 /** A store that is damaged, or is purged meanwhile, still counts with its size. */
-async function talliesOf(
-  { clock, meter, signal }: Survey,
-  state: State,
-  name: string,
-  count = countEntries,
-) {
+async function talliesOf({ clock, meter, signal }: Survey, state: State, name: string) {
+  const breathe = createYielder(clock);
+  const pause = async (): Promise<void> => {
+    await breathe();
+    signal.throwIfAborted();
+  };
   try {
-    return await count(state, clock, signal);
+    const tallies = await countEntries(state, pause);
+    await addHistory(tallies, state, pause);
+    return tallies;
   } catch (error) {
     signal.throwIfAborted();
     meter.problems.push(`the entries of ${name}: ${toCoterieError(error).message}`);
@@ -126,12 +133,16 @@ async function talliesOf(
 }
 
 function entryParts(survey: Survey, name: string, tally: Tally, liveAdvice: string | null): Part[] {
+  const partOf = (title: string, kind: Kind, remedy: string | null): Part => ({
+    ...part(title, tally[kind], remedy),
+    ...(tally.estimated.has(kind) && { estimated: true }),
+  });
   return [
-    part("live data", tally.live, liveAdvice),
-    part("deletions", tally.deletions, advice.deletions(survey.config().state.gracePeriodDays)),
-    part("deletion markers", tally.markers, advice.markers),
-    part("deleted paths", tally.deletedPaths, advice.deletedPaths(name)),
-    part("history", tally.history, advice.stateHistory),
+    partOf("live data", "live", liveAdvice),
+    partOf("deletions", "deletions", advice.deletions(survey.config().state.gracePeriodDays)),
+    partOf("deletion markers", "markers", advice.markers),
+    partOf("deleted paths", "deletedPaths", advice.deletedPaths(name)),
+    partOf("history", "history", advice.stateHistory),
   ];
 }
 

@@ -24,6 +24,10 @@ export function groupTitle({ kind, name, bytes }: Group): string {
   return `${kindTitles[kind]}${name === null ? "" : ` ${name}`}: ${humanBytes(bytes)}`;
 }
 
+export function partTitle({ name, estimated }: Part): string {
+  return estimated ? `${name} (estimated)` : name;
+}
+
 export function totalText({ totalBytes, places }: Usage): string {
   const shown = [
     `${humanBytes(places.data)} in the data directory`,

@@ -7,6 +7,7 @@ import { usageLimits } from "../../usage/limits.ts";
 import type { Group } from "../../usage/schema.ts";
 import {
   groupTitle,
+  partTitle,
   placeNames,
   quotaText,
   totalText,
@@ -55,10 +56,10 @@ function Report({ countAgain }: { readonly countAgain: () => void }): JSX.Elemen
 }
 
 function groupSection(group: Group, index: number): JSX.Element {
-  const parts = group.parts.map(({ name, bytes, place, advice }) => (
-    <Row key={name} title={name} detail={advice}>
-      <small>{placeNames[place]}</small>
-      <span class="number size">{humanBytes(bytes)}</span>
+  const parts = group.parts.map((part) => (
+    <Row key={part.name} title={partTitle(part)} detail={part.advice}>
+      <small>{placeNames[part.place]}</small>
+      <span class="number size">{humanBytes(part.bytes)}</span>
     </Row>
   ));
   const quotas = group.quotas.map((quota) => (
