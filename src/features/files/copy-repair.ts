@@ -1,7 +1,7 @@
 /**
- * Fetches the blocks that this node's shares and pins have lost. It looks for them after a start,
- * and whenever a read has found damage. A damaged copy stays marked as complete, so that its other
- * files stay readable and are not collected: they may exist nowhere else.
+ * Fetches the blocks that this node's shares and pins have lost. It looks for them after a start
+ * without a pack seal, and whenever a read has found damage. A damaged copy stays marked as complete,
+ * so that its other files stay readable and are not collected: they may exist nowhere else.
  */
 import type { CID } from "multiformats/cid";
 import { createYielder } from "../../core/concurrency.ts";
@@ -19,6 +19,8 @@ type CopyRepairDeps = Pick<
 > & {
   readonly blocks: BlockStore;
   readonly catalog: Pick<ShareCatalog, "get" | "named">;
+  /** See `readPackSeal`. */
+  readonly sealedWholeAt?: number | undefined;
 };
 
 export type DamagedCopy = { readonly name: string; readonly repair: "pending" | "failed" };
@@ -29,11 +31,14 @@ export class CopyRepair {
   readonly #damaged = new Map<string, DamagedCopy["repair"]>();
   /** The block store's count of damaged blocks when the last search began. */
   #searchedAt: number | undefined;
+  /** When all copies were last walked, in Unix ms. */
+  #walkedAt: number | undefined;
   #cancelRound: (() => void) | undefined;
   #round: Promise<void> | undefined;
 
   constructor(deps: CopyRepairDeps) {
     this.#deps = deps;
+    this.#walkedAt = deps.sealedWholeAt;
   }
 
   start(): void {
@@ -51,6 +56,16 @@ export class CopyRepair {
         name: this.#deps.catalog.get(root)?.name ?? this.#deps.held.namesOf(root)[0] ?? root,
         repair,
       }));
+  }
+
+  get isSearchDue(): boolean {
+    return this.#searchedAt !== this.#deps.blocks.damagedBlocks;
+  }
+
+  /** When all copies were found whole, in Unix ms. Undefined if one is damaged, or a block has been since the start. */
+  get wholeAt(): number | undefined {
+    const isUndamaged = this.#deps.blocks.damagedBlocks === 0 && this.#damaged.size === 0;
+    return isUndamaged ? this.#walkedAt : undefined;
   }
 
   has(root: string): boolean {
@@ -82,10 +97,10 @@ export class CopyRepair {
   }
 
   async #run(): Promise<void> {
-    const { blocks, log } = this.#deps;
+    const { log } = this.#deps;
     const { signal } = this.#stopped;
     try {
-      if (this.#searchedAt !== blocks.damagedBlocks) await this.#search(signal);
+      if (this.isSearchDue) await this.#search(signal);
       for (const root of Array.from(this.#damaged.keys())) await this.#repair(root, signal);
     } catch (error) {
       const { code, message: reason } = toCoterieError(error);
@@ -96,16 +111,19 @@ export class CopyRepair {
   async #search(signal: AbortSignal): Promise<void> {
     const { blocks, clock } = this.#deps;
     const { damagedBlocks } = blocks;
+    const { wholeAt } = this;
     const breathe = createYielder(clock);
     for (const { cid, complete } of Array.from(blocks.roots())) {
       await breathe();
       signal.throwIfAborted();
       if (!this.#shouldBeWhole(cid)) continue;
+      if (complete && wholeAt !== undefined) continue;
       if (!complete || !(await isWholeOnDisk(this.#deps, cid, signal))) this.add(cid);
     }
     // A fetch skips the blocks that the index lists, so it must first drop all that are lost.
     if (this.#damaged.size > 0) await blocks.verifySuspects(signal);
     this.#searchedAt = damagedBlocks;
+    this.#walkedAt = wholeAt ?? clock.wallMs();
   }
 
   async #repair(root: string, signal: AbortSignal): Promise<void> {

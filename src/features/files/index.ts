@@ -37,6 +37,7 @@ import { Handover } from "./handover.ts";
 import { HeldVersions } from "./held-versions.ts";
 import { type ShareSites, shareSites } from "./http/sites.ts";
 import { LocalCopies } from "./local-copies.ts";
+import { readPackSeal, writePackSeal } from "./pack-seal.ts";
 import { PinFetcher } from "./pins/pin-fetcher.ts";
 import { openPinFile, pinFileName } from "./pins/pin-file.ts";
 import { PinNames } from "./pins/pin-names.ts";
@@ -144,6 +145,7 @@ async function startFiles(
   const { identity, machine, members, clock, log, paths } = context;
   const settings = () => context.config().files;
   const pinFile = await openPinFile(paths.pins);
+  const sealedWholeAt = readPackSeal(context);
   const blocks = await BlockStore.open({
     ...context,
     folder: paths.blocks,
@@ -204,7 +206,7 @@ async function startFiles(
   const rounds = [handovers, pinFetches, namings];
   const onScanned = (): void => void Promise.all(rounds.map((each) => each.run()));
   const replicator = new Replicator({ ...deps, concurrent, onScanned });
-  const repair = new CopyRepair({ ...deps, concurrent });
+  const repair = new CopyRepair({ ...deps, concurrent, sealedWholeAt });
   const onDamaged = repair.add.bind(repair);
   const data = new ShareData({ ...deps, replicator, onDamaged }, () =>
     context.node.durability.onChange(),
@@ -273,6 +275,7 @@ async function startFiles(
       const parts = [proof, reads, ...rounds, hasher, replicator, announcer, repair];
       await Promise.all(parts.map((part) => part.stop()));
       await blocks.close();
+      if (repair.wholeAt !== undefined) writePackSeal(context, repair.wholeAt);
     },
   };
 }

@@ -59,6 +59,8 @@ export const fileLimits = {
   /** Approximate delay after a change until the replicator checks the shares, and the interval without changes. */
   replicatorDelayMs: 1_000,
   replicatorIntervalMs: 15_000,
+  /** With daily starts, the shares are searched for lost blocks within a week. */
+  packSealValidMs: 6 * 86_400_000,
   /** Time until a failed share is fetched again, which doubles each time. */
   replicatorBackoffMs: 5_000,
   replicatorBackoffMsMax: 300_000,
