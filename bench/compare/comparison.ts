@@ -27,6 +27,8 @@ export type Comparison = {
   readonly rows: readonly Row[];
   readonly ours: Measure;
   readonly theirs: Measure;
+  /** Runs Coterie's side on another build, for `--release`. */
+  readonly onBuild?: (build: string) => Measure;
 };
 
 export const lastRelease = "6784030";

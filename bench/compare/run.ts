@@ -1,4 +1,4 @@
-/** `npm run bench -- compare [NAME...] [--runs 5]`: Coterie beside real peers, as medians of alternating runs. Needs Linux. */
+/** `npm run bench -- compare [NAME...] [--runs 5] [--release COMMIT]`: Coterie beside real peers, as medians of alternating runs. Needs Linux. */
 import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { median } from "../../src/core/percentile.ts";
@@ -20,19 +20,21 @@ import { serveDirectory } from "./serve-directory.ts";
 import { serve } from "./serve.ts";
 import { status } from "./status.ts";
 import { compareTree, treeOptions } from "./tree/run.ts";
-import { copies, writes } from "./writes.ts";
+import { copies, slowFlushes, writes } from "./writes.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     runs: { type: "string", default: "5" },
     node: { type: "string", default: process.execPath },
+    release: { type: "string" },
     ...treeOptions,
   },
 });
 const byDefault = [writes, copies, spread, file, status, idle, testnet, ...folders];
 const all = [
   ...byDefault,
+  slowFlushes,
   ...growth,
   largeStore("keys", 100_000),
   largeStore("million", 1_000_000),
@@ -58,6 +60,7 @@ function printResult(
   peer: string,
   ours: number,
   theirs: number,
+  released: number | undefined,
 ): void {
   const ratio = ours / theirs;
   const figure = (value: number): string => `${number(value)}${unit === "/s" ? "" : " "}${unit}`;
@@ -65,6 +68,10 @@ function printResult(
     bound === undefined
       ? ""
       : `${bound}: ${(unit.endsWith("/s") ? ratio >= bound : ratio <= bound) ? "met" : "missed"}`;
+  const releaseCells =
+    released === undefined
+      ? []
+      : [figure(released), (released / theirs).toFixed(2), (ours / released).toFixed(2)];
   printRow(
     what,
     figure(ours),
@@ -72,10 +79,19 @@ function printResult(
     ratio.toFixed(2),
     verdict(required),
     verdict(goal),
+    ...releaseCells,
   );
 }
 
-async function compare({ name, peer, needs, rows, ours, theirs }: Comparison): Promise<void> {
+async function compare({
+  name,
+  peer,
+  needs,
+  rows,
+  ours,
+  theirs,
+  onBuild,
+}: Comparison): Promise<void> {
   if (needs !== undefined && spawnSync(needs[0], ["--version"]).error !== undefined) {
     process.stderr.write(
       `${name}: not run without ${needs[0]}; install it: apt install ${needs[1]}\n`,
@@ -84,22 +100,29 @@ async function compare({ name, peer, needs, rows, ours, theirs }: Comparison): P
     return;
   }
   const runs: (readonly number[])[][] = [];
-  while (runs.length < Number(values.runs)) runs.push([await runOnce(ours), await runOnce(theirs)]);
+  const released =
+    values.release === undefined ? undefined : onBuild?.(buildRelease(values.release));
+  while (runs.length < Number(values.runs)) {
+    const run = [await runOnce(ours), await runOnce(theirs)];
+    if (released !== undefined) run.push(await runOnce(released));
+    runs.push(run);
+  }
   for (const [index, row] of rows.entries()) {
     const medianOf = (side: number): number => median(runs.map((run) => run[side]![index]!));
-    printResult(row, peer, medianOf(0), medianOf(1));
+    printResult(row, peer, medianOf(0), medianOf(1), released && medianOf(2));
   }
 }
 
 if (chosen.length < positionals.length || !(Number(values.runs) >= 1)) {
   process.stderr.write(
-    `usage: npm run bench -- compare [${all.map(({ name }) => name).join(" | ")}]... [--runs N] [--node PATH] [--tree DIR]\n`,
+    `usage: npm run bench -- compare [${all.map(({ name }) => name).join(" | ")}]... [--runs N] [--release COMMIT] [--node PATH] [--tree DIR]\n`,
   );
   process.exit(2);
 }
 // while the registry is in reach
 for (const release of ["94175fe", lastRelease, replication.peer])
   if (chosen.some(({ peer }) => peer === release)) buildRelease(release);
+if (values.release !== undefined) buildRelease(values.release);
 const { tree, systems } = values;
 for (const release of tree === undefined ? [] : recordedReleases())
   if (systems.includes(release)) buildRelease(release);
@@ -107,7 +130,10 @@ const code = withOwnLoopback();
 if (code !== undefined) process.exit(code);
 printLoad("before");
 if (tree === undefined) {
-  printRow("Work", "Coterie", "Peer", "Ratio", "Required", "Goal");
-  printRow(...Array<string>(6).fill("---"));
+  const columns = ["Work", "Coterie", "Peer", "Ratio", "Required", "Goal"];
+  if (values.release !== undefined)
+    columns.push(values.release, "Its ratio", `Coterie ÷ ${values.release}`);
+  printRow(...columns);
+  printRow(...columns.map(() => "---"));
   for (const comparison of chosen) await compare(comparison);
 } else await compareTree({ ...values, tree });

@@ -1,6 +1,7 @@
 /** Three daemons beside three etcd members: random keys of 16 bytes, values of 64, and a watcher on another node. */
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
 import { connected, joining } from "../../test/support/daemon-pair.ts";
 import {
@@ -11,7 +12,7 @@ import {
 } from "../../test/support/daemon-process.ts";
 import { rssMiBOf } from "../process-usage.ts";
 import { timed, times } from "../speed/runs.ts";
-import { type Comparison, startProgram } from "./comparison.ts";
+import { type Comparison, type Measure, startProgram } from "./comparison.ts";
 import { base64, etcdAt, etcdLeader, etcdMembers, etcdWords } from "./etcd.ts";
 import { call, countKeys, open, type Seen } from "./http.ts";
 
@@ -23,6 +24,8 @@ export type Cluster = {
   putOnTwoDisks(key: string): Promise<unknown>;
   putAll(keys: readonly string[]): Promise<unknown>;
   get(key: string): Promise<unknown>;
+  /** Prints the author's counters, which show whether its puts on two disks fell back to audits. */
+  printDeposits?(): Promise<void>;
 };
 
 export const value = "v".repeat(64);
@@ -60,8 +63,19 @@ async function measure({ pid, seen, put, putAll, get }: Cluster): Promise<number
   const concurrent = await rateOf(() =>
     Promise.all(Array.from({ length: 64 }, () => putInTurn(200))),
   );
-  const bulk = await rateOf(() => times(300, () => putAll(Array.from({ length: 100 }, nextKey))));
-  return [median(putsMs), meanMs, seenMs, readMs, concurrent, bulk, rssMiBOf(pid)];
+  const batches: string[][] = [];
+  const putBatch = (): Promise<unknown> => {
+    const keys = Array.from({ length: 100 }, nextKey);
+    batches.push(keys);
+    return putAll(keys);
+  };
+  const bulk = await rateOf(() => times(300, putBatch));
+  const rssMiB = rssMiBOf(pid);
+  // The gets follow at once, so they meet any work that the writes have postponed.
+  const keys = batches.flatMap((batch) => batch.slice(0, 15));
+  const getsMs = await timed(() => times(keys.length, (index) => get(keys[index]!)));
+  const gets = (keys.length * 1_000) / getsMs;
+  return [median(putsMs), meanMs, seenMs, readMs, concurrent, bulk, gets, rssMiB];
 }
 
 export async function threeDaemons(
@@ -87,6 +101,11 @@ export async function threeDaemons(
     put: (key) => putTo(socketPath, key),
     putOnTwoDisks: (key) => putTo(socketPath, `${key}?copies=1`),
     get: (key) => call({ socketPath }, `GET /v1/kv/default/${key}`),
+    printDeposits: async () => {
+      const lines = (await call({ socketPath }, "GET /v1/metrics")).split("\n");
+      for (const line of lines)
+        if (line.startsWith("coterie_durability_deposit")) process.stderr.write(`${line}\n`);
+    },
     putAll: (keys) =>
       call(
         { socketPath },
@@ -96,51 +115,103 @@ export async function threeDaemons(
   };
 }
 
+/** Both sides do the same work, and run through the same command. */
+function besideEtcd(
+  work: (cluster: Cluster) => Promise<number[]>,
+  through: string[] = [],
+): Omit<Comparison, "name" | "rows"> {
+  const onBuild =
+    (build: string): Measure =>
+    async (folder, stack) =>
+      work(await threeDaemons(folder, stack, through, build));
+  return {
+    peer: "etcd",
+    needs: ["etcd", "etcd-server"],
+    ours: onBuild(root),
+    onBuild,
+    theirs: async (folder, stack) => work(await threeEtcds(folder, stack, through)),
+  };
+}
+
 export const writes: Comparison = {
   name: "writes",
-  peer: "etcd",
-  needs: ["etcd", "etcd-server"],
   rows: [
     { what: "One durable put after another", unit: "ms", required: 1, goal: 0.6 },
     { what: "The same, by the mean", unit: "ms", required: 1.5, goal: 1 },
     { what: "A put until the remote watcher has it", unit: "ms", required: 2.5, goal: 1.7 },
     { what: "A put, then a get", unit: "ms" },
-    { what: "Puts, 64 in flight", unit: "/s", required: 0.9, goal: 1.5 },
-    { what: "Entries in requests of 100", unit: "/s", required: 0.58, goal: 1.5 },
+    { what: "Puts, 64 in flight", unit: "/s", goal: 1.3 },
+    { what: "Entries in requests of 100", unit: "/s", required: 0.75, goal: 1 },
+    { what: "One get after another, after those", unit: "/s" },
     { what: "RSS after that load", unit: "MiB", required: 2.5, goal: 1.5 },
   ],
-  ours: async (folder, stack) => measure(await threeDaemons(folder, stack)),
-  theirs: async (folder, stack) => measure(await threeEtcds(folder, stack)),
+  ...besideEtcd(measure),
 };
 
-async function measureCopies({ put, putOnTwoDisks }: Cluster): Promise<number[]> {
+async function measureCopies({ put, putOnTwoDisks, printDeposits }: Cluster): Promise<number[]> {
   const medianMs = async (write: Cluster["put"]): Promise<number> => {
     await times(500, () => write(randomKey())); // warm-up
     return median(await times(1_000, () => write(randomKey())));
   };
   const localMs = await medianMs(put);
   const copiedMs = await medianMs(putOnTwoDisks);
+  const isolatedMs: number[] = [];
+  while (isolatedMs.length < 25) {
+    await sleep(150); // The previous put has reached every node by then.
+    isolatedMs.push(await timed(() => putOnTwoDisks(randomKey())));
+  }
   const putInTurn = (): Promise<unknown> => times(50, () => putOnTwoDisks(randomKey()));
   const crowdMs = await timed(() => Promise.all(Array.from({ length: 64 }, putInTurn)));
-  return [localMs, copiedMs, (64 * 50 * 1_000) / crowdMs];
+  await printDeposits?.();
+  return [localMs, copiedMs, median(isolatedMs), (64 * 50 * 1_000) / crowdMs];
 }
 
 /** Every put of etcd is on two disks when it returns. */
 export const copies: Comparison = {
   name: "copies",
-  peer: "etcd",
-  needs: ["etcd", "etcd-server"],
   rows: [
     { what: "A put on the local disk", unit: "ms", required: 1, goal: 0.6 },
-    { what: "A put on two disks (`--copies 1`)", unit: "ms", required: 5, goal: 1 },
-    { what: "Puts on two disks, 64 in flight", unit: "/s" },
+    { what: "A put on two disks (`--copies 1`)", unit: "ms", required: 1.5, goal: 0.9 },
+    { what: "An isolated put on two disks", unit: "ms" },
+    { what: "Puts on two disks, 64 in flight", unit: "/s", required: 0.8, goal: 1.1 },
   ],
-  ours: async (folder, stack) => measureCopies(await threeDaemons(folder, stack)),
-  theirs: async (folder, stack) => measureCopies(await threeEtcds(folder, stack)),
+  ...besideEtcd(measureCopies),
 };
 
-async function threeEtcds(folder: string, stack: AsyncDisposableStack): Promise<Cluster> {
-  const members = etcdMembers.map((index) => startProgram(stack, "etcd", etcdWords(folder, index)));
+/** Go programs ignore `LD_PRELOAD`. With `--daemonize`, the program keeps the process id that is killed at the end. */
+const withSlowFlushes = [
+  "strace",
+  "--daemonize",
+  "--follow-forks",
+  "--seccomp-bpf",
+  "--output=/dev/null",
+  "--trace=fdatasync,fsync",
+  "--inject=fdatasync,fsync:delay_exit=20ms",
+];
+
+async function measureSlowCopies({ putOnTwoDisks, printDeposits }: Cluster): Promise<number[]> {
+  await times(20, () => putOnTwoDisks(randomKey())); // warm-up
+  const putsMs = await times(60, () => putOnTwoDisks(randomKey()));
+  await printDeposits?.();
+  return [median(putsMs)];
+}
+
+/** Each flush takes 20 ms longer, as on a laptop. This comparison also needs `strace`. */
+export const slowFlushes: Comparison = {
+  name: "slow-flushes",
+  rows: [{ what: "A put on two disks, with flushes of 20 ms", unit: "ms" }],
+  ...besideEtcd(measureSlowCopies, withSlowFlushes),
+};
+
+async function threeEtcds(
+  folder: string,
+  stack: AsyncDisposableStack,
+  through: string[],
+): Promise<Cluster> {
+  const [program, ...words] = [...through, "etcd"];
+  const members = etcdMembers.map((index) =>
+    startProgram(stack, program, [...words, ...etcdWords(folder, index)]),
+  );
   await until("etcd has a leader", async () => (await etcdLeader()) >= 0);
   const leader = await etcdLeader(); // where etcd is fastest
   const everything = JSON.stringify({
