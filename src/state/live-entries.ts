@@ -225,7 +225,7 @@ export function compareWithLive(
   return "unrelated";
 }
 
-function versionedOf({ encoded, writer, stamp, hash }: LiveEntry): VersionedEntry {
+export function versionedOf({ encoded, writer, stamp, hash }: LiveEntry): VersionedEntry {
   return { entry: decodeEntry(encoded), writer, stamp, hash };
 }
 

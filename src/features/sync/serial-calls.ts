@@ -1,6 +1,6 @@
 /**
- * Carries the questions of writes that wait for copies. Opening a channel costs more than such a
- * question, so these calls follow one another on a channel that stays open for a moment.
+ * Carries the requests of writes that wait for copies. Opening a channel costs more than such a
+ * request, so these calls follow one another on a channel that stays open for a moment.
  */
 import { raceSignal, withDeadline } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
@@ -13,43 +13,31 @@ import {
   callLimits,
   nextMessage,
 } from "../member-calls.ts";
-import { runsVersionBefore } from "../../membership/versions.ts";
 
-const purpose = "/coterie/confirm/1.0.0";
-const since = "0.4.0";
 /** The server waits longer, so it does not close a channel that is about to be used. */
 const idleMs = 5_000;
 
 type OpenChannel = { readonly channel: BulkChannel; readonly read: () => Promise<Uint8Array> };
 
-export class ConfirmCalls implements MemberCalls {
+export class SerialCalls implements MemberCalls {
   readonly #context: CallContext;
-  readonly #audits: MemberCalls;
+  readonly #purpose: string;
   readonly #idle = new Map<PeerId, OpenChannel & { readonly cancelClose: () => void }>();
 
-  /** Members without this protocol answer the same questions through `audits`. */
-  constructor(context: CallContext, audits: MemberCalls) {
+  constructor(context: CallContext, purpose: string) {
     this.#context = context;
-    this.#audits = audits;
+    this.#purpose = purpose;
   }
 
-  async call(peer: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    const { clock, members } = this.#context;
-    if (runsVersionBefore(members, peer, since)) return this.#audits.call(peer, request, signal);
-    try {
-      return await withDeadline(clock, callLimits.callMsMax, signal, (inTime) =>
-        this.#exchange(peer, request, inTime),
-      );
-    } catch (error) {
-      const { code } = toCoterieError(error);
-      if (code !== "REFUSED" && code !== "OVERLOADED") throw error;
-      return this.#audits.call(peer, request, signal);
-    }
+  call(peer: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    return withDeadline(this.#context.clock, callLimits.callMsMax, signal, (inTime) =>
+      this.#exchange(peer, request, inTime),
+    );
   }
 
   serve(handler: MemberCalls["call"]): () => void {
     const stopped = new AbortController();
-    const stopAccepting = this.#context.net.bulk.on(purpose, {
+    const stopAccepting = this.#context.net.bulk.on(this.#purpose, {
       channelsMax: callLimits.servedMax,
       channelsPerPeerMax: callLimits.callsPerPeerMax,
       handle: (channel) => void this.#respond(withReader(channel), handler, stopped.signal),
@@ -77,7 +65,7 @@ export class ConfirmCalls implements MemberCalls {
   }
 
   async #open(peer: PeerId, signal: AbortSignal): Promise<OpenChannel> {
-    const channel = await this.#context.net.bulk.open(peer, purpose, signal, "libp2p");
+    const channel = await this.#context.net.bulk.open(peer, this.#purpose, signal, "libp2p");
     channel.onClose(() => {
       if (this.#idle.get(peer)?.channel === channel) this.#takeIdle(peer);
     });
@@ -106,7 +94,6 @@ export class ConfirmCalls implements MemberCalls {
       const cancel = clock.after(idleMs + callLimits.callMsMax, late);
       try {
         const request = await read();
-        await clock.sleep(0); // Gossip that came with the question is applied first.
         stopped.throwIfAborted();
         await channel.write(
           encodeFrame(await handler(channel.peer, request, stopped), callFraming),
