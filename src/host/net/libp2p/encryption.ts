@@ -18,6 +18,7 @@ import { hostOfConnection } from "../addresses.ts";
 import type { HandshakeMode } from "../types.ts";
 import { passGate } from "./gate.ts";
 import { noiseCrypto } from "./noise-crypto.ts";
+import { patchNoiseMessages } from "./patches/noise-messages.ts";
 
 /** The error of a dial to a peer with another secret. `dialError` recognizes it by its text, since libp2p keeps only that. */
 export const handshakeRefusedMessage =
@@ -73,6 +74,7 @@ function encrypterOf(handshake: Handshake, { metrics, gate }: EncrypterDeps): En
     stream: MessageStream,
     signal?: AbortSignal,
   ): Promise<SecuredConnection> => {
+    patchNoiseMessages(secured.connection);
     if (!handshake.isDowngrade?.(secured)) return passGate(gate, secured, hostOf(stream), signal);
     // the peer is not at fault, so it is not banned
     metrics.count("net.handshakes_downgraded");

@@ -31,6 +31,8 @@ const reviewed = [
   ["responding-upgrader.ts", "libp2p", "upgrader.js", "6b30d30ffc8e"],
   ["tcp.ts", "@libp2p/tcp", "tcp.js", "ba287da9bcab"],
   ["tcp.ts", "@libp2p/tcp", "listener.js", "9025b07e44ff"],
+  ["noise-messages.ts", "@libp2p/noise", "utils.js", "202c6ccd163e"],
+  ["noise-messages.ts", "@libp2p/utils", "length-prefixed-decoder.js", "c608cbb3c4d8"],
 ] as const;
 
 test.each(reviewed)("%s was written for this %s/%s", (_patch, library, file, expected) => {
