@@ -107,7 +107,7 @@ function* registerRows(
 
 /** Returns the value of a register's live entry, unless it is deleted or its lifetime has ended. */
 export function currentRecord(state: State, live: Change): RegisterRecord | undefined {
-  const entry = decodeEntry(live.encoded);
+  const entry = live.decoded ?? decodeEntry(live.encoded);
   const record = recordOf(entry.key, entry, live);
   const expiresAt = deadlineOf(live.keyRef.namespace, entry, live.stamp);
   if (record === undefined || expiresAt === undefined) return record;

@@ -6,7 +6,7 @@
 import { BoundedQueue } from "../core/bounded-queue.ts";
 import type { Clock, StoreReader } from "../core/ports.ts";
 import { BatchRecord, lastBatchNumber, readLiveIndexes, type SkippedNumbers } from "./batch-log.ts";
-import { decodeEntry } from "./entry.ts";
+import { decodeEntry, type Entry } from "./entry.ts";
 import { type LiveEntry, revisionOf } from "./live-entries.ts";
 import type { State } from "./state.ts";
 import { batchNumberOf, batchRecordKey, keyRefOf, tables } from "./tables.ts";
@@ -17,6 +17,7 @@ export function lastRevision(store: StoreReader): bigint {
 }
 
 const lastRevisionOf = (batchNumber: number): bigint => revisionOf(batchNumber + 1, 0) - 1n;
+const batchOf = (revision: bigint): number => Number(revision >> 7n);
 
 /** True if a reader can have this revision only from batches that a power failure undid. */
 export function isSkipped(revision: bigint, { from, to }: SkippedNumbers): boolean {
@@ -27,7 +28,10 @@ export function isSkipped(revision: bigint, { from, to }: SkippedNumbers): boole
 export type Change = Pick<
   LiveEntry,
   "revision" | "keyRef" | "writer" | "stamp" | "index" | "range" | "encoded"
->;
+> & {
+  /** @internal The feed has to decode each entry, which spares its readers that work. */
+  readonly decoded?: Entry;
+};
 
 /** Returns at most `limit` changes after revision `after`, in order. A key with several live entries can occur repeatedly. */
 export function changesAfter(store: StoreReader, after: bigint, limit: number): Change[] {
@@ -39,16 +43,30 @@ export function changesAfter(store: StoreReader, after: bigint, limit: number): 
     const { namespace, writer, stamp } = batch;
     for (const index of readLiveIndexes(store, number, batch.present)) {
       const revision = revisionOf(number, index);
-      const encoded = batch.entry(index);
-      if (revision <= after || encoded === undefined) continue;
+      if (revision <= after) continue;
       if (changes.length >= limit) return changes;
+      const encoded = batch.entry(index);
+      if (encoded === undefined) continue;
       const entry = decodeEntry(encoded);
       const { range } = entry;
       const keyRef = keyRefOf(namespace, entry);
-      changes.push({ revision, keyRef, writer, stamp, index, range, encoded });
+      changes.push({ revision, keyRef, writer, stamp, index, range, encoded, decoded: entry });
     }
   }
   return changes;
+}
+
+/**
+ * Yields the batches with revisions over `after` as they are stored, including any superseded entries, and the revision at the end of each.
+ * @internal
+ */
+export function* bundlesAfter(
+  store: StoreReader,
+  after: bigint,
+): Generator<{ readonly bundle: Uint8Array; readonly end: bigint }> {
+  const from = batchRecordKey(batchOf(after + 1n));
+  for (const { key, value } of store.range({ from, to: Uint8Array.of(tables.batches + 1) }))
+    yield { bundle: value, end: lastRevisionOf(batchNumberOf(key)) };
 }
 
 /** A stored batch with only its live entries. A superseded one would live again in a copy, if its deletion has been collected. */
@@ -105,6 +123,8 @@ export async function* followChanges(
       const page = state.changesAfter(last, limit);
       yield page;
       last = page.at(-1)?.revision ?? last;
+      // A short page has exhausted its last batch, which need not be read again.
+      if (page.length > 0 && page.length < limit) last = lastRevisionOf(batchOf(last));
       if (page.length < limit) await changed.take(signal);
       else await clock.sleep(0, signal);
     }

@@ -25,6 +25,13 @@ export function lifetimeOf(entry: Entry): number | undefined {
   return new BinaryReader(fields.subarray(2)).u48();
 }
 
+/** Returns false only if no entry in the bundle has a lifetime. It looks for the field's first two bytes, and decodes nothing. */
+export function mayHaveLifetime(bundle: Uint8Array): boolean {
+  for (let at = bundle.indexOf(field); at >= 0; at = bundle.indexOf(field, at + 1))
+    if (bundle[at + 1] === fieldBytes) return true;
+  return false;
+}
+
 export function extendLifetime(entry: Entry, byMs: number): Entry {
   const lifetimeMs = lifetimeOf(entry);
   if (lifetimeMs === undefined || entry.body === undefined || byMs <= 0) return entry;

@@ -110,6 +110,7 @@ export class Quota {
     const [own, all] = [this.usage(author), this.usage()];
     const valuesProblem = this.#valuesProblem(own, all, 0);
     const accepted = this.#accepted;
+    const { footprintBytes } = this;
     let added: Usage = { values: 0, deletions: 0 };
     return (entry, removes) => {
       // A checkpoint is smaller than the items that it replaces.
@@ -119,7 +120,7 @@ export class Quota {
       addToUsage(next, encodeEntry(entry).length, kind === "deletions");
       const problem =
         (kind === "values" ? valuesProblem : undefined) ??
-        this.#footprintProblem(own, all, footprintOf(next));
+        this.#footprintProblem(own, all, footprintOf(next), footprintBytes);
       const isAccepted = own[kind] + next[kind] < accepted[kind];
       if (problem !== undefined && !(isAccepted && removes())) throw problem;
       added = next;
@@ -137,8 +138,12 @@ export class Quota {
     return undefined;
   }
 
-  #footprintProblem(own: Usage, all: Usage, pendingBytes: number): CoterieError | undefined {
-    const { member, state } = this.footprintBytes;
+  #footprintProblem(
+    own: Usage,
+    all: Usage,
+    pendingBytes: number,
+    { member, state } = this.footprintBytes,
+  ): CoterieError | undefined {
     if (footprintOf(own) + pendingBytes > member) return footprintError("this member", own, member);
     if (footprintOf(all) + pendingBytes > state) return footprintError("all members", all, state);
     return undefined;

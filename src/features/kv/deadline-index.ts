@@ -13,10 +13,10 @@ import {
 } from "../../core/codec.ts";
 import { authorBytes } from "../../core/ids.ts";
 import type { Store, StoreWriter } from "../../core/ports.ts";
-import { type Change, changesAfter, lastRevision } from "../../state/change-feed.ts";
+import { bundlesAfter, type Change, changesAfter, lastRevision } from "../../state/change-feed.ts";
 import { decodeEntry } from "../../state/entry.ts";
 import type { RegisterName } from "../../state/history-rows.ts";
-import { deadlineOf } from "../../state/lifetimes.ts";
+import { deadlineOf, mayHaveLifetime } from "../../state/lifetimes.ts";
 import { readStoreId, storeIdBytes } from "../../state/metadata.ts";
 import { metaKey, prefixEnd } from "../../state/tables.ts";
 
@@ -51,12 +51,13 @@ export class DeadlineIndex {
 
   /** Reads a page of the change feed, and returns true if more may follow. The last saves the cursor. */
   follow({ isLast = false } = {}): boolean {
+    this.#skipBatchesWithoutLifetimes();
     const changes = changesAfter(this.#store, this.#revision, pageChanges);
     // The end of the feed is past its last batch, which is therefore not read again.
     const revision = changes[pageChanges - 1]?.revision ?? lastRevision(this.#store);
     const expiring = changes.flatMap((change) => {
-      const { keyRef, encoded, stamp } = change;
-      const deadlineMs = deadlineOf(keyRef.namespace, decodeEntry(encoded), stamp);
+      const { keyRef, encoded, stamp, decoded = decodeEntry(encoded) } = change;
+      const deadlineMs = deadlineOf(keyRef.namespace, decoded, stamp);
       return deadlineMs === undefined ? [] : { change, deadlineMs };
     });
     for (const { encoded } of changes) this.#unsavedBytes += encoded.length;
@@ -94,6 +95,15 @@ export class DeadlineIndex {
       }
     });
     this.#starts[queue] = last.row;
+  }
+
+  /** Stops when the cursor is due to be saved, so that a long feed does not block the event loop. */
+  #skipBatchesWithoutLifetimes(): void {
+    for (const { bundle, end } of bundlesAfter(this.#store, this.#revision)) {
+      if (this.#unsavedBytes > unsavedBytesMax || mayHaveLifetime(bundle)) return;
+      this.#revision = end;
+      this.#unsavedBytes += bundle.length;
+    }
   }
 
   /** Replaces the key's reminder, so that frequent refreshes leave no rows behind. */
