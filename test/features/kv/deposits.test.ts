@@ -110,9 +110,11 @@ test("the audit of a sync or farewell covers a held put", async () => {
 });
 
 test("the check at a stop, on which a later leave relies, covers a held put", async () => {
+  // A namespace's first value would be redeemed by any count.
+  receive(write(register("other", "v")).batch);
   hold(state, write().deposit);
   await lossesAtStop(fixture.context);
-  expect(countValues(state.signed, ns)).toBe(1);
+  expect(countValues(state.signed, ns)).toBe(2);
 });
 
 describe.each<[Twin, Twin, Twin]>([
