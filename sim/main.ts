@@ -178,9 +178,6 @@ async function runAll(): Promise<Report> {
       broken.push({ seed: 0, violations: [`no seed reached the case "${missed}" of verdict.ts`] });
   }
   console.error(`${sum.seeds} seeds, ${broken.length} broken, ${perHour()} an hour`);
-  const { "deposits confirmed": confirmed, "deposits redeemed": redeemed } = happened;
-  if (confirmed !== undefined)
-    console.error(`deposits confirmed ${confirmed} puts, and ${redeemed} were redeemed`);
   const removed = Object.values(removals).reduce((total, count) => total + count, 0);
   if (removed > 0) {
     const percent = ((100 * (removals["checked"] ?? 0)) / removed).toFixed(1);

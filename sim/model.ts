@@ -20,7 +20,6 @@ export class Model implements Recorder {
   /** Acknowledged puts that no batch has yet. */
   readonly unsigned = new Set<string>();
   readonly #honestWriters = new Set<string>();
-  readonly #rolledBackWriters = new Set<string>();
   /** The hashes of the headers that have left their writers, by position. */
   readonly #sent = new Map<string, string>();
   readonly #batches = new Map<string, readonly Written[]>();
@@ -73,14 +72,8 @@ export class Model implements Recorder {
     if (key !== undefined && !entries?.length) this.unsigned.add(`${name} ${key}`);
   }
 
-  /** A writer whose disk is rolled back cannot know which positions it has used. */
-  onRolledBack(writer: Uint8Array): void {
-    this.#rolledBackWriters.add(toHex(writer));
-  }
-
   received(node: number, { header, writer, hash }: SignedHeader): void {
-    if (!this.#honestWriters.has(toHex(writer)) || this.#rolledBackWriters.has(toHex(writer)))
-      return;
+    if (!this.#honestWriters.has(toHex(writer))) return;
     const position = `${toHex(writer)} ${header.namespace} ${header.seq}`;
     if ((this.#sent.get(position) ?? toHex(hash)) !== toHex(hash))
       this.violation(`fork: n${node} received a second batch ${header.seq} of ${header.namespace}`);

@@ -1,5 +1,4 @@
 /** Chooses the simulation that the flags of `npm run sim` ask for. */
-import { isDepositSeed, simulateDeposits } from "./deposits/simulation.ts";
 import { simulateFolder } from "./folders/simulation.ts";
 import { simulateLifetimes } from "./lifetimes.ts";
 import { isSplitSeed, simulateSilentSplits } from "./network/silent-splits.ts";
@@ -39,7 +38,6 @@ export function simulateMode(
   if (mode.network) return simulateNetwork(seed, options);
   if (mode.folders) return simulateFolder(seed, options);
   if (mode.lifetimes) return simulateLifetimes(seed, options);
-  if (mode.copies && isDepositSeed(seed)) return simulateDeposits(seed, options);
   if (mode.copies) return simulateSync(seed, { ...options, copies: true });
   if (sync) return simulateSync(seed, options);
   if (mode.removals) return simulateRemovals(seed, options);

@@ -285,27 +285,6 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: '"confirmed"',
     found: { mode: ["--copies"], seed: 27, seedsMax: 40, violation: /^lost with/ },
   },
-  /** With `--copies`: a holder confirms a deposit before it has flushed it. */
-  "deposit-unflushed": {
-    file: "src/durability/deposit-holder.ts",
-    from: "await store.flushed();",
-    to: "",
-    found: { mode: ["--copies"], seed: 2, seedsMax: 20, violation: /^unflushed: / },
-  },
-  /** With `--copies`: a holder drops a deposit before it has the batch. */
-  "deposit-dropped-early": {
-    file: "src/state/held-deposits.ts",
-    from: "if (arrived.length > 0) this.#drop(arrived);",
-    to: "this.#drop(this.#held);",
-    found: { mode: ["--copies"], seed: 2, seedsMax: 20, violation: /^given up: / },
-  },
-  /** With `--copies`: a holder keeps a deposit whose batch does not arrive, but never redeems it. */
-  "deposit-never-redeemed": {
-    file: "src/state/held-deposits.ts",
-    from: "if (due.length === 0) return;",
-    to: "return;",
-    found: { mode: ["--copies"], seed: 2, seedsMax: 20, violation: /^no agreement: n\d lacks / },
-  },
   /** An expiry is an ordinary deletion, as a user's sweeper would write it. */
   "expiry-beats-refresh": {
     file: "src/state/lifetimes.ts",

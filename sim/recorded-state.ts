@@ -6,7 +6,6 @@ import { decodeBundle, type SignedHeader } from "../src/state/bundle.ts";
 import { mergeClasses, decodeEntry, encodeEntry, type Entry } from "../src/state/entry.ts";
 import { writerOf } from "../src/state/header.ts";
 import { timestampAt } from "../src/state/hybrid-clock.ts";
-import { liveEntries } from "../src/state/live-entries.ts";
 import { type LocalBatch, State, type StateDeps } from "../src/state/state.ts";
 import type { WriteBatch } from "../src/state/write.ts";
 import { endBound, type KeyRef, startBound } from "../src/state/tables.ts";
@@ -172,7 +171,7 @@ export class RecordedState extends State {
   #reads(written: Written): void {
     if (this.#recorder.repeatsDeletion?.(written) === true) return;
     const { subject, hash, writer } = written;
-    const live = [...liveEntries(this.signed, subject)];
+    const live = [...this.live(subject)];
     const lives = live.some((row) => toHex(row.hash) === hash);
     const mayHaveOthers = subject.class === mergeClasses.perWriter;
     const others = live.filter((row) => {

@@ -20,14 +20,7 @@ export class SimCalls {
 
   /** For `Durability.start` in one process. */
   of(self: PeerId, clock: ProcessClock): Pick<DurabilityHost, "questions" | "reverseAudits"> {
-    return {
-      questions: this.forPurpose("questions", self, clock),
-      reverseAudits: this.forPurpose("reverse audits", self, clock),
-    };
-  }
-
-  forPurpose(purpose: string, self: PeerId, clock: ProcessClock): MemberCalls {
-    return {
+    const callsFor = (purpose: string): MemberCalls => ({
       call: (peer, request, signal) =>
         withDeadline(clock, callLimits.callMsMax, signal, async (inTime) => {
           await this.#travel(clock, self, peer, inTime);
@@ -42,7 +35,8 @@ export class SimCalls {
         this.#servers.set(`${purpose} ${self}`, { clock, handler });
         return () => this.#servers.delete(`${purpose} ${self}`);
       },
-    };
+    });
+    return { questions: callsFor("questions"), reverseAudits: callsFor("reverse audits") };
   }
 
   #travel(clock: ProcessClock, from: PeerId, to: PeerId, signal: AbortSignal): Promise<void> {

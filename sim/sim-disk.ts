@@ -41,10 +41,6 @@ export class SimDisk {
   fastUntilMs = 0;
   /** No flush ends meanwhile. */
   isStalled = false;
-  /** Meanwhile it reports that it is full, and takes only the transactions that may use the headroom. */
-  hasOnlyHeadroom = false;
-  /** How often a copy was put back. */
-  replacements = 0;
   /** Commits taken back by power cuts. */
   lost = 0;
   /** A page of a mapped file that cannot be read ends the process (SIGBUS). */
@@ -107,19 +103,13 @@ export class SimDisk {
         undo = undefined;
       }
     };
-    const spaceProblem = (): CoterieError | undefined =>
-      this.hasOnlyHeadroom ? new CoterieError("STORE_FULL", "the disk is full") : undefined;
     return {
-      spaceProblem,
       get: writer.get,
       range: writer.range,
-      transaction: (work, { usesHeadroom, leavesBytes } = {}) => {
+      transaction: (work) => {
         if (!isOpen || clock.hasEnded)
           throw new CoterieError("STORE_FAILED", "the store is closed");
-        if (undo !== undefined) return work(writer);
-        const problem = spaceProblem();
-        if (problem && !usesHeadroom && leavesBytes === undefined) throw problem;
-        return commit(work);
+        return undo === undefined ? commit(work) : work(writer);
       },
       flushed: (isUrgent = true) => (isUrgent ? this.#flushed(clock) : clock.sleep(writeBackMs)),
       sizeBytes: () => this.#keys.length * 100,
@@ -155,7 +145,6 @@ export class SimDisk {
 
   /** As when a copy of the store is put back, while it is closed. */
   replaceRows(rows: Iterable<[string, Uint8Array]>): void {
-    this.replacements++;
     this.#keys.length = 0;
     this.#values.clear();
     this.#unsynced = [];

@@ -9,7 +9,6 @@ import { createMetrics } from "../src/host/metrics.ts";
 import { Admission } from "../src/membership/admission.ts";
 import { Node } from "../src/node.ts";
 import type { SaveDropped } from "../src/reconciliation/obsolete-entries.ts";
-import type { HistoryLimits } from "../src/state/history.ts";
 import { Roster } from "../src/trust/roster.ts";
 import type { Grant } from "../src/trust/statement.ts";
 import { DiallingNet, type DiallingNetParts } from "./dialling-net.ts";
@@ -56,8 +55,6 @@ export type SimNodeParts = {
   readonly grant?: Grant;
   /** Of the whole state; there is none by default. */
   readonly quotaBytes?: number;
-  /** No history is kept by default. */
-  readonly historyLimits?: HistoryLimits | undefined;
   /** A `DiallingNet` by default. */
   readonly createNet?: (parts: NetParts) => SimNet;
 };
@@ -160,7 +157,7 @@ export class SimNode {
       gate: admission,
     });
     const parts = { clock, random, log, metrics, store, net, state, identity, network };
-    const { gracePeriodMs, historyLimits } = this.#deps;
+    const { gracePeriodMs } = this.#deps;
     const scopeStores = this.scopeStores.of(clock, this.origin);
     const saveDropped: SaveDropped = async (values) => {
       await clock.sleep(random.between(1, 10));
@@ -168,13 +165,7 @@ export class SimNode {
       for (const { entry } of values) this.savedKeys.add(entry.key);
     };
     const ports = { pubsub: net.gossip, scopeStores, saveDropped };
-    const node = new Node({
-      ...parts,
-      ...ports,
-      gracePeriodMs,
-      admission,
-      ...(historyLimits && { historyLimits }),
-    });
+    const node = new Node({ ...parts, ...ports, gracePeriodMs, admission });
     this.note("starts");
     this.process = { clock, metrics, store, net, state, admission, node };
     node.start();

@@ -23,7 +23,6 @@ import type {
   ValidationResult,
 } from "./core/ports.ts";
 import type { DataSet } from "./durability/data-set.ts";
-import { DepositHolder } from "./durability/deposit-holder.ts";
 import { Durability } from "./durability/durability.ts";
 import { publicData } from "./durability/state-data.ts";
 import { membersTopic, stateTopic } from "./gossip/messages.ts";
@@ -123,7 +122,6 @@ export class Node implements Replication {
   readonly #sync: SyncRunner;
   readonly #gossip: StateGossip;
   readonly #writes: LocalWrites;
-  readonly #deposits: DepositHolder;
   readonly #collector: DeletionCollector;
   readonly #recency: Recency;
   readonly #penalties: PeerPenalties;
@@ -160,15 +158,13 @@ export class Node implements Replication {
     state.nowMs = () => this.clocks.medianMs();
     if (deps.historyLimits) state.keepHistory(deps.historyLimits, clock.wallMs());
     const gracePeriodMs = deps.gracePeriodMs ?? (() => limits.gracePeriodMs);
-    // Its callers also run inside sessions, which must not be fed in the same turn.
-    const announceSoon = (): void =>
-      void clock.after(0, () => this.#sync.feed({ kind: "changed" }));
     this.#collector = new DeletionCollector({
       ...shared,
       gracePeriodMs,
       awaitedMembers: () => awaitedMembers(this.members.list(clock.wallMs())),
       isOutdated: (wallMs) => this.#recency.isOutdated(wallMs),
-      onCollected: announceSoon,
+      // The collector also runs inside sessions, which must not be fed in the same turn.
+      onCollected: () => void clock.after(0, () => this.#sync.feed({ kind: "changed" })),
     });
     const saveDropped = deps.saveDropped ?? (() => Promise.resolve());
     this.#recency = new Recency({
@@ -228,13 +224,7 @@ export class Node implements Replication {
     });
     const writeTime = (): WriteTime => this.clocks.writeTime();
     this.#writes = new LocalWrites({ ...shared, writeTime });
-    this.#deposits = new DepositHolder({
-      ...shared,
-      isReady: () => this.clocks.isReady,
-      announce: announceSoon,
-    });
-    const onDeposits = this.#deposits.onRequest;
-    this.durability = new Durability({ ...deps, members: this.members, onDeposits });
+    this.durability = new Durability({ ...deps, members: this.members });
     this.publicData = publicData({
       ...deps,
       members: this.members,
@@ -252,7 +242,6 @@ export class Node implements Replication {
   start(): void {
     const { net, pubsub, state, network } = this.#deps;
     this.#listenToState();
-    this.#deposits.start();
     this.#recordForks(state.missingForkRecords());
     pubsub.onMessage((topic, ...message) => {
       return this.#topicReceivers.get(topic)?.(...message) ?? "ignore";
@@ -279,7 +268,6 @@ export class Node implements Replication {
   /** Ends all sessions and rejects pending writes. The caller then awaits `scopes.close`, stops the network and closes the store. */
   stop(): void {
     this.durability.stop();
-    this.#deposits.stop();
     this.#collector.stop();
     this.#recency.stop();
     this.#gossip.stop();

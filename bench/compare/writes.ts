@@ -24,8 +24,6 @@ export type Cluster = {
   putOnTwoDisks(key: string): Promise<unknown>;
   putAll(keys: readonly string[]): Promise<unknown>;
   get(key: string): Promise<unknown>;
-  /** Prints the author's counters, which show whether its puts on two disks fell back to audits. */
-  printDeposits?(): Promise<void>;
 };
 
 export const value = "v".repeat(64);
@@ -101,11 +99,6 @@ export async function threeDaemons(
     put: (key) => putTo(socketPath, key),
     putOnTwoDisks: (key) => putTo(socketPath, `${key}?copies=1`),
     get: (key) => call({ socketPath }, `GET /v1/kv/default/${key}`),
-    printDeposits: async () => {
-      const lines = (await call({ socketPath }, "GET /v1/metrics")).split("\n");
-      for (const line of lines)
-        if (line.startsWith("coterie_durability_deposit")) process.stderr.write(`${line}\n`);
-    },
     putAll: (keys) =>
       call(
         { socketPath },
@@ -148,7 +141,7 @@ export const writes: Comparison = {
   ...besideEtcd(measure),
 };
 
-async function measureCopies({ put, putOnTwoDisks, printDeposits }: Cluster): Promise<number[]> {
+async function measureCopies({ put, putOnTwoDisks }: Cluster): Promise<number[]> {
   const medianMs = async (write: Cluster["put"]): Promise<number> => {
     await times(500, () => write(randomKey())); // warm-up
     return median(await times(1_000, () => write(randomKey())));
@@ -162,7 +155,6 @@ async function measureCopies({ put, putOnTwoDisks, printDeposits }: Cluster): Pr
   }
   const putInTurn = (): Promise<unknown> => times(50, () => putOnTwoDisks(randomKey()));
   const crowdMs = await timed(() => Promise.all(Array.from({ length: 64 }, putInTurn)));
-  await printDeposits?.();
   return [localMs, copiedMs, median(isolatedMs), (64 * 50 * 1_000) / crowdMs];
 }
 
@@ -189,10 +181,9 @@ const withSlowFlushes = [
   "--inject=fdatasync,fsync:delay_exit=20ms",
 ];
 
-async function measureSlowCopies({ putOnTwoDisks, printDeposits }: Cluster): Promise<number[]> {
+async function measureSlowCopies({ putOnTwoDisks }: Cluster): Promise<number[]> {
   await times(20, () => putOnTwoDisks(randomKey())); // warm-up
   const putsMs = await times(60, () => putOnTwoDisks(randomKey()));
-  await printDeposits?.();
   return [median(putsMs)];
 }
 

@@ -1,6 +1,5 @@
 /** The nodes of a simulated namespace, none of them started. */
 import { limits } from "../../src/core/limits.ts";
-import type { HistoryLimits } from "../../src/state/history.ts";
 import { testWriter } from "../../test/state/fixture.ts";
 import type { Model } from "../model.ts";
 import type { Prng } from "../prng.ts";
@@ -11,14 +10,13 @@ type NodesOptions = {
   readonly nodes: number;
   readonly connectionsWanted: number;
   readonly flushesEarly: boolean;
-  readonly historyLimits?: HistoryLimits;
 };
 
 export function createNodes(
   wires: Wires,
   model: Model,
   prng: Prng,
-  { nodes: length, connectionsWanted, flushesEarly, historyLimits }: NodesOptions,
+  { nodes: length, connectionsWanted, flushesEarly }: NodesOptions,
 ): SimNode[] {
   const internet = { wires, listening: new Map() };
   const nodes = Array.from({ length }, (_, index) => {
@@ -29,7 +27,6 @@ export function createNodes(
       prng: prng.fork(`node ${index}`),
       connectionsWanted,
       disk: { flushesEarly },
-      historyLimits,
       recorder: model,
       version: "0.1.0",
       banned: () => model.violation(`6: n${index} banned a node`),

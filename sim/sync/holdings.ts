@@ -12,17 +12,13 @@ export type Holdings = ReadonlyMap<string, readonly Written[]>;
 
 const decoded = new WeakMap<Uint8Array, Written[]>();
 
-/** As `entriesOf`, but decodes each row only once. */
-export function storedEntries(bundle: Uint8Array): Written[] {
-  if (!decoded.has(bundle)) decoded.set(bundle, entriesOf(bundle));
-  return decoded.get(bundle)!;
-}
-
 /** `flushed`: only what the worst power cut would leave. */
 export function holdingsOf(node: SimNode, rows: "all" | "flushed"): Holdings {
   const entriesOn = (disk: SimDisk): Written[] =>
     [...(rows === "all" ? disk.rows() : disk.flushedRows())].flatMap(([key, bundle]) => {
-      return key.charCodeAt(0) === tables.batches ? storedEntries(bundle) : [];
+      if (key.charCodeAt(0) !== tables.batches) return [];
+      if (!decoded.has(bundle)) decoded.set(bundle, entriesOf(bundle));
+      return decoded.get(bundle)!;
     });
   const disks = [{ scope: publicState, disk: node.disk }, ...node.scopeStores.disks];
   const byScope = Map.groupBy(disks, ({ scope }) => scope).entries();

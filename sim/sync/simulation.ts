@@ -3,7 +3,7 @@
  * others' disks must have all that the node had at the call, even after the worst power cut. In the end that happens for real: a node
  * that has synced is destroyed, the others lose their power, and they must converge on all that it had.
  *
- * With `copies`, single writes wait for their copies instead, and the same must hold for them. They use no deposits; see ../deposits.
+ * With `copies`, single writes wait for their copies instead, and the same must hold for them.
  */
 import { toCoterieError } from "../../src/core/errors.ts";
 import type { SyncGoal } from "../../src/durability/data-sync.ts";

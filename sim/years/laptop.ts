@@ -99,16 +99,6 @@ export class Laptop {
     this.#copies.push(this.#copy());
   }
 
-  /** Lets no flush end. Once the laptop is off, the returned function takes back what it has written since, as a power failure does. */
-  stallDisk(): () => void {
-    const copy = this.#copy();
-    this.node.disk.isStalled = true;
-    return () => {
-      this.node.disk.isStalled = false;
-      this.#install(copy);
-    };
-  }
-
   /** Removes from the disks and their copies what the earlier release would not have written. */
   prepareUpgrade(): void {
     const asEarlier = (copy: Copy): Copy => ({

@@ -8,7 +8,6 @@
 import { equals } from "uint8arrays/equals";
 import { toHex } from "../../src/core/hex.ts";
 import { decodeEntry, mergeClasses } from "../../src/state/entry.ts";
-import { liveEntries } from "../../src/state/live-entries.ts";
 import type { State } from "../../src/state/state.ts";
 import type { KeyRef } from "../../src/state/tables.ts";
 import { subjectName, type Written } from "../recorded-state.ts";
@@ -105,13 +104,9 @@ export class DiskOracle {
     for (const subject of keys) {
       const name = subjectName(subject);
       const before = this.#held.get(name) ?? [];
-      // `State.live` would redeem deposits.
-      const now = Array.from(
-        liveEntries(state.signed, subject),
-        ({ encoded, writer, stamp, hash }): Written => {
-          return { subject, entry: decodeEntry(encoded), writer, stamp, hash: toHex(hash) };
-        },
-      );
+      const now = Array.from(state.live(subject), ({ encoded, writer, stamp, hash }): Written => {
+        return { subject, entry: decodeEntry(encoded), writer, stamp, hash: toHex(hash) };
+      });
       this.#held.set(name, now);
       const added = now.filter(({ hash }) => !before.some((old) => old.hash === hash));
       for (const entry of added.filter((each) => this.#isUsers(each))) {

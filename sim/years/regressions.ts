@@ -38,13 +38,6 @@ export const regressions: Readonly<Record<string, Regression>> = {
     to: "false",
     violation: "resurrected",
   },
-  /** No span covers a redeemed deposit, so it returns from its holder's backup once its deletion has left the archive. */
-  "deposit-returns": {
-    file: "src/reconciliation/obsolete-entries.ts",
-    from: "originalOf(received)",
-    to: "received",
-    violation: "resurrected",
-  },
   /** A repair loses an admission with its batch. */
   "grant-lost": {
     file: "src/daemon/rebuild-store.ts",

@@ -1,16 +1,15 @@
 /** Cuts a failing story down: first its meetings, then its visits, and then what happens in each. */
 import { minimize } from "../../testnet/faults/minimize.ts";
-import type { LastPut } from "./deposits.ts";
 import type { Act, Meeting, Mishap, Story, Visit } from "./story.ts";
 
-type Part = Meeting | Visit | Mishap | Act | LastPut;
+type Part = Meeting | Visit | Mishap | Act;
 
 export async function shrinkStory(
   story: Story,
   fails: (story: Story) => Promise<boolean>,
 ): Promise<Story> {
   let best = story;
-  for (const partsOf of [meetingsOf, visitsOf, eventsOf, lastPutsOf, visitsOf]) {
+  for (const partsOf of [meetingsOf, visitsOf, eventsOf, visitsOf]) {
     const before = best;
     const parts = partsOf(before);
     const withOnly = (kept: readonly Part[]): Story =>
@@ -22,8 +21,6 @@ export async function shrinkStory(
 
 const meetingsOf = ({ meetings }: Story): readonly Meeting[] => meetings;
 const visitsOf = ({ meetings }: Story): Visit[] => meetings.flatMap(({ visits }) => visits);
-const lastPutsOf = ({ meetings }: Story): LastPut[] =>
-  meetings.flatMap(({ lastPut }) => lastPut ?? []);
 const eventsOf = (story: Story): Part[] =>
   visitsOf(story).flatMap(({ mishap, early, late }) => [mishap ?? [], early, late].flat());
 
@@ -35,10 +32,8 @@ function without(story: Story, gone: ReadonlySet<Part>): Story {
     early: early.filter(stays),
     late: late.filter(stays),
   });
-  const meetings = story.meetings.filter(stays).map(({ lastPut, ...meeting }) => ({
-    ...meeting,
-    ...(lastPut && stays(lastPut) && { lastPut }),
-    visits: meeting.visits.filter(stays).map(cutVisit),
-  }));
+  const meetings = story.meetings
+    .filter(stays)
+    .map((meeting) => ({ ...meeting, visits: meeting.visits.filter(stays).map(cutVisit) }));
   return { ...story, meetings: meetings.filter(({ visits }) => visits.length > 0) };
 }

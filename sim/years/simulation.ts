@@ -6,7 +6,7 @@ import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import { fromHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
-import { getRegister, registerEntry } from "../../src/crdt/register.ts";
+import { registerEntry } from "../../src/crdt/register.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import { archivedDeletion } from "../../src/state/deletion-archive.ts";
 import { oldestDeletions } from "../../src/state/deletions.ts";
@@ -18,14 +18,12 @@ import { vouchesFor } from "../../src/state/version-vector.ts";
 import type { Write } from "../../src/state/write.ts";
 import { ranks } from "../../src/trust/statement.ts";
 import { decide } from "../decisions.ts";
-import { DepositHosts, depositOutcomes, putWithCopies } from "../deposits/hosts.ts";
 import { type Recorder, subjectName, type Written } from "../recorded-state.ts";
 import { type Process, SimNode } from "../sim-node.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { foundingGrant, grantTo, nodeIdentity } from "../trust.ts";
 import { namespaceOf, requestsOf } from "../workload.ts";
 import { World } from "../world.ts";
-import type { DepositAct, LastPut } from "./deposits.ts";
 import { holdersAmong, membersAmong, privateDifference, publicDifference } from "./differences.ts";
 import { Laptop } from "./laptop.ts";
 import { type AllWrites, DiskOracle } from "./oracle.ts";
@@ -49,7 +47,6 @@ class YearsSimulation extends World<Outcome> {
   readonly #story: Story;
   readonly #laptops: Laptop[];
   readonly #private: PrivateNamespace | undefined;
-  readonly #hosts = new DepositHosts(this.wires);
   #release: "earlier" | "current";
   /** A false claim spreads, so only the first is reported. */
   #hasFalseClaim = false;
@@ -104,11 +101,8 @@ class YearsSimulation extends World<Outcome> {
     for (const laptop of this.#laptops) {
       const { node } = laptop;
       node.peers = peers.filter((peer) => peer !== node.peer);
-      node.onStart = (process) => {
-        if (this.#private) this.#private.watch(laptop);
-        else laptop.watchPublicState(process);
-        if (story.hasDeposits) this.#hosts.start(node);
-      };
+      node.onStart = (process) =>
+        this.#private ? this.#private.watch(laptop) : laptop.watchPublicState(process);
       node.onTrace = ({ verdictCase, namespace }) => {
         const isUsersData = !isPrivate || namespace === scopeNamespace;
         if (typeof verdictCase === "string" && isUsersData) this.count(eventOfCase(verdictCase));
@@ -124,7 +118,6 @@ class YearsSimulation extends World<Outcome> {
 
   /** An archive of the real size never overflows in a story, so it excuses nothing. */
   #mayReturn(laptop: Laptop, value: Written, deletions: readonly Written[]): boolean {
-    if (this.#story.isCoveredBySpans) return false;
     const archived = archivedDeletion(this.#stateOf(laptop)!.signed, value.subject);
     const isArchived =
       archived && supersedesEntry(archived, { ...value, hash: fromHex(value.hash) });
@@ -176,8 +169,6 @@ class YearsSimulation extends World<Outcome> {
     this.#upgrade();
     await this.#reunite();
     for (const { node } of this.#laptops) this.count("values saved and dropped", node.saved.size);
-    for (const each of this.#story.hasDeposits ? depositOutcomes : [])
-      this.count(`deposits ${each}`, this.#hosts.deposits(each));
     if (isCalm(this.#story)) this.#checkOnlyMerged();
     const facts = { acknowledged: this.#acknowledged, happened: this.happened };
     return { ...this.finish(), ...facts, agreedMs: this.#slowestMs };
@@ -199,7 +190,7 @@ class YearsSimulation extends World<Outcome> {
       if ((this.happened[event] ?? 0) > 0) this.report(`collected early: ${event}`);
   }
 
-  async #meet({ visits, cutShortMs, lingerMs, lastPut }: Meeting): Promise<void> {
+  async #meet({ visits, cutShortMs, lingerMs }: Meeting): Promise<void> {
     const present = visits.map(({ laptop }) => this.#laptops[laptop]!);
     this.count(present.length === 1 ? "on alone" : "meetings");
     this.trace.note(this.time.nowMs, `meeting on day ${(this.time.nowMs / dayMs).toFixed(1)}`);
@@ -212,38 +203,7 @@ class YearsSimulation extends World<Outcome> {
       this.count("meetings cut short");
       await this.pass(cutShortMs);
     }
-    if (lastPut === undefined) await this.#part(present, (index) => visits[index]!.isKilled);
-    else await this.#partAfterPut(present, lastPut);
-  }
-
-  async #partAfterPut(present: readonly Laptop[], { key, isUnflushed }: LastPut): Promise<void> {
-    const author = present[0]!;
-    DiskOracle.meet(this.#oraclesOn());
-    const losePower = isUnflushed ? author.stallDisk() : undefined;
-    void this.#deposit(author, { kind: "deposit", key, fate: "waits" });
-    await this.pass(40);
-    this.count("switched off with a deposit", this.#depositHolders().length);
-    await this.#part(present, () => true);
-    losePower?.();
-    this.wires.heal();
-  }
-
-  async #deposit({ node }: Laptop, { key, fate }: DepositAct): Promise<void> {
-    const text = { kind: "text", bytes: encodeUtf8(`v${++this.#lastValue}`) } as const;
-    const entry = registerEntry(`r${key}`, text);
-    if (fate !== "arrives") this.#hosts.loseGossipOf(node);
-    if ((await putWithCopies(node.process!, entry, 1)) !== undefined) this.#acknowledged++;
-    this.wires.heal();
-    for (const holder of this.#depositHolders()) {
-      const process = holder.node.process!;
-      if (fate === "read") getRegister(process.state, "default", entry.key);
-      if (fate === "backup" || fate === "snapshot")
-        await this.#act(holder, process, { kind: fate });
-    }
-  }
-
-  #depositHolders(): Laptop[] {
-    return this.#laptops.filter(({ node }) => (node.process?.state.deposits.all.length ?? 0) > 0);
+    await this.#part(present, (index) => visits[index]!.isKilled);
   }
 
   async #arrive({ laptop: index, ...visit }: Visit): Promise<void> {
@@ -370,9 +330,6 @@ class YearsSimulation extends World<Outcome> {
       DiskOracle.meet(this.#oraclesOn());
       laptop.takeSnapshot();
       this.count("copied while running");
-    } else if (act.kind === "deposit") {
-      await process.clock.sleep(3_000); // The laptops may have only just started.
-      await this.#deposit(laptop, act);
     } else if (act.kind === "set access") {
       await this.#private?.setAccess(laptop, this.#laptops[act.subject]!, act.access);
     } else if ("subject" in act) {

@@ -2,7 +2,6 @@
 import type { Access } from "../../src/scopes/policy.ts";
 import type { OperationKind } from "../plan.ts";
 import { Prng } from "../prng.ts";
-import { type DepositAct, type LastPut, withDeposits } from "./deposits.ts";
 import { drawHabits, type Habits, type MishapKind } from "./habits.ts";
 import { opening } from "./opening.ts";
 import { drawSizes, type Sizes } from "./sizes.ts";
@@ -18,7 +17,6 @@ export type Mishap = { readonly kind: MishapKind; readonly pick: number };
 export type Act =
   | { readonly kind: OperationKind; readonly key: number }
   | { readonly kind: "bulk put" | "bulk delete"; readonly keys: readonly number[] }
-  | DepositAct
   | { readonly kind: "backup" }
   | { readonly kind: "snapshot" }
   | { readonly kind: "set access"; readonly subject: number; readonly access: Access }
@@ -46,7 +44,6 @@ export type Meeting = {
   readonly cutShortMs: number | undefined;
   /** How long they stay on once they are in sync. */
   readonly lingerMs: number;
-  readonly lastPut?: LastPut;
 };
 
 export type Story = {
@@ -61,10 +58,6 @@ export type Story = {
   readonly upgradeAtMs: number;
   readonly sizes: Sizes;
   readonly quotaBytes: number;
-  /** True if the laptops make and take deposits. */
-  readonly hasDeposits?: boolean;
-  /** For a directed story whose values are all covered by spans, so that not even a small archive lets one return. */
-  readonly isCoveredBySpans?: boolean;
   readonly meetings: readonly Meeting[];
 };
 
@@ -75,9 +68,7 @@ const defaultQuotaBytes = 2 ** 30;
 
 export function drawStory(seed: number, isPrivate: boolean): Story {
   const teller = new StoryTeller(new Prng(seed).fork("story"), isPrivate);
-  const plain = { seed, isPrivate, ...teller.story() };
-  const hasDeposits = !isPrivate && seed % 2 === 0;
-  const story = hasDeposits ? withDeposits(plain, new Prng(seed).fork("deposits")) : plain;
+  const story = { seed, isPrivate, ...teller.story() };
   return new Prng(seed).fork("opening").chance(opening.chance) ? withOpening(story) : story;
 }
 

@@ -70,7 +70,7 @@ export async function* watchKeys(
   const matches = ({ keyRef }: Change): boolean => isSelected(keyRef, namespace, options);
   for await (const page of followChanges(context, after, signal)) {
     if (!equals(storeId, state.storeId)) throw wrongCursor("values were removed from this node");
-    const changes = lastChangePerKey(state.twins.fold(page, after).filter(matches));
+    const changes = lastChangePerKey(page.filter(matches));
     const pages = eventPages(changes, (change) =>
       isRegister(change.keyRef)
         ? registerEvent(context, storeText, change, reported)

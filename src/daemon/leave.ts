@@ -98,7 +98,7 @@ export async function isUnused(
 }
 
 function hasOnlyOwnEntries(state: State, self: PeerId): boolean {
-  if (state.openNamespace !== undefined || state.deposits.all.length > 0) return false;
+  if (state.openNamespace !== undefined) return false;
   const own = `members/${self}`;
   const changes = state.changesAfter(0n, ownEntriesMax);
   return (

@@ -18,15 +18,6 @@ export type DurabilityDeps = {
   readonly log: Log;
   readonly metrics: Pick<Metrics, "count">;
   readonly members: Pick<MemberList, "isConnected" | "isDown">;
-  /** @internal See `DepositHolder.onRequest`. */
-  readonly onDeposits?: MemberCalls["call"];
-};
-
-/** @internal */
-export type DepositHost = {
-  readonly calls: MemberCalls;
-  /** The other members, or none if one of them runs a release without deposits. */
-  holders(): readonly PeerId[];
 };
 
 /** What the daemon or the simulator provides. */
@@ -37,8 +28,6 @@ export type DurabilityHost = {
   readonly reverseAudits: MemberCalls;
   /** @internal For the questions of writes that wait for copies. By default they use `questions`. */
   readonly confirmations?: MemberCalls;
-  /** @internal Without it, this node neither makes nor takes deposits. */
-  readonly deposits?: DepositHost;
   /** @internal */
   roundTripMs?(peer: PeerId): number;
   dataSets(): readonly DataSet[];

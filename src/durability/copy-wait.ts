@@ -59,19 +59,12 @@ type Attempt = {
 
 const stepMs = 50;
 const pollMsMax = 500;
-export const patienceMs = 250;
+const patienceMs = 250;
 /** Once many members have not confirmed, the cause is probably here, and dials will not help. */
 const latePatienceMs = 2_000;
 
 const isLagging = ({ state, overdueMs }: Attempt, nowMs: number): boolean =>
   state === "failing" || (state === "asking" && nowMs >= overdueMs);
-
-/** Neighbours come first, with 0, then members that need a dial, then those that have just failed. */
-export function rankOf({ auditor, clock, laggedMs, members }: CopyWaitDeps, peer: PeerId): number {
-  const sinceLagMs = clock.monotonicMs() - (laggedMs.get(peer) ?? -Infinity);
-  if (sinceLagMs < durabilityLimits.failureMs || auditor.contactOf(peer) !== "online") return 2;
-  return members.isConnected(peer) ? 0 : 1;
-}
 
 export class CopyWait {
   readonly #deps: CopyWaitDeps;
@@ -160,12 +153,7 @@ export class CopyWait {
     if (wanted <= 0) return;
     const candidates = [...holders]
       .filter(([peer]) => !this.#attempts.has(peer) && auditor.contactOf(peer) !== "offline")
-      .map(([peer, copy]) => ({
-        peer,
-        copy,
-        rank: rankOf(this.#deps, peer),
-        ms: roundTripMs(peer),
-      }))
+      .map(([peer, copy]) => ({ peer, copy, rank: this.#rankOf(peer), ms: roundTripMs(peer) }))
       .toSorted((a, b) => a.rank - b.rank || a.ms - b.ms);
     const waitMs = lagging < durabilityLimits.spareMembersMax ? patienceMs : latePatienceMs;
     for (const { peer, copy } of candidates.slice(0, wanted)) {
@@ -173,6 +161,14 @@ export class CopyWait {
       this.#attempts.set(peer, attempt);
       void this.#poll(peer, attempt, entries);
     }
+  }
+
+  /** Neighbours come first, then members that need a dial, then those that have just failed. */
+  #rankOf(peer: PeerId): number {
+    const { auditor, clock, laggedMs, members } = this.#deps;
+    const sinceLagMs = clock.monotonicMs() - (laggedMs.get(peer) ?? -Infinity);
+    if (sinceLagMs < durabilityLimits.failureMs || auditor.contactOf(peer) !== "online") return 2;
+    return members.isConnected(peer) ? 0 : 1;
   }
 
   async #poll(peer: PeerId, attempt: Attempt, all: readonly Uint8Array[]): Promise<void> {

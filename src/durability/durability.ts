@@ -3,12 +3,10 @@ import QuickLRU from "quick-lru";
 import { settledWithin, withDeadline } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
-import type { Write } from "../state/write.ts";
 import { isNothing } from "./amount.ts";
 import { Auditor, type DataReport, type DurabilityDeps, type DurabilityHost } from "./auditor.ts";
 import { type CopiesRequest, type CopiesResult, CopyWait, type CopyWaitDeps } from "./copy-wait.ts";
 import type { Ask, DataSet } from "./data-set.ts";
-import { type Deposit, Depositor } from "./deposits.ts";
 import { EntryQuestions } from "./entry-questions.ts";
 import { durabilityLimits } from "./limits.ts";
 import { pairKey, type Receipt } from "./receipts.ts";
@@ -31,7 +29,6 @@ type Running = {
   readonly auditor: Auditor;
   readonly refresher: Refresher;
   readonly copyWaits: CopyWaitDeps;
-  readonly depositor: Depositor | undefined;
   readonly stops: readonly (() => void)[];
 };
 
@@ -64,10 +61,7 @@ export class Durability {
       roundTripMs: (peer) => host.roundTripMs?.(peer) ?? 0,
       stopped,
     };
-    const { onDeposits } = this.#deps;
-    if (host.deposits && onDeposits) stops.push(host.deposits.calls.serve(onDeposits));
-    const depositor = host.deposits && new Depositor(copyWaits, host.deposits);
-    this.#running = { auditor, refresher, copyWaits, depositor, stops };
+    this.#running = { auditor, refresher, copyWaits, stops };
     refresher.onChange();
   }
 
@@ -179,14 +173,6 @@ export class Durability {
   sync(request: SyncRequest): AsyncGenerator<SyncProgress, void> {
     const signal = AbortSignal.any([request.signal, this.#stopped.signal]);
     return runSync(this.#deps, this.#auditor, { ...request, signal });
-  }
-
-  /**
-   * Call it before a put to a public register. Without a deposit, or if that is not held, the put needs `awaitCopies`.
-   * @internal
-   */
-  beginDeposit(write: Write, copies: number): Deposit | undefined {
-    return this.#running?.depositor?.begin(write, copies);
   }
 
   /**

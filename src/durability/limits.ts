@@ -55,19 +55,3 @@ export const durabilityLimits = {
   snapshotsPerPeerMax: 4,
   snapshotIdleMs: 60_000,
 } as const;
-
-export const depositLimits = {
-  /** A deposited value travels twice, which pays only if it is small and the holder is near. */
-  valueBytesMax: 4 * KiB,
-  roundTripMsMax: 150,
-  /** What a node holds for all members, and takes from each. A deposit counts as at least `bytesMin`. */
-  heldBytesMax: 1 * MiB,
-  bytesRate: { burst: 1 * MiB, perSecond: 8 * MiB },
-  bytesMin: 2 * KiB,
-  ageMsMax: 60_000,
-  /** How often a holder looks for the batches of its deposits, and how long it waits for them. */
-  sweepMs: 100,
-  redeemMs: 2_000,
-  /** An author passes over a holder for this long after a failure, and a holder takes nothing after it had to redeem. */
-  pauseMs: 5_000,
-} as const;

@@ -27,10 +27,7 @@ export function stateData(
   return {
     id,
     changesSince: (version) => changesSince(state, version),
-    snapshot: async ({ scan }) => {
-      if (scan) state.deposits.redeem();
-      return snapshotOf(id, deps);
-    },
+    snapshot: async () => snapshotOf(id, deps),
     describeKey: (key) => {
       if (!deps.isReady()) return undefined;
       return Array.from(state.live(key), ({ writer, stamp, index, hash, encoded }) =>

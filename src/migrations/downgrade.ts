@@ -4,16 +4,14 @@ import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter, bytesKey, concatBytes } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Row, Store, StoreWriter } from "../core/ports.ts";
-import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
-import { acquireLock, isLocked } from "../host/data-dir/lock.ts";
+import { dataDirPaths } from "../host/data-dir/data-dir.ts";
+import { acquireLock } from "../host/data-dir/lock.ts";
 import { scopePaths, scopeStores } from "../host/store/scope-stores.ts";
 import { openStore } from "../host/store/store.ts";
-import { readDepositRows } from "../state/held-deposits.ts";
 import { byStamp, decodeRow, versionsPrefix } from "../state/history-rows.ts";
 import { encodeSchema, metaKeys, previousSchema, readSchema } from "../state/metadata.ts";
 import { readOpenRows } from "../state/open-batch.ts";
 import { keyAfter, metaKey, prefixEnd, schemaVersion, tables } from "../state/tables.ts";
-import { otherSchemaOf } from "./index.ts";
 
 const previousRelease = "0.2.0";
 const sameSchemaReleases = ["0.3.0", "0.4.0", "0.5.0", "0.6.0"];
@@ -32,7 +30,7 @@ const droppedPrefixes = [
 
 /**
  * Returns the number of stores that it changed. `inspect` gets each store of a private namespace.
- * Throws `USAGE`, `NOT_INITIALISED`, `ALREADY_RUNNING`, `CONFLICT` and errors of the store.
+ * Throws `USAGE`, `NOT_INITIALISED`, `ALREADY_RUNNING` and errors of the store.
  */
 export async function downgradeNode(
   dataDir: string,
@@ -49,12 +47,9 @@ export async function downgradeNode(
     throw new CoterieError("NOT_INITIALISED", `there is no node in ${dataDir}`, {
       hint: "check --data-dir",
     });
-  // A running daemon redeems its deposits when it stops.
-  if (release !== previousRelease && isLocked(dataDir)) return 0;
+  if (release !== previousRelease) return 0;
   const lock = await acquireLock(dataDir);
   try {
-    await checkNoDeposits(paths);
-    if (release !== previousRelease) return 0;
     const scopes = scopeStores(paths)
       .list()
       .map(({ scope, generation }) => ({
@@ -78,27 +73,13 @@ export async function downgradeNode(
   }
 }
 
-/** Earlier releases ignore deposits, each of which may be the last copy of a put. */
-async function checkNoDeposits(paths: DataDirPaths): Promise<void> {
-  if (!existsSync(paths.store) || otherSchemaOf(paths) !== undefined) return;
-  const store = openStore(paths.store);
-  try {
-    if (readDepositRows(store).length > 0)
-      throw crashedBefore("applied other members' last writes");
-  } finally {
-    await store.close();
-  }
-}
-
-function crashedBefore(step: string): CoterieError {
-  return new CoterieError("CONFLICT", `the daemon crashed before it had ${step}`, {
-    hint: "run `coterie up` and `coterie down`, then try again",
-  });
-}
-
 async function downgradeStore(store: Store): Promise<boolean> {
   if (readSchema(store) !== schemaVersion) return false;
-  if (readOpenRows(store).length > 0) throw crashedBefore("signed its last writes");
+  if (readOpenRows(store).length > 0) {
+    throw new CoterieError("CONFLICT", "the daemon crashed before it had signed its last writes", {
+      hint: "run `coterie up` and `coterie down`, then try again",
+    });
+  }
   for (const prefix of droppedPrefixes)
     await changeRows(store, prefix, (tx, { key }) => tx.remove(key));
   await dropOwnSpan(store);

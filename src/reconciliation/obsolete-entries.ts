@@ -20,7 +20,6 @@ import type { Replication } from "../state/local-writes.ts";
 import { locate } from "../state/range-index.ts";
 import type { State } from "../state/state.ts";
 import { entryKey, type EntryLocator, fromDescendingTimestamp, keyRefOf } from "../state/tables.ts";
-import { originalOf } from "../state/twins.ts";
 import { vouchesFor, vouchingOf } from "../state/version-vector.ts";
 import type { DeferredWrite, WriterStamp } from "../state/write.ts";
 import type { LastSync } from "./last-sync.ts";
@@ -148,8 +147,7 @@ export class ObsoleteEntries {
     if (comparison === "covered") return "keep"; // and the merge ignores it
     const witness = {
       horizon,
-      // A holder must not judge a deposit so, since it cannot see that the witness has the twin.
-      vouches: vouchesFor(store, originalOf(received)),
+      vouches: vouchesFor(store, received),
       archived: archivedDeletion(store, keyRefOf(received.namespace, received.entry)),
       hasOlder: comparison === "newer",
     };

@@ -28,7 +28,6 @@ import { liveEntries, type LiveEntry } from "./live-entries.ts";
 import type { ApplyResult } from "./live-entries-writer.ts";
 import { noteReceived, readReceived, withPredecessor } from "./predecessors.ts";
 import { type KeyRef, keyRefOf, keyTextOf, prefixEnd, tables } from "./tables.ts";
-import { areTwins } from "./twins.ts";
 
 export type HistoryLimits = { readonly ageMs: number; readonly bytes: number };
 
@@ -106,7 +105,7 @@ export class History {
   }
 
   /** Adds the predecessor to a new local entry. */
-  link(tx: StoreReader, namespace: string, entry: Entry): Entry {
+  link(tx: StoreWriter, namespace: string, entry: Entry): Entry {
     const keyRef = keyRefOf(namespace, entry);
     if (!this.#covers(keyRef) || entry.epoch !== undefined) return entry;
     if (entry.unknownFields && lifetimeOf(entry) === undefined) return entry;
@@ -149,7 +148,6 @@ export class History {
       const name = keyRefOf(namespace, entry);
       const [live] = this.#covers(name) ? liveEntries(tx, name) : [];
       if (live === undefined || equals(live.hash, hash)) continue;
-      if (areTwins(live, { entry, writer: bundle.writer, stamp })) continue;
       const version = versionOf({ writer: author, stamp, hash, encoded });
       this.#addIfMissing(tx, { name, version, replacedMs: timestampMs(live.stamp) });
     }

@@ -47,10 +47,6 @@ export const stateLimits = {
   /** No checkpoint of a log reaches across one of this many last starts. */
   restartsKept: 128,
 
-  /** A put is deposited only if its timestamp leads the clock by less than a machine needs to restart. */
-  depositLeadMsMax: 2_000,
-  twinsRememberedMax: 4_096,
-
   // the open batch
   openBatchMs: 25,
   openBatchBytesMax: 32 * KiB,

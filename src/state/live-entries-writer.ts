@@ -6,7 +6,7 @@ import type { VerifiedBundle, VerifiedEntry } from "./bundle.ts";
 import { deletionKey, deletionRow, isCollectable, readHorizon } from "./deletions.ts";
 import { isScattered, isWorthCopying } from "./entry-copies.ts";
 import { type Entry, mergeClasses } from "./entry.ts";
-import { entriesSupersededBy, type LiveEntry, revisionOf } from "./live-entries.ts";
+import { entriesSupersededBy, type LiveEntry } from "./live-entries.ts";
 import { LeafSet } from "./merkle.ts";
 import { ValueCounter } from "./namespaces.ts";
 import type { RangeIndexWriter } from "./range-index-writer.ts";
@@ -19,7 +19,6 @@ import {
   entryKey,
   keyRefOf,
 } from "./tables.ts";
-import type { SignedEntry } from "./twins.ts";
 import { ValueIndexWriter } from "./value-index.ts";
 import { anyBody } from "./write.ts";
 import type { LocalWriter } from "./writer.ts";
@@ -30,8 +29,8 @@ export type ApplyResult = {
   readonly forked: boolean;
 };
 
-/** Gets an entry while it can still be read, and the one that supersedes it. */
-type OverwriteHandler = (entry: LiveEntry, by: SignedEntry, revision: bigint) => void;
+/** Gets an entry while it can still be read, and the timestamp of the one that supersedes it. */
+type OverwriteHandler = (entry: LiveEntry, stamp: bigint) => void;
 
 /** The bundle that is being applied, with the entries of it that live so far. */
 type BundleProgress = {
@@ -126,7 +125,7 @@ export class LiveEntriesWriter {
     // A deletion from before the horizon is collected already, unless its value is still here.
     if (isCollected && stamp < this.#horizon && !anyBody(overwritten)) return false;
     for (const row of overwritten) {
-      this.#onOverwrite(row, { entry, writer, stamp }, revisionOf(batchNumber, index));
+      this.#onOverwrite(row, stamp);
       this.#remove(row, incoming);
     }
     const locator = { batchNumber, index };

@@ -225,7 +225,7 @@ export function compareWithLive(
   return "unrelated";
 }
 
-export function versionedOf({ encoded, writer, stamp, hash }: LiveEntry): VersionedEntry {
+function versionedOf({ encoded, writer, stamp, hash }: LiveEntry): VersionedEntry {
   return { entry: decodeEntry(encoded), writer, stamp, hash };
 }
 

@@ -71,8 +71,6 @@ export type WriteOptions = {
   readonly atomic?: boolean;
   /** A single entry of a register, which may be acknowledged before it is signed and listeners are told; see open-batch.ts. */
   readonly isPlainPut?: boolean | undefined;
-  /** @internal For a plain put: gets its deposit while the disk works, if one can be made. See durability/deposits.ts. */
-  readonly onDeposit?: ((bundle: Uint8Array) => void) | undefined;
   /** Gets each write that is on disk. A request that is rejected may be written in part. */
   readonly onWritten?: ((write: Write) => void) | undefined;
 };
@@ -91,7 +89,7 @@ export type Replication = {
 /** A queued write and the number of its request. */
 type QueuedWrite = { readonly write: Write; readonly request: number } & Pick<
   WriteOptions,
-  "onWritten" | "isPlainPut" | "onDeposit"
+  "onWritten" | "isPlainPut"
 >;
 
 type PendingWrite = {
@@ -133,14 +131,14 @@ export class LocalWrites {
     namespace: string,
     writes: readonly Write[],
     signal?: AbortSignal,
-    { atomic = false, onWritten, isPlainPut, onDeposit }: WriteOptions = {},
+    { atomic = false, onWritten, isPlainPut }: WriteOptions = {},
   ): Promise<bigint> {
     if (this.#stopped) return Promise.reject(stoppingError());
     if (signal?.aborted === true) return Promise.reject(abortedError());
     if (writes.length === 0) return Promise.resolve(0n);
     const id = ++this.#lastRequest;
     const queued = writes.map((write) =>
-      toQueuedEntry({ write, request: id, onWritten, isPlainPut, onDeposit }),
+      toQueuedEntry({ write, request: id, onWritten, isPlainPut }),
     );
     const problem = atomic ? atomicBatchProblem(queued) : undefined;
     if (problem !== undefined) return Promise.reject(problem);
@@ -219,12 +217,7 @@ export class LocalWrites {
     try {
       const put = this.#queue.isEmpty ? solePutOf(batches) : undefined;
       const written = this.#commit(batches, put);
-      const flushed = this.#deps.state.flushSigned() ?? this.#deps.store.flushed();
-      try {
-        for (const [at, batch] of written.entries()) this.#deposit(batch, batches[at]!.entries);
-      } finally {
-        await flushed;
-      }
+      await (this.#deps.state.flushSigned() ?? this.#deps.store.flushed());
       this.#puts.onReplied(put !== undefined);
       // writes of one key cannot share a batch, so waiting for them gains nothing
       const size = done.length > batches.length ? this.#pending.size : 0;
@@ -265,16 +258,6 @@ export class LocalWrites {
     const written = state.write(plain, time.nowMs, time.isShared);
     for (const { bundle, entries } of written) if (entries > 0) recentBatches?.add(bundle, arrival);
     return written;
-  }
-
-  /** The puts of one batch share a deposit. */
-  #deposit(batch: LocalBatch, queued: readonly QueuedWrite[]): void {
-    const { clock, state } = this.#deps;
-    const wanted = queued.filter(({ onDeposit }, at) => onDeposit && !batch.refused.has(at));
-    if (wanted.length === 0) return;
-    const puts = wanted.flatMap(({ write }) => (isDeferred(write) ? [] : write));
-    const bundle = state.signDeposit(batch, puts, clock.wallMs());
-    if (bundle !== undefined) for (const { onDeposit } of wanted) onDeposit?.(bundle);
   }
 
   /** Rejects a request and drops the rest of its writes. */

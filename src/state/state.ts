@@ -43,7 +43,6 @@ import { removeEntries, saveCollected } from "./deletions.ts";
 import type { Entry } from "./entry.ts";
 import { detectForks, missingRetirements } from "./fork-detector.ts";
 import { noteForgotten } from "./fork-windows.ts";
-import { HeldDeposits } from "./held-deposits.ts";
 import { History, type HistoryLimits } from "./history.ts";
 import { HybridClock, nextTimestamp, timestampLimit, timestampMs } from "./hybrid-clock.ts";
 import { stateLimits } from "./limits.ts";
@@ -76,7 +75,6 @@ import { entryKey, type EntryLocator, type KeyRef, keyRefOf } from "./tables.ts"
 import type { Roster } from "../trust/roster.ts";
 import { acceptedStatement, rosterNamespace } from "./statements.ts";
 import { storedStatements } from "./stored-statements.ts";
-import { areTwins, TwinRevisions } from "./twins.ts";
 import { lastSettledStamp, UnsharedWrites } from "./unshared-writes.ts";
 import { completeValueIndex, ValueIndexWriter } from "./value-index.ts";
 import {
@@ -86,13 +84,7 @@ import {
   type WriteBatch,
   type WriteConditions,
 } from "./write.ts";
-import {
-  forgetFormerWriters,
-  LocalWriter,
-  signAndApply,
-  signDeposit,
-  type Signer,
-} from "./writer.ts";
+import { forgetFormerWriters, LocalWriter, signAndApply, type Signer } from "./writer.ts";
 
 export type StateDeps = {
   readonly store: Store;
@@ -132,8 +124,6 @@ export type LocalBatch = {
   readonly entries: number;
   /** Errors of refused writes, by index in the batch. The others were written. */
   readonly refused: ReadonlyMap<number, CoterieError>;
-  /** @internal The entries as they were signed. */
-  readonly signedEntries?: readonly Entry[];
 };
 
 /** Callbacks after a transaction. */
@@ -169,10 +159,6 @@ export class State {
   readonly spans: OwnSpans;
   readonly quota: Quota;
   readonly history: History;
-  /** @internal */
-  readonly deposits: HeldDeposits;
-  /** @internal */
-  readonly twins: TwinRevisions;
   readonly #skipped: SkippedNumbers;
   /** No entry with a later revision has been superseded. */
   #lastSuperseded: bigint;
@@ -208,13 +194,7 @@ export class State {
     this.#forks = meta.forks;
     this.clock = new HybridClock(meta.highestStamp);
     this.#open = new OpenBatch(options.store);
-    this.twins = new TwinRevisions(options.store);
-    this.deposits = new HeldDeposits({
-      ...options,
-      clock: this.clock,
-      apply: (bundles) => this.#apply(bundles, { usesHeadroom: true }),
-    });
-    if (this.#open.batch !== undefined || this.deposits.all.length > 0) this.history.resume();
+    if (this.#open.batch !== undefined) this.history.resume();
     const inheritedWriter = meta.nonceBefore && concatBytes(this.#own.author, meta.nonceBefore);
     this.spans = new OwnSpans({ inheritedWriter, inheritedStamp: this.#open.batch?.stamp });
     if (!options.keepsSchema)
@@ -276,18 +256,16 @@ export class State {
    */
   get store(): StoreReader {
     this.trySeal();
-    unlessReadOnly(() => this.deposits.redeem());
     return this.#store;
   }
 
   /**
    * Returns the store with all acknowledged puts to a namespace, or to one of its types or keys.
-   * It seals the open batch, or redeems a deposit, only if that has such a put, and then throws errors of the store.
+   * It seals the open batch only if that has such a put, and then throws errors of the store.
    * @internal
    */
   reader(namespace: string, type?: string, key?: string): StoreReader {
     if (this.#open.affects(namespace, type, key)) this.seal();
-    this.deposits.redeemFor(namespace, type, key);
     return this.#store;
   }
 
@@ -320,7 +298,6 @@ export class State {
   /** Returns the first `limit` namespaces that have values, in order. */
   namespaces(limit = Number.MAX_SAFE_INTEGER): string[] {
     this.trySeal();
-    this.#redeemFirstValues();
     const names = listNamespaces(this.#store, limit);
     const open = this.openNamespace;
     if (open === undefined || names.includes(open) || this.valueCount(open) === 0) return names;
@@ -330,15 +307,7 @@ export class State {
   /** Returns the number of live entries of a namespace that are not deletions. */
   valueCount(namespace: string): number {
     if (namespace === this.openNamespace) this.trySeal();
-    this.#redeemFirstValues();
     return countValues(this.#store, namespace) + this.#open.addedValues(namespace);
-  }
-
-  /** Counts may lag behind the deposits, but no namespace that has one may look empty. */
-  #redeemFirstValues(): void {
-    for (const namespace of new Set(this.deposits.all.map((held) => held.namespace)))
-      if (countValues(this.#store, namespace) === 0)
-        unlessReadOnly(() => this.deposits.redeemFor(namespace));
   }
 
   revision(): bigint {
@@ -372,7 +341,6 @@ export class State {
    */
   batchRecordsAfter(after: number, maxBytes: number): RawBatchRecord[] {
     this.seal();
-    this.deposits.redeem();
     return batchRecordsAfter(this.#store, after, maxBytes);
   }
 
@@ -391,8 +359,6 @@ export class State {
    */
   write(batches: readonly WriteBatch[], wallMs: number, isShared = true): LocalBatch[] {
     this.seal();
-    for (const { namespace, entries } of batches)
-      for (const { type, key } of entries) this.deposits.redeemFor(namespace, type, key);
     const diskFull = this.#store.spaceProblem?.();
     const quota = this.quota.budget(this.#own.author);
     const budget = diskFull ? onlyRemovals(quota, diskFull) : quota;
@@ -427,7 +393,6 @@ export class State {
     isShared = true,
   ): bigint | undefined {
     if (this.#store.spaceProblem?.() !== undefined) return undefined;
-    this.deposits.redeemFor(namespace, entry.type, entry.key);
     if (!this.#open.fits(namespace, entry)) this.seal();
     const isNearQuota = this.quota.writeProblem(this.#own.author, openBatchUsageMax) !== undefined;
     if (isNearQuota || !this.#open.fits(namespace, entry)) return undefined;
@@ -436,26 +401,6 @@ export class State {
       if (!isShared) this.unshared.begin(tx, stamp);
       return stamp;
     });
-  }
-
-  /**
-   * Signs a deposit of puts that were just written to this batch, which may be the open one. Returns undefined if their timestamp may still
-   * move, or if a write after a power failure could get an earlier one.
-   * @internal
-   */
-  signDeposit(
-    { namespace, stamp, signedEntries }: LocalBatch,
-    puts: readonly Entry[],
-    wallMs: number,
-  ): Uint8Array | undefined {
-    if (this.unshared.exist || this.clock.leadMs(wallMs) > stateLimits.depositLeadMsMax)
-      return undefined;
-    const keys = new Set(puts.map(({ key }) => key));
-    const entries =
-      signedEntries?.filter(({ type, key }) => type === "register" && keys.has(key)) ??
-      puts.map((put) => this.history.link(this.#store, namespace, put));
-    const nonce = this.#options.random.bytes(nonceBytes);
-    return signDeposit(this.#signer(), nonce, { namespace, entries, stamp });
   }
 
   /** Signs the open batch, if there is one. Throws errors of the store. */
@@ -515,7 +460,7 @@ export class State {
     const linked = entries.map((entry) => this.history.link(tx, namespace, entry));
     const signer = { ...this.#signer(), nonce: at.writer.subarray(authorBytes) };
     const made = signAndApply(tx, live, signer, { namespace, entries: linked, stamp });
-    return { batch: { ...batch, bundle: made.signed.bytes, signedEntries: linked }, made };
+    return { batch: { ...batch, bundle: made.signed.bytes }, made };
   }
 
   /** See `ingestAll`. */
@@ -572,30 +517,25 @@ export class State {
    * time now, for bundles that may be old.
    */
   apply(bundles: readonly VerifiedBundle[], fetchedMs?: number): ApplyResult[] {
-    const isSystem = bundles.every(({ header }) => systemNamespaces.includes(header.namespace));
-    return this.#apply(bundles, isSystem ? followingMembers : undefined, fetchedMs);
-  }
-
-  #apply(
-    bundles: readonly VerifiedBundle[],
-    options: TransactionOptions | undefined,
-    fetchedMs?: number,
-  ): ApplyResult[] {
     this.seal();
-    const { outcomes, forks, nonce } = this.#transact((tx, live) => {
-      const results = bundles.map((accepted) => {
-        const result = live.apply(accepted);
-        this.history.recordReceived(tx, accepted, result, fetchedMs);
-        if (result.applied > 0) this.runWriter.onReceived(accepted.writer);
-        return result;
-      });
-      const found = detectForks(tx, this.#own, this.#provenForks, bundles, results);
-      for (const write of found.forgotten)
-        noteForgotten(tx, write, this.#stampAfter(bundles, fetchedMs));
-      const newNonce = found.isOwn ? this.#options.random.bytes(nonceBytes) : undefined;
-      if (newNonce !== undefined) tx.put(metaKeys.writer, newNonce);
-      return { outcomes: results, forks: found, nonce: newNonce };
-    }, options);
+    const isSystem = bundles.every(({ header }) => systemNamespaces.includes(header.namespace));
+    const { outcomes, forks, nonce } = this.#transact(
+      (tx, live) => {
+        const results = bundles.map((accepted) => {
+          const result = live.apply(accepted);
+          this.history.recordReceived(tx, accepted, result, fetchedMs);
+          if (result.applied > 0) this.runWriter.onReceived(accepted.writer);
+          return result;
+        });
+        const found = detectForks(tx, this.#own, this.#provenForks, bundles, results);
+        for (const write of found.forgotten)
+          noteForgotten(tx, write, this.#stampAfter(bundles, fetchedMs));
+        const newNonce = found.isOwn ? this.#options.random.bytes(nonceBytes) : undefined;
+        if (newNonce !== undefined) tx.put(metaKeys.writer, newNonce);
+        return { outcomes: results, forks: found, nonce: newNonce };
+      },
+      isSystem ? followingMembers : undefined,
+    );
     this.#afterCommit(bundles, outcomes);
     for (const writer of forks.searched) this.#provenForks.set(writer, true);
     if (nonce !== undefined) {
@@ -668,9 +608,8 @@ export class State {
   ): LiveEntriesWriter {
     this.#index = undefined;
     this.#skipBatchNumbers(tx); // the disk may have been full at the start
-    return new LiveEntriesWriter(tx, index, this.#own, (entry, by, revision) => {
-      if (areTwins(entry, by)) this.twins.add(entry, revision);
-      else if (keepsHistory) this.history.record(tx, entry, by.stamp);
+    return new LiveEntriesWriter(tx, index, this.#own, (entry, stamp) => {
+      if (keepsHistory) this.history.record(tx, entry, stamp);
       if (entry.revision > this.#lastSuperseded) this.#lastSuperseded = entry.revision;
       for (const listener of this.#overwriteListeners) listener(entry);
     });

@@ -26,7 +26,6 @@ import type { ApplyResult, LiveEntriesWriter } from "./live-entries-writer.ts";
 import { LeafSet, PrunedTree } from "./merkle.ts";
 import { isSignedDuringPause } from "./pauses.ts";
 import { metaKey, prefixEnd } from "./tables.ts";
-import { asDeposited } from "./twins.ts";
 
 /** The author key of this node and the current nonce. */
 export class LocalWriter {
@@ -110,16 +109,6 @@ export function signAndApply(
   return { signed, applied };
 }
 
-/** Signs puts a second time, as the only batch of `onceNonce`. See durability/deposits.ts. */
-export function signDeposit(
-  signer: Signer,
-  onceNonce: Uint8Array,
-  { namespace, entries, stamp }: UnsignedBatch,
-): Uint8Array {
-  const marked = entries.map((entry) => asDeposited(entry, signer.nonce));
-  return signBatch(emptyChain, { ...signer, nonce: onceNonce }, namespace, marked, stamp).bytes;
-}
-
 export function signBatch(
   chain: { readonly seq: bigint; readonly hash: Uint8Array },
   { identity, network, nonce }: Signer,
@@ -172,7 +161,6 @@ export function signBatch(
 /** The last header of a writer in one namespace. */
 type ChainPosition = { readonly seq: bigint; readonly hash: Uint8Array };
 
-const emptyChain: ChainPosition = { seq: 0n, hash: zeroHash };
 const chainPrefix = "chain/";
 
 function chainKey(namespace: string, nonce: Uint8Array): Uint8Array {
@@ -204,7 +192,7 @@ function encodeChain(signed: SignedHeader): Uint8Array {
 
 function readChain(store: StoreReader, namespace: string, nonce: Uint8Array): ChainPosition {
   const row = store.get(chainKey(namespace, nonce));
-  if (row === undefined) return emptyChain;
+  if (row === undefined) return { seq: 0n, hash: zeroHash };
   const reader = new BinaryReader(row);
   return { seq: reader.u64(), hash: reader.bytes(hashBytes).slice() };
 }

@@ -8,9 +8,7 @@ import { systemClock } from "../../src/host/system.ts";
 import { openState } from "../../src/daemon/open-state.ts";
 import { repairState } from "../../src/daemon/repair-state.ts";
 import { ensureNode } from "../../src/daemon/setup.ts";
-import { getRegister, registerEntry } from "../../src/crdt/register.ts";
-import { register } from "../state/fixture.ts";
-import { leaveDeposit } from "../support/left-deposit.ts";
+import { registerEntry } from "../../src/crdt/register.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const value = "a value that occurs nowhere else";
@@ -47,22 +45,4 @@ test("a checkpoint that a full disk has interrupted is no damage", async () => {
   const announcePages = `const fs = require("fs"); fs.writeSync(fs.openSync(process.argv[1], "r+"), Buffer.of(0, 0, 1, 0), 0, 4, 28)`;
   execFileSync(process.execPath, ["-e", announcePages, file]);
   expect(await repairState(node)).toBeUndefined();
-});
-
-test("a repair keeps the deposits that a crash has left", async () => {
-  const { node } = await ensureNode({ dataDir: join(temporaryFolder(), "node") });
-  await leaveDeposit(node);
-  const before = openState(node);
-  before.state.write(
-    [{ namespace: "default", entries: [register("a", value)] }],
-    systemClock.wallMs(),
-  );
-  await before.store.close();
-  const file = join(node.paths.store, "data.db");
-  writeFileSync(file, readFileSync(file, "latin1").replaceAll(value, "A".repeat(32)), "latin1");
-  expect(await repairState(node)).toBeDefined();
-  const { state, store } = openState(node);
-  expect(state.deposits.all).toHaveLength(1);
-  expect(getRegister(state, "default", "held")).toBeDefined();
-  await store.close();
 });

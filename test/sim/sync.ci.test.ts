@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { simulateDeposits } from "../../sim/deposits/simulation.ts";
 import { simulateSync } from "../../sim/sync/simulation.ts";
 
 test.each([1, 2, 12])("a node that has synced can be destroyed: seed %i", async (seed) => {
@@ -12,13 +11,6 @@ test("a node can be destroyed after a put with one copy", async () => {
   const { violations, syncs } = await simulateSync(2, { copies: true });
   expect(violations).toEqual([]);
   expect(syncs).toBeGreaterThan(0);
-});
-
-test("deposited puts survive faults and the loss of their author", async () => {
-  const { violations, happened = {} } = await simulateDeposits(2);
-  expect(violations).toEqual([]);
-  expect(happened["deposits confirmed"]).toBeGreaterThan(0);
-  expect(happened["deposits redeemed"]).toBeGreaterThan(0);
 });
 
 test("a success before the flush is found", async () => {

@@ -21,7 +21,6 @@ export function nodeSources(
   const open = (ns: string): Source => {
     return { ...openNamespace(context, { ns }), readDocument: (key) => texts.read(ns, key) };
   };
-  context.state.deposits.redeem();
   if (namespaces !== undefined) return namespaces.map(open);
   context.state.seal(); // the open batch may hold a namespace's first keys
   const { scopes } = context.node;

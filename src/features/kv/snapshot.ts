@@ -142,9 +142,7 @@ async function* readChanges(
     const latest = state.revision();
     while (revision < latest) {
       const changes = state.changesAfter(revision, pageItems);
-      const selected = state.twins
-        .fold(changes, revision)
-        .filter(({ keyRef }) => isSelected(keyRef, namespace, selection));
+      const selected = changes.filter(({ keyRef }) => isSelected(keyRef, namespace, selection));
       yield* eventPages(lastChangePerKey(selected), async ({ keyRef }) => {
         const held = await readKey(context, keyRef);
         return held && { data: `{${keyText(keyRef, held.content, context.shownAs)}}` };

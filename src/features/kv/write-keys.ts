@@ -66,19 +66,12 @@ export async function writeKeys(
   }
   const data = dataSetOf(context, params.ns);
   const deadlineMs = context.clock.monotonicMs() + copiesWaitMs(query);
-  const { durability } = context.node;
-  const deposit = options.isPlainPut ? durability.beginDeposit(writes[0]!, copies) : undefined;
-  const stamp = await node.write(namespace, writes, signal, {
-    ...options,
-    // Members can get only what is signed, so a put without a deposit stays out of the open batch.
-    isPlainPut: deposit !== undefined,
-    onDeposit: deposit?.send,
-  });
-  if (await deposit?.isHeld(deadlineMs - context.clock.monotonicMs())) return replyOf(stamp);
+  // Members can get only what is signed.
+  const stamp = await node.write(namespace, writes, signal, { ...options, isPlainPut: false });
   const keys = writes.map((write) => keyRefOf(namespace, write));
   const timeoutMs = deadlineMs - context.clock.monotonicMs();
   const request = { data, keys, copies, timeoutMs, signal };
-  const result = await durability.awaitCopies(request).catch((error: unknown) => {
+  const result = await context.node.durability.awaitCopies(request).catch((error: unknown) => {
     throw interruptedError(context, data, toCoterieError(error));
   });
   if (result.outcome !== "copied") throw tooFewCopiesError(context, request, result);

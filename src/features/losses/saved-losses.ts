@@ -19,7 +19,6 @@ const Content = Type.Object({ version: Type.Literal(1), losses: Type.Array(Loss)
 /** Call it while the features still run. */
 export function lossesAtStop(context: LossContext): Promise<Loss[]> {
   return quickCheck(context, async function* (signal) {
-    context.state.deposits.redeem();
     const reports = await context.node.durability.refresh();
     for (const folder of reports.filter(({ kind }) => kind === "folder"))
       yield lossOf(

@@ -2,7 +2,7 @@
 import type { Feature } from "../feature.ts";
 import { runsVersionBefore } from "../../membership/versions.ts";
 import { memberCalls } from "../member-calls.ts";
-import { confirmCalls, depositHost } from "./copy-calls.ts";
+import { ConfirmCalls } from "./confirm-calls.ts";
 import { ReceiptsFile } from "./receipts-file.ts";
 import { syncRoutes } from "./routes.ts";
 import { answerVersions } from "./version-questions.ts";
@@ -17,8 +17,7 @@ export const feature: Feature = {
     const questions = memberCalls(context, { purpose: "/coterie/audit/1.0.0", since });
     node.durability.start({
       questions,
-      confirmations: confirmCalls(context, questions),
-      deposits: depositHost(context),
+      confirmations: new ConfirmCalls(context, questions),
       roundTripMs: (peer) => context.net.roundTripMs(peer),
       reverseAudits: memberCalls(context, { purpose: "/coterie/reverse-audit/1.0.0", since }),
       dataSets: () => [...daemon.features().values()].flatMap((each) => each.dataSets?.() ?? []),

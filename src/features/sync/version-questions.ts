@@ -4,7 +4,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { isNamespace } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
-import { registerKeyRef, registerType } from "../../crdt/register.ts";
+import { registerKeyRef } from "../../crdt/register.ts";
 import { scopeNamespace } from "../../scopes/genesis.ts";
 import { decodeKey } from "../../state/entry.ts";
 import type { Span } from "../../state/history.ts";
@@ -48,7 +48,6 @@ export function answerVersions(context: FeatureContext): () => void {
       if (answer.length === versionQuestionsMax) badFormat("too many keys");
       const key = decodeKey(reader.prefixed(limits.keyBytesMax));
       const span = { after: reader.u64(), before: reader.u64() };
-      state.deposits.redeemFor(namespace, registerType, key);
       answer.push(Number(state.history.hasVersionIn(registerKeyRef(namespace, key), span)));
     }
     return Uint8Array.from(answer);

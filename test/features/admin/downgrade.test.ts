@@ -1,11 +1,8 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { openState } from "../../../src/daemon/open-state.ts";
-import { ensureNode } from "../../../src/daemon/setup.ts";
 import { unpack } from "../../releases/fixture.ts";
 import { runPiped } from "../../support/cli-terminal.ts";
-import { leaveDeposit } from "../../support/left-deposit.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 test("downgrade names the traps that apply to this node, each time", async () => {
@@ -57,21 +54,4 @@ test("downgrade names the traps that apply to this node, each time", async () =>
 
   rmSync(root, { recursive: true });
   expect((await downgrade()).err).toContain("warning: could not check a folder");
-});
-
-test("downgrade refuses every release until the deposits that a crash has left are redeemed", async () => {
-  const { node } = await ensureNode({ dataDir: join(temporaryFolder(), "node") });
-  const downgrade = (release: string) => runPiped(["downgrade", release], node.paths.root);
-  expect(await downgrade("0.6.0")).toMatchObject({ code: 0 });
-  await leaveDeposit(node);
-  for (const release of ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"])
-    expect(await downgrade(release)).toMatchObject({
-      code: 1,
-      err: expect.stringContaining("the daemon crashed"),
-    });
-  const { state, store } = openState(node);
-  state.deposits.redeem();
-  await store.close();
-  for (const release of ["0.6.0", "0.2.0"])
-    expect(await downgrade(release)).toMatchObject({ code: 0 });
 });

@@ -1,6 +1,6 @@
 /**
- * Carries the requests of writes that wait for copies. Opening a channel costs more than such a
- * request, so these calls follow one another on a channel that stays open for a moment.
+ * Carries the questions of writes that wait for copies. Opening a channel costs more than such a
+ * question, so these calls follow one another on a channel that stays open for a moment.
  */
 import { raceSignal, withDeadline } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
@@ -13,31 +13,43 @@ import {
   callLimits,
   nextMessage,
 } from "../member-calls.ts";
+import { runsVersionBefore } from "../../membership/versions.ts";
 
+const purpose = "/coterie/confirm/1.0.0";
+const since = "0.4.0";
 /** The server waits longer, so it does not close a channel that is about to be used. */
 const idleMs = 5_000;
 
 type OpenChannel = { readonly channel: BulkChannel; readonly read: () => Promise<Uint8Array> };
 
-export class SerialCalls implements MemberCalls {
+export class ConfirmCalls implements MemberCalls {
   readonly #context: CallContext;
-  readonly #purpose: string;
+  readonly #audits: MemberCalls;
   readonly #idle = new Map<PeerId, OpenChannel & { readonly cancelClose: () => void }>();
 
-  constructor(context: CallContext, purpose: string) {
+  /** Members without this protocol answer the same questions through `audits`. */
+  constructor(context: CallContext, audits: MemberCalls) {
     this.#context = context;
-    this.#purpose = purpose;
+    this.#audits = audits;
   }
 
-  call(peer: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    return withDeadline(this.#context.clock, callLimits.callMsMax, signal, (inTime) =>
-      this.#exchange(peer, request, inTime),
-    );
+  async call(peer: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    const { clock, members } = this.#context;
+    if (runsVersionBefore(members, peer, since)) return this.#audits.call(peer, request, signal);
+    try {
+      return await withDeadline(clock, callLimits.callMsMax, signal, (inTime) =>
+        this.#exchange(peer, request, inTime),
+      );
+    } catch (error) {
+      const { code } = toCoterieError(error);
+      if (code !== "REFUSED" && code !== "OVERLOADED") throw error;
+      return this.#audits.call(peer, request, signal);
+    }
   }
 
   serve(handler: MemberCalls["call"]): () => void {
     const stopped = new AbortController();
-    const stopAccepting = this.#context.net.bulk.on(this.#purpose, {
+    const stopAccepting = this.#context.net.bulk.on(purpose, {
       channelsMax: callLimits.servedMax,
       channelsPerPeerMax: callLimits.callsPerPeerMax,
       handle: (channel) => void this.#respond(withReader(channel), handler, stopped.signal),
@@ -65,7 +77,7 @@ export class SerialCalls implements MemberCalls {
   }
 
   async #open(peer: PeerId, signal: AbortSignal): Promise<OpenChannel> {
-    const channel = await this.#context.net.bulk.open(peer, this.#purpose, signal, "libp2p");
+    const channel = await this.#context.net.bulk.open(peer, purpose, signal, "libp2p");
     channel.onClose(() => {
       if (this.#idle.get(peer)?.channel === channel) this.#takeIdle(peer);
     });
@@ -94,6 +106,7 @@ export class SerialCalls implements MemberCalls {
       const cancel = clock.after(idleMs + callLimits.callMsMax, late);
       try {
         const request = await read();
+        await clock.sleep(0); // Gossip that came with the question is applied first.
         stopped.throwIfAborted();
         await channel.write(
           encodeFrame(await handler(channel.peer, request, stopped), callFraming),
