@@ -61,8 +61,8 @@ export const plants: Readonly<Record<string, Plant>> = {
   /** Of changes that share a batch the feed tells the first only, when a page ends between them. */
   "feed-skips": {
     file: "src/state/change-feed.ts",
-    from: "const from = batchRecordKey(Number((after + 1n) >> 7n));",
-    to: "const from = batchRecordKey(Number((after + 127n) >> 7n));",
+    from: "const from = batchRecordKey(batchOf(after + 1n));",
+    to: "const from = batchRecordKey(batchOf(after + 127n));",
     found: {
       mode: [],
       seed: 1,

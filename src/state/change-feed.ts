@@ -36,7 +36,7 @@ export type Change = Pick<
 /** Returns at most `limit` changes after revision `after`, in order. A key with several live entries can occur repeatedly. */
 export function changesAfter(store: StoreReader, after: bigint, limit: number): Change[] {
   const changes: Change[] = [];
-  const from = batchRecordKey(Number((after + 1n) >> 7n));
+  const from = batchRecordKey(batchOf(after + 1n));
   for (const row of store.range({ from, to: Uint8Array.of(tables.batches + 1) })) {
     const number = batchNumberOf(row.key);
     const batch = new BatchRecord(row.value);

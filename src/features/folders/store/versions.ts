@@ -58,7 +58,7 @@ export function liveVersions(state: State, path: string): Version[] {
 }
 
 export function revisionsOf(state: State, path: string): bigint[] {
-  // Each gap keeps this array, and `Array.from` would leave room for 16 more items in it.
+  // Audits keep this array for each missing path, and `Array.from` would leave room for 16 more items in it.
   return [...state.live({ ...space, key: path })].map(({ revision }) => revision);
 }
 
