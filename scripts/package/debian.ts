@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, join } from "node:path";
-import { systemdUnit } from "../../src/host/platform/autostart/systemd.ts";
+import { systemdUnit } from "../../src/host/platform/autostart/systemd-unit.ts";
 import { fileTime } from "./archive.ts";
 import type { Platform } from "./platforms.ts";
 

@@ -11,7 +11,8 @@ import {
   startupFolderOf,
   startupScript,
 } from "../../../src/host/platform/autostart/startup-folder.ts";
-import { systemdOf, systemdUnit } from "../../../src/host/platform/autostart/systemd.ts";
+import { systemdUnit } from "../../../src/host/platform/autostart/systemd-unit.ts";
+import { systemdOf } from "../../../src/host/platform/autostart/systemd.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { needsLinux, needsProgram } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
