@@ -10,8 +10,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, join } from "node:path";
-import { systemdUnit } from "../../src/host/platform/autostart/systemd-unit.ts";
 import { fileTime } from "./archive.ts";
+import { packagedUnit } from "./packaged-unit.ts";
 import type { Platform } from "./platforms.ts";
 
 type Input = {
@@ -71,8 +71,7 @@ export function buildDebianPackage(input: Input): string | undefined {
   renameSync(folder, join(tree, "usr/lib/coterie"));
   symlinkSync("../lib/coterie/bin/coterie", join(tree, "usr/bin/coterie"));
   cpSync(join(tree, "usr/lib/coterie/licences.txt"), join(tree, "usr/share/doc/coterie/copyright"));
-  const unit = systemdUnit({ command: ["/usr/bin/coterie", "up"], environment: {} });
-  writeFileSync(join(tree, "usr/lib/systemd/user/coterie.service"), unit);
+  writeFileSync(join(tree, "usr/lib/systemd/user/coterie.service"), packagedUnit());
   writeFileSync(
     join(tree, "DEBIAN/control"),
     controlFile(version, platform.debianName, sizeOf(tree)),
