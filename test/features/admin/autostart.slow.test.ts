@@ -43,15 +43,6 @@ test("the unit implies no user namespace, and an earlier one that does is report
   expect(systemdOf({}).drawbackOf?.(`${unit}PrivateUsers=yes\n`)).toContain("groups");
 });
 
-test("the unit's filter of system calls kills no hook that runs on Node 20", async (context) => {
-  needsProgram(context, "systemd-analyze");
-  const unit = systemdUnit(job);
-  const groups = /^SystemCallFilter=(.*)$/m.exec(unit)![1]!.split(" ");
-  const { stdout } = await run("systemd-analyze", ["syscall-filter", ...groups]);
-  expect(stdout).toContain("pkey_alloc");
-  expect(unit).toContain("\nSystemCallErrorNumber=EPERM\n");
-});
-
 test("launchd's agent has the command and the environment as they are", async (context) => {
   needsProgram(context, "python3");
   const file = join(temporaryFolder(), "coterie.plist");

@@ -2,45 +2,58 @@
 import { startTimeoutMs } from "../../process/service-manager.ts";
 import type { Job } from "./manager.ts";
 
+type UnitOptions = Omit<Job, "name"> & {
+  /** By default, the unit has the umask of the user's manager. */
+  readonly umask?: number;
+};
+
 /**
- * The text of the unit. It restricts no paths and drops no capabilities, because in a user's unit
- * that takes a user namespace, which systemd 254 and later set up unasked. There the daemon could
- * neither see nor keep the groups of files. `RestrictSUIDSGID` would forbid it to change the mode
- * of a setgid directory.
+ * The text of the unit. It has none of systemd's sandboxing, because in a user's unit each option
+ * costs a feature. Those that use seccomp imply `NoNewPrivileges`, which breaks `mail` in hooks.
+ * Those for paths and capabilities take a user namespace, which hides the groups of files.
  */
-export function systemdUnit({ command, environment }: Omit<Job, "name">): string {
-  const variables = Object.entries(environment).map(
+export function systemdUnit({ command, environment, umask }: UnitOptions): string {
+  const conditions = command
+    .filter(isPackagedProgram)
+    .map((path) => `ConditionPathExists=${path.replaceAll("%", "%%")}\n`);
+  const settings = Object.entries(environment).map(
     ([name, value]) => `Environment=${quoteWord(`${name}=${value}`)}\n`,
   );
+  if (umask !== undefined) settings.push(`UMask=${umask.toString(8).padStart(4, "0")}\n`);
   return `[Unit]
 Description=Coterie, a peer-to-peer daemon for small groups of machines
-
+StartLimitIntervalSec=0
+${conditions.join("")}
 [Service]
 Type=notify
 NotifyAccess=all
 ExecStart=${quoteCommand(command)}
 ExecReload=/bin/kill -HUP $MAINPID
-${variables.join("")}Restart=on-failure
+SyslogIdentifier=coterie
+${settings.join("")}Restart=on-failure
 RestartSec=5
 # wrong usage or configuration, and a wrong passphrase
 RestartPreventExitStatus=2 6
 # the daemon extends this while its start makes progress
 TimeoutStartSec=${startTimeoutMs / 1_000}
 TimeoutStopSec=20
-
-NoNewPrivileges=yes
-RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
-RestrictNamespaces=yes
-RestrictRealtime=yes
-LockPersonality=yes
-SystemCallArchitectures=native
-# Node 20 calls pkey_alloc; a hook that makes another forbidden call gets an error instead of SIGSYS
-SystemCallFilter=@system-service @pkey
-SystemCallErrorNumber=EPERM
+# only the daemon gets SIGTERM, so that its commands can finish while it drains
+KillMode=mixed
+# a hook or job that takes too much memory or many processes must not stop the daemon
+OOMPolicy=continue
+TasksMax=infinity
 
 [Install]
 WantedBy=default.target
 `;
+}
+
+/**
+ * True for a path that is missing only if its package was removed. Any other may be on a disk that
+ * is mounted late, and systemd does not retry a unit whose condition has failed.
+ */
+function isPackagedProgram(word: string): boolean {
+  return /^\/usr\/(?:bin|lib)\//.test(word);
 }
 
 /** In the syntax of systemd.syntax(7), where `%` begins a specifier. */
