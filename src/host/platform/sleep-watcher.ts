@@ -8,6 +8,7 @@
  * macOS and Windows give that warning only to native code. There the other members find out by probing, as after a lost connection.
  */
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { toCoterieError } from "../../core/errors.ts";
 import type { Log } from "../../core/ports.ts";
@@ -38,6 +39,7 @@ const failuresMax = 3;
 export class SleepWatcher {
   readonly #deps: SleepWatcherDeps;
   #child: ChildProcess | undefined;
+  #exited: Promise<unknown> | undefined;
   #cancelRestart: (() => void) | undefined;
   #failures = 0;
   #stopped = false;
@@ -51,16 +53,18 @@ export class SleepWatcher {
     if (isLinux && hasSystemBus(this.#deps.env)) void this.#watch();
   }
 
-  stop(): void {
+  /** Resolves when the shell has been reaped. After execve(2), it would stay a zombie. */
+  async stop(): Promise<void> {
     this.#stopped = true;
     this.#cancelRestart?.();
     this.#child?.stdin?.end();
+    await this.#exited;
   }
 
   async #watch(): Promise<void> {
     const { env, log } = this.#deps;
     const child = spawn("sh", ["-c", script], { env, stdio: ["pipe", "pipe", "ignore"] });
-    child.on("error", () => undefined); // its output ends too
+    this.#exited = once(child, "exit").catch(() => undefined); // if it cannot start, its output ends too
     child.stdin.on("error", () => undefined);
     this.#child = child;
     this.#failures++;
