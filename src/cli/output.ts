@@ -2,6 +2,7 @@
 import { inspect } from "node:util";
 import { stringifyExactly } from "../api/stored-json.ts";
 import { type ErrorBody, errorCodes, toCoterieError } from "../core/errors.ts";
+import { journalPrefix } from "../host/process/journal.ts";
 import { escapeJson, escapeText } from "./format.ts";
 import { runnableCommands } from "./next-steps.ts";
 import { type Column, fitColumns, type Paint, paintFor, tableLines, truncate } from "./table.ts";
@@ -27,7 +28,8 @@ export function printError(io: Io, thrown: unknown, look: ErrorFormat): number {
   const shown =
     hint === undefined ? body : { ...body, hint: runnableCommands(hint, io, look.dataDir) };
   const line = errorLine(shown, look.json);
-  io.stderr.write(`${look.json ? line : fitTerminal(io.stderr, line)}\n`);
+  const prefix = journalPrefix(io.stderr, "error");
+  io.stderr.write(`${prefix}${look.json ? line : fitTerminal(io.stderr, line)}\n`);
   if (look.debug) io.stderr.write(`${inspect(error, { depth: 4 })}\n`);
   return errorCodes[error.code].exit;
 }

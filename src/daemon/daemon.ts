@@ -44,6 +44,7 @@ import { removeTemporaryFiles } from "../host/files.ts";
 import { acquireLock, type DataDirLock } from "../host/data-dir/lock.ts";
 import { recordProgress } from "../host/data-dir/start-progress.ts";
 import { createLog, type DaemonLog } from "../host/log.ts";
+import { journalPrefix } from "../host/process/journal.ts";
 import { isNetworkMount, networkMountWarning } from "../host/platform/network-mounts.ts";
 import { MachineMonitor } from "../host/machine.ts";
 import { createMetrics, readProcessStats } from "../host/metrics.ts";
@@ -578,7 +579,8 @@ function openLog(
     level,
     format: format === "auto" ? (output?.isTTY === true ? "text" : "json") : format,
     write: (line, lineLevel) => {
-      if (lineLevel !== "info" || !isQuiet()) output?.write(`${withOldLogFields(line)}\n`);
+      if (output === undefined || (lineLevel === "info" && isQuiet())) return;
+      output.write(`${journalPrefix(output, lineLevel)}${withOldLogFields(line)}\n`);
     },
   });
 }
