@@ -7,12 +7,12 @@ import { namedDaemons } from "../support/named-daemons.ts";
 import { hashesOf, spoilBlock } from "./shared-files.ts";
 
 /** Bob is off, and has yet to learn that his copy of Ann's `photos` is surplus. */
-export async function surplusPhotos(builds: { ann: string; bob: string }) {
+export async function surplusPhotos(builds: { ann: string; bob: string }, files = 200) {
   const group = await namedDaemons(["ann", "bob"], builds);
   const { folder, run, start, stop, untilPrints } = group;
   const path = join(folder, "photos");
   mkdirSync(path);
-  for (let file = 0; file < 200; file++) writeFileSync(join(path, `${file}`), bytesOf(file, KiB));
+  for (let file = 0; file < files; file++) writeFileSync(join(path, `${file}`), bytesOf(file, KiB));
   await run("ann", "share add --copies 2..2", path);
   await run("ann", "sync");
   await stop("bob");
@@ -22,7 +22,7 @@ export async function surplusPhotos(builds: { ann: string; bob: string }) {
     path,
     async damageAnn(): Promise<void> {
       await stop("ann");
-      spoilBlock(join(folder, "ann"), bytesOf(77, KiB));
+      spoilBlock(join(folder, "ann"), bytesOf(files >> 1, KiB));
       await start("ann");
     },
     async expectFreedWithoutLoss(): Promise<void> {

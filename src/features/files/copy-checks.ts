@@ -70,9 +70,22 @@ export class CopyChecks {
     this.#running.set(peer, running);
   }
 
-  async stop(): Promise<void> {
-    this.#stopped.abort();
+  /** Lets failed checks be repeated at once, since a user waits. The limit on bytes still applies. */
+  hurry(): void {
+    for (const [key, { isPresent }] of Array.from(this.#results))
+      if (!isPresent) this.#results.delete(key);
+    for (const [peer, last] of Array.from(this.#peers))
+      this.#peers.set(peer, { ...last, atMs: Number.NEGATIVE_INFINITY });
+  }
+
+  /** Resolves when the checks that are under way have ended. */
+  async settled(): Promise<void> {
     await Promise.all(this.#running.values());
+  }
+
+  stop(): Promise<void> {
+    this.#stopped.abort();
+    return this.settled();
   }
 
   #mayProbe(peer: PeerId): boolean {

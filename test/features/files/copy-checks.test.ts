@@ -74,3 +74,16 @@ test("a member is not asked for more than the mean rate of bytes after a burst",
   clock.pass(fileLimits.probeBurstMs);
   expect(await check(third, "present")).toBe(true);
 });
+
+test("a waiting user ends the pauses after failed checks, but not the limit on bytes", async () => {
+  const { checks, check } = checksOfTest();
+  await check(first, "present");
+  await check(second, "missing");
+  await check(third, "unknown");
+  checks.hurry();
+  expect(checks.isVerified(first, "a", fileLimits.copyVerifiedMs)).toBe(true);
+  expect(checks.isMissing(second, "a")).toBe(false);
+  expect(await check(third, "unknown", 2 ** 30)).toBe(true);
+  checks.hurry();
+  expect(await check(third, "present")).toBe(false);
+});
