@@ -48,6 +48,7 @@ mkdir -p /var/log/journal /etc/systemd/user
 for folder in /home /var/log/journal /etc/systemd/user /sys/fs/cgroup; do
   mount -t tmpfs -o mode=755 none $folder
 done
+ln -sf /opt/bin/node /usr/local/bin/node # for units, which have their own PATH
 echo 127.0.0.1 localhost $(uname -n) >/etc/hosts
 useradd --uid ${uid} --user-group --groups systemd-journal --create-home --no-log-init alice
 install -d -o alice -g alice -m 700 /run/user/${uid}
