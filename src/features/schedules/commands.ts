@@ -1,3 +1,4 @@
+import { unknownOptionOf } from "../../api/client/write-options.ts";
 import type { Command } from "../../cli/command.ts";
 import { readForNote } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
@@ -174,7 +175,15 @@ async function ls(call: CommandContext): Promise<void> {
 
 const pollMs = 250;
 
-async function runNow({ client, out }: CommandContext, name: string): Promise<void> {
+/** Waits in one request, which a draining daemon answers before it stops. */
+async function runToEnd({ client }: CommandContext, name: string): Promise<Schedule> {
+  try {
+    const input = { name, query: { wait: true }, timeoutMs: Infinity };
+    return await client.request("POST /v1/schedules/{name}/runs", input);
+  } catch (error) {
+    if (unknownOptionOf(error) !== "wait") throw error;
+  }
+  // A daemon before 0.7.0 has to be polled.
   let schedule = await client.request("POST /v1/schedules/{name}/runs", { name });
   while (schedule.isRunning) {
     await new Promise((done) => void setTimeout(done, pollMs));
@@ -183,6 +192,12 @@ async function runNow({ client, out }: CommandContext, name: string): Promise<vo
     if (found === undefined) throw new CoterieError("ABORTED", `${name} was removed meanwhile`);
     schedule = found;
   }
+  return schedule;
+}
+
+async function runNow(call: CommandContext, name: string): Promise<void> {
+  const { out } = call;
+  const schedule = await runToEnd(call, name);
   if (out.json) await out.printJson(schedule);
   if (schedule.problem !== null) {
     throw new CoterieError("INTERNAL", schedule.problem, {

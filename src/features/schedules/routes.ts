@@ -108,8 +108,13 @@ export function scheduleRoutes(schedules: Schedules) {
     }),
     defineRoute("POST /v1/schedules/{name}/runs", {
       summary: "Start the command of a schedule now",
+      query: Type.Object({
+        wait: Type.Optional(Type.Boolean({ description: "answer when the command has ended" })),
+      }),
       response: { as: "json", schema: Schedule },
-      handle: ({ params: { name } }) => jsonReply(schedules.run(name)),
+      waitMs: () => Infinity, // the command has its own timeout
+      handle: async ({ params: { name }, query: { wait } }) =>
+        jsonReply(wait === true ? await schedules.runToEnd(name) : schedules.run(name)),
     }),
     defineRoute("DELETE /v1/schedules/{name}", {
       summary: "Remove a schedule, and stop its running command",

@@ -106,12 +106,12 @@ export class ScheduleRunner {
     };
   }
 
-  /** Throws `CONFLICT` if it runs already. */
-  runNow(): void {
+  /** Throws `CONFLICT` if it runs already. Resolves when the command has ended, and never rejects. */
+  runNow(): Promise<void> {
     if (this.isRunning) {
       throw new CoterieError("CONFLICT", `${this.name} is already running`);
     }
-    void this.#run(this.#context.clock.wallMs());
+    return this.#run(this.#context.clock.wallMs());
   }
 
   /** After the current run, if there is one. Never rejects. */

@@ -119,7 +119,14 @@ export class Schedules {
   /** Starts the command. Throws `NOT_FOUND`, or `CONFLICT` if it runs already. */
   run(name: string): Schedule {
     const runner = this.#find(name);
-    runner.runNow();
+    void runner.runNow();
+    return runner.view();
+  }
+
+  /** @internal As `run`, but resolves when the command has ended. */
+  async runToEnd(name: string): Promise<Schedule> {
+    const runner = this.#find(name);
+    await runner.runNow();
     return runner.view();
   }
 
