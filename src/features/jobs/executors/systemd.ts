@@ -1,7 +1,4 @@
-/**
- * Runs jobs as transient services of systemd, so that the kernel enforces their limits. It also works for a daemon whose own service may
- * not create namespaces.
- */
+/** Runs jobs as transient services of systemd, so that the kernel enforces their limits. */
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { dirname, resolve } from "node:path";
