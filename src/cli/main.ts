@@ -2,7 +2,7 @@
 import { type Command as Commander, CommanderError } from "commander";
 import { explainOlderDaemon } from "../compat/older-daemon.ts";
 import { currentWords, unitWarnings } from "../compat/words.ts";
-import { exitCodes } from "../core/errors.ts";
+import { CoterieError, exitCodes } from "../core/errors.ts";
 import { addOwnDataDir } from "../host/data-dir/own-files.ts";
 import { resolveDataDir } from "../host/data-dir/data-dir.ts";
 import { handleClosedOutput } from "./closed-output.ts";
@@ -30,6 +30,8 @@ export type CommandList = {
   readonly synonyms: Readonly<Record<string, string>>;
   /** Loads the commands of plugins for `help`, and when the first word is none of the others. */
   readonly plugins?: (dataDir: string) => Promise<CommandGroup>;
+  /** @internal Says why no daemon is running. */
+  readonly explainNotRunning?: (call: CommandContext, error: CoterieError) => Promise<CoterieError>;
 };
 
 /** Resolves with the exit code, when all output is handed to the system. */
@@ -46,7 +48,7 @@ export async function main(
   handleClosedOutput(io, root);
   const run = async (): Promise<number> => {
     await addPluginCommands(root, commands, words, io);
-    return runProgram(root, words, io);
+    return runProgram(root, words, io, commands.explainNotRunning);
   };
   const code = await run().catch((error: unknown) =>
     printError(io, error, {
@@ -145,7 +147,12 @@ export async function runCommand(
   return runProgram(createProgram(commands, io), currentWords(words), io);
 }
 
-async function runProgram(root: Command, words: readonly string[], io: Io): Promise<number> {
+async function runProgram(
+  root: Command,
+  words: readonly string[],
+  io: Io,
+  explainNotRunning?: CommandList["explainNotRunning"],
+): Promise<number> {
   const expanded = expandHelp(root, words);
   if (commandIndex(root, expanded) < 0 && hasFlag(words, "--json")) {
     // help for programs describes all verbs
@@ -161,8 +168,12 @@ async function runProgram(root: Command, words: readonly string[], io: Io): Prom
   const disown = addOwnDataDir(() => call.dataDir);
   try {
     return (await root.invocation?.run(call)) ?? exitCodes.ok;
-  } catch (error) {
-    throw await explainOlderDaemon(call.errorToReport(error), call.usedClient);
+  } catch (thrown) {
+    const error = call.errorToReport(thrown);
+    const isAbsent = error instanceof CoterieError && error.code === "NOT_RUNNING";
+    if (isAbsent && call.usedClient && explainNotRunning)
+      throw await explainNotRunning(call, error);
+    throw await explainOlderDaemon(error, call.usedClient);
   } finally {
     disown();
   }

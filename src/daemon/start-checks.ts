@@ -60,6 +60,8 @@ export async function checkStart(
     checked.push("keys");
   }
   await checkConfig(dataDir, flags);
+  // A daemon does start without the package, but a restart would then cut off a remote machine.
+  if ((await readConfig(dataDir, flags)).config.network.publicDht) checkHyperDht(dataDir);
   if (released === undefined && isLocked(dataDir)) return checked;
   await checkPorts(dataDir, flags, released);
   return [...checked, "ports"];

@@ -3,6 +3,8 @@ import type { CommandList } from "../cli/main.ts";
 /** The first words of the command line. Their code is loaded when they are used. */
 export const commands: CommandList = {
   plugins: async (dataDir) => (await import("./plugins.ts")).pluginCommands(dataDir),
+  explainNotRunning: async (call, error) =>
+    (await import("./admin/job-problems.ts")).explainNotRunning(call, error),
   groups: [
     {
       title: "The daemon",

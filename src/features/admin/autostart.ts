@@ -1,19 +1,28 @@
 /** Commands that let the daemon start by itself when the user logs in. */
-import { createHash } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
-import { isAbsolute, resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
-import { dataDirPaths, prepareDataDir, resolveDataDir } from "../../host/data-dir/data-dir.ts";
+import { dataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
 import { isLocked } from "../../host/data-dir/lock.ts";
 import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
-import { hasAutostart, jobManagerOf } from "../../host/platform/autostart/index.ts";
-import type { Job, JobManager } from "../../host/platform/autostart/manager.ts";
+import { hasAutostart } from "../../host/platform/autostart/index.ts";
+import type { Job } from "../../host/platform/autostart/manager.ts";
 import { lastingPath } from "../../host/platform/autostart/lasting-path.ts";
 import { proxyVariables } from "../health/proxy-variables.ts";
 import type { DoctorCheck } from "../health/schema.ts";
+import { entryProblem, missingNodeError, runProblem, unreachableProblem } from "./job-problems.ts";
+import {
+  cancelRetries,
+  isNodeMissing,
+  jobName,
+  type LoginJob,
+  loginJob,
+  supervisedJob,
+} from "./login-job.ts";
+import { untilJobAnswers } from "./supervised-start.ts";
 import { keptVariables } from "./kept-variables.ts";
 import { unlockNode } from "./passphrase.ts";
 
@@ -30,24 +39,17 @@ export function autostartCommands(autostart: Command): void {
   autostart
     .command("off")
     .summary("do not start the daemon at login any more")
-    .description("A running daemon keeps running until coterie down.")
+    .description("Cancels pending retries. A running daemon keeps running until coterie down.")
     .examples("coterie autostart off")
     .run(turnOff);
   autostart
     .command("status")
     .summary("show whether the daemon starts at login")
+    .description(
+      "Also shows whether systemd or launchd is running the daemon, retrying it, or has given up.",
+    )
     .examples("coterie autostart status")
     .run(status);
-}
-
-function managerOf({ io, dataDir }: CommandContext): JobManager {
-  return jobManagerOf(io.env, dataDir);
-}
-
-function jobName({ io, dataDir }: CommandContext): string {
-  const { COTERIE_DATA_DIR: _chosen, ...env } = io.env;
-  if (dataDir === resolveDataDir(undefined, env)) return "coterie";
-  return `coterie-${createHash("sha256").update(dataDir).digest("hex").slice(0, 8)}`;
 }
 
 function jobOf(call: CommandContext): Job {
@@ -78,13 +80,28 @@ function jobOf(call: CommandContext): Job {
 async function turnOn(call: CommandContext): Promise<void> {
   const { dataDir, out } = call;
   const job = jobOf(call);
+  const before = await loginJob(call);
+  if (before.phase === "masked") {
+    throw new CoterieError("BAD_RUNTIME", `the unit ${job.name} is masked`, {
+      hint: `run: systemctl --user unmask ${job.name}`,
+    });
+  }
+  if (before.isEnabled && isNodeMissing(dataDir)) throw missingNodeError(dataDir);
   prepareDataDir(dataDir);
   if (!existsSync(dataDirPaths(dataDir).network)) await createNode(call);
   const isRunning = isLocked(dataDir);
-  await managerOf(call).enable(job, !isRunning);
+  await before.manager.enable(job, !isRunning);
+  const after = await supervisedJob(call);
+  // Unlike systemd, launchd has not waited for the daemon.
+  if (!isRunning && after !== undefined && !["unknown", "stopped"].includes(after.phase))
+    await untilJobAnswers(call, after);
   await status(call);
-  if (isRunning)
-    out.noteUnlessJson("the running daemon keeps running; the next login starts a new one");
+  if (isRunning && after?.phase === "running" && after.text !== before.text)
+    out.noteUnlessJson(
+      call.runnable(
+        "to apply the changes to the running daemon, run: coterie down; then: coterie up --detach",
+      ),
+    );
   if (await needsShellProxy(call)) {
     const command = call.commandLine("config set network.proxy URL");
     out.note(
@@ -107,53 +124,99 @@ async function createNode(call: CommandContext): Promise<void> {
 }
 
 async function turnOff(call: CommandContext): Promise<void> {
-  const manager = managerOf(call);
-  const name = jobName(call);
-  if (manager.enabledFile(name) !== undefined) await manager.disable(name);
+  const job = await loginJob(call);
+  // This comes first, or systemd would go on retrying with a packaged unit of the same name.
+  await cancelRetries(job);
+  if (job.phase === "failed") await job.manager.supervisor?.stop(job.name);
+  if (job.isEnabled) await job.manager.disable(job.name);
+  const after = await loginJob(call);
+  await cancelRetries(after);
+  if (after.isEnabled) {
+    throw new CoterieError("BAD_RUNTIME", `${after.file} is enabled for all users`, {
+      hint: `to turn it off for yourself, run: systemctl --user mask ${job.name}`,
+    });
+  }
   await status(call);
 }
 
-/** Version managers such as nvm delete the Node, and with it the Coterie, that the entry names. */
-function entryProblem(manager: JobManager, file: string): string | undefined {
-  const programs = manager.commandIn(readFileSync(file, "utf8")).slice(0, 2);
-  const missing = programs.find((path) => isAbsolute(path) && !existsSync(path));
-  return missing && `the daemon cannot start at login: ${missing} no longer exists`;
-}
-
-/** For `doctor`; empty unless autostart is on, and broken or outdated. */
-export function autostartChecks(call: CommandContext): DoctorCheck[] {
-  if (!hasAutostart) return [];
-  let detail: string | undefined;
+/** Adds the problems of autostart to the other checks of `doctor`, and corrects their advice to start a daemon by hand. */
+export async function withAutostartChecks(
+  call: CommandContext,
+  checks: readonly DoctorCheck[],
+): Promise<readonly DoctorCheck[]> {
+  if (!hasAutostart) return checks;
+  const { dataDir } = call;
+  const name = "autostart";
+  let job: LoginJob;
   try {
-    const manager = managerOf(call);
-    const file = manager.enabledFile(jobName(call));
-    detail =
-      file && (entryProblem(manager, file) ?? manager.drawbackOf?.(readFileSync(file, "utf8")));
+    job = await loginJob(call);
   } catch (error) {
     // such as a user without a home directory
     return [
-      { name: "autostart", verdict: "skip", detail: toCoterieError(error).message, remedy: null },
+      ...checks,
+      { name, verdict: "skip", detail: toCoterieError(error).message, remedy: null },
     ];
   }
-  if (detail === undefined) return [];
-  return [{ name: "autostart", verdict: "warn", detail, remedy: "coterie autostart on" }];
+  const drawback = job.isEnabled ? job.manager.drawbackOf?.(job.text) : undefined;
+  const problems = [entryProblem(dataDir, job), runProblem(dataDir, job), unreachableProblem(job)];
+  if (drawback !== undefined)
+    problems.push({
+      detail: drawback,
+      remedy: "to replace it, run: coterie down; then: coterie autostart on",
+    });
+  const start = isNodeMissing(dataDir)
+    ? "mount its disk, or create a new node with: coterie init"
+    : "coterie up --detach";
+  const advisesUp = ({ remedy }: DoctorCheck): boolean =>
+    /^(?:create it with: )?coterie up$/.test(remedy ?? "");
+  return [
+    ...checks.map((check) =>
+      job.isEnabled && advisesUp(check) ? { ...check, remedy: start } : check,
+    ),
+    ...problems
+      .filter((problem) => problem !== undefined)
+      .map((problem): DoctorCheck => ({ name, verdict: "warn", ...problem })),
+  ];
 }
 
 async function status(call: CommandContext): Promise<void> {
-  const { out } = call;
-  const manager = managerOf(call);
-  const file = manager.enabledFile(jobName(call));
-  const atBoot = file !== undefined && manager.startsAtBoot();
-  const problem = file && entryProblem(manager, file);
-  const state = { enabled: file !== undefined, atBoot, file: file ?? null };
-  if (out.json) return out.printJson({ ...state, ...(problem && { problem }) });
-  if (file === undefined) return out.printWrapped("off: the daemon does not start by itself");
-  if (problem !== undefined) {
-    await out.printWrapped(`broken: ${escapeText(problem)}`);
-    return out.note(`to repair it, run: ${call.commandLine("autostart on")}`);
+  const { dataDir, out } = call;
+  const job = await loginJob(call);
+  const { isEnabled: enabled, manager, phase: state } = job;
+  const file = enabled ? (job.file ?? null) : null;
+  const atBoot = enabled && manager.startsAtBoot();
+  const broken = entryProblem(dataDir, job);
+  const problem = broken ?? runProblem(dataDir, job);
+  if (out.json) {
+    const supervised = state === "running";
+    return out.printJson({
+      enabled,
+      atBoot,
+      file,
+      state,
+      supervised,
+      ...(problem && { problem: problem.detail }),
+    });
+  }
+  if (broken !== undefined) {
+    await out.printWrapped(`broken: ${escapeText(broken.detail)}`);
+    return out.note(`to repair it, ${call.runnable(broken.remedy)}`);
   }
   await out.printWrapped(
-    `on: the daemon starts ${atBoot ? "at boot" : "when you log in"}, using ${file}`,
+    enabled
+      ? `on: the daemon starts ${atBoot ? "at boot" : "when you log in"}, using ${file}`
+      : "off: the daemon does not start by itself",
   );
-  if (!atBoot && manager.advice !== undefined) out.note(manager.advice);
+  const shown = problem ?? unreachableProblem(job);
+  const now = shown?.detail ?? phaseText(job);
+  if (now !== undefined) await out.printWrapped(`now: ${escapeText(now)}`);
+  if (shown !== undefined) out.note(call.runnable(shown.remedy));
+  if (enabled && !atBoot && manager.advice !== undefined) out.note(manager.advice);
+}
+
+function phaseText({ isEnabled, manager, phase }: LoginJob): string | undefined {
+  if (phase === "masked") return "the unit is masked";
+  if (phase === "stopped" && isEnabled) return "the daemon is stopped";
+  const isActive = ["running", "starting", "stopping"].includes(phase);
+  return isActive ? `the daemon is ${phase} under ${manager.supervisor?.title}` : undefined;
 }

@@ -1,3 +1,5 @@
+import { failureProblem, warnOf } from "./job-problems.ts";
+import { supervisedJob } from "./login-job.ts";
 import { unlockNode } from "./passphrase.ts";
 import { readLastLog } from "./start-log.ts";
 import type { Doctor, DoctorCheck } from "../health/schema.ts";
@@ -9,6 +11,7 @@ import { choiceOption, parseCountOption } from "../../cli/options.ts";
 import type { Style } from "../../cli/table.ts";
 import { exitCodes, toCoterieError } from "../../core/errors.ts";
 import type { LogLevel } from "../../core/ports.ts";
+import type { LogTail } from "../../host/platform/autostart/manager.ts";
 import { platformName } from "../../host/platform/os.ts";
 import { version } from "../../host/system.ts";
 
@@ -34,7 +37,7 @@ const levels: readonly LogLevel[] = ["error", "warn", "info", "debug", "trace"];
 export function logsCommand(command: Command): void {
   command
     .description(
-      "Without a running daemon, this prints the end of daemon.log, the log of a daemon started with --detach or by launchd.",
+      "Without a running daemon, this prints the end of the last daemon's log: systemd's journal, or daemon.log for a daemon started with --detach or by launchd.",
     )
     .option("-f, --follow", "keep printing new records")
     .addOption(
@@ -74,14 +77,11 @@ async function repair(call: CommandContext): Promise<void> {
 
 async function doctor(call: CommandContext): Promise<number> {
   const found = await requestDoctorReport(call);
-  const { autostartChecks } = await import("./autostart.ts");
+  const { withAutostartChecks } = await import("./autostart.ts");
   const { shellProxyChecks } = await import("../health/proxy-variables.ts");
+  const checks = [...found.checks, ...shellProxyChecks(call.io.env, found)];
   const report: Doctor = {
-    checks: [
-      ...found.checks,
-      ...shellProxyChecks(call.io.env, found),
-      ...autostartChecks(call),
-    ].map((check) => ({
+    checks: (await withAutostartChecks(call, checks)).map((check) => ({
       ...check,
       remedy: check.remedy && call.runnable(check.remedy),
     })),
@@ -98,7 +98,11 @@ async function requestDoctorReport(call: CommandContext): Promise<Doctor> {
     return await call.client.request("GET /v1/doctor");
   } catch (thrown) {
     const error = toCoterieError(thrown);
-    await unlockNode(call);
+    await unlockNode(call).catch(async (refusal: unknown) => {
+      // No report follows, and the service may have failed for the same reason.
+      if (!call.out.json) await warnOfFailedJob(call);
+      throw refusal;
+    });
     const { offlineDoctor } = await import("../../daemon/start-checks.ts");
     const { checks } = await offlineDoctor(call.dataDir);
     if (error.code === "NOT_RUNNING") return { checks };
@@ -189,12 +193,26 @@ async function logs(call: CommandContext, options: LogsOptions): Promise<void> {
   }
 }
 
-/** Prints what the last daemon has left. Resolves with false if there is no file. */
+async function warnOfFailedJob(call: CommandContext): Promise<void> {
+  const job = await supervisedJob(call);
+  warnOf(call, job && failureProblem(call.dataDir, job));
+}
+
+/** Finds the log of the last daemon: the service manager's or `daemon.log`, whichever was written later. */
+async function lastLog(call: CommandContext): Promise<LogTail | undefined> {
+  const job = await supervisedJob(call);
+  const own = await readLastLog(call.dataDir);
+  const managed = job?.file === undefined ? undefined : await job.supervisor.readLog?.(job.name);
+  return managed !== undefined && managed.writtenAt > (own?.writtenAt ?? 0) ? managed : own;
+}
+
+/** Prints what the last daemon has left. Resolves with false if there is no log. */
 async function printLastLog(
-  { dataDir, out }: CommandContext,
+  call: CommandContext,
   { level = "trace", tail = Infinity }: LogsOptions,
 ): Promise<boolean> {
-  const log = await readLastLog(dataDir);
+  const { out } = call;
+  const log = await lastLog(call);
   if (log === undefined) return false;
   const age = humanAgo(log.writtenAt, Date.now());
   out.note(`no daemon is running; this is the end of ${log.file}, written ${age}`);
@@ -206,5 +224,6 @@ async function printLastLog(
     if (!out.json) await out.printLine(logText(line, out));
     else if (line.startsWith("{")) await out.printLine(line);
   }
+  await warnOfFailedJob(call);
   return true;
 }

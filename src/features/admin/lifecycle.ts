@@ -19,11 +19,18 @@ import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { unlock } from "../../host/data-dir/passphrase.ts";
 import { migrateNode, otherSchemaOf } from "../../migrations/index.ts";
 import type { ReadyInfo } from "../../daemon/node-options.ts";
-import { dataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
+import { isLocked } from "../../host/data-dir/lock.ts";
+import { packageProblem } from "../../host/net/public-dht/package.ts";
+import { version } from "../../host/system.ts";
+import { controlSocketPath, dataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
 import { StartDeadline } from "../../host/data-dir/start-progress.ts";
 import { waitForExit } from "../../host/process/process-tree.ts";
+import { missingNodeError, unsupervised, warnOf } from "./job-problems.ts";
+import { isNodeMissing, type SupervisedJob, supervisedJob } from "./login-job.ts";
+import { passVariables } from "./stop-commands.ts";
+import { bypassesAutostart, displaceJob, obstacleTo, untilJobAnswers } from "./supervised-start.ts";
 import { leftText } from "./node-text.ts";
-import { askPassphrase, unlockNode } from "./passphrase.ts";
+import { askPassphrase, requirePassphraseFile, unlockNode } from "./passphrase.ts";
 import { checkRestart, releasedPorts, startAgain, watchServers } from "./start-again.ts";
 import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
 import { firstTicket, laterTicket } from "./unattended.ts";
@@ -35,7 +42,7 @@ export function upCommand(command: Command): void {
   command.ignoresClosedOutput = true;
   command
     .description(
-      "Runs in the foreground until Ctrl-C and logs to stderr. With --detach it runs in the background and logs to daemon.log in the data directory. The first start creates a network, unless it has a ticket from --join, COTERIE_TICKET or COTERIE_TICKET_FILE.",
+      "Runs in the foreground until Ctrl-C and logs to stderr. With --detach it runs in the background and logs to daemon.log in the data directory. If autostart is on, --detach lets systemd or launchd start the daemon, or says why it cannot. The first start creates a network, unless it has a ticket from --join, COTERIE_TICKET or COTERIE_TICKET_FILE.",
     )
     .option("-d, --detach", "run in the background; return when the daemon is ready")
     .option("--join [ticket]", "join a network on the first start; asks for the ticket")
@@ -64,8 +71,7 @@ export function upCommand(command: Command): void {
     )
     .run(async (call, options: UpOptions) => {
       if (options.check) return check(call, options);
-      if (options.publicDht)
-        await (await import("../../daemon/setup.ts")).enablePublicDht(call.dataDir);
+      if (options.publicDht) await savePublicDht(call);
       return options.detach ? startDetached(call, options) : runInForeground(call, options);
     });
 }
@@ -85,6 +91,18 @@ type UpOptions = {
   readonly enableFaults?: boolean;
 };
 
+async function savePublicDht({ dataDir }: CommandContext): Promise<void> {
+  await (await import("../../daemon/setup.ts")).enablePublicDht(dataDir);
+  if (!isLocked(dataDir)) return;
+  throw new CoterieError(
+    "ALREADY_RUNNING",
+    "network.publicDht is saved, but a daemon is already running",
+    {
+      hint: "to apply it, run: coterie restart; to undo it: coterie config unset network.publicDht",
+    },
+  );
+}
+
 async function check(call: CommandContext, options: UpOptions): Promise<void> {
   const { dataDir, out } = call;
   await unlockNode(call);
@@ -98,8 +116,12 @@ async function runInForeground(call: CommandContext, options: UpOptions): Promis
   const { dataDir, io } = call;
   anchorRelativePaths();
   void import("../../daemon/daemon.ts"); // most of a start is loading, and the ticket may still be on its way
+  await requirePassphraseFile(call);
   await unlockNode(call);
   const ticket = (await ticketOf(call, options)) ?? (await laterTicket(call));
+  const isBesideJob = await bypassesAutostart(call);
+  if (isBesideJob && ticket === undefined && isNodeMissing(dataDir))
+    throw missingNodeError(dataDir);
   // a ticket on the command line would stay in the list of processes as long as the daemon runs
   if (ticket !== undefined) process.title = "coterie";
   const { runUntilStopped } = await import("./foreground.ts");
@@ -117,10 +139,18 @@ async function runInForeground(call: CommandContext, options: UpOptions): Promis
       if (options.name !== undefined) nextOptions = { ...options, name };
     },
   };
+  let displaced: Promise<void> | undefined;
   const end = await runUntilStopped(ticket === undefined ? node : { ...node, ticket }, (info) => {
     leaveStartDirectory();
     void printReady(call, info);
+    if (!isBesideJob) return;
+    if (!call.out.json) warnOf(call, unsupervised("it runs in the foreground"));
+    displaced = displaceJob(call);
+    process.once("SIGINT", () => {
+      displaced = displaceJob(call);
+    });
   });
+  await displaced;
   if (end !== "restart") return end;
   const isReleased = !lifeline || io.stdin.destroyed; // see `watchParentProcess`
   const words = [...(call.out.json ? ["--json"] : []), ...(isReleased ? [] : ["--lifeline"])];
@@ -273,6 +303,60 @@ async function waitUntilReady(
 }
 
 async function startDetached(call: CommandContext, options: UpOptions): Promise<number> {
+  const job = await supervisedJob(call);
+  if (!job?.isEnabled || isLocked(call.dataDir)) return startByHand(call, options);
+  const obstacle = await obstacleTo(call, job, flagsBeyondJob(call, options));
+  if (obstacle === undefined) return startByJob(call, job);
+  if (
+    options.join === undefined &&
+    isNodeMissing(call.dataDir) &&
+    (await firstTicket(call)) === undefined
+  )
+    throw missingNodeError(call.dataDir);
+  const code = await startByHand(call, options);
+  warnOf(call, obstacle);
+  return code;
+}
+
+/** The flags that would be lost if the service manager started the daemon. */
+function flagsBeyondJob(call: CommandContext, options: UpOptions): string[] {
+  const flags = new Set(upArguments(call, options).map((word) => word.replace(/=.*/s, "")));
+  if (options.join !== undefined) flags.add("--join");
+  return [...flags.difference(new Set(["up", "--data-dir", "--no-create", "--debug"]))];
+}
+
+async function startByJob(call: CommandContext, job: SupervisedJob): Promise<number> {
+  const { dataDir, out } = call;
+  const { supervisor } = job;
+  await supervisor.start(job.name);
+  const status = await untilJobAnswers(call, job, async () =>
+    (await import("../../daemon/start-checks.ts")).checkStart(dataDir, {}, undefined),
+  );
+  await passVariables(call);
+  const { peerId, name, network, addresses } = status;
+  const info = {
+    peerId,
+    name,
+    network: { id: network.id, name: network.name },
+    addresses,
+    socketPath: controlSocketPath(dataDir),
+    dataDir,
+    created: false,
+    pid: status.process.pid,
+    supervised: true,
+  };
+  const code = await reportStart(call, info, false);
+  out.noteOnTerminal(`${supervisor.title} restarts it if it fails`);
+  if (status.version !== version) {
+    warnOf(call, {
+      detail: `${supervisor.title} has started version ${status.version}, not ${version}`,
+      remedy: "run: coterie down; then: coterie autostart on",
+    });
+  }
+  return code;
+}
+
+async function startByHand(call: CommandContext, options: UpOptions): Promise<number> {
   const { dataDir, io, out } = call;
   const passphrase = await askPassphrase(call);
   const ticket = await ticketOf(call, options);
@@ -296,11 +380,26 @@ async function startDetached(call: CommandContext, options: UpOptions): Promise<
   child.unref();
   if (options.publicDht && ticket !== undefined)
     out.noteOnTerminal("looking for the inviter; this can take a minute");
-  const isAdmitted = await reportAdmission(call, ticket !== undefined);
-  if (isAdmitted || out.json) await printReady(call, info);
-  else out.note("the daemon is running, and keeps asking to be admitted");
+  const code = await reportStart(call, info, ticket !== undefined);
   out.noteOnTerminal(`logging to ${log.file}`);
   if (ticket !== undefined) await warnOfWrongClock(call);
+  return code;
+}
+
+/** Prints the state of a daemon that has started in the background, and returns the exit code. */
+async function reportStart(
+  call: CommandContext,
+  info: ReadyInfo,
+  isJoining: boolean,
+): Promise<number> {
+  const { client, dataDir, out } = call;
+  const isAdmitted = await reportAdmission(call, isJoining);
+  if (isAdmitted || out.json) await printReady(call, info);
+  else out.note("the daemon is running, and keeps asking to be admitted");
+  const usesDht = publicDhtIn(await client.request("GET /v1/status")) !== undefined;
+  const problem = usesDht ? packageProblem(dataDirPaths(dataDir).hyperdht) : undefined;
+  if (problem !== undefined)
+    out.note(`warning: ${problem.message}; ${call.runnable(problem.hint ?? "")}`);
   return isAdmitted ? exitCodes.ok : exitCodes.partial;
 }
 

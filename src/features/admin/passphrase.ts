@@ -5,7 +5,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { readPassphrase } from "../../cli/input.ts";
 import { askNewPassphrase, passphraseFlaw } from "../../cli/passphrase.ts";
-import { CoterieError } from "../../core/errors.ts";
+import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { dataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
 import { acquireLock } from "../../host/data-dir/lock.ts";
 import {
@@ -56,6 +56,20 @@ export async function unlockNode(call: CommandContext): Promise<void> {
   const passphrase = await askPassphrase(call);
   // without an answer, the first access to a key says what is missing
   if (passphrase) await unlock(dataDirPaths(call.dataDir), passphrase);
+}
+
+/**
+ * Under systemd, fails with exit code 1 if the passphrase file cannot be read, since it may be
+ * mounted later. The unit does not retry after `BAD_PASSPHRASE`, whose exit code is 6.
+ */
+export async function requirePassphraseFile({ dataDir, io }: CommandContext): Promise<void> {
+  if (!io.env["NOTIFY_SOCKET"] || !hasPassphrase(dataDirPaths(dataDir))) return;
+  try {
+    await passphraseOfEnvironment();
+  } catch (cause) {
+    const hint = "mount or restore the passphrase file";
+    throw new CoterieError("BAD_FILE", toCoterieError(cause).message, { hint, cause });
+  }
 }
 
 async function set(call: CommandContext): Promise<void> {

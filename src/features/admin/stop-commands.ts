@@ -7,6 +7,8 @@ import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.
 import { isLocked, lockHolder, unknownHolderError } from "../../host/data-dir/lock.ts";
 import { StartDeadline } from "../../host/data-dir/start-progress.ts";
 import { waitForExit } from "../../host/process/process-tree.ts";
+import { runProblem, unreachableProblem, warnOf } from "./job-problems.ts";
+import { cancelRetries, supervisedJob } from "./login-job.ts";
 import { keptVariables } from "./kept-variables.ts";
 import { adminLimits } from "./limits.ts";
 import { proxyVariables } from "../health/proxy-variables.ts";
@@ -19,7 +21,7 @@ import { hostLimits } from "../../host/limits.ts";
 export function downCommand(command: Command): void {
   command
     .description(
-      "The daemon accepts no more work, and first drains service connections, file transfers and requests. Anything still running 5 s before --timeout (10 s) is cut. Ctrl-C stops it at once.",
+      "The daemon accepts no more work, and first drains service connections, file transfers and requests. Anything still running 5 s before --timeout (10 s) is cut. Ctrl-C stops it at once. Pending retries of systemd or launchd are cancelled; with autostart on, the daemon returns at the next login or boot.",
     )
     .option("--now", "do not drain connections and requests")
     .examples("coterie down", "coterie down --timeout 5m", "coterie down --now")
@@ -112,10 +114,52 @@ function drainMsOf({ now }: StopOptions, timeoutMs: number): number {
 
 async function down(call: CommandContext, options: StopOptions): Promise<void> {
   const { out } = call;
+  const status = await stopDaemonAndJob(call, options);
+  if (out.json)
+    await out.printJson({
+      stopped: true,
+      pid: status?.process.pid ?? null,
+      name: status?.name ?? null,
+    });
+  else if (status === undefined) out.note("the daemon's pending start is cancelled");
+  else out.noteOnTerminal(`${status.name} has stopped`);
+}
+
+/** Resolves with undefined if there was no daemon, but a job that would have started one. */
+async function stopDaemonAndJob(
+  call: CommandContext,
+  options: StopOptions,
+): Promise<Status | undefined> {
+  const job = await supervisedJob(call);
+  if (job === undefined) return stopDaemon(call, options);
+  const unreachable = unreachableProblem(job);
+  if (unreachable !== undefined)
+    call.out.noteUnlessJson(
+      `warning: ${escapeText(unreachable.detail)}, so any pending retry remains`,
+    );
+  // This comes first, or a retry could take the lock that the daemon releases.
+  if (await cancelRetries(job))
+    return isLocked(call.dataDir) ? stopDaemon(call, options) : undefined;
+  if (job.phase !== "running" && job.phase !== "stopping") return stopDaemon(call, options);
+  let status: Status | undefined;
+  try {
+    status = await stopDaemon(call, options);
+  } catch (cause) {
+    if (!isAbsent(cause)) throw cause;
+    const { code, message } = toCoterieError(cause);
+    // The manager would restart a daemon that the user kills.
+    const hint = `end it with: ${job.supervisor.stopCommand(job.name)}`;
+    if (isLocked(call.dataDir)) throw new CoterieError(code, message, { hint, cause });
+  }
+  await job.supervisor.stop(job.name); // A daemon that failed while it stopped would be restarted.
+  return status;
+}
+
+async function stopDaemon(call: CommandContext, options: StopOptions): Promise<Status> {
   const timeoutMs = call.timeoutMs(downTimeoutMs);
   const status = await requestStop(call, { drainMs: drainMsOf(options, timeoutMs) });
   const untilMs = performance.now() + timeoutMs;
-  const { process: daemon, name } = status;
+  const { process: daemon } = status;
   const report = new WorkReport(call);
   while (!(await waitForExit(daemon.pid, pollMs))) {
     if (performance.now() > untilMs) {
@@ -127,8 +171,7 @@ async function down(call: CommandContext, options: StopOptions): Promise<void> {
     }
     if (!stopsOnlyAtOnce(status)) await report.show();
   }
-  if (out.json) await out.printJson({ stopped: true, pid: daemon.pid, name });
-  else out.noteOnTerminal(`${name} has stopped`);
+  return status;
 }
 
 /** Says what the daemon waits for, whenever that changes. The first Ctrl-C ends the waiting, the second one this command. */
@@ -178,6 +221,8 @@ async function restart(
   const state = { before, log, startedMs, deadline };
   const after = await untilStarted(call, state);
   await passVariables(call);
+  const job = await supervisedJob(call);
+  warnOf(call, job && runProblem(call.dataDir, job));
   const { summary } = waitHealthy ? await untilHealthy(call, after, state) : { summary: null };
   const ms = Math.round(performance.now() - startedMs);
   const { name, version: to } = after;
@@ -189,7 +234,7 @@ async function restart(
 }
 
 /** The daemon keeps its environment, which may date from a network without a proxy. */
-async function passVariables({ client, io }: CommandContext): Promise<void> {
+export async function passVariables({ client, io }: CommandContext): Promise<void> {
   const [json, kept] = [proxyVariables(io.env), keptVariables(io.env)];
   try {
     if (json !== undefined) await client.request("PUT /v1/proxy-variables", { json });
@@ -236,7 +281,7 @@ async function untilStarted(
 
 function endedError(pid: number): CoterieError {
   return new CoterieError("INTERNAL", `the daemon (process ${pid}) exited while restarting`, {
-    hint: "see its log; under systemd, run: journalctl --user --unit coterie",
+    hint: "see: coterie logs",
   });
 }
 

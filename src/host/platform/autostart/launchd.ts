@@ -1,10 +1,24 @@
 /** Starts the daemon by a launchd agent of the user, which launchd loads at each login. */
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { homedir, userInfo } from "node:os";
 import { join } from "node:path";
+import { CoterieError } from "../../../core/errors.ts";
+import { lockHolder } from "../../data-dir/lock.ts";
 import { waitUntil } from "../../wait.ts";
 import { localNetworkAdvice } from "../local-network.ts";
-import { installFile, type Job, type JobManager, runTool, succeeds } from "./manager.ts";
+import {
+  installFile,
+  type Job,
+  type JobManager,
+  type JobState,
+  type JobSupervisor,
+  query,
+  runTool,
+  succeeds,
+} from "./manager.ts";
+
+/** The time between SIGTERM and SIGKILL, which must cover a drain. */
+const exitSeconds = 20;
 
 /**
  * The text of the agent's property list. `logFile` gets what the daemon logs. Without a
@@ -27,6 +41,7 @@ export function launchdAgent({ name, command, environment }: Job, logFile: strin
   <key>RunAtLoad</key><true/>
   <key>ProcessType</key><string>Interactive</string>
   <key>MaterializeDatalessFiles</key><true/>
+  <key>ExitTimeOut</key><integer>${exitSeconds}</integer>
   <key>KeepAlive</key>
   <dict><key>SuccessfulExit</key><false/></dict>
   <key>StandardErrorPath</key>${text(logFile)}
@@ -39,43 +54,101 @@ function escapeXml(text: string): string {
   return text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
 }
 
+function unescapeXml(text: string): string {
+  return text.replaceAll("&lt;", "<").replaceAll("&gt;", ">").replaceAll("&amp;", "&");
+}
+
 function commandIn(agent: string): string[] {
   const [, words = ""] = /ProgramArguments<\/key>(.*?)<\/array>/s.exec(agent) ?? [];
-  return Array.from(words.matchAll(/<string>([^<]*)/g), ([, word = ""]) =>
-    word.replaceAll("&lt;", "<").replaceAll("&gt;", ">").replaceAll("&amp;", "&"),
-  );
+  return Array.from(words.matchAll(/<string>([^<]*)/g), ([, word = ""]) => unescapeXml(word));
 }
 
-const unloadMs = 10_000;
+function environmentIn(agent: string): Record<string, string> {
+  const [, dict = ""] = /EnvironmentVariables<\/key>(.*?)<\/dict>/s.exec(agent) ?? [];
+  const pairs = dict.matchAll(/<key>([^<]*)<\/key>\s*<string>([^<]*)/g);
+  return Object.fromEntries(pairs.map(([, key = "", value = ""]) => [key, unescapeXml(value)]));
+}
 
-/**
- * An agent stays loaded after its daemon has ended, and `bootstrap` then fails with "5: Input/output error". So it is unloaded first, which
- * can take longer than `bootout` waits.
- */
-async function load(name: string, file: string): Promise<void> {
-  const domain = `gui/${userInfo().uid}`;
-  const service = `${domain}/${name}`;
-  const isGone = async (): Promise<boolean> => !(await succeeds(["launchctl", "print", service]));
-  if (!(await isGone())) {
-    await succeeds(["launchctl", "bootout", service]); // if it stays, `bootstrap` says so
-    await waitUntil(isGone, { timeoutMs: unloadMs, everyMs: 100 });
-  }
+function drawbackOf(agent: string): string | undefined {
+  if (agent.includes("ExitTimeOut")) return undefined;
+  return "the agent is from an earlier release: launchd may kill the daemon while it drains";
+}
+
+const domain = (): string => `gui/${userInfo().uid}`;
+const serviceOf = (name: string): string => `${domain()}/${name}`;
+const fileOf = (name: string): string => join(homedir(), "Library/LaunchAgents", `${name}.plist`);
+const enabledFile = (name: string): string | undefined =>
+  existsSync(fileOf(name)) ? fileOf(name) : undefined;
+
+/** Unloading can take longer than `bootout` waits, so its result says little. */
+async function unload(name: string): Promise<void> {
+  const isGone = async (): Promise<boolean> =>
+    !(await succeeds(["launchctl", "print", serviceOf(name)]));
+  if (await isGone()) return;
+  await succeeds(["launchctl", "bootout", serviceOf(name)]);
+  if (await waitUntil(isGone, { timeoutMs: (exitSeconds + 5) * 1_000, everyMs: 100 })) return;
+  throw new CoterieError("BAD_RUNTIME", `launchd does not unload ${name}`, {
+    hint: `run: ${supervisor.stopCommand(name)}`,
+  });
+}
+
+/** An agent stays loaded after its daemon has ended, and `bootstrap` then fails with "5: Input/output error". */
+async function load(name: string): Promise<void> {
+  await unload(name);
   const hint =
     "log in on the screen first, and allow node in System Settings > General > Login Items";
-  await runTool(["launchctl", "bootstrap", domain, file], hint);
+  await runTool(["launchctl", "bootstrap", domain(), fileOf(name)], hint);
 }
 
+async function agentState(name: string, dataDir: string): Promise<JobState> {
+  const file = enabledFile(name);
+  const [overrides, printed] = await Promise.all([
+    query(["launchctl", "print-disabled", domain()]).catch(() => undefined),
+    query(["launchctl", "print", serviceOf(name)]).catch(() => undefined),
+  ]);
+  const isDisabled = new RegExp(`"${name}" => (?:disabled|true)`).test(overrides ?? "");
+  const entry = { file, isEnabled: file !== undefined && !isDisabled };
+  if (printed !== undefined) return { ...entry, ...activityIn(printed, dataDir) };
+  if (overrides !== undefined) return { ...entry, phase: "stopped" };
+  return { ...entry, phase: "unknown", detail: "this user is not logged in on the screen" };
+}
+
+/** Apple does not promise the format of `launchctl print`, so this reads as little of it as possible. */
+function activityIn(printed: string, dataDir: string): Pick<JobState, "phase" | "exitCode"> {
+  const [, pid] = /^\s*pid = (\d+)/m.exec(printed) ?? [];
+  const [, code] = /^\s*last exit code = (\d+)/m.exec(printed) ?? [];
+  if (pid !== undefined)
+    return { phase: Number(pid) === lockHolder(dataDir) ? "running" : "starting" };
+  if (code === "0") return { phase: "stopped" };
+  if (code !== undefined) return { phase: "retrying", exitCode: Number(code) };
+  return { phase: printed.includes("last terminating signal") ? "retrying" : "starting" };
+}
+
+const supervisor: JobSupervisor = {
+  title: "launchd",
+  start: load,
+  stop: unload,
+  environmentOf: async (name) =>
+    enabledFile(name) === undefined ? {} : environmentIn(readFileSync(fileOf(name), "utf8")),
+  isParent: (name) => process.env["XPC_SERVICE_NAME"] === name,
+  stopCommand: (name) => `launchctl bootout ${serviceOf(name)}`,
+  logCommand: () => "coterie logs",
+};
+
 export function launchdOf(dataDir: string): JobManager {
-  const fileOf = (name: string): string => join(homedir(), "Library/LaunchAgents", `${name}.plist`);
   return {
+    supervisor,
+    stateOf: (name) => agentState(name, dataDir),
     enable: (job, startsNow) => {
       const file = fileOf(job.name);
       return installFile(file, launchdAgent(job, join(dataDir, "daemon.log")), async () => {
-        if (startsNow) await load(job.name, file);
+        await succeeds(["launchctl", "enable", serviceOf(job.name)]); // `launchctl disable` outlasts the file.
+        if (startsNow) await load(job.name);
       });
     },
     disable: async (name) => rmSync(fileOf(name), { force: true }),
-    enabledFile: (name) => (existsSync(fileOf(name)) ? fileOf(name) : undefined),
+    enabledFile,
+    drawbackOf,
     commandIn,
     startsAtBoot: () => false,
     advice: localNetworkAdvice,

@@ -6,7 +6,7 @@ import { existsSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import type { Env } from "../os.ts";
-import { installFile, type Job, type JobManager, runTool } from "./manager.ts";
+import { installFile, type Job, type JobManager, query, runTool } from "./manager.ts";
 
 const detached = ({ command }: Job): string[] => [...command, "--detach"];
 
@@ -31,18 +31,37 @@ function commandIn(script: string): string[] {
   return Array.from(line.matchAll(/"([^"]*)"/g), ([, word = ""]) => word.replaceAll("%%", "%"));
 }
 
+const approvalsKey = String.raw`HKCU\Software\Microsoft\Windows\CurrentVersion\Explorer\StartupApproved\StartupFolder`;
+
+/** Task Manager disables an entry by a registry value whose first byte is odd. Most entries have no value. */
+async function isDisabled(name: string): Promise<boolean> {
+  const value = await query(["reg", "query", approvalsKey, "/v", `${name}.cmd`]).catch(() => "");
+  return /REG_BINARY\s+\w[13579BDF]/i.test(value);
+}
+
 export function startupFolderOf(env: Env): JobManager {
   const appData = env["APPDATA"] || join(homedir(), "AppData/Roaming");
   const folder = join(appData, "Microsoft/Windows/Start Menu/Programs/Startup");
   const fileOf = (name: string): string => join(folder, `${name}.cmd`);
+  const enabledFile = (name: string): string | undefined =>
+    existsSync(fileOf(name)) ? fileOf(name) : undefined;
   return {
+    stateOf: async (name) => {
+      const file = enabledFile(name);
+      return { phase: "unknown", file, isEnabled: file !== undefined && !(await isDisabled(name)) };
+    },
     enable: (job, startsNow) =>
       installFile(fileOf(job.name), startupScript(job), async () => {
         const hint = "see: coterie logs";
         if (startsNow) await runTool(detached(job), hint, { ...env, ...job.environment });
+        if (!(await isDisabled(job.name))) return;
+        await runTool(
+          ["reg", "delete", approvalsKey, "/v", `${job.name}.cmd`, "/f"],
+          "enable it in Settings > Apps > Startup",
+        );
       }),
     disable: async (name) => rmSync(fileOf(name), { force: true }),
-    enabledFile: (name) => (existsSync(fileOf(name)) ? fileOf(name) : undefined),
+    enabledFile,
     commandIn,
     startsAtBoot: () => false,
     advice: "Windows does not restart the daemon if it fails",

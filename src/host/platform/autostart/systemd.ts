@@ -2,8 +2,10 @@
 import { existsSync, realpathSync, rmSync } from "node:fs";
 import { homedir, userInfo } from "node:os";
 import { join } from "node:path";
+import { toCoterieError } from "../../../core/errors.ts";
 import type { Env } from "../os.ts";
-import { installFile, type JobManager, runTool, succeeds } from "./manager.ts";
+import { installFile, type JobManager, type JobSupervisor, runTool, succeeds } from "./manager.ts";
+import { unitEnvironment, unitJournal, unitState } from "./systemd-state.ts";
 import { commandIn, systemdUnit } from "./systemd-unit.ts";
 
 /** True if the user's units start at boot, before anyone logs in. */
@@ -11,49 +13,94 @@ function startsAtBoot(): boolean {
   return existsSync(join("/var/lib/systemd/linger", userInfo().username)); // written by logind
 }
 
-/** Earlier releases wrote these options. */
+/** Recognizes the units of earlier releases by their options. */
 function drawbackOf(unit: string): string | undefined {
-  return /^(?:PrivateUsers=yes|ProtectSystem=full)$/m.test(unit)
-    ? "the unit can hide groups from the daemon, so that updates in folders lock a file's group out"
-    : undefined;
-}
-
-async function startUnit(name: string): Promise<void> {
-  const command = (verb: string) => ["systemctl", "--user", "--quiet", verb, `${name}.service`];
-  try {
-    // systemd itself ends a start that makes no progress.
-    await runTool(command("start"), `see: journalctl --user --unit ${name}`, process.env, 0);
-  } catch (error) {
-    await succeeds(command("stop")); // or systemd would keep trying
-    throw error;
-  }
+  if (/^(?:PrivateUsers=yes|ProtectSystem=full)$/m.test(unit))
+    return "the unit can hide groups from the daemon, so that updates in folders lock a file's group out";
+  if (/^KillMode=/m.test(unit)) return undefined;
+  return "the unit is from an earlier release: stopping it kills running hooks and schedules";
 }
 
 const loginHint = "log in as this user, not with su or sudo, so that systemd runs for it";
+const command = (...words: string[]): string[] => ["systemctl", "--user", "--quiet", ...words];
+
+async function systemctl(...words: string[]): Promise<void> {
+  await runTool(command(...words), loginHint);
+}
+
+/** Also resets the start limit. */
+async function stopUnit(name: string): Promise<void> {
+  try {
+    await systemctl("stop", `${name}.service`);
+  } catch (error) {
+    // systemd forgets a unit without a file as soon as its daemon exits.
+    if ((await unitState(name)).phase !== "stopped") throw error;
+  }
+  await succeeds(command("reset-failed", `${name}.service`)); // This fails for an unloaded unit.
+}
+
+const supervisor: JobSupervisor = {
+  title: "systemd",
+  start: async (name) => {
+    await stopUnit(name);
+    await systemctl("start", "--no-block", `${name}.service`);
+  },
+  stop: stopUnit,
+  environmentOf: unitEnvironment,
+  isParent: () => Boolean(process.env["NOTIFY_SOCKET"]),
+  stopCommand: (name) => `systemctl --user stop ${name}`,
+  logCommand: (name) => `journalctl --user --unit ${name}`,
+  readLog: unitJournal,
+};
 
 export function systemdOf(env: Env): JobManager {
   const folder = join(env["XDG_CONFIG_HOME"] || join(homedir(), ".config"), "systemd/user");
   const fileOf = (name: string): string => join(folder, `${name}.service`);
-  const systemctl = async (...words: string[]): Promise<void> =>
-    runTool(["systemctl", "--user", "--quiet", ...words], loginHint);
+  const enabledFile = (name: string): string | undefined => {
+    const link = join(folder, "default.target.wants", `${name}.service`);
+    return existsSync(link) ? realpathSync(link) : undefined;
+  };
+  const startUnit = async (name: string): Promise<void> => {
+    await stopUnit(name);
+    try {
+      // systemd itself ends a start that makes no progress.
+      await runTool(
+        command("start", `${name}.service`),
+        `see: ${supervisor.logCommand(name)}`,
+        process.env,
+        0,
+      );
+    } catch (error) {
+      if (enabledFile(name) === undefined) await stopUnit(name); // Autostart stays off, so nothing may retry.
+      throw error;
+    }
+  };
   return {
+    supervisor,
+    stateOf: (name) =>
+      unitState(name).catch((error: unknown) => {
+        const file = enabledFile(name);
+        const detail = toCoterieError(error).message.replace(/^systemctl .*?: /, "");
+        return { phase: "unknown", isEnabled: file !== undefined, file, detail };
+      }),
     enable: async (job, startsNow) => {
-      const text = systemdUnit(job);
-      await installFile(fileOf(job.name), text, async () => {
-        await systemctl("daemon-reload");
-        if (startsNow) await startUnit(job.name);
-        await systemctl("enable", `${job.name}.service`);
-      });
+      try {
+        await installFile(fileOf(job.name), systemdUnit(job), async () => {
+          await systemctl("daemon-reload");
+          if (startsNow) await startUnit(job.name);
+          await systemctl("enable", `${job.name}.service`);
+        });
+      } catch (error) {
+        await succeeds(command("daemon-reload")); // The earlier file is back.
+        throw error;
+      }
     },
     disable: async (name) => {
       await systemctl("disable", `${name}.service`);
       rmSync(fileOf(name), { force: true });
       await systemctl("daemon-reload");
     },
-    enabledFile: (name) => {
-      const link = join(folder, "default.target.wants", `${name}.service`);
-      return existsSync(link) ? realpathSync(link) : undefined;
-    },
+    enabledFile,
     commandIn,
     drawbackOf,
     startsAtBoot,
