@@ -1,6 +1,6 @@
 /** Commands that let the daemon start by itself when the user logs in. */
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
+import { delimiter, isAbsolute, resolve } from "node:path";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
@@ -11,6 +11,7 @@ import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
 import { hasAutostart } from "../../host/platform/autostart/index.ts";
 import type { Job } from "../../host/platform/autostart/manager.ts";
 import { lastingPath } from "../../host/platform/autostart/lasting-path.ts";
+import { isWindows } from "../../host/platform/os.ts";
 import { proxyVariables } from "../health/proxy-variables.ts";
 import type { DoctorCheck } from "../health/schema.ts";
 import { entryProblem, missingNodeError, runProblem, unreachableProblem } from "./job-problems.ts";
@@ -60,6 +61,8 @@ function jobOf(call: CommandContext): Job {
       hint: "write it to a file that only you can read, and set COTERIE_PASSPHRASE_FILE to its path",
     });
   }
+  // systemd and launchd have a minimal PATH, whereas Windows passes on the user's.
+  const folders = isWindows ? [] : (io.env["PATH"] ?? "").split(delimiter).filter(isAbsolute);
   return {
     name: jobName(call),
     // without its disk, the daemon would start a new network
@@ -71,6 +74,7 @@ function jobOf(call: CommandContext): Job {
       `--data-dir=${dataDir}`,
     ],
     environment: {
+      ...(folders.length > 0 && { PATH: folders.join(delimiter) }),
       ...keptVariables(io.env),
       ...(file !== undefined && { COTERIE_PASSPHRASE_FILE: resolve(file) }),
     },

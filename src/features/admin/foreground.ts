@@ -71,7 +71,7 @@ class ForegroundProcess {
     const { lifeline } = this.#options;
     if (lifeline) watchParentProcess(() => this.#signals.requestStop("the parent process exited"));
     watchExceptions(() => this.#node);
-    let stopChores: (() => void) | undefined;
+    let stopChores: (() => Promise<void>) | undefined;
     try {
       let node = await this.#open();
       onReady(node.info);
@@ -87,7 +87,7 @@ class ForegroundProcess {
         node = await this.#open();
       }
     } finally {
-      stopChores?.();
+      await stopChores?.();
       this.#signals.stop();
     }
   }
@@ -169,7 +169,7 @@ class ForegroundProcess {
 }
 
 /** Starts what the process does beside its node, once that is first ready. Returns the function that stops it. */
-function startChores(currentNode: () => OpenNode, lifeline: boolean): () => void {
+function startChores(currentNode: () => OpenNode, lifeline: boolean): () => Promise<void> {
   const node = currentNode();
   flushCompileCache(); // for daemons that start while this one runs
   const stopCollecting = collectBuffersEarly(); // not before: changed flags of V8 void that cache
@@ -179,10 +179,10 @@ function startChores(currentNode: () => OpenNode, lifeline: boolean): () => void
   const onSleep = async (): Promise<unknown> => currentNode().client.request("POST /v1/sleep");
   const sleepWatcher = new SleepWatcher({ env: environmentForPrograms(), log: node.log, onSleep });
   if (!lifeline) sleepWatcher.start(); // a testnet says itself when a node sleeps
-  return () => {
+  return async () => {
     stopCollecting();
     cancelCaching?.();
-    sleepWatcher.stop();
+    await sleepWatcher.stop();
   };
 }
 

@@ -1,7 +1,7 @@
 /** The variables that the manual tells users to set for the daemon. `restart` and `autostart` take them over from the shell. */
 import { resolveFromStart } from "../../host/process/start-directory.ts";
 
-const names = ["NODE_EXTRA_CA_CERTS", "SBATCH_ACCOUNT", "SBATCH_PARTITION"];
+const names = ["NODE_EXTRA_CA_CERTS", "SBATCH_ACCOUNT", "SBATCH_PARTITION", "SLURM_CONF"];
 
 export function keptVariables(
   env: Readonly<Record<string, string | undefined>>,

@@ -1,6 +1,8 @@
 /** Finds the job that the service manager has for a data directory, and cancels its retries. */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
 import type { CommandContext } from "../../cli/context.ts";
 import { dataDirPaths, resolveDataDir } from "../../host/data-dir/data-dir.ts";
 import { unlessFailing } from "../../host/files.ts";
@@ -49,7 +51,9 @@ function isForOtherNode({ dataDir }: CommandContext, job: LoginJob): boolean {
   if (job.name !== defaultName || job.environment === undefined || command.length === 0)
     return false;
   const [, flag] = /^--data-dir[=\n](.+)/m.exec(command.join("\n")) ?? [];
-  return resolveDataDir(flag, job.environment) !== dataDir;
+  const { HOME = homedir() } = job.environment;
+  const env = { XDG_DATA_HOME: join(HOME, ".local/share"), ...job.environment };
+  return resolveDataDir(flag, env) !== dataDir;
 }
 
 /** Returns undefined where `loginJob` would throw, since other commands must work there. */
@@ -78,8 +82,8 @@ export async function cancelRetries(job: LoginJob | undefined): Promise<boolean>
   return true;
 }
 
-/** True if the directory shows no trace of a node, as when its disk is not mounted. `leave` keeps the settings. */
+/** True if the directory has no node, and none has left it, as when its disk is not mounted. */
 export function isNodeMissing(dataDir: string): boolean {
-  const { network, config } = dataDirPaths(dataDir);
-  return !existsSync(network) && !existsSync(config);
+  const { network, left } = dataDirPaths(dataDir);
+  return !existsSync(network) && !existsSync(left);
 }

@@ -113,7 +113,7 @@ export function adminRoutes(context: FeatureContext) {
     }),
     defineRoute("PUT /v1/variables", {
       summary:
-        "Set the daemon's NODE_EXTRA_CA_CERTS, SBATCH_ACCOUNT or SBATCH_PARTITION; other names are ignored",
+        "Set the daemon's NODE_EXTRA_CA_CERTS, SBATCH_ACCOUNT, SBATCH_PARTITION or SLURM_CONF; other names are ignored",
       body: { as: "json", schema: Type.Record(Type.String(), Type.String({ maxLength: 32_000 })) },
       response: { as: "json", schema: Ok },
       handle: ({ body }) => {

@@ -1,13 +1,13 @@
 /** What `coterie up` does while autostart is on: it lets the service manager start the daemon, or says why not. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanDuration } from "../../cli/format.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
 import { StartDeadline } from "../../host/data-dir/start-progress.ts";
+import { waitUntil } from "../../host/wait.ts";
 import type { Status } from "../health/schema.ts";
 import {
   entryProblem,
@@ -80,21 +80,20 @@ export async function untilJobAnswers(
     out.noteUnlessJson(escapeText(text)),
   );
   const { name, manager, supervisor, text, environment } = job;
-  while (!deadline.hasPassed()) {
-    const state = await manager.stateOf(name);
-    if (["retrying", "failed", "stopped", "masked"].includes(state.phase))
-      throw await startError(
-        dataDir,
-        { ...state, name, manager, supervisor, text, environment },
-        check,
-      );
+  let status: Status | undefined;
+  const isSettled = async (): Promise<boolean> => {
+    const now = { ...(await manager.stateOf(name)), name, manager, supervisor, text, environment };
+    if (["retrying", "failed", "stopped", "masked"].includes(now.phase))
+      throw await startError(dataDir, now, check);
     try {
-      if (state.phase === "running") return await client.request("GET /v1/status");
+      if (now.phase === "running") status = await client.request("GET /v1/status");
     } catch (error) {
       if (!isAbsent(error)) throw error;
     }
-    await sleep(pollMs);
-  }
+    return status !== undefined || deadline.hasPassed();
+  };
+  await waitUntil(isSettled, { timeoutMs: Infinity, everyMs: pollMs });
+  if (status !== undefined) return status;
   const message = `the daemon was not ready within ${humanDuration(call.timeoutMs())}; ${supervisor.title} is still starting it`;
   throw new CoterieError("TIMEOUT", message, {
     hint: `see: ${supervisor.logCommand(name)}; to stop it, run: coterie down`,

@@ -75,9 +75,15 @@ test("autostart on, status and off: each data directory has a unit of its own", 
   const other = join(home, "other node");
   const first = join(home, ".config/systemd/user/coterie.service");
 
-  expect(await autostart("status")).toEqual({ enabled: false, atBoot: false, file: null });
+  const offline = { state: "unknown", supervised: false };
+  expect(await autostart("status")).toEqual({
+    ...offline,
+    enabled: false,
+    atBoot: false,
+    file: null,
+  });
   const atBoot = existsSync(`/var/lib/systemd/linger/${userInfo().username}`);
-  expect(await autostart("on")).toEqual({ enabled: true, atBoot, file: first });
+  expect(await autostart("on")).toEqual({ ...offline, enabled: true, atBoot, file: first });
   expect(readFileSync(first, "utf8")).toContain(
     ` up --no-create --data-dir=${home}/.local/share/coterie\n`,
   );

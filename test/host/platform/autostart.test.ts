@@ -1,5 +1,5 @@
 /** The three ways to start at login, with stand-ins for the system's programs. */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { launchdOf } from "../../../src/host/platform/autostart/launchd.ts";
@@ -51,8 +51,40 @@ test("an agent that launchd refuses is not left behind, and does not replace an 
 });
 
 test.each([
-  ["daemon-reload", "daemon-reload\n"],
-  ["start", "daemon-reload\nstart\nstop\n"],
+  ["state = spawn scheduled\n\tlast exit code = 78: EX_CONFIG", "retrying"],
+  ["state = spawn scheduled\n\tlast terminating signal = Killed: 9", "retrying"],
+  ["state = not running\n\tlast exit code = 0", "stopped"],
+  ["pid = 77\n\tlast exit code = (never exited)", "starting"],
+])("an agent for which launchd prints %j is %s", async (printed, phase) => {
+  const manager = launchdOf(homeWith({ launchctl: prints(printed) }));
+  expect(await manager.stateOf(job.name)).toMatchObject({ phase });
+});
+
+test("stopping an agent cancels its retries, and keeps it for the next login", async () => {
+  const manager = launchdOf(homeWith({ launchctl }));
+  await manager.enable(job, true);
+  await manager.supervisor!.stop(job.name);
+  expect(await manager.stateOf(job.name)).toMatchObject({ phase: "stopped", isEnabled: true });
+  expect(await manager.supervisor!.environmentOf(job.name)).toEqual(job.environment);
+});
+
+test("an entry that launchctl or Task Manager has disabled is off until it is enabled again", async () => {
+  const home = homeWith({
+    launchctl: `case $1 in enable) rm -f off;; print-disabled) [ ! -e off ] || echo '"coterie" => disabled';; esac`,
+    reg: 'case $1 in delete) rm off;; query) [ -e off ] && echo "  $4  REG_BINARY  03000000";; esac',
+  });
+  for (const manager of [launchdOf(home), startupFolderOf({ APPDATA: home })]) {
+    await manager.enable(job, false);
+    writeFileSync(join(home, "off"), "");
+    expect(await manager.stateOf(job.name)).toMatchObject({ isEnabled: false });
+    await manager.enable(job, false);
+    expect(await manager.stateOf(job.name)).toMatchObject({ isEnabled: true });
+  }
+});
+
+test.each([
+  ["daemon-reload", "daemon-reload\ndaemon-reload\n"],
+  ["start", "daemon-reload\nstop\nreset-failed\nstart\nstop\nreset-failed\ndaemon-reload\n"],
 ])("no unit is left if systemctl %s fails", async (verb, calls) => {
   const systemctl = `echo "$3" >>calls; [ "$3" != ${verb} ]`;
   const home = homeWith({ systemctl });

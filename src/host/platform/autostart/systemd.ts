@@ -85,11 +85,15 @@ export function systemdOf(env: Env): JobManager {
       }),
     enable: async (job, startsNow) => {
       try {
-        await installFile(fileOf(job.name), systemdUnit(job), async () => {
-          await systemctl("daemon-reload");
-          if (startsNow) await startUnit(job.name);
-          await systemctl("enable", `${job.name}.service`);
-        });
+        await installFile(
+          fileOf(job.name),
+          systemdUnit({ ...job, umask: process.umask() }),
+          async () => {
+            await systemctl("daemon-reload");
+            if (startsNow) await startUnit(job.name);
+            await systemctl("enable", `${job.name}.service`);
+          },
+        );
       } catch (error) {
         await succeeds(command("daemon-reload")); // The earlier file is back.
         throw error;
