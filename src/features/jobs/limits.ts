@@ -35,7 +35,7 @@ export const jobLimits = {
   collectTriesMax: 12,
   /** A job that its owner's machine has paused for this long is given back, to run elsewhere. */
   pausedMsMax: 10 * minuteMs,
-  /** A member that gave a job back gets none for this long; doubled each time it happens again, up to `restMsMax`. */
+  /** A member that gave a job back gets none like it for this long; doubled each time until it ends one, up to `restMsMax`. */
   restMsMin: 1_000,
   restMsMax: 5 * minuteMs,
   /** A worker that has not failed, but cannot be reached, is given up after this time. */

@@ -135,3 +135,6 @@ export const LogRequest = Type.Object({
   follows: Type.Boolean(),
 });
 export type LogRequest = Static<typeof LogRequest>;
+
+/** Why a worker returns a job for which it has no room. Submitters go by these words. */
+export const busyReason = "it was busy with other jobs";

@@ -100,6 +100,9 @@ export class Member {
   ownerProblem: string | null = null;
   /** Says that it runs jobs, but never ends them. */
   isStuck = false;
+  /** A job with a longer timeout is returned after a few seconds, as by a cluster. */
+  timeoutMsMax = Infinity;
+  returns = 0;
   /** How long it takes to fetch a result. */
   downloadMs: number | undefined;
   /** Results that are being fetched now. */
@@ -285,6 +288,11 @@ export class Member {
           throw new CoterieError("UNREACHABLE", `nobody has its input ${names}`);
         }
         onRunning();
+        if (spec.timeoutMs > this.timeoutMsMax) {
+          await clock.sleep(3_000, signal);
+          this.returns++;
+          throw new CoterieError("OVERLOADED", "it is too long");
+        }
         if (this.isStuck) await clock.sleep(Number.MAX_SAFE_INTEGER, signal);
         const [, ms = prng.between(programMs.from, programMs.to)] = spec.command;
         await clock.sleep(Number(ms), signal);

@@ -2,7 +2,11 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { createSlurmExecutor } from "../../../src/features/jobs/executors/slurm.ts";
+import {
+  createSlurmExecutor,
+  hopelessReasons,
+} from "../../../src/features/jobs/executors/slurm.ts";
+import { usableNodes } from "../../../src/features/jobs/executors/slurm-partitions.ts";
 import { runSlurmCommand, SlurmQueue } from "../../../src/features/jobs/executors/slurm-queue.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { fakePrograms, fakeProgramsProblem } from "../../support/fake-programs.ts";
@@ -10,7 +14,6 @@ import { silentLog } from "../../support/silent-log.ts";
 import { skipAllFor } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { createJob } from "./run-job.ts";
-import { hopelessReasons, usableNodes } from "../../../src/features/jobs/executors/slurm.ts";
 
 skipAllFor(fakeProgramsProblem);
 
@@ -66,4 +69,31 @@ test("only the nodes of the partitions that jobs go to are lent, each once", () 
   const lines = "n1|4|1|short*\nn1|4|1|long\nn2|8|1|long\nn3|16|1|gpu\n";
   const cpus = (chosen?: string) => usableNodes(lines, chosen).map((node) => node.cpus);
   expect([cpus(), cpus("short,long"), cpus("typo")]).toEqual([[4], [4, 8], []]);
+});
+
+const invalidTime = "Requested time limit is invalid (missing or exceeds some limit)";
+
+test.each([
+  ["PartitionTimeLimit", "1:00:00", "use --timeout 59m or less"],
+  ["PartitionConfig", "30:00", "use --timeout 29m or less"],
+  ["PartitionTimeLimit", "1-02:00:00", "use --timeout 1559m or less"],
+  ["PartitionTimeLimit", "1:00", "the partition's time limit is too short for any job"],
+  [invalidTime, "1:00:00", "use --timeout 59m or less"],
+  [invalidTime, "infinite", "use a shorter --timeout"],
+  [invalidTime, "7-00:00:00", "use a shorter --timeout"],
+  ["QOSMaxWallDurationPerJobLimit", "1:00:00", "use a shorter --timeout"],
+])("after %s with a limit of %s, the advice is: %s", async (reason, limit, advice) => {
+  const job = createJob(temporaryFolder(), "true", { timeoutMs: 2 * 86_400_000 });
+  fakePrograms({
+    sbatch: reason === invalidTime ? `echo '${reason}' >&2; exit 1` : "",
+    scancel: "",
+    sinfo: `echo 'n1|4|1|main*|${limit}'; echo 'n1|4|1|other|infinite'`,
+    squeue: `echo 'coterie-${job.id}|PENDING|${reason}'`,
+  });
+  const { signal } = new AbortController();
+  const clock = { ...systemClock, sleep: async () => undefined };
+  const options = { clock, log: silentLog, stopped: signal, programFolders: [] };
+  await expect(createSlurmExecutor(options).run(job, signal)).rejects.toThrow(
+    `${reason}; ${advice}`,
+  );
 });

@@ -240,6 +240,17 @@ describe("a cluster with Slurm", { timeout: 2 * restartMs }, () => {
     await until("the queue is empty", async () => (await queue("%j")) === "");
   });
 
+  test("names the longest timeout that fits the partition", async ({ onTestFinished }) => {
+    const limitTo = async (time: string): Promise<void> => {
+      await slurm.run("scontrol", "update", "partitionname=main", `maxtime=${time}`);
+    };
+    await limitTo("60");
+    onTestFinished(() => limitTo("infinite"));
+    const runFor = (minutes: number) => run(createJob("true", { timeoutMs: minutes * 60_000 }));
+    await expect(runFor(60)).rejects.toThrow("; use --timeout 59m or less");
+    expect(await runFor(59)).toEqual({ exitCode: 0, reason: null });
+  });
+
   test("says what a node lacks", async () => {
     const job = createJob("true");
     slurm.hide(job.folder);

@@ -218,3 +218,56 @@ test("a cancelled job does not go on with the download of its result", async () 
   expect(submitter.downloads).toBe(0);
   expect(other.content).toEqual(new Set());
 });
+
+const hourMs = 3_600_000;
+const tooLong = { spec: { command: ["true", "1"], cpus: 3, timeoutMs: hourMs } };
+
+/** The members have been returning the jobs for 20 minutes. */
+async function afterReturns(workers: number, jobs: number) {
+  const { members, time } = new JobNetwork({ seed: 1, members: workers, failing: 0 });
+  for (const member of members) member.timeoutMsMax = hourMs - 1;
+  await time.runUntil(1_000);
+  void members[0]!.submit(jobs, tooLong);
+  await time.runUntil(hourMs / 3);
+  return { member: members[0]!, members, time };
+}
+
+test.each([
+  [1, 1],
+  [1, 20],
+  [2, 1],
+])("%i workers that return %i jobs slowly are asked every five minutes", async (workers, jobs) => {
+  const { members, time } = await afterReturns(workers, jobs);
+  for (const member of members) member.returns = 0;
+  await time.runUntil(time.nowMs + 2 * jobLimits.restMsMax);
+  for (const { returns } of members) expect(returns).toBe(2);
+});
+
+test("a returned job says how old the reason is, and does not delay jobs that fit", async () => {
+  const { member, time } = await afterReturns(1, 1);
+  const { returns } = member;
+  await time.runUntil(hourMs, () => member.returns > returns);
+  await time.runUntil(time.nowMs + 130_000);
+  expect(member.jobs.obstacle(member.jobs.list()[0]!, member.peer)).toBe(
+    "returned the job: it is too long; last tried 2 min ago",
+  );
+  void member.submit(10, { spec: { ...tooLong.spec, timeoutMs: 60_000 } });
+  await time.runUntil(time.nowMs + 1_000);
+  expect([member.jobs.unfinished, member.returns]).toEqual([1, returns + 1]);
+});
+
+test("a new job gets one try at once, and a result ends the back-off", async () => {
+  const { member, time } = await afterReturns(1, 1);
+  const returnsAfterSubmit = async (): Promise<number> => {
+    member.returns = 0;
+    void member.submit(1, tooLong);
+    await time.runUntil(time.nowMs + 20_000);
+    return member.returns;
+  };
+  expect(await returnsAfterSubmit()).toBe(1);
+  member.timeoutMsMax = Infinity;
+  await returnsAfterSubmit();
+  expect(member.jobs.unfinished).toBe(0);
+  member.timeoutMsMax = 0;
+  expect(await returnsAfterSubmit()).toBeGreaterThan(2);
+});

@@ -18,6 +18,7 @@ import {
   sandboxCommand,
   sandboxCommandOfRoot,
 } from "./sandbox.ts";
+import { findNodes, minutesToRequest, timeoutAdvice } from "./slurm-partitions.ts";
 import { hasEnded, type QueuedJob, runSlurmCommand, SlurmQueue } from "./slurm-queue.ts";
 import { batchArguments, type BatchLimit, batchScript, batchScriptName } from "./slurm-script.ts";
 import { diskReason, folderSize, memoryReason, timeReason } from "./usage.ts";
@@ -117,7 +118,10 @@ class SlurmExecutor implements Executor {
         const report = Promise.resolve(refusal(`${message}; ${hint}`));
         this.#report = { report, untilMs: this.#options.clock.monotonicMs() + reportValidMs };
       }
-      throw error;
+      const advice = await timeoutAdvice(message, job.timeoutMs);
+      if (advice === undefined) throw error;
+      // Only the message reaches the submitter.
+      throw new CoterieError(code, `${message}; ${advice}`, { cause: error });
     }
   }
 
@@ -151,7 +155,7 @@ class SlurmExecutor implements Executor {
       ["--export=ALL"], // with anything else, Slurm starts a login shell for the environment
       ["--nodes=1", "--ntasks=1", `--cpus-per-task=${cpus}`],
       [`--mem=${Math.ceil(memoryBytes / 2 ** 20)}M`],
-      [`--time=${Math.ceil(timeoutMs / 60_000) + 1}`], // the script ends the job in time
+      [`--time=${minutesToRequest(timeoutMs)}`],
       [script, folder],
       batchArguments({ time: timeoutMs, memory: memoryBytes, disk: diskBytes }),
       commandOf({ ...job, programFolders }),
@@ -201,31 +205,6 @@ class SlurmExecutor implements Executor {
       await clock.sleep(cancelPollMs);
     }
   }
-}
-
-async function findNodes(): Promise<ClusterNode[]> {
-  const states = "--states=idle,mixed,allocated";
-  const words = ["--Node", "--noheader", "--responding", states, "--format=%N|%c|%m|%P"];
-  return usableNodes(await runSlurmCommand("sinfo", words), process.env["SBATCH_PARTITION"]);
-}
-
-type ClusterNode = { readonly cpus: number; readonly memoryBytes: number };
-
-/** `sinfo` has a line for each node and partition. Jobs go to the chosen partitions, or else to the one that is marked with a star. */
-export function usableNodes(lines: string, chosen: string | undefined): ClusterNode[] {
-  const rows = lines
-    .split("\n")
-    .filter(Boolean)
-    .map((line) => line.split("|"));
-  const isUsed = ([, , , partition = ""]: readonly string[]): boolean =>
-    chosen ? chosen.split(",").includes(partition.replace(/\*$/, "")) : partition.endsWith("*");
-  // Without a default, a plugin of the cluster chooses the partition.
-  const used = chosen || rows.some(isUsed) ? rows.filter(isUsed) : rows;
-  const nodes = used.map(
-    ([name, cpus, mebibytes]) =>
-      [name, { cpus: Number(cpus), memoryBytes: Number(mebibytes) * 2 ** 20 }] as const,
-  );
-  return [...new Map(nodes).values()];
 }
 
 function refusal(problem: string): ExecutorReport {

@@ -12,8 +12,15 @@ import { plural } from "../../../cli/format.ts";
 import { AttemptTimes } from "./attempt-times.ts";
 import { type Attempt, failureOf, isLive, type Job } from "./job.ts";
 import { jobLimits } from "../limits.ts";
-import type { AttemptReport, Offer, Outcome, SubmitterLine } from "../protocol.ts";
-import { costOf, Rest, Worker } from "./worker-offer.ts";
+import {
+  type AttemptReport,
+  busyReason,
+  type Offer,
+  type Outcome,
+  type SubmitterLine,
+} from "../protocol.ts";
+import { placementOf, Rests } from "./rests.ts";
+import { costOf, Worker } from "./worker-offer.ts";
 
 export type SchedulerDeps = {
   readonly clock: Pick<Clock, "monotonicMs" | "wallMs">;
@@ -48,8 +55,7 @@ export class Scheduler {
   /** In the order in which they were submitted or came back. */
   readonly #waiting = new Set<Job>();
   readonly #workers = new Map<PeerId, Worker>();
-  /** Of jobs that were given back before their programs began. */
-  readonly #rests = new Map<string, Rest>();
+  readonly #rests: Rests;
   /** Results that could not be fetched, or are being fetched; then `retryMs` is infinite. */
   readonly #uncollected = new Map<string, Uncollected>();
   readonly #times = new AttemptTimes();
@@ -59,6 +65,7 @@ export class Scheduler {
 
   constructor(deps: SchedulerDeps) {
     this.#deps = deps;
+    this.#rests = new Rests(deps.clock);
   }
 
   /** Jobs that have not ended. */
@@ -77,6 +84,8 @@ export class Scheduler {
     this.#jobs.set(job.id, job);
     for (const { id } of job.attempts) this.#byAttempt.set(id, job);
     if (!job.attempts.some(isLive)) this.#waiting.add(job);
+    // The user may just have fixed what made a worker return such jobs.
+    for (const peer of this.#workers.keys()) this.#rests.shorten(placementOf(job, peer));
   }
 
   /** Returns false if it has ended already. */
@@ -89,7 +98,7 @@ export class Scheduler {
 
   /** A worker was connected, and told which attempts of this node it knows. It reports each of them next. */
   connected(peer: PeerId, attempts: readonly string[]): void {
-    this.#workers.set(peer, new Worker(this.#workers.get(peer)?.rest));
+    this.#workers.set(peer, new Worker());
     const known = new Set(attempts);
     this.#lose(peer, "it was restarted meanwhile", (attempt) => !known.has(attempt.id));
   }
@@ -124,9 +133,10 @@ export class Scheduler {
     const { state, reason, outcome } = report;
     if (state === "returned") {
       // before the program began, the job is more likely to blame, such as for an input that nobody has
-      const rest =
-        attempt.state === "preparing" ? this.#restOf(job) : this.#workers.get(peer)?.rest;
-      rest?.begin(this.#deps.clock.monotonicMs());
+      const key = attempt.state === "preparing" ? job.id : placementOf(job, peer);
+      this.#rests.begin(key);
+      // Another submitter was faster, and the worker's offers will say when it has room.
+      if (reason === busyReason) this.#rests.shorten(key);
       this.#giveUp(job, attempt, reason);
     } else if (state === "ended" && outcome !== null) {
       this.#ended(job, attempt, report, outcome);
@@ -139,6 +149,7 @@ export class Scheduler {
   collected(job: Job, attempt: Attempt, outcome: Outcome): boolean {
     this.#uncollected.delete(attempt.id);
     if (!this.#jobs.has(job.id)) return false;
+    this.#rests.reset(placementOf(job, attempt.peerId));
     job.outcome = outcome;
     job.problem = null;
     const failure = failureOf(outcome);
@@ -161,7 +172,7 @@ export class Scheduler {
     waiting.retryMs = this.#deps.clock.monotonicMs() + jobLimits.collectRetryMs;
     if (!isOwnFault && ++waiting.failures >= jobLimits.collectTriesMax) {
       this.#uncollected.delete(attempt.id);
-      this.#workers.get(attempt.peerId)?.rest.begin(this.#deps.clock.monotonicMs());
+      this.#rests.begin(placementOf(job, attempt.peerId));
       this.#giveUp(job, attempt, reason);
       return;
     }
@@ -190,12 +201,11 @@ export class Scheduler {
     if (!this.isReady) return;
     /** Of jobs that fit nowhere now. Most jobs are alike, and there may be thousands. */
     const unmet = new Set<string>();
-    const nowMs = this.#deps.clock.monotonicMs();
     let workers = this.#freeWorkers();
     for (const job of this.#waiting) {
       if (workers.length === 0) return;
       const needs = needsOf(job);
-      if (unmet.has(needs) || this.#rests.get(job.id)?.isOver(nowMs) === false) continue;
+      if (unmet.has(needs) || this.#rests.ageMs(job.id) !== undefined) continue;
       const costs = workers
         .filter(([peer]) => this.obstacle(job, peer) === undefined)
         .map(([peer, worker]) => ({ peer, worker, cost: costOf(job, peer, worker, this.#deps) }));
@@ -213,7 +223,7 @@ export class Scheduler {
   }
 
   obstacle(job: Job, peer: PeerId): Obstacle | undefined {
-    const { clock, isWanted } = this.#deps;
+    const { isWanted } = this.#deps;
     const lasting = (reason: string): Obstacle => ({ reason, isBrief: false });
     const brief = (reason: string): Obstacle => ({ reason, isBrief: true });
     if (!isWanted(job, peer)) return lasting(`is not ${job.on}, where the job must run`);
@@ -230,23 +240,8 @@ export class Scheduler {
     if (worker.freeCpus < cpus || worker.freeMemoryBytes < memoryBytes) {
       return brief("is busy with other jobs");
     }
-    const nowMs = clock.monotonicMs();
-    const isResting = [worker.rest, this.#rests.get(job.id)].some(
-      (rest) => rest?.isOver(nowMs) === false,
-    );
-    if (!isResting) return undefined;
-    const last = job.attempts.findLast(
-      ({ peerId, state }) => peerId === peer && state === "returned",
-    );
-    return brief(
-      last?.problem ? `returned the job: ${last.problem}` : "is backing off after returning a job",
-    );
-  }
-
-  #restOf({ id }: Job): Rest {
-    const rest = this.#rests.get(id) ?? new Rest();
-    this.#rests.set(id, rest);
-    return rest;
+    const restedMs = this.#rests.ageMs(job.id) ?? this.#rests.ageMs(placementOf(job, peer));
+    return restedMs === undefined ? undefined : brief(whyResting(job, peer, restedMs));
   }
 
   #start(job: Job, peer: PeerId, worker: Worker): void {
@@ -326,7 +321,7 @@ export class Scheduler {
         const worker = this.#workers.get(attempt.peerId);
         if (worker?.offer === undefined) continue;
         if (!this.#times.add(attempt, elapsedMs, job.spec.timeoutMs)) continue;
-        worker.rest.begin(nowMs);
+        this.#rests.begin(placementOf(job, attempt.peerId));
         this.#giveUp(job, attempt, "the member did not end it in time");
       }
     }
@@ -345,7 +340,7 @@ export class Scheduler {
   /** The accepted attempt is forgotten by its worker once the job is saved. */
   #end(job: Job, state: "succeeded" | "failed" | "cancelled"): void {
     this.#jobs.delete(job.id);
-    this.#rests.delete(job.id);
+    this.#rests.reset(job.id);
     this.#waiting.delete(job);
     job.state = state;
     job.endedAt = this.#deps.clock.wallMs();
@@ -361,10 +356,20 @@ export class Scheduler {
   }
 }
 
+/** The age is in whole minutes, since `run` prints each change of this text. */
+function whyResting({ attempts }: Job, peer: PeerId, restedMs: number): string {
+  const last = attempts.findLast(({ peerId, state }) => peerId === peer && state === "returned");
+  const reason = last?.problem
+    ? `returned the job: ${last.problem}`
+    : "is backing off after returning a job";
+  const minutes = Math.floor(restedMs / 60_000);
+  return minutes === 0 ? reason : `${reason}; last tried ${minutes} min ago`;
+}
+
 /** All that decides where a job can run. */
-function needsOf({ attempts, on, spec: { cpus, memoryBytes } }: Job): string {
+function needsOf({ attempts, on, spec: { cpus, memoryBytes, timeoutMs } }: Job): string {
   const failed = attempts.filter(({ state }) => state === "failed").map(({ peerId }) => peerId);
-  return `${on} ${cpus} ${memoryBytes} ${failed.join()}`;
+  return `${on} ${cpus} ${memoryBytes} ${timeoutMs} ${failed.join()}`;
 }
 
 /** A lost attempt may come back; these do not. */

@@ -1,37 +1,14 @@
 /** What the scheduler knows of a worker: its latest offer, less what was started there since. */
 import type { PeerId } from "../../../core/ports.ts";
 import type { Job } from "./job.ts";
-import { jobLimits } from "../limits.ts";
 import type { JobSpec, Offer } from "../protocol.ts";
-
-/** After an attempt that was given back, the next one waits; longer each time that happens again soon. */
-export class Rest {
-  #untilMs = 0;
-  #ms = 0;
-
-  begin(nowMs: number): void {
-    const isAgain = nowMs < this.#untilMs + this.#ms;
-    this.#ms = isAgain ? Math.min(this.#ms * 2, jobLimits.restMsMax) : jobLimits.restMsMin;
-    this.#untilMs = nowMs + this.#ms;
-  }
-
-  isOver(nowMs: number): boolean {
-    return nowMs >= this.#untilMs;
-  }
-}
 
 export class Worker {
   /** Undefined while it is not connected. */
   offer: Offer | undefined;
-  /** It gets no jobs until that is over. */
-  readonly rest: Rest;
   #startedCount = 0;
   /** Jobs that the offer does not take into account yet. */
   #unseen: (Pick<JobSpec, "cpus" | "memoryBytes"> & { readonly count: number })[] = [];
-
-  constructor(rest = new Rest()) {
-    this.rest = rest;
-  }
 
   get freeCpus(): number {
     return this.#unseen.reduce((free, { cpus }) => free - cpus, this.offer?.freeCpus ?? 0);

@@ -12,14 +12,15 @@ import { JsonRows, type RowWriter } from "../json-rows.ts";
 import type { Lending } from "./lending.ts";
 import { jobLimits } from "../limits.ts";
 import type { OwnerUse } from "./owner-use.ts";
-import type {
-  AttemptReport,
-  JobSpec,
-  LogRequest,
-  Offer,
-  Outcome,
-  SubmitterLine,
-  WorkerLine,
+import {
+  type AttemptReport,
+  busyReason,
+  type JobSpec,
+  type LogRequest,
+  type Offer,
+  type Outcome,
+  type SubmitterLine,
+  type WorkerLine,
 } from "../protocol.ts";
 import type { WorkerLease } from "./worker-lease.ts";
 import type { Workplace } from "./workplace.ts";
@@ -217,7 +218,7 @@ export class LocalWorker {
     const { freeCpus, freeMemoryBytes, problem } = this.#offer(session);
     const isFull = freeCpus < spec.cpus || freeMemoryBytes < spec.memoryBytes;
     if (problem !== null || isFull) {
-      const reason = problem ?? "it was busy with other jobs";
+      const reason = problem ?? busyReason;
       const report = { id, state: "returned" as const, reason, outcome: null };
       session.send({ attempt: report, offer: this.#offer(session) });
       return;
