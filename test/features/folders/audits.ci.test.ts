@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { chunkBytes, type Machine, type MachineOptions } from "../../../sim/folders/machine.ts";
 import { fail } from "../../../sim/folders/sim-files.ts";
 import { move, remove, save, type Tree, treeOf } from "../../../sim/folders/user.ts";
+import { folderLimits } from "../../../src/features/folders/limits.ts";
 import { liveVersions } from "../../../src/features/folders/store/versions.ts";
 import { group } from "./sim-of-test.ts";
 
@@ -273,6 +274,48 @@ test("a full disk is waited for, and blamed on the machine that has it", async (
   bob.beforeCall = (call) => void (call === "write" && fail("ENOSPC"));
   save(ann, "x", "1");
   expect(await sync(bob)).toMatchObject({ isBlocked: false, stallHere: { code: "notWritten" } });
+});
+
+test.each([
+  ["path", "ann"],
+  ["path", "bob"],
+  ["disk", "ann"],
+  ["disk", "bob"],
+] as const)("once bob's %s works again, a sync on %s retries at once", async (failing, asker) => {
+  const { ann, bob, sync, time, world } = await auditing({});
+  let failures = 0;
+  bob.beforeCall = (call, [path]) => {
+    if (failing === "path" && (call !== "mkdir" || path !== "d")) return;
+    failures++;
+    fail("EIO");
+  };
+  ann.files.mkdir("d");
+  await world.run(200_000);
+  failures = 0;
+  await time.runUntil(time.nowMs + 60_000, () => failures > 0);
+  await world.run(1_000);
+  expect(failures).toBeGreaterThan(0);
+  bob.beforeCall = () => undefined;
+  const fixedMs = time.nowMs;
+  expect(await sync({ ann, bob }[asker])).toMatchObject(synced);
+  expect(time.nowMs - fixedMs).toBeLessThan(5_000);
+  expect(treeOf(bob)).toEqual({ d: "/" });
+});
+
+test("a large file that cannot be read is retried ever less often, and at once by a sync", async () => {
+  const { ann, sync, world } = await auditing({});
+  let reads = 0;
+  ann.beforeCall = (call, [path]) => {
+    if (call !== "read" || path !== "x") return;
+    reads++;
+    fail("EACCES");
+  };
+  save(ann, "x", "x".repeat((folderLimits.smallFileChunks + 1) * chunkBytes));
+  await world.run(200_000);
+  expect(reads).toBeGreaterThan(5);
+  expect(reads).toBeLessThan(15);
+  ann.beforeCall = () => undefined;
+  expect(await sync(ann)).toMatchObject(synced);
 });
 
 test("a reader's edit and a refused ignore file end a sync on either side", async () => {

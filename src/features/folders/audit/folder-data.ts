@@ -109,7 +109,7 @@ export class FolderData {
     { scan, signal, withinMs }: Parameters<DataSet["snapshot"]>[0],
   ): Promise<Snapshot> {
     const { clock, state } = this.#deps;
-    if (scan) this.#deps.engine()?.onNewSources();
+    if (scan) this.#deps.engine()?.retryNow();
     const endMs =
       withinMs === undefined
         ? undefined

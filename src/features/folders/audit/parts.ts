@@ -15,7 +15,7 @@ type Pending = Pick<
 /** How far the engine has come with one path. */
 type PathProgress = Pick<Engine, "isAwaited" | "isQueued" | "isWorkingOn" | "downloadedBytes">;
 /** Requests to do sooner what the engine would do anyway. */
-type Hints = Pick<Engine, "expedite" | "hurryDeletions" | "onNewSources" | "rescan">;
+type Hints = Pick<Engine, "expedite" | "hurryDeletions" | "rescan" | "retryNow">;
 
 /** An audit can watch an engine and hurry it, but cannot stop it or decide for the user. */
 export type AuditedEngine = Condition & Pending & PathProgress & Hints;

@@ -10,7 +10,9 @@ const urgentPathsMax = 8 * savesMax;
 
 /** The paths to examine, now or later, and those that had a problem when they last were. */
 export class Backlog {
-  readonly problems = new Map<string, Problem & { readonly failures: number; isIncoming?: true }>();
+  readonly problems = new Map<string, Problem & { isIncoming?: true }>();
+  /** Consecutive failures. They outlast a path's problem while its retry runs in the background. */
+  readonly #failures = new Map<string, number>();
   readonly #wake: () => void;
   readonly #ready = new Set<string>();
   readonly #urgent = new Set<string>();
@@ -79,13 +81,14 @@ export class Backlog {
     for (const path of paths) {
       this.#ready.delete(path);
       this.#retries.delete(path);
-      if (this.problems.has(path)) this.#doubtful.add(path);
+      if (this.#failures.has(path)) this.#doubtful.add(path);
     }
   }
 
   report(path: string, kind: Problem["kind"], reason: string, cause?: Cause): undefined {
-    const failures = (this.problems.get(path)?.failures ?? 0) + 1;
-    this.problems.set(path, { kind, reason, cause, failures });
+    const failures = (this.#failures.get(path) ?? 0) + 1;
+    this.problems.set(path, { kind, reason, cause });
+    this.#failures.set(path, failures);
     this.#doubtful.delete(path);
     if (kind === "error") this.#retries.add(path, retryDelayMs(failures));
   }
@@ -96,9 +99,17 @@ export class Backlog {
     this.problems.get(path)!.isIncoming = true;
   }
 
+  retryErrors(): void {
+    for (const [path, { kind }] of this.problems) if (kind === "error") this.add(path);
+  }
+
   /** Forgets the problems that the examination did not find again. */
-  finish(): void {
-    for (const path of this.#doubtful) this.problems.delete(path);
+  finish(isBeingRead: (path: string) => boolean): void {
+    for (const path of this.#doubtful) {
+      this.problems.delete(path);
+      // A path that is ready again may have failed in the background already.
+      if (!isBeingRead(path) && !this.isReady(path)) this.#failures.delete(path);
+    }
     this.#doubtful.clear();
   }
 

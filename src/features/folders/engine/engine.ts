@@ -71,6 +71,13 @@ export class Engine extends EngineStatus {
     this.#parts.downloads.retryAll();
   }
 
+  /** Ends the back-offs of downloads, of paths and of the whole folder, since a user waits. */
+  retryNow(): void {
+    this.#parts.downloads.retryAll();
+    this.#parts.backlog.retryErrors();
+    if (this.failure !== undefined) this.#loop.wakeNow();
+  }
+
   rescan(): void {
     rescan(this.#parts);
     this.#loop.wakeNow();

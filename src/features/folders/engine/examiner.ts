@@ -53,7 +53,7 @@ export class Examiner {
 
   /** Returns the tasks of the paths whose content is known. */
   async examine(paths: readonly string[]): Promise<Task[]> {
-    const { applier, awaited, backlog, deletions, downloads, publisher } = this.#deps;
+    const { applier, awaited, backlog, deletions, downloads, observer, publisher } = this.#deps;
     const onExamined = awaited.begin(paths);
     const tasks = await this.#decide(paths.toSorted());
     const withStep = (...steps: Task["step"][]): Task[] =>
@@ -64,7 +64,7 @@ export class Examiner {
     await this.#adopt(withStep("adopt"));
     await publisher.publish(edits);
     await applier.apply(await this.#withRenameSources(withStep("apply", "resolve"), paths));
-    backlog.finish();
+    backlog.finish((path) => observer.isReading(path));
     onExamined(tasks);
     for (const { path } of edits.filter(
       (task) => deletions.guards(task) && awaited.paths.has(task.path),
