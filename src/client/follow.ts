@@ -54,7 +54,7 @@ export type FollowEvent =
 const lostCodes: readonly ErrorCode[] = ["UNREACHABLE", "SHUTTING_DOWN"];
 const downCodes: readonly ErrorCode[] = [...lostCodes, "NOT_RUNNING", "OVERLOADED", "TIMEOUT"];
 
-/** Before the next attempt; doubles while there is no event. */
+/** Before the next attempt; doubles until the cursor advances, since a broken snapshot starts over. */
 const retryMs = 100;
 const retryMsMax = 3_000;
 
@@ -73,7 +73,7 @@ export async function* followNamespace(
     try {
       for await (const event of reader.read()) {
         yield event;
-        waitMs = retryMs;
+        if ("cursor" in event) waitMs = retryMs;
         retried = downCodes;
       }
     } catch (error) {
