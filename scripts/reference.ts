@@ -23,7 +23,7 @@ export async function referencePages(): Promise<Readonly<Record<string, string>>
 }
 
 /** Asks a node for it, which lives for a moment and talks to nobody. */
-async function openApiDocument(): Promise<OpenApi> {
+export async function openApiDocument(): Promise<OpenApi> {
   const dataDir = mkdtempSync(join(tmpdir(), "coterie-reference-"));
   const settings = { "network.listen": "/ip4/127.0.0.1/tcp/0", "network.mdns": false };
   const node = await openNode({ dataDir, settings });

@@ -20,15 +20,23 @@ const components: Readonly<Record<string, string>> = {
   WrittenValue: itemOf("MultiItem", "values"),
 };
 
-/** Aliases for those of the `current` schemas that had another name. */
+/**
+ * Aliases for those of the `current` schemas that had another name. A part of a schema is copied,
+ * because openapi-typescript turns a reference to it into a type that does not compile.
+ */
 export function oldSchemas(current: object): Record<string, object> {
-  const present = Object.entries(components).filter(([, path]) =>
-    Object.hasOwn(current, path.split("/")[0]!),
-  );
-  return Object.fromEntries(
-    present.map(([name, path]) => [
-      name,
-      { $ref: `#/components/schemas/${path}`, deprecated: true },
-    ]),
-  );
+  const aliases: Record<string, object> = {};
+  for (const [name, path] of Object.entries(components)) {
+    const schema = schemaAt(current, path);
+    if (schema === undefined) continue;
+    const alias = path.includes("/") ? schema : { $ref: `#/components/schemas/${path}` };
+    aliases[name] = { ...alias, deprecated: true };
+  }
+  return aliases;
+}
+
+function schemaAt(schemas: object, path: string): object | undefined {
+  let place: object | undefined = schemas;
+  for (const key of path.split("/")) place = (place as Record<string, object> | undefined)?.[key];
+  return place;
 }
