@@ -9,7 +9,7 @@ import { build, type BuildOptions, type Plugin } from "rolldown";
 import { daemonScript } from "./daemon-script.ts";
 import { leanCommander, leanDht } from "./library-rewrites.ts";
 import { licencesOf } from "./licences.ts";
-import { componentOf, sbomFile, sbomOf } from "./sbom.ts";
+import { componentOf, optionalComponentsOf, sbomFile, sbomOf } from "./sbom.ts";
 
 /** Folders of the packages in all bundles. */
 const bundled = new Set<string>();
@@ -181,4 +181,6 @@ for (const [name, source] of [
 
 const packages = [...bundled].toSorted();
 writeFileSync(join(root, "dist/licences.txt"), licencesOf(packages));
-writeFileSync(join(root, "dist", sbomFile), sbomOf(root, packages.map(componentOf)));
+const optional = optionalComponentsOf(join(root, "packaging/hyperdht/package-lock.json"));
+const components = [...optional, ...packages.map(componentOf)];
+writeFileSync(join(root, "dist", sbomFile), sbomOf(root, components));

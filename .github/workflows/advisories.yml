@@ -1,4 +1,4 @@
-# A user's `npm audit` does not see the packages that Coterie bundles, but the lockfile has them all.
+# A user's `npm audit` does not see the packages that Coterie bundles or installs on request, but the lockfiles have them all.
 name: Advisories
 
 on:
@@ -13,12 +13,17 @@ jobs:
   audit:
     runs-on: ubuntu-latest
     timeout-minutes: 10
+    strategy:
+      fail-fast: false
+      matrix:
+        folder: [".", "packaging/hyperdht"]
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with:
           node-version: 24
       - run: npm audit --package-lock-only --include=dev
+        working-directory: ${{ matrix.folder }}
 
   # `npm audit` does not cover Node itself.
   node:
