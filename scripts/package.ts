@@ -43,7 +43,7 @@ function packForNpm(): string {
 }
 
 /** Returns the files that it has written. */
-function packForPlatform(platform: Platform, temporary: string): string[] {
+async function packForPlatform(platform: Platform, temporary: string): Promise<string[]> {
   const name = `coterie-${version}-${platform.name}`;
   const folder = join(temporary, name);
   console.error(`${platform.name}: fetching Node`);
@@ -51,7 +51,7 @@ function packForPlatform(platform: Platform, temporary: string): string[] {
   const archive = join(release, `${name}.${platform.isWindows ? "zip" : "tar.gz"}`);
   console.error(`${platform.name}: writing ${basename(archive)}`);
   (platform.isWindows ? zipFolder : archiveFolder)(folder, archive);
-  const debian = buildDebianPackage({ folder, version, platform, release, temporary });
+  const debian = await buildDebianPackage({ root, folder, version, platform, release, temporary });
   return debian === undefined ? [archive] : [archive, debian];
 }
 
@@ -59,7 +59,8 @@ const chosen = chosenPlatforms();
 const temporary = mkdtempSync(join(tmpdir(), "coterie-package-"));
 try {
   mkdirSync(release, { recursive: true });
-  const files = [packForNpm(), ...chosen.flatMap((each) => packForPlatform(each, temporary))];
+  const files = [packForNpm()];
+  for (const platform of chosen) files.push(...(await packForPlatform(platform, temporary)));
   writeFileSync(join(release, "SHA256SUMS"), files.map(checksumLine).join(""));
   for (const file of files) {
     console.log(`${(statSync(file).size / 1e6).toFixed(1).padStart(6)} MB  ${basename(file)}`);

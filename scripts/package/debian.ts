@@ -1,20 +1,22 @@
 /** Makes a Debian package of a standalone folder. It installs no system service: each user starts a node of their own. */
 import { execFileSync, spawnSync } from "node:child_process";
 import {
-  cpSync,
   globSync,
   mkdirSync,
+  readFileSync,
   statSync,
   renameSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileTime } from "./archive.ts";
+import { debianDocuments, maintainer } from "./debian-documents.ts";
 import { packagedUnit } from "./packaged-unit.ts";
 import type { Platform } from "./platforms.ts";
 
 type Input = {
+  readonly root: string;
   /** Moved into the package. */
   readonly folder: string;
   readonly version: string;
@@ -28,7 +30,7 @@ function controlFile(version: string, architecture: string, installedSize: numbe
   return `Package: coterie
 Version: ${version}
 Architecture: ${architecture}
-Maintainer: The Coterie contributors
+Maintainer: ${maintainer}
 Depends: libc6 (>= 2.28), libstdc++6 (>= 8), libgcc-s1
 Recommends: systemd
 Installed-Size: ${installedSize}
@@ -51,32 +53,30 @@ function sizeOf(folder: string): number {
   return sizes.reduce((sum, size) => sum + size, 0);
 }
 
-/** Removes what Node has compiled, if root has used the program. */
-const beforeRemoval = `#!/bin/sh
-set -e
-rm -rf /usr/lib/coterie/dist/compiled
-`;
-
 /** Returns the path of the package; undefined where there is no Debian or no `dpkg-deb`. */
-export function buildDebianPackage(input: Input): string | undefined {
-  const { folder, version, platform, release, temporary } = input;
+export async function buildDebianPackage(input: Input): Promise<string | undefined> {
+  const { root, folder, version, platform, release, temporary } = input;
   if (platform.debianName === undefined) return undefined;
   if (spawnSync("dpkg-deb", ["--version"]).error !== undefined) {
     console.log(`no Debian package for ${platform.name}: dpkg-deb is not installed`);
     return undefined;
   }
   const tree = join(temporary, `debian-${platform.name}`);
-  for (const name of ["DEBIAN", "usr/bin", "usr/lib/systemd/user", "usr/share/doc/coterie"])
+  for (const name of ["usr/bin", "usr/lib"])
     mkdirSync(join(tree, name), { recursive: true, mode: 0o755 });
   renameSync(folder, join(tree, "usr/lib/coterie"));
   symlinkSync("../lib/coterie/bin/coterie", join(tree, "usr/bin/coterie"));
-  cpSync(join(tree, "usr/lib/coterie/licences.txt"), join(tree, "usr/share/doc/coterie/copyright"));
-  writeFileSync(join(tree, "usr/lib/systemd/user/coterie.service"), packagedUnit());
-  writeFileSync(
-    join(tree, "DEBIAN/control"),
-    controlFile(version, platform.debianName, sizeOf(tree)),
-  );
-  writeFileSync(join(tree, "DEBIAN/prerm"), beforeRemoval, { mode: 0o755 });
+
+  const add = (path: string, content: string | Uint8Array, mode = 0o644): void => {
+    mkdirSync(dirname(join(tree, path)), { recursive: true });
+    writeFileSync(join(tree, path), content, { mode });
+  };
+  const read = (name: string): Buffer => readFileSync(join(root, "packaging/debian", name));
+  for (const [path, content] of await debianDocuments(root, version)) add(path, content);
+  add("usr/lib/systemd/user/coterie.service", packagedUnit());
+  add("usr/share/lintian/overrides/coterie", read("lintian-overrides"));
+  add("DEBIAN/control", controlFile(version, platform.debianName, sizeOf(tree)));
+  add("DEBIAN/prerm", read("prerm"), 0o755);
 
   const file = join(release, `coterie_${version}_${platform.debianName}.deb`);
   console.error(`${platform.name}: writing ${basename(file)}`);

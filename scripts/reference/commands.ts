@@ -1,43 +1,12 @@
-import type { Command } from "../../src/cli/command.ts";
-import { createProgram } from "../../src/cli/main.ts";
-import { processIo } from "../../src/cli/output.ts";
-import { commands } from "../../src/features/commands.ts";
+import { commandHelp, type Help, visible } from "./command-help.ts";
 import { code, sentence, table } from "./markdown.ts";
-
-/** What `coterie help --json COMMAND` prints. Commands for programs have no summary. */
-type Help = {
-  readonly command: string;
-  readonly usage: string;
-  readonly summary: string;
-  readonly description: string;
-  readonly arguments: readonly { readonly name: string; readonly description: string }[];
-  readonly options: readonly { readonly flags: string; readonly description: string }[];
-  readonly examples: readonly string[];
-  readonly commands: readonly Help[];
-};
-
-async function loadAll(command: Command): Promise<void> {
-  await command.load();
-  for (const inner of command.commands) await loadAll(inner as Command);
-}
 
 /** One page for each group of `coterie help`, and an index, by their paths in docs/reference. */
 export async function commandPages(): Promise<Record<string, string>> {
-  const root = createProgram(commands, processIo());
-  await loadAll(root);
-  root.setOptionValue("json", true);
-  const help = JSON.parse(root.helpInformation()) as Help;
-  const groups = Map.groupBy(visible(help), groupTitleOf);
+  const { help, groups } = await commandHelp();
   const pages: Record<string, string> = { "commands/README.md": indexPage(help, groups) };
   for (const [title, group] of groups) pages[`commands/${fileOf(title)}`] = groupPage(title, group);
   return pages;
-}
-
-/** Commands that the CLI adds itself, such as `completion`, go in the last group. */
-function groupTitleOf({ command }: Help): string {
-  const word = command.split(" ").at(-1);
-  const group = commands.groups.find((each) => each.commands.some(({ name }) => name === word));
-  return (group ?? commands.groups.at(-1)!).title;
 }
 
 function fileOf(title: string): string {
@@ -71,10 +40,6 @@ function groupPage(title: string, group: readonly Help[]): string {
     "The [index](README.md) lists all commands, global options and exit codes.",
     ...group.flatMap((command) => [`## ${command.command}`, ...sectionsOf(command)]),
   ].join("\n\n");
-}
-
-function visible({ commands: all }: Help): Help[] {
-  return all.filter(({ summary }) => summary !== "");
 }
 
 function sectionsOf(help: Help): string[] {
