@@ -44,7 +44,7 @@ import { removeTemporaryFiles } from "../host/files.ts";
 import { acquireLock, type DataDirLock } from "../host/data-dir/lock.ts";
 import { recordProgress } from "../host/data-dir/start-progress.ts";
 import { createLog, type DaemonLog } from "../host/log.ts";
-import { journalPrefix } from "../host/process/journal.ts";
+import { journalPrefix } from "../host/platform/journal.ts";
 import { isNetworkMount, networkMountWarning } from "../host/platform/network-mounts.ts";
 import { MachineMonitor } from "../host/machine.ts";
 import { createMetrics, readProcessStats } from "../host/metrics.ts";
