@@ -9,6 +9,7 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, vi } from "vitest";
+import { unlessFailing } from "../../src/host/files.ts";
 import { testedBuild } from "../releases/build.ts";
 
 export type Result = { readonly code: number | null; readonly out: string; readonly err: string };
@@ -156,8 +157,8 @@ export class UserSystemd {
   /** Stops the user's systemd in order, and then kills the user's other processes. */
   async logOut(): Promise<void> {
     await this.systemctl("exit");
-    await untilEmpty(join(this.#cgroup, managerGroup));
-    await killAllIn(join(this.#cgroup, sessionGroup));
+    await untilEmpty(join(this.#cgroup, managerGroup, "init.scope"));
+    await killAllIn(join(this.#cgroup, slice));
     await this.sh('find "$XDG_RUNTIME_DIR" -mindepth 1 -maxdepth 1 -exec rm -rf {} +');
   }
 
@@ -195,6 +196,7 @@ async function killAllIn(cgroup: string): Promise<void> {
 }
 
 async function untilEmpty(cgroup: string): Promise<void> {
-  const events = join(cgroup, "cgroup.events");
-  await vi.waitUntil(() => readFileSync(events, "utf8").includes("populated 0"), 60_000);
+  // systemd may remove an empty group.
+  const events = () => unlessFailing(() => readFileSync(join(cgroup, "cgroup.events"), "utf8"));
+  await vi.waitUntil(() => !events()?.includes("populated 1"), 60_000);
 }

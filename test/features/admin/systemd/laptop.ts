@@ -12,16 +12,13 @@ export const dataDir = `${home}/.local/share/coterie`;
 export const passphraseFile = `${home}/passphrase`;
 const mountDisk = `mount --bind disk ${dataDir}`;
 
-/** Such quick retries would reach systemd's limit on starts, which the unit's own do not. */
-const quickRetries = "[Unit]\nStartLimitIntervalSec=0\n[Service]\nRestartSec=1\n";
-
 type Laptop = { readonly machine: UserSystemd; readonly peerId: string };
 
 /** Returns a machine with a stopped node, whose data directory is a mount point. */
 export async function startLaptop({ hasPackage, hasPassphrase }: Setup): Promise<Laptop> {
   const machine = await startUserSystemd();
   const dropIns = `${home}/.config/systemd/user/coterie.service.d`;
-  await machine.write(`${dropIns}/retries.conf`, quickRetries);
+  await machine.write(`${dropIns}/retries.conf`, "[Service]\nRestartSec=2\n");
   await machine.sh(`mkdir -p -m 700 disk ${dataDir}`);
   await machine.shAsRoot(mountDisk);
   const { peerId } = JSON.parse(await machine.sh("coterie init --json"));

@@ -82,7 +82,8 @@ const rules = {
     applies: createsNoNode,
     succeeds: hasFiles,
     changes: (model) => {
-      if (!hasFiles(model)) return { wantsUnit: model.startsAtLogin };
+      if (model.missing === "disk") return {}; // The command refuses before it touches the unit.
+      if (model.missing === "passphrase") return { wantsUnit: model.startsAtLogin };
       const wantsUnit = model.wantsUnit || model.byHand === "nowhere";
       return { startsAtLogin: true, hasOwnUnit: true, wantsUnit };
     },
@@ -90,7 +91,7 @@ const rules = {
   "coterie autostart off": {
     changes: (model) => ({
       startsAtLogin: false,
-      hasOwnUnit: false,
+      hasOwnUnit: model.hasOwnUnit && !model.startsAtLogin,
       wantsUnit: unitOf(model) === "running",
     }),
   },

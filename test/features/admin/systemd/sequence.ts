@@ -5,7 +5,7 @@
  * 3. the exit code and `autostart status` are true.
  */
 import { existsSync } from "node:fs";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { UserSystemd } from "../../../support/user-systemd.ts";
 import { dataDir, observe, perform, runningPeer, startLaptop } from "./laptop.ts";
 import {
@@ -66,9 +66,13 @@ async function checkMachine(machine: UserSystemd, model: Model, peerId: string):
 }
 
 async function checkStatus(machine: UserSystemd, model: Model, story: string): Promise<void> {
-  const status = JSON.parse(await machine.sh("coterie autostart status --json"));
   const unit = unitOf(model);
-  const states = { stopped: /stopped|failed/, retrying: /retrying|starting/, running: /running/ };
+  const status = await vi.waitUntil(async () => {
+    const answer = JSON.parse(await machine.sh("coterie autostart status --json"));
+    const isMidRetry = unit === "retrying" && ["starting", "stopping"].includes(answer.state);
+    return !isMidRetry && answer;
+  }, 60_000);
+  const states = { stopped: /stopped|failed/, retrying: /retrying/, running: /running/ };
   const hasProblem = unit === "retrying" || (model.startsAtLogin && daemonOf(model) === "by hand");
   expect.soft(status, story).toMatchObject({
     enabled: model.startsAtLogin,
