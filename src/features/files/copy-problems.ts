@@ -1,5 +1,6 @@
 /** Says which shares have too few copies, are damaged or cannot be fetched, for `coterie status` and `doctor`. */
 import { humanBytes } from "../../cli/format.ts";
+import { withAge } from "../../core/backoff.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { failure, type Problem, published, warning } from "../problem.ts";
 import type { DamagedCopy } from "./copy-repair.ts";
@@ -69,18 +70,23 @@ export function* fetchProblems(fetches: readonly FailedFetch[]): Generator<Probl
   if (disk !== undefined) {
     const message = `cannot store a copy of ${namesOf(disk)}: the disk is full or not writable`;
     const remedy = "free space on the disk of the data directory, or make it writable";
-    yield published(failure("SHARE_UNWRITABLE", message, remedy));
+    yield published(failure("SHARE_UNWRITABLE", dated(message, disk), remedy));
   }
   if (quota !== undefined) {
     const message = `files.quota leaves no room for a copy of ${namesOf(quota)}`;
-    yield published(warning("FILES_QUOTA", message, quotaAdvice));
+    yield published(warning("FILES_QUOTA", dated(message, quota), quotaAdvice));
   }
   if (other !== undefined) {
     const message = `could not fetch a copy of ${namesOf(other)}`;
     yield published(
-      warning("SHARE_FETCH_FAILED", message, "see why with: coterie share diag NAME"),
+      warning("SHARE_FETCH_FAILED", dated(message, other), "see why with: coterie share diag NAME"),
     );
   }
+}
+
+function dated(message: string, fetches: readonly FailedFetch[]): string {
+  const latestMs = fetches.reduce((least, { ageMs }) => Math.min(least, ageMs), Infinity);
+  return withAge(message, latestMs);
 }
 
 export function* excessProblems(excess: Excess | undefined): Generator<Problem, void> {

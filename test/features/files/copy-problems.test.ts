@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { copyProblems } from "../../../src/features/files/copy-problems.ts";
+import { copyProblems, fetchProblems } from "../../../src/features/files/copy-problems.ts";
 import { messagesOf } from "../../../src/features/problem.ts";
 import { done, member, options, patience, plant, quickClock, signal } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
@@ -38,4 +38,11 @@ test("a copy that is on its way is no problem until it is overdue", async () => 
   expect(problems()).toEqual([]);
   now += 60_000;
   await expect.poll(problems, patience).toMatchObject([{ severity: "warning" }]);
+});
+
+test("failed fetches show the age of the latest, from one minute on", () => {
+  const messageAfter = (...agesMs: number[]) =>
+    [...fetchProblems(agesMs.map((ageMs) => ({ name: "a", code: "TIMEOUT", ageMs })))][0]!.message;
+  expect(messageAfter(59_000)).toBe("could not fetch a copy of a");
+  expect(messageAfter(290_000, 130_000)).toMatch(/; last tried 2 min ago$/);
 });

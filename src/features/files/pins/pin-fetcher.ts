@@ -23,12 +23,17 @@ type Failure = {
   readonly error: CoterieError;
   readonly attempts: number;
   /** In monotonic time. */
+  readonly failedMs: number;
   readonly retryAtMs: number;
   readonly freeBytes: number;
 };
 
 /** Without an error, the pin waits for a connection that is not metered. */
-export type StalledPin = { readonly pin: PinView; readonly error: CoterieError | undefined };
+export type StalledPin = {
+  readonly pin: PinView;
+  readonly error: CoterieError | undefined;
+  readonly ageMs: number;
+};
 
 export class PinFetcher {
   readonly #deps: PinFetcherDeps;
@@ -42,8 +47,12 @@ export class PinFetcher {
   }
 
   get stalled(): StalledPin[] {
+    const nowMs = this.#deps.clock.monotonicMs();
     return this.#tasks()
-      .map(({ key, pin }) => ({ pin, error: this.#failures.get(key)?.error }))
+      .map(({ key, pin }) => {
+        const { error, failedMs = nowMs } = this.#failures.get(key) ?? {};
+        return { pin, error, ageMs: nowMs - failedMs };
+      })
       .filter(({ error }) => error !== undefined || this.#deps.concurrent() === 0);
   }
 
@@ -115,8 +124,9 @@ export class PinFetcher {
       const attempts = this.#failures.get(key)?.attempts ?? 0;
       const { replicatorBackoffMs, replicatorBackoffMsMax } = fileLimits;
       const retryMs = backoffDelayMs(attempts, replicatorBackoffMs, replicatorBackoffMsMax);
-      const retryAtMs = clock.monotonicMs() + retryMs;
-      this.#failures.set(key, { error, attempts: attempts + 1, retryAtMs, freeBytes });
+      const failedMs = clock.monotonicMs();
+      const retryAtMs = failedMs + retryMs;
+      this.#failures.set(key, { error, attempts: attempts + 1, failedMs, retryAtMs, freeBytes });
       log.warn("could not fetch a pin", { pin: pin.name ?? pin.root, reason: error.message });
     } finally {
       this.#running = undefined;

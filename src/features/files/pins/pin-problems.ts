@@ -1,4 +1,5 @@
 /** Says which pins lack the version that their user would expect. Other members get no names. */
+import { withAge } from "../../../core/backoff.ts";
 import { type Problem, warning } from "../../problem.ts";
 import { shareCommand } from "../copy-problems.ts";
 import { quotaAdvice } from "../limits.ts";
@@ -27,7 +28,7 @@ export function* outdatedPinProblems(pins: readonly PinView[]): Generator<Proble
   }
 }
 
-export function stalledPinProblem({ pin, error }: StalledPin): Problem {
+export function stalledPinProblem({ pin, error, ageMs }: StalledPin): Problem {
   const what = pin.follows ? (pin.name ?? pin.root) : pin.root;
   const fetch = shareCommand(pin.follows ? "pin --follow" : "pin", what);
   const remedy =
@@ -35,7 +36,7 @@ export function stalledPinProblem({ pin, error }: StalledPin): Problem {
   const lacked = pin.isHere ? "the latest version" : "its content";
   return warning(
     "SHARE_PIN_STALLED",
-    `the pin of ${pin.name ?? pin.root} lacks ${lacked}: ${error?.message ?? "the connection is metered"}`,
+    `the pin of ${pin.name ?? pin.root} lacks ${lacked}: ${withAge(error?.message ?? "the connection is metered", ageMs)}`,
     `${remedy}; or remove it with: ${shareCommand("unpin", what)}`,
   );
 }

@@ -7,6 +7,7 @@
  *    not count.
  * 4. The result of a failed attempt is kept. If no other worker can take the job soon, the job has failed with it.
  */
+import { withAge } from "../../../core/backoff.ts";
 import type { Clock, PeerId } from "../../../core/ports.ts";
 import { plural } from "../../../cli/format.ts";
 import { AttemptTimes } from "./attempt-times.ts";
@@ -362,8 +363,7 @@ function whyResting({ attempts }: Job, peer: PeerId, restedMs: number): string {
   const reason = last?.problem
     ? `returned the job: ${last.problem}`
     : "is backing off after returning a job";
-  const minutes = Math.floor(restedMs / 60_000);
-  return minutes === 0 ? reason : `${reason}; last tried ${minutes} min ago`;
+  return withAge(reason, restedMs);
 }
 
 /** All that decides where a job can run. */
