@@ -5,7 +5,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
-import { isLocked } from "../../host/data-dir/lock.ts";
+import { isLocked, lockHolder } from "../../host/data-dir/lock.ts";
 import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
 import { type LoginJob, supervisedJob } from "./login-job.ts";
 
@@ -122,7 +122,8 @@ export function unsupervised(reason = "it was started by hand", remedy = handOve
 /** Compares the job with what runs in the data directory. */
 export function runProblem(dataDir: string, job: LoginJob): JobProblem | undefined {
   if (!isLocked(dataDir)) return failureProblem(dataDir, job);
-  if (job.phase === "retrying") {
+  const isLockedOut = job.phase === "starting" && job.pid !== (lockHolder(dataDir) ?? job.pid);
+  if (job.phase === "retrying" || isLockedOut) {
     return {
       detail:
         "the daemon is not supervised: it was started by hand, and the service keeps retrying beside it",

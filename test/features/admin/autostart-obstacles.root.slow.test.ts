@@ -28,6 +28,21 @@ test("a daemon in the background is supervised, or the command says why not", pa
   expect((await machine.run("env", `HOME=${home}/other`, "coterie", "down")).code).toBe(3);
   expect(await machine.sh("coterie autostart off")).toContain("running under systemd");
   await machine.sh("coterie down");
+  expect(await machine.show()).toMatchObject({ LoadState: "not-found" });
+});
+
+test("after autostart off, a daemon stays supervised until the logout", patient, async () => {
+  const machine = await startUserSystemd();
+  await machine.sh("coterie up -d; coterie autostart on");
+  await machine.systemctl("start", "--no-block", "coterie");
+  expect(await machine.sh("coterie autostart status")).toContain("not supervised");
+  await machine.sh("coterie down; coterie up -d; coterie autostart off");
+  await machine.systemctl("kill", "--signal=KILL", "coterie");
+  await expect
+    .poll(() => machine.show(), { timeout: 60_000, interval: 500 })
+    .toMatchObject({ NRestarts: "1", ActiveState: "active" });
+  await machine.logOut();
+  expect(await machine.sh("journalctl --user-unit coterie")).toContain("SIGTERM");
 });
 
 test("a start that fails is explained, and creates no node", patient, async () => {

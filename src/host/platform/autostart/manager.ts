@@ -31,6 +31,8 @@ export type JobState = {
   readonly isEnabled: boolean;
   /** The file that describes the job, even if that does not start at login. */
   readonly file: string | undefined;
+  /** The process of the current attempt. */
+  readonly pid?: number | undefined;
   /** The exit code of the last attempt, unless a signal ended it. */
   readonly exitCode?: number;
   /** How the last attempt ended, or why the phase is unknown. */

@@ -6,7 +6,7 @@ import type { Env } from "../os.ts";
 import { type JobState, type LogTail, query } from "./manager.ts";
 
 const stateProperties =
-  "LoadState,ActiveState,SubState,UnitFileState,FragmentPath,Result,ExecMainStatus,Job";
+  "LoadState,ActiveState,SubState,UnitFileState,FragmentPath,Result,ExecMainStatus,Job,MainPID";
 
 function show(name: string, properties: string): Promise<string> {
   return query(["systemctl", "--user", "show", `--property=${properties}`, `${name}.service`]);
@@ -24,6 +24,7 @@ export async function unitState(name: string): Promise<JobState> {
     phase: phaseOf(unit),
     isEnabled: unit["UnitFileState"] === "enabled",
     file: unit["FragmentPath"] || undefined,
+    pid: Number(unit["MainPID"]) || undefined,
     ...lastEndOf(unit),
   };
 }

@@ -102,7 +102,9 @@ export function systemdOf(env: Env): JobManager {
     disable: async (name) => {
       await systemctl("disable", `${name}.service`);
       rmSync(fileOf(name), { force: true });
-      await systemctl("daemon-reload");
+      // A reload would strip a running unit of its settings, and a logout would then skip its drain.
+      const state = await unitState(name).catch(() => undefined);
+      if (state?.phase !== "running") await systemctl("daemon-reload");
     },
     enabledFile,
     commandIn,
