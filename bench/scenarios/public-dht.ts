@@ -16,6 +16,7 @@ import {
   replicate,
   until,
 } from "../../test/testnet/public-dht/lab.ts";
+import { formGroup, growBackOff, joinLine, upLine } from "../../test/testnet/public-dht/stories.ts";
 import { launchersOf } from "../../test/testnet/roaming/builds.ts";
 import {
   type Measurement,
@@ -32,6 +33,8 @@ const cases: Readonly<Record<string, (installation: Installation) => Results>> =
   symmetric: (installation) => joins(installation, "hard"),
   causes,
   recovery,
+  moves,
+  repair,
   group,
   idle: (installation) => idle(installation, "connected"),
   absent: (installation) => idle(installation, "absent"),
@@ -50,8 +53,6 @@ const runs = countTo(1_000)(values.runs);
 const idleMs = parseDuration(values.idle, "--idle");
 /** These bounds only catch regressions, in periods of the default length. */
 const absentMbMax = [150, 40];
-const upLine = "coterie up --detach --public-dht";
-const joinLine = `${upLine} --join`;
 
 async function timed(
   what: string,
@@ -67,12 +68,6 @@ async function timed(
     unit: "ms",
     details: {},
   };
-}
-
-async function formGroup(inviter: Laptop, ...others: Laptop[]): Promise<void> {
-  await inviter.run(upLine);
-  for (const other of others) await other.run(joinLine, await inviter.run("coterie invite"));
-  await replicate(inviter, ...others);
 }
 
 /** The two homes take turns at inviting. A join lasts from the command until keys have gone both ways. */
@@ -100,12 +95,16 @@ async function* joins(installation: Installation, nat: "easy" | "hard"): Results
     wanted: nat === "easy" ? 0 : Math.floor(runs / 10),
     value: times.filter((ms) => ms >= limitMs).length,
     unit: "times",
-    details: {
-      runs,
-      "fastest ms": Math.min(...times),
-      "median ms": percentile(times, 50),
-      "slowest ms": Math.max(...times),
-    },
+    details: spreadOf(times),
+  };
+}
+
+function spreadOf(times: number[]): Measurement["details"] {
+  return {
+    runs,
+    "fastest ms": Math.min(...times),
+    "median ms": percentile(times, 50),
+    "slowest ms": Math.max(...times),
   };
 }
 
@@ -164,6 +163,43 @@ async function* recovery(installation: Installation): Results {
   await setCost("metered");
   await until("the child has ended", async () => !(await bob.children()).includes("dht-child"));
   yield await after("a metered pause", () => setCost("free"));
+}
+
+/** A running laptop moves from its home to an office with a symmetric NAT. */
+async function* moves(installation: Installation): Results {
+  await using lab = await DhtLab.create(installation, ["easy", "easy", "hard"], [0, 1]);
+  await formGroup(...lab.pair);
+  const times: number[] = [];
+  for (let run = 0; run < runs; run++) {
+    // The moves fall at different points between the child's address checks.
+    await sleep(10_000 + (5_000 * run) / runs);
+    const startedMs = performance.now();
+    await lab.take({ kind: "move", member: 1, place: 2 });
+    await replicate(...lab.pair);
+    times.push(Math.round(performance.now() - startedMs));
+    await lab.take({ kind: "move", member: 1, place: 1 });
+    await replicate(...lab.pair);
+  }
+  yield {
+    what: "moves behind a symmetric NAT that took over 40 s",
+    wanted: Math.floor(runs / 10),
+    value: times.filter((ms) => ms > 40_000).length,
+    unit: "times",
+    details: spreadOf(times),
+  };
+}
+
+async function* repair(installation: Installation): Results {
+  await using lab = await DhtLab.create(installation, ["easy", "easy"]);
+  const [ann, bob] = lab.pair;
+  await formGroup(ann, bob);
+  for (const command of [`coterie ping ${ann.name} -c 1`, "coterie sync"]) {
+    await growBackOff(lab);
+    await lab.filter(1, "nothing");
+    yield await timed(`${command} succeeds after a router is fixed`, 20_000, () =>
+      bob.run(command),
+    );
+  }
 }
 
 async function* group(installation: Installation): Results {

@@ -1,4 +1,5 @@
 import type { Route } from "../api/route.ts";
+import { withRetries } from "../features/absent-members.ts";
 import {
   type DaemonControl,
   type Feature,
@@ -87,7 +88,7 @@ export async function startFeatures(
   const all = [...running.values()];
   return {
     running,
-    routes: routesOf(daemon),
+    routes: routesOf(daemon).map((route) => withRetries(context, route)),
     drain: () => all.flatMap((feature) => feature.drain?.() ?? []),
     stop,
   };

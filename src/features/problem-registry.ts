@@ -335,8 +335,9 @@ export const problemRegistry = {
   },
   PUBLIC_DHT_MEMBER_ABSENT: {
     severity: "warning",
-    meaning: "A member has failed, and was not found on the public DHT.",
-    fix: "Start it with `network.publicDht` on, and run `coterie doctor` there.",
+    meaning:
+      "A member was not found on the public DHT. It has failed, or may not have heard of this node yet.",
+    fix: "Start it with `network.publicDht` on, and run `coterie doctor` there. If it was off when this node joined, have it online together with a member that knows both.",
   },
   PUBLIC_DHT_PAUSED: {
     severity: "warning",
@@ -346,7 +347,7 @@ export const problemRegistry = {
   PUBLIC_DHT_PUNCH_FAILED: {
     severity: "warning",
     meaning: "A member answers through the public DHT, but hole punching has failed.",
-    fix: "If this lasts, add a member that both machines can reach.",
+    fix: "On one LAN, open the peer port on either machine. Otherwise, if this lasts, add a member that both machines can reach.",
   },
   PUBLIC_DHT_SYMMETRIC_NATS: {
     severity: "warning",

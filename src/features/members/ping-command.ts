@@ -1,6 +1,6 @@
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { escapeText, shortPeerId } from "../../cli/format.ts";
+import { escapeText, humanDuration, shortPeerId } from "../../cli/format.ts";
 import { countTo } from "../../cli/options.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import { pathText } from "./commands.ts";
@@ -38,6 +38,7 @@ async function ping(
   { count = 4, address }: { readonly count?: number; readonly address?: string },
 ): Promise<number> {
   const { out } = call;
+  const startedMs = performance.now();
   const pings: Ping[] = [];
   while (pings.length < count) {
     if (pings.length > 0) await new Promise((resolve) => setTimeout(resolve, intervalMs));
@@ -47,8 +48,11 @@ async function ping(
     if (!out.json) await out.printWrapped(escapeText(pingText(result)));
   }
   const failedPaths = await failedPathsTo(call, member);
+  const tookMs = performance.now() - startedMs;
   if (out.json) await out.printJson({ pings, failedPaths });
-  else for (const failed of failedPaths) await out.printWrapped(escapeText(failureText(failed)));
+  else
+    for (const failed of failedPaths)
+      await out.printWrapped(escapeText(failureText(failed, tookMs)));
   const answered = pings.filter((one) => !("error" in one)).length;
   out.noteOnTerminal(`${answered} of ${count} answered`);
   if (answered > 0) return exitCodes.ok;
@@ -79,9 +83,12 @@ async function failedPathsTo({ client }: CommandContext, member: string): Promis
   }
 }
 
-function failureText(failed: FailedPath): string {
+/** A failure from before the command shows its age, so that it does not pass for a new result. */
+function failureText(failed: FailedPath, commandMs: number): string {
+  const { ageMs = 0 } = failed;
+  const age = ageMs > commandMs ? ` (${humanDuration(ageMs)} ago)` : "";
   const names = { direct: failed.address, punched: "hole punching", relayed: pathText(failed) };
-  return `tried ${names[failed.path]}: ${failed.reason}${failed.hint ? `; ${failed.hint}` : ""}`;
+  return `tried ${names[failed.path]}: ${failed.reason}${age}${failed.hint ? `; ${failed.hint}` : ""}`;
 }
 
 function pingText(result: Ping): string {

@@ -76,6 +76,7 @@ const FailedPath = Type.Object(
     relay: Type.Union([Relay, Type.Null()]),
     reason: Type.String(),
     hint: Type.Optional(Type.String()),
+    ageMs: Type.Optional(Type.Number({ description: "the time since the attempt failed" })),
   },
   { title: "FailedPath" },
 );

@@ -6,6 +6,7 @@ import { memberName } from "../namespace-errors.ts";
 import { type Problem, warning, type WarningCode } from "../problem.ts";
 import { checksOf } from "../reporting.ts";
 import { namesText } from "../sync/text.ts";
+import { mayKnowNobodyOnline } from "./acquaintance.ts";
 import { featureName, type PublicDhtSection } from "./section.ts";
 
 const codes: Readonly<Record<DhtCause, WarningCode>> = {
@@ -15,7 +16,9 @@ const codes: Readonly<Record<DhtCause, WarningCode>> = {
   metered: "PUBLIC_DHT_PAUSED",
   unreachable: "PUBLIC_DHT_UNREACHABLE",
   absent: "PUBLIC_DHT_MEMBER_ABSENT",
+  unacquainted: "PUBLIC_DHT_MEMBER_ABSENT",
   punchFailed: "PUBLIC_DHT_PUNCH_FAILED",
+  sameAddress: "PUBLIC_DHT_PUNCH_FAILED",
   symmetric: "PUBLIC_DHT_SYMMETRIC_NATS",
 };
 
@@ -33,28 +36,32 @@ export const feature: Feature = {
 };
 
 function sectionOf({ admission }: FeatureContext, report: PublicDhtReport): PublicDhtSection {
-  const { state, errors, pid = null } = report;
+  const { state, failures, pid = null } = report;
   if (state instanceof DhtError) return { state: state.kind, pid, mayConnect: false };
-  const isFutile = errors
+  const isFutile = failures
     .values()
-    .some((each) => each instanceof DhtError && each.kind === "symmetric");
+    .some(({ error }) => error instanceof DhtError && error.kind === "symmetric");
   return { state, pid, mayConnect: !isFutile && admission.refusal === undefined };
 }
 
-function problemsOf(context: FeatureContext, { state, errors }: PublicDhtReport): Problem[] {
+function problemsOf(context: FeatureContext, { state, failures }: PublicDhtReport): Problem[] {
   if (state instanceof DhtError) return [problemOf(state, state.message)];
-  const failed = context.members
-    .list(context.clock.wallMs())
-    .flatMap(({ peer, status, connected }) => {
-      const error = errors.get(peer);
-      if (connected || !(error instanceof DhtError)) return [];
-      // A member that has said goodbye, or that others reach, need not be on the DHT.
-      if (error.kind === "absent" && status !== "failed") return [];
-      return { name: memberName(context, peer), error };
-    });
+  const members = context.members.list(context.clock.wallMs());
+  const failed = members.flatMap((member) => {
+    const { error, ageMs = 0 } = failures.get(member.peer) ?? {};
+    if (member.connected || !(error instanceof DhtError)) return [];
+    const failure = { name: memberName(context, member.peer), error, ageMs };
+    if (error.kind !== "absent") return failure;
+    if (mayKnowNobodyOnline(context, member, members))
+      return { ...failure, error: new DhtError("unacquainted") };
+    // A member that has said goodbye, or that others reach, need not be on the DHT.
+    return member.status === "failed" ? failure : [];
+  });
   return Array.from(Map.groupBy(failed, ({ error }) => error.kind).values(), (group) => {
     const { error } = group[0]!;
-    return problemOf(error, `${namesText(group.map(({ name }) => name))}: ${error.message}`);
+    const minutes = Math.floor(Math.max(...group.map(({ ageMs }) => ageMs)) / 60_000);
+    const age = minutes > 0 ? ` (tried ${minutes} min ago; coterie ping tries again)` : "";
+    return problemOf(error, `${namesText(group.map(({ name }) => name))}: ${error.message}${age}`);
   });
 }
 

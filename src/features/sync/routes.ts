@@ -20,6 +20,7 @@ export function syncRoutes(context: FeatureContext) {
       response: { as: "json", schema: Copies },
       handle: async ({ query, signal }) => {
         const select = selectionOf(context, query);
+        if (query.check) context.net.retryAbsent();
         const reports = await (query.check
           ? durability.check({ select, asksAll: true, withinMs: durabilityLimits.checkMs, signal })
           : durability.refresh(select));
@@ -34,6 +35,7 @@ export function syncRoutes(context: FeatureContext) {
       handle: ({ body: { value }, signal }) => {
         const select = selectionOf(context, value);
         const goal = { ...goalOf(context, value), isStrict: select !== undefined && !value.all };
+        retryMembers(context, goal);
         const events = durability.sync({ ...goal, select, timeoutMs: value.timeoutMs, signal });
         return eventStream(events, (event) => ({
           data: JSON.stringify({
@@ -56,6 +58,11 @@ function goalOf({ members, net }: FeatureContext, request: SyncRequest): SyncGoa
     throw new CoterieError("BAD_REQUEST", "a node cannot sync with itself", { hint });
   }
   return { copies, members: all ? "all" : peers };
+}
+
+function retryMembers({ net }: FeatureContext, { members }: SyncGoal): void {
+  if (members === "all" || members.length === 0) net.retryAbsent();
+  else for (const peer of members) net.retryPaths(peer);
 }
 
 /** Undefined for all data. */

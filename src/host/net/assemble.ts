@@ -179,6 +179,7 @@ export async function createNetComponents(options: NetDeps) {
     clock,
     onMoved: () => {
       overlay.onMoved();
+      publicDht?.supervisor.resetBackOff();
       node.services.mdns?.onNetworkChanged();
       upkeep.announceAddresses();
       onOwnAddresses.report?.();

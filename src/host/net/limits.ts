@@ -63,6 +63,11 @@ export const netLimits = {
   unreachableMs: 10_000,
   /** How long a member counts as needed after a feature dialled it. */
   neededMs: 60_000,
+  /** How often commands may skip the back-offs of one member. */
+  userRetriesPerPeer: { burst: 3, perSecond: 1 / 10 },
+  /** How often commands that name no member may retry the absent ones, and how many of those. */
+  userRetryRounds: { burst: 3, perSecond: 1 / 30 },
+  userRetryPeersMax: 16,
 
   // searches for a member's addresses
   searchesPerPeer: { burst: 6, perSecond: 1 / 10 },

@@ -74,7 +74,9 @@ class Libp2pNet implements RunningNet {
       overlay: { calls },
     } = deps;
     this.publicDht =
-      child && calls && (() => ({ state: child.state, pid: child.pid, errors: calls.errors() }));
+      child &&
+      calls &&
+      (() => ({ state: child.state, pid: child.pid, failures: calls.failures() }));
   }
 
   async start(): Promise<void> {
@@ -304,6 +306,7 @@ class Libp2pNet implements RunningNet {
     const { options } = this.#deps;
     const { neighbours, pulse, stopping } = this.#overlay;
     await options.clock.sleep(this.#pings.borrow(peer, options.clock.monotonicMs(), 1), signal);
+    this.retryPaths(peer);
     await neighbours.connect(peer, stopping);
     neighbours.markUsed(peer);
     const deadline = timeoutSignal(netLimits.pingTimeoutMs);
@@ -315,15 +318,38 @@ class Libp2pNet implements RunningNet {
     }
   }
 
+  retryPaths(peer: PeerId): void {
+    this.#overlay.retries.retryPaths(peer);
+  }
+
+  retryAbsent(): void {
+    this.#overlay.retries.retryAbsent();
+  }
+
+  hasMet(peer: PeerId): boolean {
+    const { advertised, file } = this.#deps;
+    return [advertised, file].some(({ book }) => book.addressesOf(peer).length > 0);
+  }
+
   failedPaths(peer: PeerId): FailedPath[] {
     const failed = this.#overlay.failures.failedPaths(peer);
     const report = this.publicDht?.();
-    const error = report?.state instanceof CoterieError ? report.state : report?.errors.get(peer);
-    if (error === undefined || this.#overlay.peers.directPath(peer) !== undefined) return failed;
-    const { message: reason, hint } = error;
+    const call =
+      report?.state instanceof CoterieError
+        ? { error: report.state, ageMs: 0 }
+        : report?.failures.get(peer);
+    if (call === undefined || this.#overlay.peers.directPath(peer) !== undefined) return failed;
+    const { message: reason, hint } = call.error;
     return [
       ...failed,
-      { path: "punched", address: null, relay: null, reason, ...(hint && { hint }) },
+      {
+        path: "punched",
+        address: null,
+        relay: null,
+        reason,
+        ageMs: call.ageMs,
+        ...(hint && { hint }),
+      },
     ];
   }
 

@@ -24,6 +24,7 @@ import { isReplaced } from "./neighbours/selection.ts";
 import { FailureLog } from "./paths/failure-log.ts";
 import { PathFinder } from "./paths/path-finder.ts";
 import { PathKeeper } from "./paths/path-keeper.ts";
+import { UserRetries } from "./paths/user-retries.ts";
 import { DhtCalls, type PublicDht } from "./public-dht/calls.ts";
 import type { PeerConnection, PeerStream, Swarm } from "./swarm.ts";
 import type { NetDeps } from "./types.ts";
@@ -70,6 +71,7 @@ export class Overlay<Connection extends PeerConnection> {
   readonly relayAnswers: RelayAnswers;
   readonly pulse: ConnectionMonitor;
   readonly paths: PathKeeper;
+  readonly retries: UserRetries;
   readonly prover: AddressVerifier;
   readonly #discovery: DhtDiscovery;
   readonly #deps: OverlayDeps<Connection>;
@@ -149,6 +151,8 @@ export class Overlay<Connection extends PeerConnection> {
     this.relayAnswers = new RelayAnswers({ ...base, dialer, isGoodRelay });
     this.pulse = new ConnectionMonitor(base);
     this.paths = new PathKeeper({ ...base, pulse: this.pulse, finder, failures });
+    const { neighbours, paths } = this;
+    this.retries = new UserRetries({ ...base, routes, search, calls, paths, neighbours });
     const rendezvousPorts = rendezvous ? [rendezvous.port, rendezvous.fallbackPort] : [];
     this.prover = new AddressVerifier({ ...base, dialer, rendezvousPorts });
   }

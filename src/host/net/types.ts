@@ -1,5 +1,4 @@
 /** The interface of the network beyond the ports in `core/ports.ts`. */
-import type { CoterieError } from "../../core/errors.ts";
 import type { Identity } from "../../core/identity.ts";
 import type {
   BulkChannel,
@@ -17,6 +16,7 @@ import type {
 } from "../../core/ports.ts";
 import type { ByteRateLimits } from "../../core/token-bucket.ts";
 import type { Presence } from "./neighbours/member-ring.ts";
+import type { FailedCall } from "./public-dht/calls.ts";
 import type { DhtState } from "./public-dht/supervisor.ts";
 import type { PublicDhtSettings } from "./public-dht/transport.ts";
 
@@ -116,6 +116,8 @@ export type FailedPath = Pick<ConnectedPeer, "path" | "relay"> & {
   readonly reason: string;
   /** What to do about a web address or a call through the public DHT that failed. */
   readonly hint?: string;
+  /** @internal The time since the attempt failed. */
+  readonly ageMs?: number;
 };
 
 /** How a web address was reached. */
@@ -170,7 +172,7 @@ export type PublicDhtReport = {
   readonly state: DhtState;
   readonly pid: number | undefined;
   /** Why the latest call to each peer failed. */
-  readonly errors: ReadonlyMap<PeerId, CoterieError>;
+  readonly failures: ReadonlyMap<PeerId, FailedCall>;
 };
 
 export interface RunningNet extends Net {
@@ -205,6 +207,12 @@ export interface RunningNet extends Net {
   peers(): ConnectedPeer[];
   /** Resolves with the round-trip time, after connecting if necessary. Throws `UNREACHABLE`, `TIMEOUT` or `WRONG_NETWORK`. */
   ping(peer: PeerId, signal: AbortSignal): Promise<number>;
+  /** @internal For a user's command: tries all paths to the member now, despite back-offs, within a rate limit. */
+  retryPaths(peer: PeerId): void;
+  /** @internal As `retryPaths`, for a command that any absent member might help. */
+  retryAbsent(): void;
+  /** @internal True if the address books show an earlier connection to the peer. */
+  hasMet(peer: PeerId): boolean;
   /** @internal The paths that failed in the latest attempt to reach the peer, or to reach it directly. */
   failedPaths(peer: PeerId): FailedPath[];
   /** @internal */

@@ -209,6 +209,18 @@ export class DhtLab implements AsyncDisposable {
     );
   }
 
+  /** Gives the laptop a firewall that admits only replies. */
+  closePorts(laptop: number): Promise<void> {
+    const script = [
+      "add table inet lab",
+      "add chain inet lab inbound { type filter hook input priority 1; policy drop; }",
+      "add rule inet lab inbound iif lo accept",
+      "add rule inet lab inbound ct state established,related accept",
+    ];
+    const command = [...this.net.wiring.within(laptop), "nft", "-f", "-"];
+    return runWithInput(command, `${script.join("\n")}\n`, process.env);
+  }
+
   /** The home's UDP bytes in both directions, with IP headers. */
   async traffic(home: number): Promise<{ dht: number; members: number }> {
     const [program, ...words] = [...this.#router(home), "nft", "list table ip lab"];

@@ -23,13 +23,24 @@ type AddressSearchDeps = {
   readonly metrics: Metrics;
 };
 
+class SearchBudget {
+  readonly searches = new TokenBuckets(netLimits.searchesPerPeer);
+  readonly hops = new TokenBucket(netLimits.searchHops);
+}
+
 export class AddressSearch {
   readonly #deps: AddressSearchDeps;
-  readonly #searches = new TokenBuckets(netLimits.searchesPerPeer);
-  readonly #hops = new TokenBucket(netLimits.searchHops);
+  readonly #backgroundBudget = new SearchBudget();
+  readonly #userBudget = new SearchBudget();
+  readonly #prioritized = new Set<PeerId>();
 
   constructor(deps: AddressSearchDeps) {
     this.#deps = deps;
+  }
+
+  /** Charges the next search for the peer to the user's budget, which background dials cannot drain. */
+  prioritize(peer: PeerId): void {
+    this.#prioritized.add(peer);
   }
 
   /** Yields the addresses in each answer, the cheapest source first. */
@@ -47,7 +58,8 @@ export class AddressSearch {
     const { self, members, peers, dialer, clock } = this.#deps;
     const neighbours = peers.names().filter((name) => name !== peer);
     if (neighbours.length === 0) return;
-    if (!this.#searches.take(peer, clock.monotonicMs())) {
+    const budget = this.#prioritized.delete(peer) ? this.#userBudget : this.#backgroundBudget;
+    if (!budget.searches.take(peer, clock.monotonicMs())) {
       observer?.onLimit();
       return;
     }
@@ -78,7 +90,7 @@ export class AddressSearch {
     for (let hop = 0; hop < netLimits.searchHopsMax && isLive(peer); hop++) {
       const [next] = closestFirst([...named.keys()].filter((it) => isLive(it) && !asked.has(it)));
       if (next === undefined) return;
-      if (!this.#hops.take(clock.monotonicMs())) {
+      if (!budget.hops.take(clock.monotonicMs())) {
         observer?.onLimit();
         return;
       }

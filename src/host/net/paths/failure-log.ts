@@ -18,9 +18,11 @@ type FailureLogDeps = {
   isKept(peer: PeerId): boolean;
 };
 
+type Failure = FailedPath & { readonly atMs: number };
+
 type Entry = {
-  dialled: readonly FailedPath[];
-  punched: readonly FailedPath[];
+  dialled: readonly Failure[];
+  punched: readonly Failure[];
   neededAtMs: number;
   /** The first and the last of consecutive attempts that left the member without a path. */
   outage?: { readonly fromMs: number; readonly toMs: number; readonly isRejected: boolean };
@@ -48,6 +50,7 @@ export class FailureLog {
         path: relay === null ? "direct" : "relayed",
         address,
         relay,
+        atMs: this.#deps.clock.monotonicMs(),
         reason: reasonOf(error),
         ...(error.hint !== undefined && { hint: error.hint }),
       };
@@ -62,7 +65,8 @@ export class FailureLog {
     // A dial may have won meanwhile, and then nothing would clear this failure.
     if (this.#deps.peers.hasTcpPath(peer)) return;
     const reason = reasonOf(error);
-    this.#entryOf(peer).punched = [{ path: "punched", address: null, relay: null, reason }];
+    const atMs = this.#deps.clock.monotonicMs();
+    this.#entryOf(peer).punched = [{ path: "punched", address: null, relay: null, reason, atMs }];
   }
 
   /** Call this when the member has a new path, or its presence has changed. */
@@ -73,7 +77,8 @@ export class FailureLog {
   /** The paths that failed in the latest attempt. */
   failedPaths(peer: PeerId): FailedPath[] {
     const { dialled = [], punched = [] } = this.#entries.get(peer) ?? {};
-    return [...dialled, ...punched];
+    const nowMs = this.#deps.clock.monotonicMs();
+    return [...dialled, ...punched].map(({ atMs, ...path }) => ({ ...path, ageMs: nowMs - atMs }));
   }
 
   /** The live members that this node needs, and has failed to reach for some time. */

@@ -45,6 +45,7 @@ const answersApartMs = 200;
 /** A handshake that takes longer shows that one end is overloaded. */
 const overloadedMs = 2_000;
 const restMsMax = 15_000;
+const quickAttempts = 2;
 
 export class PathKeeper {
   readonly #deps: PathKeeperDeps;
@@ -84,6 +85,15 @@ export class PathKeeper {
   searchAgain(): void {
     this.#searches.clear();
     this.#evaluateAll();
+  }
+
+  /** Makes an extra attempt to improve the path to a connected member. Either end may punch in it. */
+  searchNow(peer: PeerId): void {
+    const search = this.#searches.get(peer);
+    // The first attempts follow each other quickly, and two punches at once would collide.
+    if (search === undefined || search.attempts <= quickAttempts) return;
+    const dialling = this.#deps.finder.improve(peer, search.goal, 0);
+    if (search.goal === "direct") void this.#punch(peer, dialling);
   }
 
   #evaluateAll(): void {

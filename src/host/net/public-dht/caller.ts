@@ -2,10 +2,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DhtAccess, DhtStream } from "./hyperdht.ts";
 import { dhtLimits } from "./limits.ts";
+import type { Listener } from "./listener.ts";
 import type { CallFailure } from "./messages.ts";
 import { type Note, openNote, subkey } from "./notes.ts";
 
-type CallerDeps = DhtAccess & { isSymmetric(): boolean };
+type CallerDeps = DhtAccess & { readonly listener: Pick<Listener, "isSymmetric" | "checkAddress"> };
 type Outcome = DhtStream | CallFailure;
 
 /** With these errors, nobody has answered under the listening key. Notes outlast their writers. */
@@ -33,9 +34,18 @@ async function punch(
   note: Note,
   deadline: AbortSignal,
 ): Promise<Outcome> {
-  const keyPair = deps.keyPair(subkey(key, "caller"));
-  const stream = deps.dht.connect(note.listeningKey, { keyPair, localConnection: false });
-  const failure = note.isSymmetric && deps.isSymmetric() ? "symmetric" : "punchFailed";
+  const { dht, keyPair, listener } = deps;
+  await listener.checkAddress();
+  let failure: CallFailure = note.isSymmetric && listener.isSymmetric ? "symmetric" : "punchFailed";
+  const stream = dht.connect(note.listeningKey, {
+    keyPair: keyPair(subkey(key, "caller")),
+    localConnection: false,
+    holepunch: (_theirNat, _ownNat, theirs, own) => {
+      if (theirs.some(({ host }) => own?.some((each) => each.host === host)))
+        failure = "sameAddress";
+      return true;
+    },
+  });
   const settled = new Promise<Outcome>((resolve) => {
     stream.on("open", () => resolve(stream));
     stream.on("error", ({ code }: NodeJS.ErrnoException) =>

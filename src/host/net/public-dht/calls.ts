@@ -27,11 +27,21 @@ type DhtCallsDeps = Pick<PublicDht, "canCall"> & {
   isJoining(): boolean;
 };
 
-type Failure = { readonly error: CoterieError; readonly count: number; readonly dueAtMs: number };
+export type FailedCall = { readonly error: CoterieError; readonly ageMs: number };
+
+type Failure = {
+  readonly error: CoterieError;
+  readonly atMs: number;
+  /** Only background calls count, so that a user's attempts do not lengthen the back-off. */
+  readonly count: number;
+  readonly dueAtMs: number;
+};
 
 export class DhtCalls {
   readonly #deps: DhtCallsDeps;
   readonly #pending = new Map<PeerId, Promise<void>>();
+  /** The peers whose demanded calls have yet to begin. */
+  readonly #demanded = new Set<PeerId>();
   readonly #failures = new Map<PeerId, Failure>();
   readonly #lateCalls = new TokenBucket(dhtLimits.lateCalls);
 
@@ -42,17 +52,22 @@ export class DhtCalls {
   /** Calls the peer if that is due, and `isNeeded` after a head start. Resolves when no call to it is under way. */
   async request(peer: PeerId, isNeeded: () => boolean): Promise<void> {
     await this.#deps.clock.sleep(dhtLimits.headStartMs);
-    if (isNeeded() && this.#takeTurn(peer)) {
-      const call = this.#call(peer).finally(() => this.#pending.delete(peer));
-      this.#pending.set(peer, call);
-    }
+    if (isNeeded() && this.#takeTurn(peer)) this.#track(peer, this.#call(peer, "background"));
     await this.#pending.get(peer);
   }
 
-  /** Why the latest call to each peer failed. */
-  errors(): Map<PeerId, CoterieError> {
+  /** Calls the peer for a user, even if that is not due. The caller limits the rate. */
+  demand(peer: PeerId, isNeeded: () => boolean): void {
+    if (!this.#demanded.has(peer)) this.#track(peer, this.#callNext(peer, isNeeded));
+  }
+
+  /** Why and when the latest call to each peer failed. */
+  failures(): Map<PeerId, FailedCall> {
+    const nowMs = this.#deps.clock.monotonicMs();
     const current = [...this.#failures].filter(([peer]) => this.#deps.canCall(peer));
-    return new Map(current.map(([peer, { error }]) => [peer, error]));
+    return new Map(
+      current.map(([peer, { error, atMs }]) => [peer, { error, ageMs: nowMs - atMs }]),
+    );
   }
 
   /** Ends the back-off of one peer, or of all. */
@@ -69,7 +84,23 @@ export class DhtCalls {
     return count < dhtLimits.callsUnmetered || this.#lateCalls.take(nowMs);
   }
 
-  async #call(peer: PeerId): Promise<void> {
+  #track(peer: PeerId, call: Promise<void>): void {
+    const tracked = call.finally(() => {
+      if (this.#pending.get(peer) === tracked) this.#pending.delete(peer);
+    });
+    this.#pending.set(peer, tracked);
+  }
+
+  /** A call that is under way may have begun before the user's fix, so another follows it. */
+  async #callNext(peer: PeerId, isNeeded: () => boolean): Promise<void> {
+    this.#demanded.add(peer);
+    await this.#pending.get(peer);
+    await this.#deps.clock.sleep(dhtLimits.headStartMs);
+    this.#demanded.delete(peer);
+    if (isNeeded() && this.#deps.canCall(peer)) await this.#call(peer, "user");
+  }
+
+  async #call(peer: PeerId, origin: "user" | "background"): Promise<void> {
     const { clock, dial, isJoining, log, random } = this.#deps;
     try {
       await dial(peer);
@@ -80,8 +111,9 @@ export class DhtCalls {
       const count = this.#failures.get(peer)?.count ?? 0;
       const maxMs = isJoining() ? dhtLimits.joinPauseMsMax : dhtLimits.callPauseMsMax;
       const pauseMs = backoffDelayMs(count, dhtLimits.callPauseFirstMs, maxMs);
-      const dueAtMs = clock.monotonicMs() + pauseMs * (1 - random.float() / 4);
-      const failure = { error, count: count + 1, dueAtMs };
+      const atMs = clock.monotonicMs();
+      const dueAtMs = atMs + pauseMs * (1 - random.float() / 4);
+      const failure = { error, atMs, count: origin === "user" ? count : count + 1, dueAtMs };
       setBounded(this.#failures, peer, failure, netLimits.addressBookPeersMax);
     }
   }

@@ -4,6 +4,7 @@ import type { CallFailure } from "./messages.ts";
 
 export type DhtCause =
   | CallFailure
+  | "unacquainted"
   | "missing"
   | "unsupported"
   | "crashed"
@@ -36,11 +37,19 @@ const explanations: Readonly<Record<DhtCause, readonly [message: string, hint: s
   ],
   absent: [
     "not found on the public DHT",
-    "check that the other machine is online with network.publicDht on; a ticket finds only the member that made it, and only until it expires or is used up",
+    "check that the other machine is online with network.publicDht on, and that both clocks show the right date; a ticket finds only the member that made it, and only until it expires or is used up",
+  ],
+  unacquainted: [
+    "not found on the public DHT, and not seen since this node joined",
+    "a member that has not heard of this node cannot meet it there: have it online once together with a member that knows both, or on one LAN with this node; it also needs network.publicDht on, and the right date",
   ],
   punchFailed: [
     "found on the public DHT, but hole punching failed",
     `this node keeps trying; if this lasts, ${reachableMember}`,
+  ],
+  sameAddress: [
+    "found on the public DHT, but hole punching failed: both machines share an outside address, and their router may not pass traffic back inside",
+    `on one LAN, open the peer port (network.listen) in the firewall of either machine; behind a provider's NAT, ${reachableMember}`,
   ],
   symmetric: [
     "found on the public DHT, but both machines are behind symmetric NATs, which hole punching cannot pass",

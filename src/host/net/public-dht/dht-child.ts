@@ -25,6 +25,7 @@ const dht = new HyperDht({
   ...(bootstrap.length > 0 && { bootstrap }),
   ephemeral: true, // This node stores and brokers nothing for strangers.
   connectionKeepAlive: false, // The daemons ping each other.
+  randomPunchInterval: dhtLimits.symmetricPunchPauseMs,
 });
 thinOutPings(dht);
 const access = { dht, keyPair: HyperDht.keyPair };
@@ -83,7 +84,7 @@ async function handOver(stream: DhtStream, id: number | undefined): Promise<void
 }
 
 async function call(id: number, keys: readonly string[]): Promise<void> {
-  const outcome = await callMember({ ...access, isSymmetric: () => listener.isSymmetric }, keys);
+  const outcome = await callMember({ ...access, listener }, keys);
   if (typeof outcome === "string") send({ kind: "failed", id, cause: outcome });
   else await handOver(outcome, id);
 }

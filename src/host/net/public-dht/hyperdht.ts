@@ -18,13 +18,25 @@ export interface DhtServer {
   close(): Promise<void>;
 }
 
+type ConnectOptions = {
+  readonly keyPair: KeyPair;
+  readonly localConnection: boolean;
+  /** Gets both ends' outside addresses before a punch, and returns true to allow it. */
+  holepunch(
+    theirNat: number,
+    ownNat: number,
+    theirs: readonly UdpAddress[],
+    own: readonly UdpAddress[] | null,
+  ): boolean;
+};
+
 export interface HyperDht {
   /** `firewall` returns true to refuse a caller. */
   createServer(
-    options: { firewall(caller: Buffer): boolean; shareLocalAddress: boolean },
+    options: { firewall(caller: Buffer): Promise<boolean>; shareLocalAddress: boolean },
     onStream: (stream: DhtStream) => void,
   ): DhtServer;
-  connect(publicKey: Buffer, options: { keyPair: KeyPair; localConnection: boolean }): DhtStream;
+  connect(publicKey: Buffer, options: ConnectOptions): DhtStream;
   /** Resolves with the latest value whose signature is valid. */
   mutableGet(publicKey: Buffer): Promise<{ seq: number; value: Buffer | null } | null>;
   mutablePut(keyPair: KeyPair, value: Buffer, options: { seq: number }): Promise<unknown>;

@@ -21,6 +21,10 @@ export const dhtLimits = {
   lateCalls: { burst: 32, perSecond: 1 / 120 },
   /** A call reads the note again at this interval, in case the member has just restarted. */
   rereadMs: 3_000,
+  /** An inbound call waits this long at most for the address check, since a broker may be gone. */
+  answerDelayMsMax: 700,
+  /** HyperDHT refuses punches through symmetric NATs for this long after one. Its default of 20 s would add to the pauses above. */
+  symmetricPunchPauseMs: 500,
   streamsMax: 128,
 
   notesAtOnceMax: 4,

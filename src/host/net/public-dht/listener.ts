@@ -3,6 +3,7 @@
  * pair key. Anyone with the listening key can ask the DHT about this node, so the key is replaced
  * whenever a pair key is withdrawn. Open streams survive that.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import type { DhtAccess, DhtServer, DhtStream, UdpAddress } from "./hyperdht.ts";
 import { dhtLimits } from "./limits.ts";
@@ -56,6 +57,20 @@ export class Listener {
     return post !== this.#post || this.#dueNotes(post).length > 0;
   }
 
+  /**
+   * Reports a move now, so that it does not end the child during a punch. Through a symmetric NAT,
+   * the other end would go on probing for 35 s, and HyperDHT refuses further punches meanwhile.
+   */
+  async checkAddress(): Promise<void> {
+    if (this.#post !== undefined) await this.#isHeard(this.#post.server);
+  }
+
+  async #refuses(caller: Buffer): Promise<boolean> {
+    if (!this.#callers.values().some((each) => each.equals(caller))) return true;
+    await Promise.race([this.checkAddress(), sleep(dhtLimits.answerDelayMsMax)]);
+    return false;
+  }
+
   #withdraw(): void {
     void this.#post?.server.close();
     this.#post = undefined;
@@ -63,8 +78,7 @@ export class Listener {
 
   async #listen(): Promise<Post | undefined> {
     const { dht, keyPair, onState, onStream } = this.#deps;
-    const firewall = (caller: Buffer): boolean =>
-      !this.#callers.values().some((each) => each.equals(caller));
+    const firewall = (caller: Buffer): Promise<boolean> => this.#refuses(caller);
     const server = dht.createServer({ firewall, shareLocalAddress: false }, onStream);
     await server.listen(keyPair());
     this.#post = { server, notes: new Map() };

@@ -1,6 +1,6 @@
 /** What the daemon and its child say to each other. Pair keys are hexadecimal. */
 
-export type CallFailure = "absent" | "punchFailed" | "symmetric";
+export type CallFailure = "absent" | "punchFailed" | "sameAddress" | "symmetric";
 export type ChildState = "starting" | "online" | "unreachable";
 
 export type ToChild =

@@ -73,6 +73,12 @@ export class DhtSupervisor {
     return this.#endChild("starting");
   }
 
+  /** Call this when the machine has changed networks, since the exit that follows is no failure. */
+  resetBackOff(): void {
+    this.#restarts = 0;
+    this.#startAtMs = 0;
+  }
+
   /** Call this only while the state is `online`. Rejects with a `DhtError`. */
   call(keys: readonly string[]): Promise<PunchedSocket> {
     const id = this.#nextCall++;

@@ -24,6 +24,7 @@ test("a member is reported only while it is live, needed, and without a path for
   for (const peer of all) log.record(peer, errors);
   expect(reported()).toEqual(["kept", "asked"]);
   clock.pass(60_000);
+  expect(log.failedPaths("kept")).toMatchObject([{ ageMs: 60_000 }]);
   expect(reported()).toEqual(["kept"]);
   log.forget("kept");
   expect(reported()).toEqual([]);

@@ -32,3 +32,34 @@ test.each([
   await calls.request("0", () => true);
   expect(dialled).toEqual(["0"]);
 });
+
+test("a user's call skips the back-off without changing its length", async () => {
+  let nowMs = 0;
+  let dials = 0;
+  const calls = new DhtCalls({
+    clock: { ...systemClock, monotonicMs: () => nowMs, sleep: async () => undefined },
+    random: seededRandom(1),
+    log: silentLog,
+    canCall: () => true,
+    isJoining: () => false,
+    dial: async () => {
+      dials++;
+      throw new DhtError("punchFailed");
+    },
+  });
+  const dialsAfter = async (pauseMs: number): Promise<number> => {
+    nowMs += pauseMs;
+    await calls.request("ann", () => true);
+    return dials;
+  };
+  for (let call = 0; call < 6; call++) await dialsAfter(60_000);
+  expect(await dialsAfter(10_000)).toBe(6);
+  expect(calls.failures().get("ann")?.ageMs).toBe(10_000);
+  for (const expected of [7, 8, 9]) {
+    calls.demand("ann", () => true);
+    calls.demand("ann", () => true);
+    expect(await dialsAfter(0)).toBe(expected);
+  }
+  expect(await dialsAfter(10_000)).toBe(9);
+  expect(await dialsAfter(60_000)).toBe(10);
+});

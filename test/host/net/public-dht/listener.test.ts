@@ -1,8 +1,12 @@
 import { randomBytes } from "node:crypto";
+import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
+import { callMember } from "../../../../src/host/net/public-dht/caller.ts";
 import type { HyperDht } from "../../../../src/host/net/public-dht/hyperdht.ts";
 import { Listener } from "../../../../src/host/net/public-dht/listener.ts";
 import { openNote, subkey } from "../../../../src/host/net/public-dht/notes.ts";
+
+const keyPair = (seed: Buffer = randomBytes(32)) => ({ publicKey: seed });
 
 /** A listener on a DHT in memory. `seenAt` has the host that each broker sees. */
 class Bench {
@@ -10,7 +14,7 @@ class Bench {
   seenAt = ["home", "home", "home"];
   puts = 0;
   readonly events: string[] = [];
-  refuses: (caller: Buffer) => boolean = () => true;
+  refuses: (caller: Buffer) => Promise<boolean> = async () => true;
   readonly #stored = new Map<string, { seq: number; value: Buffer }>();
   readonly #dht: Partial<HyperDht> = {
     on: () => undefined,
@@ -25,6 +29,11 @@ class Bench {
         close: async () => undefined,
       };
     },
+    connect: () => {
+      this.events.push("punch");
+      const stream = new PassThrough().destroy(new Error("aborted"));
+      return Object.assign(stream, { rawStream: { remoteHost: "", remotePort: 0 } });
+    },
     ping: async ({ port }) => ({
       to: { host: this.seenAt[port] ?? expect.fail("timeout"), port: 1 },
     }),
@@ -37,7 +46,7 @@ class Bench {
   };
   readonly #listener = new Listener({
     dht: this.#dht as HyperDht,
-    keyPair: (seed = randomBytes(32)) => ({ publicKey: seed }),
+    keyPair,
     wallMs: () => this.wallMs,
     onStream: () => undefined,
     onState: (state) => this.events.push(state),
@@ -47,6 +56,10 @@ class Bench {
   async offer(...keys: string[]): Promise<void> {
     this.#listener.offer(keys);
     expect(await this.#listener.maintain()).toBe(false);
+  }
+
+  async call(key: string): Promise<void> {
+    await callMember({ dht: this.#dht as HyperDht, keyPair, listener: this.#listener }, [key]);
   }
 
   keyInNote(key: string): Buffer {
@@ -62,7 +75,8 @@ test("withdrawing a pair key replaces the listening key, also after the clock st
   bench.wallMs -= 3_600_000;
   await bench.offer("aa");
   expect(bench.keyInNote("aa")).not.toEqual(bench.keyInNote("bb"));
-  expect(["aa", "bb"].map((key) => bench.refuses(subkey(key, "caller")))).toEqual([false, true]);
+  const refusals = ["aa", "bb"].map((key) => bench.refuses(subkey(key, "caller")));
+  expect(await Promise.all(refusals)).toEqual([false, true]);
 });
 
 test("a note is stored again only after hours, or after an outage", async () => {
@@ -91,3 +105,15 @@ test("it takes more than one broker to report a move", async () => {
   await bench.offer();
   expect(bench.events).toContain("moved");
 });
+
+test.each(["outbound", "inbound"])(
+  "a move is reported before an %s punch begins",
+  async (direction) => {
+    const bench = new Bench();
+    await bench.offer("aa");
+    bench.seenAt = ["office", "office", "office"];
+    if (direction === "outbound") await bench.call("aa");
+    else if (!(await bench.refuses(subkey("aa", "caller")))) bench.events.push("punch");
+    expect(bench.events).toEqual(["online", "moved", "punch"]);
+  },
+);
