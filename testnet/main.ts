@@ -7,6 +7,7 @@ import { checkCommand } from "./commands/check.ts";
 import { exec, logs } from "./commands/inspect.ts";
 import { run } from "./commands/run.ts";
 import { allowInconclusiveHelp } from "./scenario/summary.ts";
+import { strictHelp } from "./scenario/warnings.ts";
 import { down } from "./commands/start-stop.ts";
 import { testCommand } from "./commands/test.ts";
 import { up } from "./commands/up.ts";
@@ -108,6 +109,7 @@ export function testnetCommands(testnet: Command): void {
     .option("--report <dir>", "folder of the report, JSON and SVG", "./coterie-report")
     .option("--keep", "leave the testnet running")
     .option("--repeat <n>", "run it up to this many times, until it fails (1)", countTo(10_000))
+    .option("--strict", strictHelp)
     .option("--allow-inconclusive", allowInconclusiveHelp)
     .run(run);
   testnet.command("driver", { hidden: true }).run(runDriver);

@@ -31,6 +31,8 @@ type Shape = "anything" | "number" | "pair" | "list";
 type Model = {
   /** Returns what is wrong with the operations of one key, or undefined. */
   check(operations: readonly Operation[], consistency: ConsistencyModel): string | undefined;
+  /** Returns what the model permits in the operations of one key, but is hardly intended. */
+  warnings?(operations: readonly Operation[], consistency: ConsistencyModel): string[];
   /** What the operations take; `read` returns that. */
   readonly operations: Readonly<Record<string, Shape>>;
   /** The state before the first change, as JSON. */
@@ -88,6 +90,8 @@ export type HistoryVerdict = {
   readonly counts: OperationCounts;
   /** One for each key with a contradiction: a headline, then one operation per line. */
   readonly problems: readonly string[];
+  /** What the model permits, but is hardly intended, in the form of `problems`. Absent if there is none, or if there are problems. */
+  readonly warnings?: readonly string[];
   /** Why the history proves nothing; null if it does, or if it has problems. */
   readonly inconclusive: string | null;
   /** What was assumed about the order of the events, if that was not obvious, and what a check of transactions leaves open. */
@@ -136,6 +140,10 @@ export function checkOperations(
   const considered = lastReads ? withoutEarlierReads(ordering.operations) : ordering.operations;
   const problems = problemsIn(considered, name, { advice, consistencyModels });
   const hasProblems = problems.length > 0;
+  const warnings =
+    hasProblems || ordering.doubt !== undefined
+      ? []
+      : warningsIn(considered, name, strongestOf(consistencyModels));
   const write = transactionWriteOf(name);
   const caveat = hasProblems
     ? ordering.doubt
@@ -146,6 +154,7 @@ export function checkOperations(
     counts: countOperations(operations),
     problems,
     inconclusive: hasProblems ? null : (ordering.doubt ?? whyInconclusiveAs(considered, name)),
+    ...(warnings.length > 0 && { warnings }),
     ...(note !== "" && { note }),
   };
 }
@@ -166,6 +175,18 @@ export function problemsIn(
     return [
       key === "" ? problem.replace("\n", `${advice}\n`) : `key ${escapeText(key)}: ${problem}`,
     ];
+  });
+}
+
+function warningsIn(
+  operations: readonly Operation[],
+  name: ModelName,
+  consistency: ConsistencyModel,
+): string[] {
+  const model: Model = models[name];
+  return [...Map.groupBy(operations, ({ key }) => key)].flatMap(([key, ofKey]) => {
+    const warnings = model.warnings?.(ofKey, consistency) ?? [];
+    return key === "" ? warnings : warnings.map((text) => `key ${escapeText(key)}: ${text}`);
   });
 }
 

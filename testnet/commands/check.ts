@@ -21,6 +21,7 @@ import {
 import { testnetLimits } from "../limits.ts";
 import { historyPath } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";
+import { strictHelp, warningText } from "../scenario/warnings.ts";
 
 export function checkCommand(testnet: Command): void {
   testnet
@@ -44,12 +45,17 @@ export function checkCommand(testnet: Command): void {
         'what orders the events; auto uses "time" if the file looks like joined files',
       ).choices(orders),
     )
+    .option("--strict", strictHelp)
     .option("--allow-inconclusive", "exit with 0 even if the history proves nothing")
     .examples("coterie testnet check leader", "coterie testnet check register history.jsonl")
     .run(check);
 }
 
-type CommandOptions = CheckOptions & { readonly dir: string; readonly allowInconclusive?: boolean };
+type CommandOptions = CheckOptions & {
+  readonly dir: string;
+  readonly allowInconclusive?: boolean;
+  readonly strict?: boolean;
+};
 
 function checkOptionsApply(model: ModelName, options: CheckOptions): void {
   const hasTransactions = transactionWriteOf(model) !== undefined;
@@ -69,7 +75,7 @@ async function check(
   { io, out }: CommandContext,
   model: ModelName,
   file: string | undefined,
-  { dir, allowInconclusive = false, ...options }: CommandOptions,
+  { dir, allowInconclusive = false, strict = false, ...options }: CommandOptions,
 ): Promise<number> {
   checkOptionsApply(model, options);
   const chunks = readChunks(file ?? historyPath(readRecord(dir).dir), io.stdin);
@@ -77,12 +83,19 @@ async function check(
   // A testnet's clients append to one file, and their clocks may be skewed on purpose.
   const order = options.order ?? (file === undefined ? "lines" : "auto");
   const verdict = checkHistory(decodeTextFile(history), model, { ...options, order });
-  const { counts, problems, inconclusive, note } = verdict;
+  const { counts, problems, inconclusive, note, warnings = [] } = verdict;
   const found =
     problems.length === 0 ? "no contradiction" : plural(problems.length, "contradiction");
+  const warned = warnings.length === 0 ? "" : `, ${plural(warnings.length, "warning")}`;
   if (out.json) await out.printJson(verdict);
-  else await out.printWrapped([...problems, `${countsText(counts)}, ${found}`].join("\n"));
+  else
+    await out.printWrapped(
+      [...problems, ...warnings.map(warningText), `${countsText(counts)}, ${found}${warned}`].join(
+        "\n",
+      ),
+    );
   if (note !== undefined) out.noteUnlessJson(note);
+  if (strict && warnings.length > 0) return exitCodes.error;
   if (inconclusive === null) return problems.length === 0 ? exitCodes.ok : exitCodes.error;
   if (!allowInconclusive) {
     throw new CoterieError("INCONCLUSIVE", `inconclusive: ${inconclusive}`, {

@@ -18,7 +18,9 @@ import {
   printLogEnds,
   printText,
   printUntried,
+  printWarnings,
   untriedIn,
+  warningCountText,
 } from "../scenario/summary.ts";
 import { notYetText, stepText } from "../scenario/timeline.ts";
 import { figuresOf, keepFailure, writeReport } from "../scenario/write-report.ts";
@@ -30,6 +32,7 @@ type RunOptions = {
   readonly keep?: boolean;
   readonly repeat?: number;
   readonly allowInconclusive?: boolean;
+  readonly strict?: boolean;
 };
 
 /** Starts a testnet, runs the steps, and stops the testnet whatever their result. */
@@ -38,7 +41,13 @@ export async function run(
   file: string,
   options: RunOptions,
 ): Promise<number> {
-  const { report: folder, keep = false, repeat = 1, allowInconclusive = false } = options;
+  const {
+    report: folder,
+    keep = false,
+    repeat = 1,
+    allowInconclusive = false,
+    strict = false,
+  } = options;
   if (keep && repeat > 1) {
     throw new CoterieError("USAGE", "--repeat needs a new testnet for each run", {
       hint: "omit --keep",
@@ -47,12 +56,17 @@ export async function run(
   refuseDataDir("read", file);
   refuseDataDir("write", folder);
   const written = await readScenario(file);
-  const scenario = allowInconclusive ? { ...written, allowInconclusive } : written;
+  const scenario = {
+    ...written,
+    ...(allowInconclusive && { allowInconclusive }),
+    ...(strict && { strict }),
+  };
   return runInterruptibly(async (signal) => {
     for (let runs = 1; ; runs++) {
       if (repeat > 1) await printText(call, `run ${runs} of ${repeat}`);
       const report = await runOnce(call, scenario, options, signal);
       if (report.history !== null) await printText(call, operationsText(report));
+      await printWarnings(call, report.steps);
       const isLast = runs === repeat || !report.ok || signal.aborted;
       if (isLast) return reportResult(call, folder, report, signal);
     }
@@ -122,7 +136,7 @@ async function reportResult(
   const doubt = inconclusive === undefined ? "" : `; inconclusive: ${headline(inconclusive)}`;
   await printText(
     call,
-    `${held} of ${plural(expected.length, "check")} held${doubt}; see ${paths.html}`,
+    `${held} of ${plural(expected.length, "check")} held${warningCountText(report.steps)}${doubt}; see ${paths.html}`,
   );
   signal.throwIfAborted();
   const failed = findFailure(report.steps);

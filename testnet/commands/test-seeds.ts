@@ -20,9 +20,12 @@ import {
   printLogEnds,
   printText,
   printUntried,
+  printWarnings,
   untriedIn,
+  warningCountText,
 } from "../scenario/summary.ts";
 import { notYetText, stepText } from "../scenario/timeline.ts";
+import { warningsOf } from "../scenario/warnings.ts";
 
 export const runsMax = 10_000;
 
@@ -117,6 +120,7 @@ async function testSeed(
   const result = failed === undefined ? held : `FAILED ${failed.failure.text}`;
   const operations = operationsText(report);
   await printText(call, isAlone ? operations : `${text}: ${result}; ${operations}`);
+  await printWarnings(call, report.steps);
   if (!signal.aborted) await printLogEnds(call, report);
   return {
     seed,
@@ -142,10 +146,8 @@ async function reportResult(
     tested.every((each) => each.untried.includes(kind)),
   );
   await printUntried(call, untried);
-  await printIdleFaults(
-    call,
-    tested.flatMap(({ steps }) => steps),
-  );
+  const steps = tested.flatMap((each) => each.steps);
+  await printIdleFaults(call, steps);
   const wrong = tested.find(({ failed }) => failed !== undefined);
   if (wrong?.failed !== undefined) return reportFailure(call, wrong, wrong.failed, signal);
   const only = tested.length === 1 ? tested[0] : undefined;
@@ -156,11 +158,17 @@ async function reportResult(
   const doubtful = tested.find(({ inconclusive }) => inconclusive !== undefined);
   if (call.out.json) {
     const inconclusive = doubtful?.inconclusive ?? null;
-    await call.out.printJson({ seeds, failure: null, inconclusive, untried });
+    await call.out.printJson({
+      seeds,
+      failure: null,
+      inconclusive,
+      untried,
+      warnings: warningsOf(steps),
+    });
   }
   if (doubtful?.inconclusive === undefined) {
     const range = only === undefined ? ` with seeds ${seeds[0]} to ${seeds.at(-1)}` : "";
-    await printText(call, `all checks held${range}; ${where}`);
+    await printText(call, `all checks held${range}${warningCountText(steps)}; ${where}`);
     return exitCodes.ok;
   }
   const error = inconclusiveError(`seed ${doubtful.seed}`, doubtful.inconclusive, doubtful.page);
@@ -172,12 +180,13 @@ async function reportResult(
 /** Reduces it first. Always throws. */
 async function reportFailure(
   call: CommandContext,
-  { seed, file, page, printed }: TestedSeed,
+  { seed, file, page, printed, steps }: TestedSeed,
   failed: FailedTest,
   signal: AbortSignal,
 ): Promise<never> {
   const failure = await failed.reduce();
-  if (call.out.json) await call.out.printJson({ failure: { seed, file, ...failure } });
+  if (call.out.json)
+    await call.out.printJson({ failure: { seed, file, ...failure }, warnings: warningsOf(steps) });
   const { check, seen, faults, runs } = failure;
   // these lines refer to the history that is kept, which is that of the last failed run
   if (seen.includes("\n") && (runs > 0 || seen !== printed))

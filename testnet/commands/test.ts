@@ -27,6 +27,7 @@ import {
 } from "../faults/random-faults.ts";
 import type { ProgramTest } from "../scenario/random-scenario.ts";
 import { allowInconclusiveHelp } from "../scenario/summary.ts";
+import { strictHelp } from "../scenario/warnings.ts";
 import { runsMax, testSeeds } from "./test-seeds.ts";
 
 const forUsualMs = 30_000;
@@ -69,6 +70,7 @@ export function testCommand(testnet: Command): void {
       "--last-reads",
       "for eventually consistent programs: only the last read of each client must be right",
     )
+    .option("--strict", strictHelp)
     .option("--allow-inconclusive", allowInconclusiveHelp)
     .option("--seed <n>", "the same seed gives the same faults (random)", countTo(seedMax))
     .option(
@@ -121,6 +123,7 @@ type TestOptions = {
   readonly model?: ModelName;
   readonly lastReads?: boolean;
   readonly allowInconclusive?: boolean;
+  readonly strict?: boolean;
   readonly seed?: number;
   readonly runs?: number;
   readonly for?: number;
@@ -215,7 +218,7 @@ function programTest(options: TestOptions): ProgramTest {
       hint: "add --always, --eventually or --model",
     });
   }
-  const { lastReads, allowInconclusive } = options;
+  const { lastReads, allowInconclusive, strict } = options;
   if (lastReads === true && model === undefined) {
     throw new CoterieError("USAGE", "--last-reads needs a model", { hint: "add --model" });
   }
@@ -232,6 +235,7 @@ function programTest(options: TestOptions): ProgramTest {
     model,
     lastReads,
     allowInconclusive,
+    strict,
     ...ofWorkload,
   };
 }

@@ -12,6 +12,7 @@ import { runsMax, testSeeds } from "../commands/test-seeds.ts";
 import { parseFaultKindsOrNone, type RandomFaultKind } from "../faults/fault-kinds.ts";
 import { nodesMax } from "../processes/launch.ts";
 import { allowInconclusiveHelp } from "../scenario/summary.ts";
+import { strictHelp } from "../scenario/warnings.ts";
 import { nemesisFaults } from "./nemesis.ts";
 import { flagOptions, type MaelstromFlags, numberOf } from "./settings.ts";
 import { parseWorkload, type WorkloadName, workloadNames } from "./workloads/workloads.ts";
@@ -56,6 +57,7 @@ export function maelstromCommands(maelstrom: Command): void {
       countTo(runsMax),
     )
     .option("--no-shrink", "do not look for the fewest faults that cause a failure")
+    .option("--strict", strictHelp)
     .option("--allow-inconclusive", allowInconclusiveHelp)
     .option("--report <dir>", "folder of the reports and scenario files", "./coterie-report")
     .examples(
@@ -83,6 +85,7 @@ type TestOptions = MaelstromFlags & {
   readonly testCount?: number;
   readonly shrink: boolean;
   readonly allowInconclusive?: boolean;
+  readonly strict?: boolean;
   readonly report: string;
 };
 
@@ -114,6 +117,7 @@ function test(
       ending: "finish",
       eventuallyMs: Math.round(1_000 * recoveryTime),
       allowInconclusive: options.allowInconclusive,
+      strict: options.strict,
       daemon: false,
       always: [],
       eventually: [],

@@ -71,6 +71,7 @@ export function checkWorkload(
   return {
     ok: true,
     seen: [plural(all.length, "operation"), verdict.note ?? []].flat().join("; "),
+    warnings: verdict.warnings,
   };
 }
 

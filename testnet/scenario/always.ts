@@ -31,8 +31,9 @@ export async function runAlways(
     const result = await check(isLast);
     const { ok, seen } = result;
     if (result.inconclusive) return result;
-    if (!ok) return { ok, seen: seen.replace(/:?$/m, (end) => ` (${faultsText(dir)})${end}`) };
-    if (isLast) return { ok, seen: seen === "" ? `held ${plural(runs, "time")}` : seen };
+    if (!ok)
+      return { ...result, seen: seen.replace(/:?$/m, (end) => ` (${faultsText(dir)})${end}`) };
+    if (isLast) return { ...result, seen: seen === "" ? `held ${plural(runs, "time")}` : seen };
     await sleep(pauseAfter(startedAt), undefined, { signal: done }).catch(() => undefined); // one more run follows
   }
 }

@@ -83,10 +83,14 @@ export class Evidence {
     if (operations.length === 0) return inconclusive(noHistory);
     const verdict = checkOperations(operations, action.model, { lastReads: action.lastReads });
     if (verdict.problems.length > 0) return { ok: false, seen: verdict.problems.join("\n") };
-    const held = { ok: true, seen: plural(operations.length, "operation") };
+    const held = {
+      ok: true,
+      seen: plural(operations.length, "operation"),
+      warnings: verdict.warnings,
+    };
     if (action !== this.#lastModel) return held;
     const doubt = verdict.inconclusive ?? whyUnproven(operations, action.model, this.stage(0));
-    return doubt === undefined ? held : inconclusive(doubt);
+    return doubt === undefined ? held : { ...held, ...inconclusive(doubt) };
   }
 
   /** True for the check that waits for an eventually consistent program at the end. */

@@ -24,6 +24,8 @@ export type CheckResult = {
   readonly seen: string;
   /** The check found nothing wrong, but saw too little to hold. */
   readonly inconclusive?: true;
+  /** What is permitted, but hardly intended: each is a headline, then one operation per line. */
+  readonly warnings?: readonly string[] | undefined;
   /** The command of the check does not exist, so waiting will hardly help. */
   readonly cannotRun?: true;
 };

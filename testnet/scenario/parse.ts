@@ -119,6 +119,8 @@ export type Scenario = {
   readonly clocks: boolean;
   /** Whether a run that proves nothing passes. */
   readonly allowInconclusive: boolean;
+  /** Whether a warning fails the run. */
+  readonly strict: boolean;
   /** For all steps together. */
   readonly timeoutMs: number;
   readonly steps: readonly Step[];
@@ -220,6 +222,7 @@ const fileKeys = [
   "timeout",
   "recovery",
   "allow-inconclusive",
+  "strict",
   "step",
 ];
 const commonKeys = ["on", "within"];
@@ -287,6 +290,7 @@ export function parseScenario(file: string, text: string): Scenario {
     timeoutMs: readDuration(table, "timeout") ?? timeoutDefaultMs,
     clocks: steps.some(({ action }) => changesClock(action)),
     allowInconclusive: table.flag("allow-inconclusive"),
+    strict: table.flag("strict"),
     steps: program === undefined ? all : [programStep(table.lineOf("program")), ...all],
   };
   table.end(fileKeys);

@@ -25,6 +25,7 @@ export type ProgramTest = {
   readonly eventuallyMs: number;
   readonly model: ModelName | undefined;
   readonly lastReads?: boolean | undefined;
+  readonly strict?: boolean | undefined;
   readonly allowInconclusive?: boolean | undefined;
 };
 
@@ -53,6 +54,7 @@ export function randomScenario(
     ),
     ...(ending === "recovery" && { recovery: eventually }),
     ...(test.allowInconclusive === true && { "allow-inconclusive": true }),
+    ...(test.strict === true && { strict: true }),
     step: [
       ...healthy,
       // the program and its clients may need a moment until they are ready

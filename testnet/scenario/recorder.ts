@@ -63,6 +63,8 @@ export type StepResult = {
   readonly seen: string;
   /** The step saw too little to hold. It is `ok` only if the scenario allows that. */
   readonly inconclusive?: true;
+  /** See `CheckResult`. */
+  readonly warnings?: readonly string[];
 };
 
 /** True for steps that say something about the network or the program, and not only do something. */

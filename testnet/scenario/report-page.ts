@@ -10,6 +10,7 @@ import { findFailure, historyMs, type ScenarioReport, type StepResult } from "./
 import { recoveryCriterion, type RecoveryTime, recoveryTimes } from "./recovery-times.ts";
 import { idleFaultsText } from "./summary.ts";
 import { timelineSvg } from "./timeline.ts";
+import { otherWarningsOf } from "./warnings.ts";
 
 const style = `
   body { font: 15px/1.5 system-ui, sans-serif; color: #24292f; max-width: 1200px; margin: 2rem auto; padding: 0 1rem; }
@@ -20,7 +21,7 @@ const style = `
   .verdict { border-left: 4px solid; padding: 0.5rem 1rem; margin: 0.5rem 0 1rem; }
   .verdict pre { color: #24292f; font-size: 13px; margin: 0.25rem 0 0; max-height: 20rem; overflow: auto; }
   .verdict.failed { background: #fff5f5; } .passed { color: #1a7f37; background: #f0fbf3; }
-  .inconclusive { color: #7d4e00; background: #fff8e1; }
+  .inconclusive, .warning { color: #7d4e00; background: #fff8e1; }
   table { border-collapse: collapse; font-variant-numeric: tabular-nums; }
   th, td { text-align: left; padding: 0.2rem 2rem 0.2rem 0; border-bottom: 1px solid #d8dee4; }
   td:not(:first-child, :last-child) { white-space: nowrap; }`;
@@ -36,6 +37,7 @@ export function reportPage(report: ScenarioReport): string {
     element("h1", {}, escapeXml(title)),
     facts(`${basename(file)}, ${plural(nodes, "node")}, ${seconds(tookMs)}`),
     verdict(report),
+    ...otherWarningsOf(steps).map((warning) => banner("warning", "Warning", warning)),
     ...[idleFaultsText(steps), gossip && gossipText(gossip)].flatMap((text) =>
       text ? text.split("\n").map(facts) : [],
     ),

@@ -30,6 +30,7 @@ import { type Scenario, scenarioCommands, type Step, type StepAction } from "./p
 import type { StepResult } from "./recorder.ts";
 import { finishes } from "./recovery-step.ts";
 import { runUserCheck } from "./user-check.ts";
+import { failOnWarnings } from "./warnings.ts";
 import { watchRecovery } from "./watch-recovery.ts";
 
 /** The same writes in every run. */
@@ -390,7 +391,7 @@ async function reportStep(
 ): Promise<StepResult> {
   const now = (): number => Math.round(performance.now() - startedAt);
   const fromMs = now();
-  const checked = await raceSignal(work, signal).catch((error: unknown): CheckResult => {
+  const found = await raceSignal(work, signal).catch((error: unknown): CheckResult => {
     const isInterrupted = signal.aborted && !(signal.reason instanceof CoterieError);
     if (isInterrupted) return inconclusive("interrupted");
     const { code, message } = toCoterieError(signal.aborted ? signal.reason : error);
@@ -398,6 +399,8 @@ async function reportStep(
     const isUndecided = context.scenario.maelstrom && ["INCONCLUSIVE", "TOO_LARGE"].includes(code);
     return isUndecided ? inconclusive(message) : { ok: false, seen: message };
   });
+  const checked = context.scenario.strict ? failOnWarnings(found) : found;
+  const { warnings = [] } = checked;
   const isExcused = checked.inconclusive === true && context.evidence.isOptional && !signal.aborted;
   const result: StepResult = {
     line,
@@ -407,6 +410,7 @@ async function reportStep(
     toMs: now(),
     ok: checked.ok || isExcused,
     seen: checked.seen,
+    ...(warnings.length > 0 && { warnings }),
     ...(checked.inconclusive && { inconclusive: true }),
   };
   if (signal.reason !== checkFailed) await onDone(result);

@@ -1,6 +1,6 @@
 /** What `testnet test` and `testnet run` print about a run. */
 import type { CommandContext } from "../../src/cli/context.ts";
-import { escapeBlock } from "../../src/cli/format.ts";
+import { escapeBlock, plural } from "../../src/cli/format.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { parseHistory } from "../checkers/history.ts";
 import { outcomesText } from "../checkers/inconclusive.ts";
@@ -10,6 +10,7 @@ import { gossipText } from "../maelstrom/figures.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { shellWords } from "./parse.ts";
 import { findFailure, type ScenarioReport, type StepResult } from "./recorder.ts";
+import { otherWarningsOf, warningsOf, warningText } from "./warnings.ts";
 
 const logsMax = 5;
 const logLinesMax = 6;
@@ -55,6 +56,19 @@ export async function printIdleFaults(
 ): Promise<void> {
   const text = idleFaultsText(steps);
   if (text !== undefined) await printText(call, text);
+}
+
+export async function printWarnings(
+  call: CommandContext,
+  steps: readonly StepResult[],
+): Promise<void> {
+  for (const warning of otherWarningsOf(steps)) await printText(call, warningText(warning));
+}
+
+/** Continues a verdict such as "all checks held". */
+export function warningCountText(steps: readonly StepResult[]): string {
+  const count = otherWarningsOf(steps).length;
+  return count === 0 ? "" : `, with ${plural(count, "warning")}`;
 }
 
 export async function printUntried(call: CommandContext, kinds: readonly string[]): Promise<void> {

@@ -16,6 +16,7 @@ import { isCheck, type ScenarioReport } from "./recorder.ts";
 import { type RecoveryTime, recoveryTimes } from "./recovery-times.ts";
 import { reportPage } from "./report-page.ts";
 import { timelineSvg } from "./timeline.ts";
+import { warningsOf } from "./warnings.ts";
 
 export type ReportPaths = {
   readonly html: string;
@@ -67,6 +68,7 @@ export function writeReport(dir: string, report: ScenarioReport): ReportPaths {
 }
 
 type Figures = Omit<ScenarioReport, "operations" | "logs" | "history" | "messages"> & {
+  readonly warnings: readonly string[];
   readonly activity: readonly Activity[];
   readonly recoveries: readonly RecoveryTime[];
 };
@@ -75,7 +77,12 @@ type Figures = Omit<ScenarioReport, "operations" | "logs" | "history" | "message
 export function figuresOf(report: ScenarioReport): Figures {
   const { operations, logs: _logs, history: _history, messages: _messages, ...figures } = report;
   const activity = activityOf(operations, report.nodes);
-  return { ...figures, activity, recoveries: recoveryTimes(report) };
+  return {
+    ...figures,
+    warnings: warningsOf(report.steps),
+    activity,
+    recoveries: recoveryTimes(report),
+  };
 }
 
 /** In the schema that Jenkins, GitLab and others read. */
