@@ -100,10 +100,7 @@ const rules = {
   "systemctl stop": { applies: hasUnit, changes: () => ({ wantsUnit: false }) },
   "systemctl enable": { applies: hasUnit, changes: () => ({ startsAtLogin: true }) },
   "systemctl disable": { applies: hasUnit, changes: () => ({ startsAtLogin: false }) },
-  crash: {
-    applies: runs,
-    changes: (model) => ({ byHand: "nowhere", wantsUnit: model.wantsUnit && hasUnit(model) }),
-  },
+  crash: { applies: runs, changes: () => ({ byHand: "nowhere" }) },
   "log in again": { changes: (model) => ({ byHand: "nowhere", wantsUnit: model.startsAtLogin }) },
   "unmount disk": { applies: canStart, changes: () => ({ missing: "disk" }) },
   "mount disk": {
