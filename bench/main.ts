@@ -33,6 +33,7 @@ const measurements: Readonly<Record<string, string>> = {
   histories: "the checker of registers, against published verdicts on etcd",
   transactions: "the checkers of transactions: their speed, or published verdicts of Elle",
   maelstrom: "the tester's CPU, memory and request rate in two Gossip Glomers exercises",
+  mutation: "the share of planted bugs that the Maelstrom tester catches",
   laws: "laws of the replicated state, as property tests with many cases",
   attacks: "real nodes under attack by a member, and stores damaged at random",
   hostile: "honest nodes among a majority of hostile ones",

@@ -97,6 +97,7 @@ const faults: Readonly<Record<string, Step>> = {
   "council-lives": bench("council-lives"),
   jobs: bench("jobs --seed 1226"),
   schedules: bench("schedules"),
+  mutation: bench("mutation"),
   "sim-sharded": sim("--sharded --from 40300001 --seeds 5000"),
   "sim-private": sim("--private --from 40300001 --seeds 2000"),
   "sim-sync": sim("--sync --from 55000001 --seeds 2000"),

@@ -70,7 +70,7 @@ test("requests overlap, so ids from the clock collide at the usual rate", patien
     process.execPath,
     join(import.meta.dirname, "solutions.ts"),
     "unique-ids",
-    "wrong",
+    "id-from-clock",
   ]);
   const words = "test --maelstrom unique-ids --faults none --for 60s".split(" ");
   const { code, last } = await start([...words, "--program", solution]).ended;

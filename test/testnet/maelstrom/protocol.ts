@@ -13,11 +13,11 @@ export function send(dest: string, body: object): void {
   process.stdout.write(`${JSON.stringify({ src: node.id, dest, body })}\n`);
 }
 
-/** Resolves with the reply, even if that is an error. Services always answer, so there is no timeout. */
-export function call(service: string, body: object): Promise<Body> {
+/** Resolves with the reply, even if that is an error. There is no timeout, so a lost message leaves it pending. */
+export function call(dest: string, body: object): Promise<Body> {
   return new Promise((resolve) => {
     waiting.set(++lastId, resolve);
-    send(service, { ...body, msg_id: lastId });
+    send(dest, { ...body, msg_id: lastId });
   });
 }
 

@@ -4,17 +4,26 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { launcher, patient } from "../../support/testnet.ts";
+import type { Bug } from "./solutions/bugs.ts";
 
 const solutions = join(import.meta.dirname, "solutions.ts");
-const short = "--seed 1 --time-limit 3 --recovery-time 2 --no-shrink --report report";
+/** `MAELSTROM_SEEDS=20` looks harder for false alarms. */
+const seeds = Array.from(
+  { length: Number(process.env["MAELSTROM_SEEDS"] ?? 2) },
+  (_, at) => at + 1,
+);
+const short = "--strict --time-limit 3 --recovery-time 2 --no-shrink --report report";
 const partitions = "--node-count 3 --rate 50 --nemesis partition --nemesis-interval 0.5";
+/** These partitions outlast an election. */
+const failovers =
+  "--node-count 3 --concurrency 4n --rate 200 --time-limit 8 --nemesis partition --nemesis-interval 2";
 /** Uneven latency makes requests to the services interleave, however fast the machine is. */
 const contention =
   "--node-count 2 --concurrency 3n --rate 200 --latency 10 --latency-dist exponential";
 
-function run(workload: string, flags: string, variant: string) {
+function run(workload: string, flags: string, bug?: Bug) {
   const words = `maelstrom test -w ${workload} ${short} ${flags}`.split(" ");
-  const program = ["--bin", process.execPath, "--", solutions, workload, variant];
+  const program = ["--bin", process.execPath, "--", solutions, workload, ...(bug ? [bug] : [])];
   const { status, stdout, stderr } = spawnSync(process.execPath, [launcher, ...words, ...program], {
     cwd: temporaryFolder(),
     encoding: "utf8",
@@ -23,33 +32,35 @@ function run(workload: string, flags: string, variant: string) {
   return { status, said: `${stdout}${stderr}`.replaceAll(/\s+/g, " ") };
 }
 
-describe.each([
-  ["echo", "--node-count 1 --rate 20", /an echo returned "Please echo 35"/],
+describe.each<[workload: string, flags: string, bug: Bug, anomaly: RegExp]>([
+  ["echo", "--node-count 1 --rate 20", "echo-request", /an echo returned \{/],
   [
     "unique-ids",
     "--node-count 1 --concurrency 8 --rate 1000",
+    "id-from-clock",
     /the id "n\d-\d+" was generated twice/,
   ],
-  ["broadcast", partitions, /is missing/],
-  ["g-set", partitions, /is missing/],
-  ["g-counter", "--node-count 7 --rate 50", /wrong count/],
-  ["pn-counter", partitions, /wrong count/],
-  ["lin-kv", "--node-count 5 --rate 200", /stale (read|cas)|no order of/],
-  ["kafka", contention, /offset \d+ holds two messages/],
-  ["txn-rw-register", `${contention} --consistency-models read-committed`, /G1a/],
+  ["broadcast", partitions, "no-retry", /is missing/],
+  ["g-set", partitions, "replaces-set", /is missing/],
+  ["g-counter", "--node-count 7 --rate 50", "stale-sum", /wrong count/],
+  ["pn-counter", partitions, "one-total", /wrong count/],
+  ["lin-kv", failovers, "cas-creates-key", /stale (read|cas)|no order of/],
+  ["kafka", contention, "send-without-cas", /offset \d+ holds two messages/],
   [
-    "txn-list-append",
-    `${contention} --max-txn-length 1 --consistency-models read-committed`,
-    /incompatible/,
+    "txn-rw-register",
+    `${partitions} ${contention} --consistency-models read-committed`,
+    "abort-keeps-writes",
+    /G1a/,
   ],
-])("%s", (workload, flags, anomaly) => {
-  test("the correct solution passes", patient, () => {
-    const { status, said } = run(workload, flags, "correct");
+  ["txn-list-append", contention, "commit-without-cas", /incompatible/],
+])("%s", (workload, flags, bug, anomaly) => {
+  test.each(seeds)("the correct solution passes without a warning, seed %i", patient, (seed) => {
+    const { status, said } = run(workload, `${flags} --seed ${seed}`);
     expect(status, said).toBe(0);
   });
 
   test("the wrong solution fails with its anomaly", patient, () => {
-    expect(run(workload, flags, "wrong")).toEqual({
+    expect(run(workload, `${flags} --seed 1`, bug)).toEqual({
       status: 1,
       said: expect.stringMatching(anomaly),
     });
