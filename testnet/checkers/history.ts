@@ -30,6 +30,8 @@ export type Operation = {
   /** What an `ok` returned. */
   output: unknown;
   outcome: "ok" | "fail" | "unknown";
+  /** The code of the error with which a Maelstrom program refused it. */
+  errorCode?: number;
   readonly unit: Unit;
   /** Positions of its events, from 1. Without an outcome, the end is Infinity, unless the client was killed. */
   readonly startedAt: number;
@@ -50,6 +52,7 @@ type HistoryEvent = {
   readonly f: string;
   readonly key: string;
   readonly value?: unknown;
+  readonly code?: unknown;
   readonly time: number | undefined;
 };
 
@@ -90,6 +93,7 @@ export function parseHistory(text: string): Operation[] {
     }
     operation.outcome = type;
     operation.output = value;
+    if (type === "fail" && typeof event.code === "number") operation.errorCode = event.code;
     endAt(operation, at, time);
   }
   return operations;
@@ -136,7 +140,7 @@ function parseEvent(text: string, unit: Unit, at: number): Omit<HistoryEvent, "l
   if (value === undefined && misspelt !== undefined) {
     throw historyError(unit, at, `"${f}" has no "value"; rename "${misspelt}"`);
   }
-  return { process, type, f, key, value, time: timeOf(event?.time) };
+  return { process, type, f, key, value, code: event?.code, time: timeOf(event?.time) };
 }
 
 /** Accepts numbers, also in quotes, and ISO 8601 dates. Rounding can only make two times equal. */

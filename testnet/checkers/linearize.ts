@@ -12,8 +12,12 @@
 import { CoterieError } from "../../src/core/errors.ts";
 import type { Operation } from "./history.ts";
 
-/** An optional operation takes effect before it ends, or never. */
-export type Step = Operation & { readonly isOptional?: true };
+export type Step = Operation & {
+  /** An optional operation takes effect before it ends, or never. */
+  readonly isOptional?: true;
+  /** For a read that shows only something about the value, whether this JSON fits it. */
+  readonly accepts?: (value: string) => boolean;
+};
 
 type Configuration = {
   /** As JSON. */
@@ -167,8 +171,9 @@ class Explained {
 /** The value of the register after an operation; undefined if its result does not allow it here. */
 function valueAfter(
   value: string,
-  { name, input, output, outcome }: Operation,
+  { name, input, output, outcome, accepts }: Step,
 ): string | undefined {
+  if (accepts !== undefined) return accepts(value) ? value : undefined;
   if (name === "read") return JSON.stringify(output ?? null) === value ? value : undefined;
   if (name === "write") return JSON.stringify(input ?? null);
   const [from, to] = input as [unknown, unknown];

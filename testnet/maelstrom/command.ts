@@ -13,11 +13,16 @@ import { parseFaultKindsOrNone, type RandomFaultKind } from "../faults/fault-kin
 import { nodesMax } from "../processes/launch.ts";
 import { allowInconclusiveHelp } from "../scenario/summary.ts";
 import { strictHelp } from "../scenario/warnings.ts";
-import { nemesisFaults } from "./nemesis.ts";
+import { kindsFor, nemesisFaults } from "./nemesis.ts";
+import { showLatestReport } from "./serve.ts";
 import { flagOptions, type MaelstromFlags, numberOf } from "./settings.ts";
 import { parseWorkload, type WorkloadName, workloadNames } from "./workloads/workloads.ts";
 
-const maelstromDefaults = { rate: 5, concurrency: "1n", requestTimeout: 5 };
+/** Clients of `lin-kv` give up early, so that they keep asking during a failover. */
+function maelstromDefaults(workload: WorkloadName, latencyMs = 0): MaelstromFlags {
+  const requestTimeout = workload === "lin-kv" ? Math.max(1, (10 * latencyMs) / 1_000) : 5;
+  return { rate: 5, concurrency: "1n", requestTimeout };
+}
 
 export function maelstromCommands(maelstrom: Command): void {
   maelstrom.ignoresClosedOutput = true; // What was started must be stopped.
@@ -32,6 +37,11 @@ export function maelstromCommands(maelstrom: Command): void {
     .option("-w, --workload <name>", `${workloadNames.join(", ")} (lin-kv)`, parseWorkload)
     .option("--bin <file>", "required: the executable that runs a node")
     .option("--node-count <n>", "how many nodes (5)", countTo(nodesMax))
+    .option(
+      "--nodes <names>",
+      "one node for each name, as in n1,n2; they are numbered from n0",
+      parseNodes,
+    )
     .option("--time-limit <seconds>", "how long the clients send requests (60)", seconds)
     .option(
       "--nemesis <kinds>",
@@ -65,6 +75,22 @@ export function maelstromCommands(maelstrom: Command): void {
       "coterie maelstrom test -w broadcast --bin ./node --nemesis partition",
     )
     .run(test);
+  maelstrom
+    .command("serve")
+    .summary("open the report of the latest test in a browser")
+    .option("--report <dir>", "folder of the reports", "./coterie-report")
+    .option("--no-open", "only print the address")
+    .examples("coterie maelstrom serve")
+    .run(showLatestReport);
+}
+
+function parseNodes(text: string): string[] {
+  const names = text.split(",").map((name) => name.trim());
+  const areNames = names.every((name) => /\D/.test(name)) && new Set(names).size === names.length;
+  if (areNames && names.length <= nodesMax) return names;
+  throw new InvalidArgumentError(
+    `It must be up to ${nodesMax} different names, such as n1,n2. For a number, use --node-count.`,
+  );
 }
 
 function parseAvailability(text: string): number {
@@ -77,6 +103,7 @@ type TestOptions = MaelstromFlags & {
   readonly workload?: WorkloadName;
   readonly bin?: string;
   readonly nodeCount?: number;
+  readonly nodes?: readonly string[];
   readonly timeLimit?: number;
   readonly nemesis?: readonly RandomFaultKind[];
   readonly nemesisInterval?: number;
@@ -94,10 +121,13 @@ function test(
   args: readonly string[],
   options: TestOptions,
 ): Promise<number> {
-  const { workload = "lin-kv", nodeCount: nodes = 5, nemesis = [] } = options;
+  const { workload = "lin-kv", nemesis = [] } = options;
+  const nodes = options.nodeCount ?? options.nodes?.length ?? 5;
+  if (options.nodes?.some((name, at) => name !== `n${at}`))
+    call.out.noteUnlessJson("nodes are numbered from n0, whatever their names in --nodes");
   const { timeLimit = 60, nemesisInterval = 10, recoveryTime = 10 } = options;
   const forMs = Math.round(1_000 * timeLimit);
-  const kinds = nemesis.filter((kind) => nodes > 1 || kind !== "partition");
+  const kinds = kindsFor(nodes, nemesis);
   if (kinds.length < nemesis.length) call.out.noteUnlessJson("a single node cannot be partitioned");
   // The published command of exercise 6c has an en dash, and Maelstrom silently runs it without faults.
   for (const word of args.filter((each) => /^[–—]/.test(each))) {
@@ -106,14 +136,15 @@ function test(
       `warning: a typographic dash makes ${flag} an argument of the program; retype it with two hyphens`,
     );
   }
+  // Maelstrom fails an echo that gets no answer, and partitions are its only faults.
+  const mustAnswer = workload === "echo" && kinds.every((kind) => kind === "partition");
+  const availability = options.availability ?? (mustAnswer ? 1 : undefined);
   return testSeeds(call, {
     program: {
       nodes,
       program: scriptOf([executablePath(options.bin), ...args]),
-      maelstrom: { ...maelstromDefaults, ...options, workload },
-      // Maelstrom fails an echo that gets no answer.
-      availability:
-        options.availability ?? (workload === "echo" && kinds.length === 0 ? 1 : undefined),
+      maelstrom: { ...maelstromDefaults(workload, options.latency), ...options, workload },
+      availability: options.rate === 0 ? undefined : availability,
       ending: "finish",
       eventuallyMs: Math.round(1_000 * recoveryTime),
       allowInconclusive: options.allowInconclusive,

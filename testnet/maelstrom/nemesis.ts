@@ -11,6 +11,18 @@ type NemesisOptions = {
   readonly intervalMs: number;
 };
 
+const networkKinds: readonly RandomFaultKind[] = ["partition", "one-way", "bridge", "ring", "link"];
+/** As in Maelstrom, this share of the partitions has overlapping majorities instead of two sides. */
+const overlapShare = 0.25;
+
+/** Leaves out the faults of the network if there is only one node. */
+export function kindsFor<Kind extends RandomFaultKind>(
+  nodes: number,
+  kinds: readonly Kind[],
+): Kind[] {
+  return kinds.filter((kind) => nodes > 1 || !networkKinds.includes(kind));
+}
+
 /** The first fault begins in the first quarter of the test, so that no seed passes for lack of one. Throws `USAGE` or `REFUSED`. */
 export function nemesisFaults({
   seed,
@@ -20,7 +32,7 @@ export function nemesisFaults({
   intervalMs,
 }: NemesisOptions): ScheduledFault[] {
   if (wanted.length === 0) return [];
-  const kinds = resolveFaultKinds(wanted, { nodes });
+  const kinds = kindsFor(nodes, resolveFaultKinds(wanted, { nodes: Math.max(2, nodes) }));
   const random = seededRandom(seed);
   const faults: ScheduledFault[] = [];
   const pauseMs = (): number => Math.round((0.5 + random()) * intervalMs);
@@ -35,5 +47,16 @@ export function nemesisFaults({
     atMs += pauseMs();
     if (atMs < forMs) for (const command of drawn.endAll()) faults.push({ atMs, command });
   }
-  return faults;
+  return nodes > 2 && kinds.includes("partition") ? withOverlaps(faults, nodes, seed) : faults;
+}
+
+/** The first partition keeps its two sides, since only that cuts off a node for certain. */
+function withOverlaps(faults: ScheduledFault[], nodes: number, seed: number): ScheduledFault[] {
+  const random = seededRandom(~seed);
+  const kinds = new Set([nodes === 3 ? "bridge" : "ring"] as const);
+  const later = faults.filter(({ command }) => command.verb === "partition").slice(1);
+  return faults.map((fault) => {
+    if (!later.includes(fault) || random() >= overlapShare) return fault;
+    return { ...fault, command: new FaultGenerator(nodes, random, kinds).next() };
+  });
 }

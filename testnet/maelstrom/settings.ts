@@ -19,6 +19,7 @@ export type MaelstromFlags = Omit<ScriptOptions, "random"> & {
   readonly rate?: number;
   readonly concurrency?: string;
   readonly requestTimeout?: number;
+  readonly initTimeout?: number;
   readonly latency?: number;
   readonly latencyDist?: (typeof latencyDists)[number];
   readonly topology?: TopologyName;
@@ -64,8 +65,13 @@ export function flagOptions(): Option[] {
     option("--concurrency <n>", "how many clients; 2n is two for each node (1n)", parseConcurrency),
     option(
       "--request-timeout <seconds>",
-      "how long a client waits for a reply (5)",
+      "how long a client waits for a reply (5; for lin-kv 1, or ten latencies)",
       numberOf("seconds", 0.001, 600),
+    ),
+    option(
+      "--init-timeout <seconds>",
+      "how long a node may take to start and answer init (10)",
+      numberOf("seconds", 0.1, 600),
     ),
     option(
       "--latency <ms>",

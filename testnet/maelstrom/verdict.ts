@@ -1,10 +1,12 @@
 /** The checks of a Maelstrom test. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { plural } from "../../src/cli/format.ts";
-import { checkOperations } from "../checkers/check.ts";
+import { checkOperations, type ModelName } from "../checkers/check.ts";
 import { cite, contradictionText } from "../checkers/contradiction.ts";
+import { checkEventualCounter, checkEventualSet, type Findings } from "../checkers/eventual.ts";
 import type { Operation } from "../checkers/history.ts";
 import { outcomesText } from "../checkers/inconclusive.ts";
+import { refusalWarnings } from "../checkers/refusals.ts";
 import type { RepeatedCheck } from "../scenario/always.ts";
 import { type CheckResult, inconclusive } from "../scenario/expect.ts";
 import { availabilityOf } from "./figures.ts";
@@ -13,12 +15,15 @@ import type { MaelstromSettings } from "./settings.ts";
 import { workloads } from "./workloads/workloads.ts";
 
 const askEveryMs = 400;
+/** A correct store may refuse every `cas` of a test that has no more than these. */
+const excusedCasMax = 5;
+const notSupported = 10;
 const isOk = ({ outcome }: Operation): boolean => outcome === "ok";
 
 /** Holds while the programs run and keep to the protocol, and the router keeps up. */
 export async function checkRouter(dir: string): Promise<CheckResult> {
-  const { problem } = await routerStatus(dir);
-  if (problem === null) return { ok: true, seen: "" };
+  const { problem, warnings } = await routerStatus(dir);
+  if (problem === null) return { ok: true, seen: "", warnings };
   return problem.verdict === "failed"
     ? { ok: false, seen: problem.text }
     : inconclusive(problem.text);
@@ -41,9 +46,10 @@ type Ending = {
 
 export function checkWorkload(
   all: readonly Operation[],
-  { workload, consistencyModels }: MaelstromSettings,
+  { workload, consistencyModels, rate }: MaelstromSettings,
   { finalFrom, silent }: Ending,
 ): CheckResult {
+  if (rate === 0) return { ok: true, seen: "with --rate 0, the nodes ran without requests" };
   const { model, checks } = workloads[workload];
   const final = all.slice(finalFrom);
   const isEventual = checks === "last reads";
@@ -53,26 +59,53 @@ export function checkWorkload(
   if (considered.length === 0) return inconclusive("no request was sent");
   const verdict = checkOperations(considered, model, { consistencyModels });
   if (verdict.problems.length > 0) return { ok: false, seen: verdict.problems.join("\n") };
-  const unanswered = final.find((each) => !isOk(each));
+  const findings = findingsOf(model, all, finalFrom);
+  if (findings.problem !== undefined) return { ok: false, seen: findings.problem };
+  const warnings = [...(verdict.warnings ?? []), ...findings.warnings];
+  const unanswered = final.findLast((each) => !isOk(each));
   if (silent.length > 0) {
     const headline = `the program hangs: ${silent.join(", ")} did not answer although no fault was active`;
     return { ok: false, seen: contradictionText(headline, cite(unanswered)) };
   }
-  // A correct program may refuse every `cas` of a short test.
-  for (const [name, ofName] of Map.groupBy(all, (each) => each.name)) {
-    const isAnswered = ofName.some(
-      (each) => isOk(each) || (name === "cas" && each.outcome === "fail"),
-    );
-    if (!isAnswered) return inconclusive(`no ${name} succeeded among ${outcomesText(ofName)}`);
-  }
-  if (isEventual && unanswered !== undefined)
-    return inconclusive(contradictionText("a final read did not succeed", cite(unanswered)));
-  if (verdict.inconclusive !== null) return inconclusive(verdict.inconclusive);
+  const unread =
+    isEventual && unanswered !== undefined
+      ? contradictionText("a final read did not succeed", cite(unanswered))
+      : undefined;
+  const doubt = whyUntested(all) ?? unread ?? verdict.inconclusive;
+  if (doubt !== null) return { ...inconclusive(doubt), warnings };
   return {
     ok: true,
     seen: [plural(all.length, "operation"), verdict.note ?? []].flat().join("; "),
-    warnings: verdict.warnings,
+    warnings,
   };
+}
+
+/** Returns what the contract of a workload adds to its model. */
+function findingsOf(model: ModelName, all: readonly Operation[], finalFrom: number): Findings {
+  if (model === "set") return checkEventualSet(all, finalFrom);
+  if (model === "counter") return checkEventualCounter(all, finalFrom);
+  if (model !== "register") return { warnings: [] };
+  const warnings = refusalWarnings(all);
+  const final = all.slice(finalFrom);
+  // Followers may refuse reads, so one node that answers is enough.
+  if (final.length > 0 && !final.some(isOk))
+    warnings.push(
+      contradictionText("no node served a read after the recovery time", cite(final.at(-1))),
+    );
+  return { warnings };
+}
+
+/** Names a kind of operation that never succeeded. */
+function whyUntested(all: readonly Operation[]): string | undefined {
+  for (const [name, attempts] of Map.groupBy(all, (each) => each.name)) {
+    const isExcused =
+      name === "cas" &&
+      attempts.length <= excusedCasMax &&
+      attempts.some(({ outcome, errorCode }) => outcome === "fail" && errorCode !== notSupported);
+    if (!isExcused && !attempts.some(isOk))
+      return `no ${name} succeeded among ${outcomesText(attempts)}`;
+  }
+  return undefined;
 }
 
 export function checkAvailability(all: readonly Operation[], wanted: number): CheckResult {

@@ -38,6 +38,7 @@ export function randomScenario(
   const { nodes, program, daemon, net, always, model, lastReads = false } = test;
   const eventually = durationText(test.eventuallyMs);
   const { maelstrom, availability, ending = "recovery" } = test;
+  const initMs = Math.round(1_000 * (maelstrom?.initTimeout ?? 0));
   const healthy = test.eventually.map((run) => ({ run, eventually }));
   const times = [0, ...faults.map(({ atMs }) => atMs), forMs];
   // no wait is 0, also if two faults begin at once
@@ -50,7 +51,7 @@ export function randomScenario(
     ...(program !== undefined && { program, daemon }),
     ...(maelstrom && { maelstrom: maelstrom.workload, "maelstrom-flags": flagsText(maelstrom) }),
     timeout: durationText(
-      forMs + (2 * healthy.length + always.length + 1) * test.eventuallyMs + marginMs,
+      forMs + (2 * healthy.length + always.length + 1) * test.eventuallyMs + initMs + marginMs,
     ),
     ...(ending === "recovery" && { recovery: eventually }),
     ...(test.allowInconclusive === true && { "allow-inconclusive": true }),

@@ -20,7 +20,9 @@ const handlers: Record<string, (body: Body) => object | undefined> = {
   add: ({ element, delta }) => void (delta === undefined ? elements.push(element) : (sum += delta)),
   write: ({ key, value }) => void registers.set(key, value),
   cas: ({ key, from, to }) =>
-    registers.get(key) === from ? void registers.set(key, to) : { type: "error", code: 22 },
+    registers.get(key) === from
+      ? void registers.set(key, to)
+      : { type: "error", code: registers.has(key) ? 22 : 20 },
   read({ key }) {
     if (key === undefined) return { value: process.argv.includes("set") ? elements : sum };
     return registers.has(key) ? { value: registers.get(key) } : { type: "error", code: 20 };

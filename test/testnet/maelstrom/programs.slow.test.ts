@@ -49,7 +49,7 @@ test.each([
   ["echo", /FAILED model echo: an echo returned "something else"/],
   ["unique-ids", /FAILED model unique-ids: the id \d+ was generated twice/],
   ["g-counter", /FAILED model counter: wrong count/],
-  ["lin-kv", /FAILED model register: key \d: /],
+  ["lin-kv", /FAILED model register: key \d+: /],
 ])("a program that is wrong fails %s", patient, (workload, text) =>
   failureOf(workload, `${program} wrong`, text),
 );

@@ -123,7 +123,8 @@ test("every message reaches a program with one id, and otherwise unchanged", asy
 
 test.each([
   ["one long stall", [100, 2_000], true],
-  ["a lasting backlog", Array(20).fill(300), true],
+  ["a lasting backlog", Array(20).fill(700), true],
+  ["many short delays", Array(100).fill(370), false],
   ["a busy machine", [...Array(500).fill(140), 900], false],
 ])("the router knows whether it is behind after %s", (_name, gapsMs, isBehind) => {
   const lag = new Lag();

@@ -10,14 +10,14 @@ import {
 } from "../workloads/workload.ts";
 import { createMessage, type Message, shown } from "./message.ts";
 import type { Endpoint, Network } from "./network.ts";
-
-/** The errors that say that a request had no effect; all others leave that open. */
-const definiteErrors: readonly unknown[] = [1, 10, 11, 12, 14, 20, 21, 22, 30];
+import type { Schemas } from "./schemas.ts";
 
 /** The last event of an operation. */
 export type Outcome = {
   readonly type: "ok" | "fail" | "info";
   readonly value?: unknown;
+  /** The code of an error reply. */
+  readonly code?: unknown;
   readonly error?: { readonly kind: "timeout" | "error" | "malformed"; readonly text: string };
 };
 
@@ -30,23 +30,30 @@ export class Client implements Endpoint {
   readonly node: string;
   readonly #id = `c${++lastClient}`;
   readonly #network: Network;
+  readonly #schemas: Schemas;
   #lastRequest = 0;
+  #asked = "";
   #onReply: ((reply: Body) => void) | undefined;
 
-  constructor(network: Network, node: string, process: string) {
+  constructor(network: Network, schemas: Schemas, node: string, process: string) {
     this.name = clientName(process);
     this.node = node;
     this.#network = network;
+    this.#schemas = schemas;
     network.endpoints.set(this.#id, this);
   }
 
-  /** A reply to an earlier request is ignored. */
-  receive({ body }: Message): void {
-    if (body["in_reply_to"] === this.#lastRequest) this.#onReply?.(body);
+  /** Only the first reply to the last request counts. */
+  receive(message: Message, from: string): void {
+    if (message.body["in_reply_to"] !== this.#lastRequest || this.#onReply === undefined) return;
+    this.#schemas.checkReply(from, this.#asked, message);
+    this.#onReply(message.body);
+    this.#onReply = undefined;
   }
 
   /** Resolves with undefined after the timeout. */
   request(request: Request, timeoutMs: number): Promise<Body | undefined> {
+    this.#asked = request.type;
     const body = { ...request, msg_id: ++this.#lastRequest };
     this.#network.send(this.name, createMessage(this.#id, this.node, body));
     return this.nextReply(timeoutMs);
@@ -62,33 +69,40 @@ export class Client implements Endpoint {
 
   /** As in Maelstrom, a malformed reply leaves the outcome unknown, and the test continues. */
   async perform(action: Action, timeoutMs: number): Promise<Outcome> {
-    let asked = "";
     let reply: Body | undefined;
     const ask: Ask = async (request) => {
-      asked = request.type;
       reply = await this.request(request, timeoutMs);
       if (reply === undefined) throw new NoAnswer();
       if (reply["type"] === "error") throw new ErrorReply(reply["code"]);
-      if (reply["type"] !== `${asked}_ok`)
-        throw new MalformedReply(`the type must be ${asked}_ok or error`);
+      if (reply["type"] !== `${request.type}_ok`)
+        throw new MalformedReply(`the type must be ${request.type}_ok or error`);
       return reply;
     };
     try {
       return { type: "ok", value: await action.perform(ask) };
     } catch (error) {
+      const asked = this.#asked;
       if (error instanceof NoAnswer) {
         const text = `${this.node} did not answer ${asked} within ${timeoutMs / 1_000} s`;
         return { type: "info", error: { kind: "timeout", text } };
       }
       const text = `${this.node} answered ${asked} with ${shown(JSON.stringify(reply ?? null))}`;
-      if (error instanceof MalformedReply)
+      if (error instanceof MalformedReply) {
+        this.#schemas.warn(
+          `a reply to ${asked}`,
+          error.message,
+          this.node,
+          JSON.stringify(reply ?? null),
+        );
         return {
           type: "info",
           error: { kind: "malformed", text: `${text}, but ${error.message}` },
         };
+      }
       if (!(error instanceof ErrorReply)) throw error;
       return {
-        type: definiteErrors.includes(error.code) ? "fail" : "info",
+        type: error.isDefinite ? "fail" : "info",
+        code: error.code,
         error: { kind: "error", text },
       };
     }

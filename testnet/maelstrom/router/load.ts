@@ -7,6 +7,7 @@ import type { Action, Script } from "../workloads/workload.ts";
 import { workloads } from "../workloads/workloads.ts";
 import { Client } from "./client.ts";
 import { type Network, nodeId } from "./network.ts";
+import { Schemas } from "./schemas.ts";
 
 /** The defaults of `testnet test` and of scenario files. `maelstrom test` always passes its own. */
 const defaults = { seed: 1, rate: 30, concurrency: "4n", requestTimeout: 2 };
@@ -38,6 +39,7 @@ export class Load {
   phase: "running" | "polling" | "stopped" = "running";
   /** The first example of each kind of trouble with each kind of operation. */
   readonly notes = new Map<string, string>();
+  readonly schemas: Schemas;
   /** How many operations have begun. */
   operations = 0;
   requestsPerSecond = 0;
@@ -45,7 +47,7 @@ export class Load {
   readonly #settings: MaelstromSettings & typeof defaults;
   readonly #random: () => number;
   readonly #workers: Worker[];
-  readonly #busy = new Map<Worker, Promise<void>>();
+  readonly #busy = new Map<Worker, Promise<boolean>>();
   /** The nodes whose latest request has timed out. */
   readonly #silent = new Set<string>();
   #startMs = 0;
@@ -64,10 +66,12 @@ export class Load {
       ...this.#settings,
       random: { float: seededRandom(seed) },
     });
-    this.#workers = Array.from({ length: clientCount(concurrency, nodes) }, (_, at) => {
+    this.schemas = new Schemas(workload);
+    const clients = clientCount(concurrency, nodes);
+    this.#workers = Array.from({ length: clients }, (_, at) => {
       const process = at < nodes ? at : `${at % nodes}-${Math.floor(at / nodes)}`;
-      const client = new Client(network, nodeId(at % nodes), String(process));
-      return { process, client, script: newScript() };
+      const client = new Client(network, this.schemas, nodeId(at % nodes), String(process));
+      return { process, client, script: newScript({ index: at, clients, nodes }) };
     });
   }
 
@@ -85,6 +89,8 @@ export class Load {
 
   /** Gives the nodes time to recover, and then reads once. Resolves with the nodes that do not answer. */
   async finish(recoveryMs: number): Promise<string[]> {
+    if (this.#settings.rate === 0) return [];
+    if (await this.#finishWithoutPause()) return [];
     const readers = this.#workers.filter(({ script }) => script.finalReads !== undefined);
     if (readers.length > 0 || this.#silent.size > 0) await sleep(recoveryMs);
     const readAll = async (worker: Worker): Promise<void> => {
@@ -93,12 +99,25 @@ export class Load {
         if (this.#silent.has(worker.client.node)) return;
       }
     };
-    const askAgain = (node: string): Promise<void> => {
+    const askAgain = (node: string): Promise<boolean> => {
       const worker = this.#workers.find(({ client }) => client.node === node)!;
       return this.#perform(worker, worker.script.next());
     };
     await Promise.all(readers.length > 0 ? readers.map(readAll) : [...this.#silent].map(askAgain));
     return [...this.#silent].toSorted();
+  }
+
+  /** A model that holds at all times needs no recovery time, unless a node is unavailable. Resolves with true if none is. */
+  async #finishWithoutPause(): Promise<boolean> {
+    const { serving, nodes } = this.#options;
+    if (workloads[this.#settings.workload].checks !== "always") return false;
+    if (this.#silent.size > 0 || serving.size < nodes) return false;
+    const readAll = async (worker: Worker): Promise<boolean> => {
+      for (const action of worker.script.finalReads?.() ?? [])
+        if (!(await this.#perform(worker, action))) return false;
+      return true;
+    };
+    return (await Promise.all(this.#workers.map(readAll))).every(Boolean);
   }
 
   /** Begins the operations that are due. It runs at the next turn, and whenever a client becomes idle. */
@@ -139,7 +158,8 @@ export class Load {
     this.#busy.set(worker, done);
   }
 
-  async #perform({ process, client }: Worker, action: Action, patience = 1): Promise<void> {
+  /** Resolves with true if the action succeeded. */
+  async #perform({ process, client }: Worker, action: Action, patience = 1): Promise<boolean> {
     const { record } = this.#options;
     const { f, key, value } = action;
     const invoke = { process, type: "invoke", f, key, value };
@@ -154,6 +174,7 @@ export class Load {
     else this.#silent.delete(client.node);
     if (error && !this.notes.has(`${f} ${error.kind}`))
       this.notes.set(`${f} ${error.kind}`, error.text);
+    return error === undefined;
   }
 
   /** Returns how many messages were sent since the last call. Polls get no count, so they do not dilute the messages per operation. */

@@ -7,10 +7,13 @@ export type Message = {
   readonly dest: string;
   readonly body: Body;
   readonly hasId: boolean;
+  /** Why Maelstrom would refuse the fields around the body. */
+  readonly flaw?: string | undefined;
   /** The message as its sender wrote it. Passing this on keeps the form of its numbers, such as `1.0`. */
   readonly line: string;
 };
 
+const envelopeFields = ["id", "src", "dest", "body"];
 const excerptCharsMax = 200;
 
 export function excerpt(text: string): string {
@@ -38,5 +41,13 @@ export function parseMessage(line: string): Message | string {
   const { id, dest, body } = parsed ?? {};
   if (typeof dest !== "string" || typeof body !== "object" || body === null)
     return 'a message without "dest" or "body"';
-  return { dest, body, hasId: id !== undefined, line };
+  return { dest, body, hasId: id !== undefined, flaw: envelopeFlaw(parsed!), line };
+}
+
+function envelopeFlaw(message: Body): string | undefined {
+  const { id = 0, src } = message;
+  if (typeof src !== "string") return '"src" must name the sender';
+  if (id === null || typeof id === "string") return '"id" must be an integer, or be omitted';
+  const extra = Object.keys(message).find((name) => !envelopeFields.includes(name));
+  return extra && `it must not have "${extra}" outside its body`;
 }

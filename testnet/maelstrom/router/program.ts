@@ -59,14 +59,15 @@ export class MaelstromProgram {
   async whySilent(type: string): Promise<string> {
     const { sent } = this;
     const reply = `reply with the type ${type}_ok, the request's src as dest, and its msg_id as in_reply_to`;
-    if (sent > 0) return `the program must ${reply}`;
+    const slow = "if it is only slow to start, raise --init-timeout";
+    if (sent > 0) return `the program must ${reply}; ${slow}`;
     if (this.#unfinishedLine !== "") return "the program must end each message with a newline";
     // A program whose stdin ends usually exits, which flushes what it has held back.
     this.#options.stdin.end();
     await sleep(lastWordsMs);
     if (this.sent > sent)
-      return "the answer came only when stdin was closed, so the program must flush stdout after each message";
-    return `the program must read stdin line by line, ${reply}, and flush stdout`;
+      return `the answer came only when stdin was closed, so the program must flush stdout after each message; ${slow}`;
+    return `the program must read stdin line by line, ${reply}, and flush stdout; ${slow}`;
   }
 
   #read(text: string): void {

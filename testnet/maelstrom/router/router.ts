@@ -28,7 +28,7 @@ import { Network, nodeId } from "./network.ts";
 import { MaelstromProgram } from "./program.ts";
 
 /** As long as Maelstrom waits. */
-const initMs = 10_000;
+const initSeconds = 10;
 /** The last output of a program arrives a little after its exit. */
 const lastOutputMs = 200;
 const backlogBytesMax = 128 * 1024 * 1024;
@@ -125,6 +125,7 @@ export class Router implements RouterApi {
     const { notes, requestsPerSecond } = this.#load;
     return {
       problem: this.#problem,
+      warnings: this.#load.schemas.warnings,
       notes: [...notes.values()],
       requestsPerSecond: Number(requestsPerSecond.toFixed(1)),
       lagMs: this.#lag.longestMs,
@@ -185,6 +186,7 @@ export class Router implements RouterApi {
   #route(from: string, message: Message): void {
     const { dest } = message;
     if (this.#phase === "ended") return;
+    this.#load.schemas.checkEnvelope(from, message);
     if (this.#network.endpoints.has(dest) || this.#nodes.includes(dest) || /^c\d+$/.test(dest))
       return this.#network.send(from, message);
     const nodes = `the nodes are n0 to ${this.#nodes.at(-1)}`;
@@ -219,7 +221,8 @@ export class Router implements RouterApi {
     const { name } = program;
     const { type } = request;
     if (!this.#isRunning(program)) return;
-    const client = new Client(this.#network, name, "setup");
+    const client = new Client(this.#network, this.#load.schemas, name, "setup");
+    const initMs = 1_000 * (this.#settings.initTimeout ?? initSeconds);
     let reply = await client.request(request, initMs);
     // A fault may pause a node that has just been restarted.
     while (reply === undefined && this.#isPaused(name)) reply = await client.nextReply(initMs);

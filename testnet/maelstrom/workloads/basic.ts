@@ -1,21 +1,5 @@
-/** The workloads in which each operation is one request. */
-import {
-  type Action,
-  type Body,
-  ErrorReply,
-  MalformedReply,
-  type Request,
-  type Scripts,
-} from "./workload.ts";
-
-/** With several keys, a lost write is likely to be read before the next write hides the loss. */
-const keysUsual = 5;
-const keyDoesNotExist = 20;
-
-function fieldOf(reply: Body, name: string): unknown {
-  if (reply[name] === undefined) throw new MalformedReply(`"${name}" is missing`);
-  return reply[name];
-}
+/** The workloads without keys: echo, ids, sets and counters. */
+import { type Action, fieldOf, MalformedReply, type Request, type Scripts } from "./workload.ts";
 
 /** Returns an action whose reply has no result. */
 function change(event: Omit<Action, "perform">, request: Request): Action {
@@ -40,7 +24,8 @@ export const idScripts: Scripts = () => {
     f: "generate",
     perform: async (ask) => fieldOf(await ask({ type: "generate" }), "id"),
   };
-  return () => ({ next: () => generate });
+  // A node that is restarted at the end must not repeat its first id.
+  return () => ({ next: () => generate, finalReads: () => [generate] });
 };
 
 /** `type` is that of the request that adds an element; `one` and `all` are the fields of that request and of a read's reply. */
@@ -64,49 +49,22 @@ export function setScripts({ type, one, all }: Record<"type" | "one" | "all", st
   };
 }
 
-export function counterScripts(deltaMin: number, deltaMax: number): Scripts {
+/** Each amount comes from one of the ranges. */
+export function counterScripts(...ranges: [min: number, max: number][]): Scripts {
   const read: Action = {
     f: "read",
     async perform(ask) {
       const value = fieldOf(await ask({ type: "read" }), "value");
-      if (typeof value !== "number") throw new MalformedReply('"value" must be a number');
+      if (!Number.isInteger(value)) throw new MalformedReply('"value" must be an integer');
       return value;
     },
   };
   return ({ random }) => {
     const add = (): Action => {
+      const [deltaMin, deltaMax] = ranges[Math.floor(random.float() * ranges.length)]!;
       const delta = deltaMin + Math.floor(random.float() * (deltaMax - deltaMin + 1));
       return change({ f: "add", value: delta }, { type: "add", delta });
     };
     return () => ({ next: () => (random.float() < 0.5 ? read : add()), finalReads: () => [read] });
   };
 }
-
-/** Each value is written once, so a read shows which write it saw. */
-export const keyValueScripts: Scripts = ({ random, keyCount = keysUsual }) => {
-  let count = 0;
-  const lastRead = new Map<number, unknown>();
-  const read = (key: number): Action => ({
-    f: "read",
-    key,
-    async perform(ask) {
-      const reply = await ask({ type: "read", key }).catch((error: unknown) => {
-        if (error instanceof ErrorReply && error.code === keyDoesNotExist) return { value: null };
-        throw error;
-      });
-      lastRead.set(key, fieldOf(reply, "value"));
-      return lastRead.get(key);
-    },
-  });
-  const next = (): Action => {
-    const key = Math.floor(random.float() * keyCount);
-    const choice = random.float();
-    if (choice < 0.5) return read(key);
-    const value = count++;
-    const from = lastRead.get(key) ?? null;
-    if (from === null || choice < 0.75)
-      return change({ f: "write", key, value }, { type: "write", key, value });
-    return change({ f: "cas", key, value: [from, value] }, { type: "cas", key, from, to: value });
-  };
-  return () => ({ next });
-};

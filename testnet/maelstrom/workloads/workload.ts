@@ -34,11 +34,21 @@ export type ScriptOptions = {
   readonly maxWritesPerKey?: number | undefined;
 };
 
+/** A client's place among all. It talks to the node `index % nodes`. */
+export type Seat = { readonly index: number; readonly clients: number; readonly nodes: number };
+
 /** Is called once for a run. The result is called once for each client, so scripts can share state such as the next unique value. */
-export type Scripts = (options: ScriptOptions) => () => Script;
+export type Scripts = (options: ScriptOptions) => (seat?: Seat) => Script;
 
 /** An action throws this for a reply that Maelstrom would refuse. The client adds the node and the reply. */
 export class MalformedReply extends Error {}
+
+export function fieldOf(reply: Body, name: string): unknown {
+  if (reply[name] === undefined) throw new MalformedReply(`"${name}" is missing`);
+  return reply[name];
+}
+
+const definiteErrors: readonly unknown[] = [1, 10, 11, 12, 14, 20, 21, 22, 30];
 
 /** `Ask` rejects with this for a reply of the type `error`. */
 export class ErrorReply extends Error {
@@ -47,5 +57,10 @@ export class ErrorReply extends Error {
   constructor(code: unknown) {
     super();
     this.code = code;
+  }
+
+  /** True if the error says that the request had no effect; all others leave that open. */
+  get isDefinite(): boolean {
+    return definiteErrors.includes(this.code);
   }
 }

@@ -1,8 +1,9 @@
 /** The workloads of Maelstrom (https://github.com/jepsen-io/maelstrom, doc/workloads.md), and the models that check them. */
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { ModelName } from "../../checkers/check.ts";
-import { counterScripts, echoScripts, idScripts, keyValueScripts, setScripts } from "./basic.ts";
+import { counterScripts, echoScripts, idScripts, setScripts } from "./basic.ts";
 import { kafkaScripts } from "./kafka.ts";
+import { keyValueScripts } from "./key-value.ts";
 import { listAppendScripts, registerScripts } from "./transactions.ts";
 import type { Scripts } from "./workload.ts";
 
@@ -26,9 +27,13 @@ export const workloads = {
     checks: "last reads",
     scripts: setScripts({ type: "add", one: "element", all: "value" }),
   },
-  "g-counter": { model: "counter", checks: "last reads", scripts: counterScripts(0, 4) },
-  // Large amounts make it unlikely that two lost ones cancel out.
-  "pn-counter": { model: "counter", checks: "last reads", scripts: counterScripts(-1_000, 1_000) },
+  "g-counter": { model: "counter", checks: "last reads", scripts: counterScripts([0, 4]) },
+  // Maelstrom's small amounts repeat and include 0. Large ones make it unlikely that two lost ones cancel out.
+  "pn-counter": {
+    model: "counter",
+    checks: "last reads",
+    scripts: counterScripts([-5, 4], [-1_000, 1_000]),
+  },
   "lin-kv": { model: "register", checks: "always", scripts: keyValueScripts },
   kafka: { model: "kafka", checks: "at the end", scripts: kafkaScripts },
   "txn-rw-register": { model: "txn-rw-register", checks: "at the end", scripts: registerScripts },
