@@ -136,6 +136,7 @@ for (const input of [
   "src/host/store/verifier-child.ts",
   "src/host/process/watchdog.ts",
   "src/host/net/public-dht/dht-child.ts",
+  "testnet/scenario/check-worker.ts",
 ]) {
   await build({ ...forNode, input, output: { dir: "dist", comments: false } });
 }

@@ -4,6 +4,12 @@ export const testnetLimits = {
   /** One event may hold a whole set or log. */
   historyEventCharsMax: 8 * 1024 * 1024,
   historyEventCollectionsMax: 1_000_000,
+  /** A folder of reports keeps this many earlier failures, and as many other runs. */
+  oldRunsMax: 20,
+  oldRunsBytesMax: 1024 * 1024 * 1024,
+  /** The journal keeps this much of each message. */
+  journalTextCharsMax: 1_000,
+  diagramMessagesMax: 2_000,
   scenarioBytesMax: 16 * 1024 * 1024,
   /** What `exec` of the library returns, for each of stdout and stderr. */
   execCharsMax: 32_000_000,

@@ -3,12 +3,13 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
+import { testedBuild } from "../releases/build.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { launcher } from "../support/testnet.ts";
 
 /** `last` is the verdict, and `seed` is the path of the report of seed 1 without its extension. */
 export function start(words: readonly string[], noun = "testnet", env = process.env) {
   const cwd = temporaryFolder();
+  const launcher = join(testedBuild(), "bin/coterie.js");
   const child = spawn(process.execPath, [launcher, noun, ...words], { cwd, env });
   let said = "";
   for (const stream of [child.stdout, child.stderr]) {
@@ -24,5 +25,5 @@ export function start(words: readonly string[], noun = "testnet", env = process.
     child.kill();
     await ended;
   });
-  return { child, ended, said: () => said };
+  return { child, cwd, ended, said: () => said };
 }

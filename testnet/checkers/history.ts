@@ -12,6 +12,7 @@
  * Lines are in the order of the events, so no clock is needed: clients append to one file. For files that were
  * joined afterwards, see `order.ts`.
  */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { escapeText } from "../../src/cli/format.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { type LargeInteger, parseLine } from "./history-line.ts";
@@ -58,9 +59,31 @@ type HistoryEvent = {
 
 /** Operations in the order of their beginnings. Throws `BAD_REQUEST` with the number of a line that is not an event. */
 export function parseHistory(text: string): Operation[] {
+  return pairEvents([...parseEvents(text)]);
+}
+
+const sliceMs = 20;
+
+/** As `parseHistory`, but lets the process handle signals meanwhile. */
+export async function parseHistoryGradually(
+  text: string,
+  signal?: AbortSignal,
+): Promise<Operation[]> {
+  const events: PlacedEvent[] = [];
+  let resumedAt = performance.now();
+  for (const event of parseEvents(text)) {
+    events.push(event);
+    if (performance.now() - resumedAt < sliceMs) continue;
+    await nextTurn(undefined, { signal });
+    resumedAt = performance.now();
+  }
+  return pairEvents(events);
+}
+
+function pairEvents(events: readonly PlacedEvent[]): Operation[] {
   const operations: Operation[] = [];
   const open = new Map<string, Operation>();
-  const { events, unit } = parseEvents(text);
+  const unit = events.at(-1)?.unit ?? "line";
   for (const [index, event] of events.entries()) {
     const { line, process: client, type, f: name, key, value, time } = event;
     const at = unit === "line" ? line : index + 1;
@@ -108,14 +131,19 @@ function span(startedAt: number): Pick<Operation, "startedAt" | "endedAt"> {
   return { startedAt, endedAt: Number.POSITIVE_INFINITY };
 }
 
-function parseEvents(history: string): { events: HistoryEvent[]; unit: Unit } {
-  const events: HistoryEvent[] = [];
+/** The unit is `event` once two events have shared a line. */
+type PlacedEvent = HistoryEvent & { readonly unit: Unit };
+
+function* parseEvents(history: string): Generator<PlacedEvent> {
   let unit: Unit = "line";
+  let lastLine = 0;
+  let count = 0;
   for (const { text, line } of splitEvents(history)) {
-    if (line === events.at(-1)?.line) unit = "event";
-    events.push({ line, ...parseEvent(text, unit, unit === "line" ? line : events.length + 1) });
+    if (line === lastLine) unit = "event";
+    lastLine = line;
+    count++;
+    yield { line, unit, ...parseEvent(text, unit, unit === "line" ? line : count) };
   }
-  return { events, unit };
 }
 
 function parseEvent(text: string, unit: Unit, at: number): Omit<HistoryEvent, "line"> {

@@ -6,7 +6,6 @@ import { readChunks, readInput } from "../../src/cli/input.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { decodeTextFile } from "../../src/core/text-file.ts";
 import {
-  checkHistory,
   type CheckOptions,
   type ModelName,
   modelNames,
@@ -21,6 +20,7 @@ import {
 import { testnetLimits } from "../limits.ts";
 import { historyPath } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";
+import { CheckThread } from "../scenario/check-thread.ts";
 import { strictHelp, warningText } from "../scenario/warnings.ts";
 
 export function checkCommand(testnet: Command): void {
@@ -82,7 +82,10 @@ async function check(
   const history = await readInput(chunks, testnetLimits.historyBytesMax, "a history");
   // A testnet's clients append to one file, and their clocks may be skewed on purpose.
   const order = options.order ?? (file === undefined ? "lines" : "auto");
-  const verdict = checkHistory(decodeTextFile(history), model, { ...options, order });
+  const thread = new CheckThread((text) => out.noteUnlessJson(text));
+  const verdict = await thread
+    .run("checkHistory", decodeTextFile(history), model, { ...options, order })
+    .finally(() => thread.stop());
   const { counts, problems, inconclusive, note, warnings = [] } = verdict;
   const found =
     problems.length === 0 ? "no contradiction" : plural(problems.length, "contradiction");

@@ -14,6 +14,7 @@ import {
   headline,
   inconclusiveError,
   operationsText,
+  printFiles,
   printIdleFaults,
   printLogEnds,
   printText,
@@ -55,7 +56,8 @@ export async function run(
   }
   refuseDataDir("read", file);
   refuseDataDir("write", folder);
-  const written = await readScenario(file);
+  const source = await readScenario(file);
+  const written = parseScenario(file, source);
   const scenario = {
     ...written,
     ...(allowInconclusive && { allowInconclusive }),
@@ -64,7 +66,7 @@ export async function run(
   return runInterruptibly(async (signal) => {
     for (let runs = 1; ; runs++) {
       if (repeat > 1) await printText(call, `run ${runs} of ${repeat}`);
-      const report = await runOnce(call, scenario, options, signal);
+      const report = await runOnce(call, scenario, { ...options, source }, signal);
       if (report.history !== null) await printText(call, operationsText(report));
       await printWarnings(call, report.steps);
       const isLast = runs === repeat || !report.ok || signal.aborted;
@@ -76,7 +78,7 @@ export async function run(
 function runOnce(
   call: CommandContext,
   scenario: Scenario,
-  { dir, keep = false }: RunOptions,
+  { dir, keep = false, report: folder, source }: RunOptions & { readonly source: string },
   signal: AbortSignal,
 ): Promise<ScenarioReport> {
   const { title, nodes } = scenario;
@@ -85,6 +87,7 @@ function runOnce(
     dir,
     signal,
     keep,
+    keepFiles: () => ({ folder, scenario: source }),
     onUp: (ms) => {
       isUp = true;
       const text = `${title}: ${plural(nodes, "node")} up after ${(ms / 1_000).toFixed(1)} s`;
@@ -99,11 +102,10 @@ function runOnce(
   });
 }
 
-async function readScenario(file: string): Promise<Scenario> {
-  let text: string;
+async function readScenario(file: string): Promise<string> {
   try {
     const chunks = createReadStream(file);
-    text = decodeTextFile(await readInput(chunks, testnetLimits.scenarioBytesMax, "a scenario"));
+    return decodeTextFile(await readInput(chunks, testnetLimits.scenarioBytesMax, "a scenario"));
   } catch (error) {
     if (error instanceof CoterieError) throw error;
     const reason = `cannot read ${file}: ${toCoterieError(error).message}`;
@@ -111,7 +113,6 @@ async function readScenario(file: string): Promise<Scenario> {
       hint: "name a scenario file (docs/reference/scenarios.md)",
     });
   }
-  return parseScenario(file, text);
 }
 
 async function reportResult(
@@ -133,6 +134,7 @@ async function reportResult(
   if (!report.steps.some(({ text }) => text.startsWith("chaos")))
     await printUntried(call, untriedIn(report));
   await printIdleFaults(call, report.steps);
+  await printFiles(call, report.files);
   const doubt = inconclusive === undefined ? "" : `; inconclusive: ${headline(inconclusive)}`;
   await printText(
     call,

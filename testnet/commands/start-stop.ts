@@ -2,6 +2,7 @@ import { availableParallelism } from "node:os";
 import { plural } from "../../src/cli/format.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { ProgressLine } from "../../src/cli/output.ts";
+import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { applyFaults, faultFailuresText, leaveStartFaults } from "../faults/faults.ts";
 import { checkPower, dropUnflushed, lossLines, mapFiles } from "../faults/power.ts";
@@ -45,7 +46,26 @@ import { ensureReaper } from "../processes/reaper.ts";
 
 type DirOption = { readonly dir: string };
 type KillOptions = DirOption & { readonly power?: boolean };
-type DownOptions = DirOption & { readonly keepsHistory?: boolean };
+type DownOptions = DirOption & {
+  readonly keepsHistory?: boolean;
+  /** Once it aborts, the nodes get only a moment to end by themselves. */
+  readonly hurry?: AbortSignal;
+  /** Is called when the processes have ended, and their files are still there. */
+  readonly onStopped?: () => void;
+};
+
+const hurriedStopMs = 200;
+
+async function stopOrHurry(
+  tree: ProcessIdentity,
+  hurry: AbortSignal | undefined,
+): Promise<boolean> {
+  const stopping = stopProcess(tree);
+  if (hurry === undefined) return stopping;
+  return raceSignal(stopping, hurry)
+    .catch(() => raceSignal(stopping, AbortSignal.timeout(hurriedStopMs)))
+    .catch(() => killProcess(tree));
+}
 
 /** Removes the files only when all processes have ended: without the record, the others could not be found again. */
 export async function down(call: CommandContext, options: DownOptions): Promise<number> {
@@ -56,7 +76,9 @@ export async function down(call: CommandContext, options: DownOptions): Promise<
   const running = record.nodes.filter(hasProcess);
   const progress = new ProgressLine(call.io.stderr);
   progress.show(() => `stopping ${plural(running.length, "node")}`);
-  const gone = await Promise.all(running.map((node) => changeAll(node, stopProcess)));
+  const gone = await Promise.all(
+    running.map((node) => changeAll(node, (tree) => stopOrHurry(tree, options.hurry))),
+  );
   const left = running.filter((_, at) => gone[at] === false).map(({ index }) => index);
   progress.clear();
   if (left.length > 0) {
@@ -72,6 +94,7 @@ export async function down(call: CommandContext, options: DownOptions): Promise<
       hint: "it holds the network namespaces; nothing was removed; run it again",
     });
   }
+  options.onStopped?.();
   const history = options.keepsHistory ? keepHistory(dir) : undefined;
   removeFiles(dir, record);
   disownTestnet(dir);

@@ -8,14 +8,17 @@ import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
 import { findInBatches } from "../faults/batches.ts";
 import { randomSeed, type ScheduledFault, seedMax } from "../faults/random-faults.ts";
 import { replaysNeeded } from "../faults/reduce-faults.ts";
+import type { GossipFigures } from "../maelstrom/figures.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
+import { type Activity, activityOf } from "../scenario/activity.ts";
 import { type FailedTest, type ProgramTestOptions, testProgram } from "../scenario/program-test.ts";
 import type { ProgramTest } from "../scenario/random-scenario.ts";
-import type { StepResult } from "../scenario/recorder.ts";
+import type { RunFiles, StepResult } from "../scenario/recorder.ts";
 import {
   headline,
   inconclusiveError,
   operationsText,
+  printFiles,
   printIdleFaults,
   printLogEnds,
   printText,
@@ -57,6 +60,8 @@ export async function testSeeds(call: CommandContext, options: SeedsOptions): Pr
       }
       const file = join(report, `seed-${seed}.toml`);
       const result = await testSeed(call, { ...options, seed, file, signal });
+      const previous = tested.at(-1);
+      if (previous?.files !== undefined) previous.files = { ...previous.files, latest: null };
       tested.push(result);
       return result.ok ? undefined : result;
     }).catch((error: unknown) => {
@@ -81,6 +86,9 @@ type TestedSeed = {
   readonly page: string;
   readonly untried: readonly string[];
   readonly steps: readonly StepResult[];
+  readonly gossip: GossipFigures | undefined;
+  readonly activity: readonly Activity[];
+  files: RunFiles | undefined;
   readonly ok: boolean;
   readonly inconclusive: string | undefined;
   readonly failed: FailedTest | undefined;
@@ -130,6 +138,9 @@ async function testSeed(
     inconclusive,
     untried: untriedIn(report),
     steps: report.steps,
+    gossip: report.gossip,
+    activity: activityOf(report.operations, nodes),
+    files: report.files,
     failed,
     printed: isAlone ? failed?.failure.seen : undefined,
   };
@@ -148,11 +159,18 @@ async function reportResult(
   await printUntried(call, untried);
   const steps = tested.flatMap((each) => each.steps);
   await printIdleFaults(call, steps);
+  const runs = tested.map(({ seed, ok, page, gossip, activity, files }) => {
+    return { seed, ok, page, gossip, activity, files };
+  });
+  const details = { warnings: warningsOf(steps), runs };
   const wrong = tested.find(({ failed }) => failed !== undefined);
-  if (wrong?.failed !== undefined) return reportFailure(call, wrong, wrong.failed, signal);
+  if (wrong?.failed !== undefined) return reportFailure(call, wrong, wrong.failed, details, signal);
+  const shown = tested.find(({ ok }) => !ok) ?? tested.at(-1);
+  if (shown !== undefined) await printFiles(call, shown.files, `seed ${shown.seed}`);
   const only = tested.length === 1 ? tested[0] : undefined;
   const where = only === undefined ? `the reports are in ${folder}` : `see ${only.page}`;
   if (signal.aborted) await printText(call, `interrupted; ${where}`);
+  if (signal.aborted && call.out.json) call.out.note(`interrupted; ${where}`);
   signal.throwIfAborted();
   const seeds = tested.map(({ seed }) => seed);
   const doubtful = tested.find(({ inconclusive }) => inconclusive !== undefined);
@@ -163,7 +181,7 @@ async function reportResult(
       failure: null,
       inconclusive,
       untried,
-      warnings: warningsOf(steps),
+      ...details,
     });
   }
   if (doubtful?.inconclusive === undefined) {
@@ -180,17 +198,19 @@ async function reportResult(
 /** Reduces it first. Always throws. */
 async function reportFailure(
   call: CommandContext,
-  { seed, file, page, printed, steps }: TestedSeed,
+  { seed, file, page, printed, files }: TestedSeed,
   failed: FailedTest,
+  details: object,
   signal: AbortSignal,
 ): Promise<never> {
   const failure = await failed.reduce();
-  if (call.out.json)
-    await call.out.printJson({ failure: { seed, file, ...failure }, warnings: warningsOf(steps) });
+  if (call.out.json) await call.out.printJson({ failure: { seed, file, ...failure }, ...details });
   const { check, seen, faults, runs } = failure;
   // these lines refer to the history that is kept, which is that of the last failed run
   if (seen.includes("\n") && (runs > 0 || seen !== printed))
     await printText(call, `${check}: ${seen}`);
+  await printFiles(call, files, `seed ${seed}`);
+  await printFiles(call, failure.reducedFiles, "the reduced run");
   const cause = faults.length === 0 ? "without faults" : `with ${faults.join(" and ")}`;
   const repeated = runs === 0 ? "" : `, ${failure.failed} of ${plural(runs, "run")} failed`;
   const message = `seed ${seed}: ${check}: ${headline(seen)}; ${cause}${repeated}`;

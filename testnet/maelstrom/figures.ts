@@ -21,17 +21,18 @@ export function availabilityOf(operations: readonly Operation[]): number {
   return ended.filter(({ outcome }) => outcome === "ok").length / Math.max(1, ended.length);
 }
 
-/** `operations` are those of the history. */
+/** `operations` are those of the history. `wasPolled` says that the clients kept reading after the last write. */
 export function gossipFigures(
   history: string,
   operations: readonly Operation[],
   { notes, requestsPerSecond, lagMs }: RouterStatus,
+  wasPolled = false,
 ): GossipFigures {
   const counts = Array.from(history.matchAll(/"messages":(\d+),"time":\d+\}$/gm), ([, count]) =>
     Number(count),
   );
   const messages = counts.reduce((sum, count) => sum + count, 0);
-  const times = stableLatencies(operations).toSorted((a, b) => a - b);
+  const times = stableLatencies(operations, wasPolled).toSorted((a, b) => a - b);
   const at = (share: number): number =>
     times[Math.min(times.length - 1, Math.floor(share * times.length))]!;
   return {
@@ -47,7 +48,7 @@ export function gossipFigures(
   };
 }
 
-function stableLatencies(operations: readonly Operation[]): number[] {
+function stableLatencies(operations: readonly Operation[], wasPolled: boolean): number[] {
   const additions = operations.filter(({ name, outcome }) => name === "add" && outcome !== "fail");
   const reads = operations.filter(({ name, outcome }) => name === "read" && outcome === "ok");
   const lastReads = new Set(
@@ -56,6 +57,8 @@ function stableLatencies(operations: readonly Operation[]): number[] {
   const total = reads.at(-1)?.output;
   if (total === undefined) return [];
   const isSet = Array.isArray(total);
+  // Without polling, nobody reads while the last addition to a counter spreads.
+  if (!isSet && !wasPolled) return [];
   const values = (isSet ? additions : additions.slice(-1)).map(({ input, endTime = Infinity }) => {
     return { value: isSet ? input : total, knownMs: endTime, missedMs: 0, isLost: false };
   });

@@ -1,7 +1,10 @@
 /** The journal has a line of JSON for each message, written when it is delivered or lost. Like a log, it is truncated at 64 MiB. */
-import { createReadStream, existsSync } from "node:fs";
+import { createReadStream, existsSync, statSync, writeFileSync } from "node:fs";
+import { copyFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
-import { journalPath } from "../record/history-file.ts";
+import { logFileBytesMax, readLogEnd } from "../../src/host/log-file.ts";
+import { testnetLimits } from "../limits.ts";
+import { firstPartPath, journalPath } from "../record/history-file.ts";
 
 export type JournalEntry = {
   readonly sentMs: number;
@@ -30,10 +33,46 @@ export function parseEntry(line: string): JournalEntry | undefined {
   }
 }
 
-export async function* readJournal(dir: string): AsyncGenerator<JournalEntry> {
-  if (!existsSync(journalPath(dir))) return;
-  for await (const line of createInterface({ input: createReadStream(journalPath(dir)) })) {
-    const entry = parseEntry(line);
-    if (entry !== undefined) yield entry;
+export function journalText(line: string): string {
+  const { journalTextCharsMax: max } = testnetLimits;
+  return line.length > max ? `${line.slice(0, max)}… (cut from ${line.length} characters)` : line;
+}
+
+/** Returns a function that truncates a full journal. The beginning is copied in the background first, which delays no message. */
+export function journalLimiter(dir: string): () => Promise<void> {
+  const path = journalPath(dir);
+  const isFull = (): boolean =>
+    (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > logFileBytesMax;
+  let copying: Promise<void> | undefined;
+  return async () => {
+    if (!isFull()) return;
+    await (copying ??= copyFile(path, firstPartPath(path)));
+    if (!isFull()) return;
+    const end = readLogEnd(path);
+    const note = JSON.stringify({ note: "the journal reached 64 MiB, and was cut here" });
+    writeFileSync(path, note + end.slice(end.indexOf("\n")));
+  };
+}
+
+/** Ends early when the signal aborts. */
+export async function* readJournal(
+  dir: string,
+  signal?: AbortSignal,
+): AsyncGenerator<JournalEntry> {
+  let lastMs = -Infinity;
+  for (const path of [firstPartPath(journalPath(dir)), journalPath(dir)].filter(existsSync)) {
+    const readUntilMs = lastMs; // The two parts may overlap.
+    const input = createReadStream(path);
+    try {
+      for await (const line of createInterface({ input })) {
+        if (signal?.aborted) return;
+        const entry = parseEntry(line);
+        if (entry === undefined || entry.endMs <= readUntilMs) continue;
+        lastMs = entry.endMs;
+        yield entry;
+      }
+    } finally {
+      input.destroy();
+    }
   }
 }

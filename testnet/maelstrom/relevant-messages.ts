@@ -37,6 +37,15 @@ class Trace {
   }
 }
 
+export async function firstMessages(
+  journal: AsyncIterable<JournalEntry>,
+  count: number,
+): Promise<JournalEntry[]> {
+  const first: JournalEntry[] = [];
+  for await (const entry of journal) if (first.push(entry) === count) break;
+  return first;
+}
+
 /** Returns the messages around the operations that a check has cited, or else the last ones. */
 export async function relevantMessages(
   journal: AsyncIterable<JournalEntry>,

@@ -1,11 +1,12 @@
 /** What a Maelstrom test adds to the report of its scenario. */
 import { citedLines } from "../checkers/contradiction.ts";
 import type { Operation } from "../checkers/history.ts";
+import { testnetLimits } from "../limits.ts";
 import type { HistorySize } from "../scenario/operations.ts";
 import type { ScenarioReport, StepResult } from "../scenario/recorder.ts";
 import { gossipFigures } from "./figures.ts";
-import { monotonicMs, readJournal } from "./journal.ts";
-import { relevantMessages } from "./relevant-messages.ts";
+import { type JournalEntry, monotonicMs, readJournal } from "./journal.ts";
+import { firstMessages, relevantMessages } from "./relevant-messages.ts";
 import { routerStatus } from "./router-control.ts";
 
 const toMonotonic = (at: number): number => monotonicMs() - (performance.now() - at);
@@ -23,25 +24,33 @@ export function exactSizes(history: string, startedAt: number): HistorySize[] {
   });
 }
 
-/** `startedAt` is the start of the scenario, on the clock of `performance.now`. */
+type FinishedRun = {
+  readonly history: string;
+  readonly operations: readonly Operation[];
+  readonly failure: StepResult | undefined;
+  /** The start of the scenario, on the clock of `performance.now`. */
+  readonly startedAt: number;
+  /** See `gossipFigures`. */
+  readonly wasPolled: boolean;
+};
+
 export async function maelstromReport(
   dir: string,
-  history: string,
-  operations: readonly Operation[],
-  failure: StepResult | undefined,
-  startedAt: number,
+  { history, operations, failure, startedAt, wasPolled }: FinishedRun,
+  signal: AbortSignal,
 ): Promise<Pick<ScenarioReport, "gossip" | "messages">> {
-  const figures =
-    operations.length === 0
-      ? {}
-      : { gossip: gossipFigures(history, operations, await routerStatus(dir)) };
-  if (failure === undefined) return figures;
-  const cited = citedLines(failure.seen).flatMap(
+  const status = await routerStatus(dir);
+  const cited = citedLines(failure?.seen ?? "").flatMap(
     (line) => operations.find((each) => each.startedAt === line) ?? [],
   );
   const zeroMs = toMonotonic(startedAt);
-  const messages = (await relevantMessages(readJournal(dir), cited)).map((message) => {
+  const sinceStart = (message: JournalEntry): JournalEntry => {
     return { ...message, sentMs: message.sentMs - zeroMs, endMs: message.endMs - zeroMs };
-  });
-  return { ...figures, messages };
+  };
+  const first = await firstMessages(readJournal(dir), testnetLimits.diagramMessagesMax);
+  const relevant = failure ? await relevantMessages(readJournal(dir, signal), cited) : [];
+  return {
+    ...(operations.length > 0 && { gossip: gossipFigures(history, operations, status, wasPolled) }),
+    messages: { first: first.map(sinceStart), aroundFailure: relevant.map(sinceStart) },
+  };
 }

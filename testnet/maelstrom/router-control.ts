@@ -32,6 +32,8 @@ export type RouterApi = {
   applyFaults(): null;
   /** While polling, clients only read. Every earlier write is in the history when this returns. */
   setPolling(isPolling: boolean): null;
+  /** No request begins after this time, however busy the tester is. */
+  stopLoadAfter(ms: number): null;
   /** Lets the open requests end, and resolves with the number of operations so far. */
   stopLoad(): Promise<number>;
   /** See `Load.finish`. Nothing is routed afterwards. */

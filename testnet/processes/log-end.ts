@@ -7,6 +7,7 @@ import {
 } from "../../src/host/log-file.ts";
 import { pipeToFile } from "../../src/host/process/pipes.ts";
 import { logPath } from "./launch.ts";
+import { firstPartPath } from "../record/history-file.ts";
 import type { NodeRecord } from "../record/schema.ts";
 
 const lineCharsMax = 300;
@@ -37,7 +38,9 @@ export function lastWords(node: Pick<NodeRecord, "dataDir">): string {
  */
 export function limitedLogScript({ dataDir }: Pick<NodeRecord, "dataDir">, fd: 1 | 2 = 1): string {
   const log = quote(logPath(dataDir));
+  const first = quote(firstPartPath(logPath(dataDir)));
   const copy = `until (ulimit -f ${logFileBytesMax / 512}; exec cat) || [ $? != 1 ]; do
+    [ -e ${first} ] || cp ${log} ${first}
     end=$(tail -c ${logEndBytes} ${log})
     printf '%s\\n' ${quote(truncationNote)} "$end" >${log}
   done`;

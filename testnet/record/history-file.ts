@@ -26,6 +26,11 @@ export function journalPath(dir: string): string {
   return join(dir, journalFileName);
 }
 
+/** Where the beginning of a log or journal is kept when it first reaches its limit. */
+export function firstPartPath(path: string): string {
+  return `${path}.first`;
+}
+
 export function hasHistory(dir: string): boolean {
   return existsSync(historyPath(dir));
 }

@@ -20,6 +20,7 @@ import { quote } from "../../src/cli/next-steps.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
 import {
+  firstPartPath,
   historyFileName,
   journalFileName,
   keptHistory,
@@ -231,6 +232,7 @@ export function removeFiles(dir: string, record: TestnetRecord): void {
     const isOurs = [
       historyFileName,
       journalFileName,
+      firstPartPath(journalFileName),
       stopWritesFileName,
       appliedLinksFileName,
     ].includes(name);

@@ -2,7 +2,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { plural } from "../../src/cli/format.ts";
 import { activeFaults, faultText } from "../faults/active-faults.ts";
-import { checkHistory } from "../checkers/check.ts";
 import { readHistory } from "../record/history-file.ts";
 import { lastLogLine } from "../processes/log-end.ts";
 import { programExit } from "../processes/program.ts";
@@ -77,7 +76,7 @@ export function growingHistoryCheck(action: ModelAction, evidence: Evidence): Re
   let wasWrong = false;
   return async (isLast) => {
     if (isLast) return evidence.checkModel(action);
-    const result = checkSoFar(action, evidence.dir);
+    const result = await checkSoFar(action, evidence);
     const isWrong = !result.ok;
     if (isWrong && wasWrong) return result;
     wasWrong = isWrong;
@@ -86,9 +85,9 @@ export function growingHistoryCheck(action: ModelAction, evidence: Evidence): Re
 }
 
 /** A history without a verdict, such as an empty one, may have one later. The last check reports it otherwise. */
-function checkSoFar(action: ModelAction, dir: string): CheckResult {
+async function checkSoFar(action: ModelAction, { dir, checks }: Evidence): Promise<CheckResult> {
   try {
-    const { problems } = checkHistory(readHistory(dir), action.model);
+    const { problems } = await checks.run("checkHistory", readHistory(dir), action.model);
     return { ok: problems.length === 0, seen: problems.join("\n") };
   } catch {
     return { ok: true, seen: "" };

@@ -1,10 +1,10 @@
 /** Decides whether the clients' operations prove anything: a history without answers fits every model. */
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { plural } from "../../src/cli/format.ts";
-import { checkOperations } from "../checkers/check.ts";
-import { type Operation, parseHistory } from "../checkers/history.ts";
+import { type Operation, parseHistory, parseHistoryGradually } from "../checkers/history.ts";
 import { hasSucceeded, outcomesText } from "../checkers/inconclusive.ts";
 import { hasHistory, historyPath, readHistory, stopWritesPath } from "../record/history-file.ts";
+import { CheckThread } from "./check-thread.ts";
 import type { EventualOptions } from "./eventually.ts";
 import { type CheckResult, inconclusive } from "./expect.ts";
 import { type Stage, untilSettled } from "./judge.ts";
@@ -20,6 +20,7 @@ const noHistory = "no client has written to the file COTERIE_HISTORY";
 
 export class Evidence {
   readonly dir: string;
+  readonly checks: CheckThread;
   /** Whether the scenario passes without evidence, and so does not wait for any. */
   readonly isOptional: boolean;
   firstFault: Moment | undefined;
@@ -32,7 +33,12 @@ export class Evidence {
     operations: [],
   };
 
-  constructor(dir: string, scenario: Pick<Scenario, "nodes" | "steps" | "allowInconclusive">) {
+  constructor(
+    dir: string,
+    scenario: Pick<Scenario, "nodes" | "steps" | "allowInconclusive">,
+    onProgress?: (text: string) => void,
+  ) {
+    this.checks = new CheckThread(onProgress);
     this.dir = dir;
     this.isOptional = scenario.allowInconclusive;
     this.lastChange = this.#now();
@@ -50,6 +56,16 @@ export class Evidence {
   /** All operations so far, in the order of their beginnings. */
   operations(text = this.#history()): readonly Operation[] {
     if (text !== this.#parsed.text) this.#parsed = { text, operations: parseHistory(text) };
+    return this.#parsed.operations;
+  }
+
+  /** As `operations`, but a signal can interrupt it. */
+  async readOperations(
+    signal?: AbortSignal,
+    text = this.#history(),
+  ): Promise<readonly Operation[]> {
+    if (text !== this.#parsed.text)
+      this.#parsed = { text, operations: await parseHistoryGradually(text, signal) };
     return this.#parsed.operations;
   }
 
@@ -78,10 +94,12 @@ export class Evidence {
   }
 
   /** Only the scenario's last model needs evidence: an earlier one may precede the first read. */
-  checkModel(action: ModelAction): CheckResult {
-    const operations = this.operations();
+  async checkModel(action: ModelAction): Promise<CheckResult> {
+    const operations = await this.readOperations();
     if (operations.length === 0) return inconclusive(noHistory);
-    const verdict = checkOperations(operations, action.model, { lastReads: action.lastReads });
+    const verdict = await this.checks.run("checkOperations", operations, action.model, {
+      lastReads: action.lastReads,
+    });
     if (verdict.problems.length > 0) return { ok: false, seen: verdict.problems.join("\n") };
     const held = {
       ok: true,

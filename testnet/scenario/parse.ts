@@ -121,6 +121,8 @@ export type Scenario = {
   readonly allowInconclusive: boolean;
   /** Whether a warning fails the run. */
   readonly strict: boolean;
+  /** How long the clients of a Maelstrom program send requests, from the step `ready` on. */
+  readonly timeLimitMs?: number | undefined;
   /** For all steps together. */
   readonly timeoutMs: number;
   readonly steps: readonly Step[];
@@ -220,6 +222,7 @@ const fileKeys = [
   "maelstrom-flags",
   "daemon",
   "timeout",
+  "time-limit",
   "recovery",
   "allow-inconclusive",
   "strict",
@@ -271,6 +274,10 @@ export function parseScenario(file: string, text: string): Scenario {
   const daemon = table.flag("daemon") || program === undefined;
   const context = { nodes, daemon, hasProgram: program !== undefined, maelstrom };
   const steps = table.tables("step").map((step) => parseStep(step, context, true));
+  const timeLimitMs = readDuration(table, "time-limit");
+  const isTimed = steps.some(finishes) && steps.some(({ action }) => action.kind === "ready");
+  if (timeLimitMs !== undefined && !isTimed)
+    table.fail("time-limit needs the steps ready and finish", "time-limit");
   const recoveryMs = readDuration(table, "recovery");
   const recovers = recoveryMs !== undefined || (context.hasProgram && steps.some(injectsFault));
   const all =
@@ -288,6 +295,7 @@ export function parseScenario(file: string, text: string): Scenario {
     maelstrom,
     daemon,
     timeoutMs: readDuration(table, "timeout") ?? timeoutDefaultMs,
+    timeLimitMs,
     clocks: steps.some(({ action }) => changesClock(action)),
     allowInconclusive: table.flag("allow-inconclusive"),
     strict: table.flag("strict"),

@@ -10,8 +10,10 @@ import { faultCommandText, type ScheduledFault } from "../faults/random-faults.t
 import { type ReductionPhase, reduceFaults, type Schedule } from "../faults/reduce-faults.ts";
 import { parseScenario } from "./parse.ts";
 import { type ProgramTest, randomScenario } from "./random-scenario.ts";
-import { findFailure, type ScenarioReport, type StepResult } from "./recorder.ts";
+import { findFailure, type RunFiles, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { runScenario, type ScenarioOptions } from "./run-scenario.ts";
+import type { KeepOptions } from "./runs/keep-run.ts";
+import { removeRun } from "./runs/manifest.ts";
 import { keepFailure, writeReport } from "./write-report.ts";
 
 /** With fewer faults, the failure may appear later. */
@@ -43,6 +45,8 @@ export type Failure = {
   readonly failed: number;
   /** Fewer than wanted, or none, if the reduction was interrupted. */
   readonly runs: number;
+  /** The files of the last run that failed during the reduction. */
+  readonly reducedFiles: RunFiles | undefined;
 };
 
 export type TestedProgram = {
@@ -58,7 +62,8 @@ export async function testProgram(
 ): Promise<TestedProgram> {
   const startedAt = performance.now();
   const { onStep: onDone, onNotYet } = options;
-  const report = await runSchedule(call, options, options, { onDone, onNotYet });
+  const keepFiles = (): KeepOptions => keepOptions(options, options);
+  const report = await runSchedule(call, options, options, { onDone, onNotYet, keepFiles });
   const kept = keepFailure(dirname(options.file), options.file);
   if (kept !== undefined) {
     await options.onProgress(`the previous failure is kept as ${kept}.toml`);
@@ -106,6 +111,7 @@ export class FailedTest {
   readonly #controlMs: number;
   #fewest: Schedule;
   #seen: string;
+  #reducedFiles: RunFiles | undefined;
   /** Of the repetitions. */
   #runs = 0;
   #failed = 0;
@@ -133,7 +139,14 @@ export class FailedTest {
     const repeated = runs === 0 ? "" : `\n# ${failed} of ${runs} runs failed\n`;
     writeFileSync(file, scenarioText(this.#options, this.#fewest) + repeated);
     const faults = this.#fewest.faults.map(({ command }) => faultCommandText(command));
-    return { check: this.failure.text, seen: this.#seen, faults, failed, runs };
+    return {
+      check: this.failure.text,
+      seen: this.#seen,
+      faults,
+      failed,
+      runs,
+      reducedFiles: this.#reducedFiles,
+    };
   }
 
   async #search(): Promise<void> {
@@ -177,20 +190,27 @@ export class FailedTest {
   /** Runs the test with this schedule, and keeps it if the same check fails. */
   async #fails(schedule: Schedule): Promise<boolean> {
     const startedAt = performance.now();
-    const report = await runSchedule(this.#call, this.#options, schedule);
+    const keepFiles = (ended: ScenarioReport): KeepOptions | undefined =>
+      this.#sameFailure(ended) && { ...keepOptions(this.#options, schedule), isReduced: true };
+    const report = await runSchedule(this.#call, this.#options, schedule, { keepFiles });
     this.#options.signal.throwIfAborted();
-    const wrong = report.steps.filter(({ ok, inconclusive }) => !ok && !inconclusive);
-    const failure = wrong.find(({ text }) => text === this.failure.text);
+    const failure = this.#sameFailure(report);
     if (failure !== undefined) {
+      if (this.#reducedFiles !== undefined) removeRun(this.#reducedFiles.dir);
+      this.#reducedFiles = report.files;
       save(this.#options, schedule, report);
       this.#fewest = schedule;
       this.#seen = failure.seen;
     }
     const took = humanDuration(performance.now() - startedAt);
-    const otherwise = wrong.length === 0 ? "no failure" : "fails differently";
+    const otherwise = report.steps.some(isWrong) ? "fails differently" : "no failure";
     const verdict = failure === undefined ? otherwise : "fails";
     await this.#options.onProgress(`  ${verdict} after ${took}: ${faultsText(schedule)}`);
     return failure !== undefined;
+  }
+
+  #sameFailure({ steps }: ScenarioReport): StepResult | undefined {
+    return steps.find((step) => isWrong(step) && step.text === this.failure.text);
   }
 
   #announce({ what, runsMax, jobs, forMs }: ReductionPhase): Promise<void> {
@@ -199,6 +219,8 @@ export class FailedTest {
     return this.#options.onProgress(`${what}: ${runs}, in roughly ${humanDuration(takesMs)}`);
   }
 }
+
+const isWrong = ({ ok, inconclusive }: StepResult): boolean => !ok && !inconclusive;
 
 const namedFaultsMax = 3;
 
@@ -212,11 +234,15 @@ function scenarioText({ test }: ProgramTestOptions, { faults, forMs }: Schedule)
   return randomScenario(test, faults, forMs);
 }
 
+function keepOptions(options: ProgramTestOptions, schedule: Schedule): KeepOptions {
+  return { folder: dirname(options.file), scenario: scenarioText(options, schedule) };
+}
+
 async function runSchedule(
   call: CommandContext,
   options: ProgramTestOptions,
   schedule: Schedule,
-  listeners: Pick<ScenarioOptions, "onDone" | "onNotYet"> = {},
+  listeners: Pick<ScenarioOptions, "onDone" | "onNotYet" | "keepFiles">,
 ): Promise<ScenarioReport> {
   const { file, signal } = options;
   signal.throwIfAborted();

@@ -53,6 +53,7 @@ export function randomScenario(
     timeout: durationText(
       forMs + (2 * healthy.length + always.length + 1) * test.eventuallyMs + initMs + marginMs,
     ),
+    ...(ending === "finish" && { "time-limit": durationText(forMs) }),
     ...(ending === "recovery" && { recovery: eventually }),
     ...(test.allowInconclusive === true && { "allow-inconclusive": true }),
     ...(test.strict === true && { strict: true }),

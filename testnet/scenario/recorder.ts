@@ -80,6 +80,19 @@ export function findFailure(steps: readonly StepResult[]): StepResult | undefine
   return worst.find(({ kind }) => kind === "program") ?? worst[0];
 }
 
+/** The paths of what is kept of a run. */
+export type RunFiles = {
+  readonly dir: string;
+  /** Leads to the same files until another run ends. */
+  readonly latest: string | null;
+  readonly logs: readonly string[];
+  readonly history: string | null;
+  readonly journal: string | null;
+  readonly diagram: string | null;
+  /** A sentence for each file that has reached its limit. */
+  readonly cuts: readonly string[];
+};
+
 export type ScenarioReport = Omit<Recording, "historySizes"> & {
   readonly title: string;
   readonly file: string;
@@ -97,8 +110,11 @@ export type ScenarioReport = Omit<Recording, "historySizes"> & {
   readonly operations: readonly OperationSpan[];
   /** Only for a Maelstrom program. */
   readonly gossip?: GossipFigures;
-  /** The messages around the failure of a Maelstrom program. */
-  readonly messages?: readonly JournalEntry[];
+  /** The messages of a Maelstrom program that are drawn. */
+  readonly messages?: Readonly<Record<"first" | "aroundFailure", readonly JournalEntry[]>>;
+  readonly files?: RunFiles | undefined;
+  /** The run was interrupted, and there was no time to read its history into `operations`. */
+  readonly isAbridged?: true;
   /** The end of each node's log. */
   readonly logs: readonly string[];
   /** Acknowledged writes of `write` and `load`. */

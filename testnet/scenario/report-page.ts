@@ -1,7 +1,9 @@
 /** The report of a scenario as a page for people. */
-import { basename } from "node:path";
+import { basename, relative, sep } from "node:path";
 import { plural } from "../../src/cli/format.ts";
+import { testnetLimits } from "../limits.ts";
 import { gossipText } from "../maelstrom/figures.ts";
+import { clientName } from "../maelstrom/journal.ts";
 import { activityOf } from "./activity.ts";
 import { marksOf, markText } from "./picture/marks.ts";
 import { messagesSvg } from "./picture/messages.ts";
@@ -26,7 +28,11 @@ const style = `
   th, td { text-align: left; padding: 0.2rem 2rem 0.2rem 0; border-bottom: 1px solid #d8dee4; }
   td:not(:first-child, :last-child) { white-space: nowrap; }`;
 
-export function reportPage(report: ScenarioReport): string {
+/** A longer diagram is split, so that the names of its columns stay in sight. */
+const messagesPerPicture = 30;
+
+/** Links are relative to `folder`, in which the page will be. */
+export function reportPage(report: ScenarioReport, folder = "."): string {
   const { title, file, nodes, tookMs, steps, logs, gossip } = report;
   const moment = failureSpan(report);
   const checks = marksOf(steps).map((mark) => {
@@ -41,6 +47,7 @@ export function reportPage(report: ScenarioReport): string {
     ...[idleFaultsText(steps), gossip && gossipText(gossip)].flatMap((text) =>
       text ? text.split("\n").map(facts) : [],
     ),
+    ...filesSection(report, folder),
     ...messagesSection(report),
     timelineSvg(report),
     ...(moment === undefined
@@ -50,11 +57,31 @@ export function reportPage(report: ScenarioReport): string {
     element("ol", {}, checks.join("")),
     ...recoverySection(report),
     ...activitySection(report),
+    ...firstMessagesSection(report, folder),
     element("h2", {}, "Steps"),
     section(plural(steps.length, "step"), steps.map(stepLine).join("\n")),
     element("h2", {}, "Logs"),
+    facts("These are the last 64 KiB of each log."),
     ...logs.map((log, node) => section(`node ${node}`, log)),
   ];
+  return page(title, body);
+}
+
+export function messagesPage({ title, messages, faults }: ScenarioReport): string {
+  const first = messages?.first ?? [];
+  const shown =
+    first.length < testnetLimits.diagramMessagesMax
+      ? `The run had ${plural(first.length, "message")}.`
+      : `Only the first ${first.length} messages are drawn; messages.jsonl has the later ones too.`;
+  const pictures = Map.groupBy(first, (_, at) => Math.floor(at / messagesPerPicture));
+  return page(`Messages of ${title}`, [
+    element("h1", {}, escapeXml(`Messages of ${title}`)),
+    facts(`${shown} Time runs downwards. Hover over a message to read it.`),
+    ...Array.from(pictures.values(), (part) => messagesSvg(part, faults)),
+  ]);
+}
+
+function page(title: string, body: readonly string[]): string {
   const head = `<meta charset="utf-8"><title>${escapeXml(title)}</title><style>${style}</style>`;
   return `<!doctype html>\n<html lang="en"><head>${head}</head><body>\n${body.join("\n")}\n</body></html>\n`;
 }
@@ -75,14 +102,47 @@ function banner(kind: string, headline: string, details: string): string {
   );
 }
 
-function messagesSection({ messages = [], faults }: ScenarioReport): string[] {
-  if (messages.length === 0) return [];
+function link(path: string, folder: string): string {
+  const href = relative(folder, path).split(sep).map(encodeURIComponent).join("/");
+  return element("a", { href }, escapeXml(basename(path)));
+}
+
+function filesSection({ files, isAbridged }: ScenarioReport, folder: string): string[] {
+  if (files === undefined) return [];
+  const paths = [files.diagram, files.journal, files.history, ...files.logs];
+  const links = paths.filter((path) => path !== null).map((path) => link(path, folder));
+  return [
+    element("p", { class: "facts" }, `Files of this run: ${links.join(", ")}`),
+    ...files.cuts.map(facts),
+    isAbridged ? facts("The run was interrupted, so its operations are only in the history.") : "",
+  ];
+}
+
+function firstMessagesSection(
+  { messages, faults, files }: ScenarioReport,
+  folder: string,
+): string[] {
+  if (messages === undefined || messages.aroundFailure.length > 0) return [];
+  const shown = messages.first
+    .filter(({ from, to }) => ![from, to].includes(clientName("setup")))
+    .slice(0, messagesPerPicture);
+  if (shown.length === 0) return [];
+  const more = files?.diagram ? ` The longer diagram is in ${link(files.diagram, folder)}.` : "";
+  return [
+    element("h2", {}, "First messages"),
+    element("p", { class: "facts" }, `Hover over a message to read it.${more}`),
+    messagesSvg(shown, faults),
+  ];
+}
+
+function messagesSection({ messages, faults }: ScenarioReport): string[] {
+  if (messages === undefined || messages.aroundFailure.length === 0) return [];
   return [
     element("h2", {}, "Messages around the failure"),
     facts(
       "The first messages after each operation that is named above, or else the last of the run. Hover over one to read it.",
     ),
-    messagesSvg(messages, faults),
+    messagesSvg(messages.aroundFailure, faults),
     element("h2", {}, "Timeline"),
   ];
 }

@@ -17,7 +17,12 @@ import type { Evidence } from "./evidence.ts";
 import { operationSpans } from "./operations.ts";
 import type { Scenario } from "./parse.ts";
 import { findFailure, Recorder, type ScenarioReport, type StepResult } from "./recorder.ts";
+import { finishes } from "./recovery-step.ts";
 import { runSteps, ScenarioContext } from "./run.ts";
+import { type KeepOptions, keepRun } from "./runs/keep-run.ts";
+
+/** After Ctrl-C, a longer history is saved, but not drawn. */
+const hurriedHistoryCharsMax = 500_000;
 
 export type ScenarioOptions = {
   /** Folder of the testnet. */
@@ -25,6 +30,8 @@ export type ScenarioOptions = {
   readonly signal: AbortSignal;
   /** Leaves the testnet running. */
   readonly keep?: boolean;
+  /** Says where the files of the run are kept, if at all. */
+  readonly keepFiles?: (report: ScenarioReport) => KeepOptions | undefined;
   readonly onUp?: (tookMs: number) => Promise<void>;
   readonly onDone?: ((result: StepResult) => Promise<void>) | undefined;
   /** A check of `eventually` does not hold yet. */
@@ -47,15 +54,24 @@ export async function runScenario(
     signal.throwIfAborted();
     throw new CoterieError("INTERNAL", `testnet up ended with ${code}`);
   }
+  let report: ScenarioReport | undefined;
+  const keepFiles = (): void => {
+    const where = report && options.keepFiles?.(report);
+    if (report === undefined || where === undefined) return;
+    const files = keepRun({ dir, isRunning: keep }, report, where, (text) => call.out.note(text));
+    report = { ...report, files };
+  };
   try {
     signal.throwIfAborted();
     if (daemon) await waitForAll(dir, signal);
     const upMs = Math.round(performance.now() - startedAt);
     await options.onUp?.(upMs);
-    return await runInTestnet(call, scenario, { ...options, upMs });
+    report = await runInTestnet(call, scenario, { ...options, upMs });
   } finally {
-    if (!keep) await down(silent(call), { dir });
+    if (keep) keepFiles();
+    else await down(silent(call), { dir, hurry: signal, onStopped: keepFiles });
   }
+  return report;
 }
 
 async function waitForAll(dir: string, signal: AbortSignal): Promise<void> {
@@ -106,6 +122,7 @@ export async function runInTestnet(
   });
   clearTimeout(timer);
   done.abort();
+  await context.evidence.checks.stop();
   await printing;
   await context.workload.stop();
   const { historySizes, ...recording } = await recorder.stop();
@@ -113,28 +130,48 @@ export async function runInTestnet(
     .filter(({ kind }) => kind === "model" || kind === "finish")
     .map(({ seen }) => seen);
   const history = hasHistory(dir) ? readHistory(dir) : null;
-  const parsed = operationsOf(context.evidence, history ?? "");
-  const sizes = [...(maelstrom ? exactSizes(history ?? "", startedAt) : []), ...historySizes];
-  const operations = operationSpans(history ?? "", sizes, problems, nodes, parsed);
-  const ofMaelstrom =
-    maelstrom &&
-    (await maelstromReport(dir, history ?? "", parsed, findFailure(results), startedAt));
+  const isLong = (history?.length ?? 0) > hurriedHistoryCharsMax;
+  const read = await operationsOf(
+    context.evidence,
+    history ?? "",
+    isLong ? interrupted : undefined,
+  );
+  const isAbridged = isLong && interrupted.aborted;
+  const text = isAbridged ? "" : (history ?? "");
+  const parsed = isAbridged ? [] : read;
+  const sizes = [...(maelstrom ? exactSizes(text, startedAt) : []), ...historySizes];
+  const operations = operationSpans(text, sizes, problems, nodes, parsed);
+  const failure = findFailure(results);
+  const finished = {
+    history: text,
+    operations: parsed,
+    failure,
+    startedAt,
+    wasPolled: !steps.some(finishes),
+  };
+  const ofMaelstrom = maelstrom && (await maelstromReport(dir, finished, interrupted));
   const logs = readRecord(dir).record.nodes.map(logEnd);
   const ok = results.every((each) => each.ok);
   const tookMs = Math.round(performance.now() - startedAt);
   const writes = countByType(context.workload.segments);
   const net: NetKind = record.netns === undefined ? "loopback" : "netns";
   const run = { title, file, ok, nodes, net, tookMs, upMs, steps: results, writes };
-  const decisive = findFailure(results) ?? results.find((each) => each.inconclusive);
+  const decisive = failure ?? results.find((each) => each.inconclusive);
   const verdict = decisive?.inconclusive && { inconclusive: decisive.seen };
-  return { ...run, ...verdict, ...ofMaelstrom, history, operations, logs, ...recording };
+  const ofClients = { history, operations, ...(isAbridged && { isAbridged }) };
+  return { ...run, ...verdict, ...ofMaelstrom, ...ofClients, logs, ...recording };
 }
 
 /** None if the history is invalid, which the checks of models report. */
-function operationsOf(evidence: Evidence, history: string): readonly Operation[] {
+async function operationsOf(
+  evidence: Evidence,
+  history: string,
+  signal: AbortSignal | undefined,
+): Promise<readonly Operation[]> {
   try {
-    return evidence.operations(history);
+    return await evidence.readOperations(signal, history);
   } catch (error) {
+    if (signal?.aborted) return [];
     if (["BAD_REQUEST", "TOO_LARGE"].includes(toCoterieError(error).code)) return [];
     throw error;
   }

@@ -8,12 +8,7 @@ import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { daemonCrashText } from "../processes/crashes.ts";
 import { nodeEnvironment } from "../processes/launch.ts";
 import { callRouter } from "../maelstrom/router-control.ts";
-import {
-  checkAvailability,
-  checkRouter,
-  checkWorkload,
-  routerCheck,
-} from "../maelstrom/verdict.ts";
+import { checkAvailability, checkRouter, routerCheck } from "../maelstrom/verdict.ts";
 import type { KeyLoad } from "../model/key-load.ts";
 import { publicSpace } from "../model/spaces.ts";
 import { Workload } from "../model/workload.ts";
@@ -28,7 +23,8 @@ import { Evidence } from "./evidence.ts";
 import { checkExpectation, type CheckResult, inconclusive } from "./expect.ts";
 import { type Scenario, scenarioCommands, type Step, type StepAction } from "./parse.ts";
 import type { StepResult } from "./recorder.ts";
-import { finishes } from "./recovery-step.ts";
+import { effectOf, finishes } from "./recovery-step.ts";
+import { skippedText, Timetable } from "./timetable.ts";
 import { runUserCheck } from "./user-check.ts";
 import { failOnWarnings } from "./warnings.ts";
 import { watchRecovery } from "./watch-recovery.ts";
@@ -49,13 +45,15 @@ export class ScenarioContext {
   readonly testnet: LiveTestnet;
   readonly workload: Workload<KeyLoad>;
   killsUnderWay = 0;
+  /** It begins with the clients, in a scenario with a time limit. */
+  timetable: Timetable | undefined;
   readonly evidence: Evidence;
 
   constructor(call: CommandContext, dir: string, scenario: Scenario) {
     this.call = call;
     this.dir = dir;
     this.scenario = scenario;
-    this.evidence = new Evidence(dir, scenario);
+    this.evidence = new Evidence(dir, scenario, (text) => call.out.noteUnlessJson(text));
     this.testnet = new LiveTestnet(dir);
     this.workload = new Workload(this.testnet, publicSpace("workload"), {
       random: seededRandom(seed),
@@ -100,8 +98,8 @@ const actionRunners: {
   exec: runExec,
   write: runWrites,
   load: startOrStopLoad,
-  wait: async ({ ms }, { signal }) => {
-    await sleep(ms, undefined, { signal });
+  wait: async ({ ms }, { context, signal }) => {
+    await sleep(context.timetable?.advance(ms) ?? ms, undefined, { signal });
     return { ok: true, seen: "" };
   },
   expect: runExpectation,
@@ -116,7 +114,7 @@ const actionRunners: {
     if (action.always) return waitUntilReady(doing);
     const { evidence } = doing.context;
     if (evidence.awaitsLastReads(action)) return waitForLastReads(action, doing);
-    const check = async (): Promise<CheckResult> => evidence.checkModel(action);
+    const check = (): Promise<CheckResult> => evidence.checkModel(action);
     return action.eventually ? runEventually(check, doing) : check();
   },
   ready: (_action, doing) => waitUntilReady(doing),
@@ -141,6 +139,10 @@ async function waitForLastReads(
 async function waitUntilReady(doing: StepContext): Promise<CheckResult> {
   const { dir, scenario, evidence } = doing.context;
   if (scenario.maelstrom !== undefined) await callRouter(dir, "waitUntilStarted");
+  if (scenario.timeLimitMs !== undefined) {
+    doing.context.timetable ??= new Timetable(scenario.timeLimitMs);
+    await callRouter(dir, "stopLoadAfter", scenario.timeLimitMs);
+  }
   // Maelstrom's time limit runs from the first request, whatever its outcome.
   if (scenario.steps.some(finishes)) return { ok: true, seen: "" };
   return runEventually(async () => evidence.checkReady(), doing);
@@ -157,7 +159,11 @@ async function finishMaelstrom(
   await runTestnetCommand({ kind: "testnet", words: ["heal", "--all"] }, doing);
   const silent = await callRouter(dir, "finish", recoveryMs);
   if (!(await checkRouter(dir)).ok) return inconclusive("the test ended early");
-  return checkWorkload(evidence.operations(), scenario.maelstrom!, { finalFrom, silent });
+  const operations = await evidence.readOperations(doing.signal);
+  return evidence.checks.run("checkWorkload", operations, scenario.maelstrom!, {
+    finalFrom,
+    silent,
+  });
 }
 
 /** Rejects, or resolves with `ok: false`, when it fails. */
@@ -173,6 +179,8 @@ async function runTestnetCommand(
   { words }: ActionOf<"testnet">,
   { context }: StepContext,
 ): Promise<CheckResult> {
+  const isLate = context.timetable?.isOver && context.evidence.firstFault !== undefined;
+  if (isLate && effectOf(words) === "fault") return { ok: true, seen: skippedText };
   const kills = words[0] === "kill" ? 1 : 0;
   context.killsUnderWay += kills;
   let printed = "";

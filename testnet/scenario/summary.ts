@@ -1,4 +1,5 @@
 /** What `testnet test` and `testnet run` print about a run. */
+import { basename } from "node:path";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { escapeBlock, plural } from "../../src/cli/format.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
@@ -9,7 +10,9 @@ import { noLossText } from "../faults/power.ts";
 import { gossipText } from "../maelstrom/figures.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { shellWords } from "./parse.ts";
-import { findFailure, type ScenarioReport, type StepResult } from "./recorder.ts";
+import { findFailure, type RunFiles, type ScenarioReport, type StepResult } from "./recorder.ts";
+import { logsFolderName } from "./runs/manifest.ts";
+import { skippedText } from "./timetable.ts";
 import { otherWarningsOf, warningsOf, warningText } from "./warnings.ts";
 
 const logsMax = 5;
@@ -22,7 +25,13 @@ export async function printText({ out }: CommandContext, text: string): Promise<
   if (!out.json) await out.printWrapped(escapeBlock(text));
 }
 
-export function operationsText({ history, operations, gossip }: ScenarioReport): string {
+export function operationsText({
+  history,
+  operations,
+  gossip,
+  isAbridged,
+}: ScenarioReport): string {
+  if (isAbridged) return "operations not counted: interrupted";
   if (operations.length > 0)
     return outcomesText(operations) + (gossip === undefined ? "" : `; ${gossipText(gossip)}`);
   try {
@@ -33,8 +42,12 @@ export function operationsText({ history, operations, gossip }: ScenarioReport):
   }
 }
 
+function wasCommandRun({ kind, ok, seen }: StepResult): boolean {
+  return kind === "testnet" && ok && seen !== skippedText;
+}
+
 export function untriedIn({ steps, nodes }: ScenarioReport): SingleFaultKind[] {
-  const commands = steps.filter(({ kind, ok }) => kind === "testnet" && ok);
+  const commands = steps.filter(wasCommandRun);
   return untriedKinds(
     commands.map(({ text }) => shellWords(text)),
     nodes,
@@ -43,9 +56,9 @@ export function untriedIn({ steps, nodes }: ScenarioReport): SingleFaultKind[] {
 
 /** Names the faults that were injected, but had no effect in any of these steps. */
 export function idleFaultsText(steps: readonly StepResult[]): string | undefined {
-  const failures = steps.filter(({ kind, ok, text }) => {
-    return kind === "testnet" && ok && isPowerFailure(shellWords(text));
-  });
+  const failures = steps
+    .filter(wasCommandRun)
+    .filter(({ text }) => isPowerFailure(shellWords(text)));
   if (failures.length === 0 || failures.some(({ seen }) => seen !== noLossText)) return undefined;
   return "faults without effect: power, which found no unflushed data; appends within a flushed block always survive it, so a short test can miss a missing fsync";
 }
@@ -69,6 +82,22 @@ export async function printWarnings(
 export function warningCountText(steps: readonly StepResult[]): string {
   const count = otherWarningsOf(steps).length;
   return count === 0 ? "" : `, with ${plural(count, "warning")}`;
+}
+
+/** `run` says whose files these are. */
+export async function printFiles(
+  call: CommandContext,
+  files: RunFiles | undefined,
+  run = "this run",
+): Promise<void> {
+  if (files === undefined) return;
+  const { dir, latest, history, journal, diagram, cuts } = files;
+  const names = [history, journal, diagram].flatMap((path) =>
+    path === null ? [] : basename(path),
+  );
+  await printText(call, `files of ${run}: ${dir}${latest === null ? "" : `, also at ${latest}`}`);
+  await printText(call, `  ${[`${logsFolderName}/`, ...names].join(", ")}`);
+  for (const cut of cuts) await printText(call, `  ${cut}`);
 }
 
 export async function printUntried(call: CommandContext, kinds: readonly string[]): Promise<void> {

@@ -55,7 +55,7 @@ export function writeReport(dir: string, report: ScenarioReport): ReportPaths {
   };
   try {
     mkdirSync(dir, { recursive: true });
-    writeFileSync(paths.html, reportPage(report));
+    writeFileSync(paths.html, reportPage(report, dir));
     writeFileSync(paths.svg, timelineSvg(report));
     writeFileSync(paths.junit, junitXml(report));
     if (report.history !== null) writeFileSync(`${name}.jsonl`, report.history);

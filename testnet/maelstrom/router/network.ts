@@ -1,7 +1,7 @@
 /** Carries messages between nodes, services and clients. A message is lost only to a fault, however late it is. */
 import { shapeOfLink } from "../../faults/faults.ts";
 import type { LinkShape, TestnetRecord } from "../../record/schema.ts";
-import { isClient, type JournalEntry, monotonicMs } from "../journal.ts";
+import { isClient, type JournalEntry, journalText, monotonicMs } from "../journal.ts";
 import type { MaelstromFlags } from "../settings.ts";
 import { excerpt, type Message } from "./message.ts";
 
@@ -79,7 +79,7 @@ export class Network {
       to,
       isLost: receiver === undefined,
       type: typeof type === "string" ? excerpt(type) : "",
-      text: excerpt(message.line),
+      text: journalText(message.line),
     });
     receiver?.receive(message, from);
   }

@@ -3,7 +3,6 @@ import { appendFileSync, openSync } from "node:fs";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
 import { humanBytes, plural } from "../../../src/cli/format.ts";
-import { limitLogFile } from "../../../src/host/log-file.ts";
 import { seededRandom } from "../../faults/random-faults.ts";
 import { testnetLimits } from "../../limits.ts";
 import type { Env } from "../../netns/namespaces.ts";
@@ -13,7 +12,7 @@ import { programExit, spawnProgram } from "../../processes/program.ts";
 import { historyPath, journalPath } from "../../record/history-file.ts";
 import type { NodeRecord } from "../../record/schema.ts";
 import { readRecord } from "../../record/testnet.ts";
-import { monotonicMs } from "../journal.ts";
+import { journalLimiter, monotonicMs } from "../journal.ts";
 import type { RouterApi, RouterProblem, RouterStatus } from "../router-control.ts";
 import { createServices } from "../services.ts";
 import type { MaelstromSettings } from "../settings.ts";
@@ -47,6 +46,7 @@ export class Router implements RouterApi {
   readonly #lag = new Lag();
   readonly #history: LineWriter;
   readonly #journal: LineWriter;
+  readonly #limitJournal: () => Promise<void>;
   readonly #started = Promise.withResolvers<null>();
   #phase: "starting" | "running" | "ended" = "starting";
   #problem: RouterProblem | null = null;
@@ -59,6 +59,7 @@ export class Router implements RouterApi {
     this.#nodes = readRecord(dir).record.nodes.map(({ index }) => nodeId(index));
     this.#history = appenderTo(historyPath(dir));
     this.#journal = appenderTo(journalPath(dir), tickMs);
+    this.#limitJournal = journalLimiter(dir);
     const random = seededRandom(settings.seed ?? 1);
     const network = new Network({
       ...settings,
@@ -110,6 +111,11 @@ export class Router implements RouterApi {
     return null;
   }
 
+  stopLoadAfter(ms: number): null {
+    setTimeout(() => void this.#load.stop(), ms);
+    return null;
+  }
+
   async stopLoad(): Promise<number> {
     await this.#load.stop();
     return this.#load.operations;
@@ -122,6 +128,7 @@ export class Router implements RouterApi {
   }
 
   status(): RouterStatus {
+    this.#journal.flush(); // The report reads it next.
     const { notes, requestsPerSecond } = this.#load;
     return {
       problem: this.#problem,
@@ -255,7 +262,9 @@ export class Router implements RouterApi {
   }
 
   #tick(): void {
-    limitLogFile(journalPath(this.#dir));
+    this.#limitJournal().catch((error: Error) =>
+      this.halt("inconclusive", `the router failed: ${error.message}`),
+    );
     const programs = [...this.#programs.values()];
     const backlog = programs.reduce(
       (sum, each) => sum + each.bufferedBytes,

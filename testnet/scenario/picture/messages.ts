@@ -1,5 +1,5 @@
 /** A Lamport diagram: a column for each participant, and a row for each send and delivery, in the order of their times. */
-import { isClient, type JournalEntry } from "../../maelstrom/journal.ts";
+import { clientName, isClient, type JournalEntry } from "../../maelstrom/journal.ts";
 import type { FaultSpan } from "../recorder.ts";
 import {
   element,
@@ -8,6 +8,7 @@ import {
   leftPx,
   smallPx,
   text,
+  textWidth,
   title,
   truncateToWidth,
   widthPx,
@@ -21,15 +22,19 @@ const colours = { client: "#0969da", server: ink, lost: "#cf222e" } as const;
 
 type Point = { readonly x: number; readonly y: number };
 
+function participantsOf(messages: readonly JournalEntry[]): string[] {
+  return [...new Set(messages.flatMap(({ from, to }) => [from, to]))].toSorted(
+    (a, b) =>
+      Number(isClient(b)) - Number(isClient(a)) || a.localeCompare(b, "en", { numeric: true }),
+  );
+}
+
 /** The times of messages and faults are on the same clock. */
 export function messagesSvg(
   messages: readonly JournalEntry[],
   faults: readonly FaultSpan[],
 ): string {
-  const names = [...new Set(messages.flatMap(({ from, to }) => [from, to]))].toSorted(
-    (a, b) =>
-      Number(isClient(b)) - Number(isClient(a)) || a.localeCompare(b, "en", { numeric: true }),
-  );
+  const names = participantsOf(messages);
   const times = [...new Set(messages.flatMap(({ sentMs, endMs }) => [sentMs, endMs]))].toSorted(
     (a, b) => a - b,
   );
@@ -45,7 +50,7 @@ export function messagesSvg(
   });
   const columns = names.map(
     (name) =>
-      text(truncateToWidth(name, 12, columnPx), {
+      text(heading(name, columnPx), {
         x: x(name),
         y: 16,
         "font-size": 12,
@@ -65,6 +70,12 @@ export function messagesSvg(
     class: "messages",
   };
   return element("svg", attributes, ...bands, ...columns, ...arrows);
+}
+
+/** In a narrow column, `process 12` becomes `p12`, since truncation would drop its number. */
+function heading(name: string, columnPx: number): string {
+  const fitting = textWidth(name, 12) > columnPx ? name.replace(clientName(""), "p") : name;
+  return truncateToWidth(fitting, 12, columnPx);
 }
 
 function band(label: string, firstPx: number, rows: number, labelRow: number): string {

@@ -1,0 +1,23 @@
+/** The thread of `CheckThread`. */
+import { parentPort } from "node:worker_threads";
+import { toCoterieError } from "../../src/core/errors.ts";
+import type { WorkerAnswer } from "../../src/host/process/worker-thread.ts";
+import { checkHistory, checkOperations } from "../checkers/check.ts";
+import { checkWorkload } from "../maelstrom/verdict.ts";
+
+const checks = { checkHistory, checkOperations, checkWorkload };
+export type Checks = typeof checks;
+
+type CheckRequest = { readonly name: keyof Checks; readonly args: readonly unknown[] };
+
+function answer({ name, args }: CheckRequest): WorkerAnswer {
+  try {
+    return { value: Reflect.apply(checks[name], undefined, args) };
+  } catch (error) {
+    const { code, message, hint } = toCoterieError(error);
+    return { error: { code, message, ...(hint !== undefined && { hint }) } };
+  }
+}
+
+// eslint-disable-next-line unicorn/require-post-message-target-origin -- a thread's port has none
+parentPort?.on("message", (request: CheckRequest) => parentPort?.postMessage(answer(request)));
