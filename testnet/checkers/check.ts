@@ -11,6 +11,7 @@ import {
   withIndependentKey,
 } from "./history.ts";
 import { countOperations, type OperationCounts, whyInconclusive } from "./inconclusive.ts";
+import { commitWarnings } from "./kafka-commits.ts";
 import { checkKafka, whyKafkaInconclusive } from "./kafka.ts";
 import { checkLeader } from "./leader.ts";
 import { checkLog } from "./log.ts";
@@ -22,6 +23,7 @@ import { checkRequests, type WriteName } from "./transactions/accesses.ts";
 import {
   checkTransactions,
   transactionsNote,
+  transactionWarnings,
   whyTransactionsProveNothing,
 } from "./transactions/check.ts";
 import { type ConsistencyModel, strongestOf } from "./transactions/consistency-models.ts";
@@ -44,6 +46,7 @@ type Model = {
 function transactionModel(write: WriteName): Model {
   return {
     check: (operations, consistency) => checkTransactions(operations, write, consistency),
+    warnings: (operations) => transactionWarnings(operations, write),
     empty: "null",
     operations: { txn: "list" },
     write,
@@ -68,6 +71,7 @@ const models = {
   "unique-ids": { check: checkUniqueIds, empty: "null", operations: { generate: "anything" } },
   kafka: {
     check: checkKafka,
+    warnings: commitWarnings,
     empty: "null",
     operations: { send: "anything", poll: "anything", assign: "anything", crash: "anything" },
   },
@@ -147,7 +151,7 @@ export function checkOperations(
   const write = transactionWriteOf(name);
   const caveat = hasProblems
     ? ordering.doubt
-    : write && transactionsNote(considered, write, strongestOf(consistencyModels));
+    : write && transactionsNote(write, strongestOf(consistencyModels));
   const note = [ordering.note, caveat].filter((part) => part !== undefined).join("; ");
   return {
     operations: operations.length,

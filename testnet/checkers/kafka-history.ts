@@ -4,11 +4,20 @@ import { historyError, isPair, type Operation } from "./history.ts";
 /** `message` is JSON. */
 export type Entry = { readonly offset: bigint; readonly message: string };
 
+export type Offsets = Map<string, bigint>;
+
+/** The offsets that a node listed as committed, and the highest that any client had asked to commit by then. */
+type Listing = { readonly committed: Offsets; readonly requested: Offsets };
+
 /** Only an operation that succeeded has an `offset`, or anything in `entries`. */
 export type Step = { readonly operation: Operation } & (
   | { readonly f: "send"; readonly key: string; readonly message: string; readonly offset?: bigint }
   | { readonly f: "poll"; readonly entries: ReadonlyMap<string, readonly Entry[]> }
-  | { readonly f: "assign"; readonly keys: ReadonlySet<string> }
+  | {
+      readonly f: "assign";
+      readonly keys: ReadonlySet<string>;
+      readonly listing: Listing | undefined;
+    }
   | { readonly f: "crash" }
 );
 
@@ -21,7 +30,12 @@ export function stepOf(operation: Operation): Step {
   if (f === "assign") {
     const keys = input ?? [];
     if (!Array.isArray(keys)) return refuse(startedAt, "a list of keys");
-    return { operation, f, keys: new Set(keys.map(keyOf)) };
+    return {
+      operation,
+      f,
+      keys: new Set(keys.map(keyOf)),
+      listing: outcome === "ok" ? listingOf(output) : undefined,
+    };
   }
   if (f === "poll") {
     const entries = entriesOf(outcome === "ok" ? argumentsOf(f, output)[0] : {});
@@ -51,13 +65,33 @@ export function entriesOf(value: unknown): Map<string, Entry[]> | undefined {
   return result;
 }
 
+/** Jepsen's histories have no listings. */
+function listingOf(value: unknown): Listing | undefined {
+  if (!isObject(value)) return undefined;
+  const committed = offsetsOf(value.committed);
+  const requested = offsetsOf(value.requested);
+  return committed && requested && { committed, requested };
+}
+
+/** Returns undefined unless the value maps keys to integers. */
+export function offsetsOf(value: unknown): Offsets | undefined {
+  if (!isObject(value)) return undefined;
+  const offsets: Offsets = new Map();
+  for (const [key, given] of Object.entries(value)) {
+    const offset = offsetOf(given);
+    if (offset === undefined) return undefined;
+    offsets.set(key, offset);
+  }
+  return offsets;
+}
+
 /** Accepts an integer of any size from `parseLine`. */
 export function offsetOf(value: unknown): bigint | undefined {
   const json = JSON.stringify(value ?? null);
   return /^-?\d+$/.test(json) ? BigInt(json) : undefined;
 }
 
-export function isObject(value: unknown): value is Record<string, unknown> {
+function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 

@@ -3,11 +3,13 @@
  * anomaly, if it has one.
  *
  * Offsets may be sparse, so only an offset that some operation reported can be skipped. Polls may be stale, and the sends of different
- * clients need not be in real-time order. Committed offsets are not checked.
+ * clients need not be in real-time order.
  */
 import { escapeText } from "../../src/cli/format.ts";
 import { type Citation, cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts";
+import type { FinalOperations } from "./final-operations.ts";
 import { abridge, historyError, type Operation } from "./history.ts";
+import { checkCommits } from "./kafka-commits.ts";
 import { type Entry, type Step, stepOf } from "./kafka-history.ts";
 
 /** A send or a poll reported this message at this offset. */
@@ -33,7 +35,8 @@ export function checkKafka(operations: readonly Operation[]): string | undefined
     firstProblem(logs.values(), (log) => checkOffsets(log) ?? checkSources(log)) ??
     firstProblem(logs.values(), checkLost) ??
     firstProblem(clients, (client) => checkClient(client, logs)) ??
-    firstProblem(logs.values(), (log) => checkUnseen(log, finalPolls.get(log.key)))
+    firstProblem(logs.values(), (log) => checkUnseen(log, finalPolls.get(log.key))) ??
+    checkCommits(steps)
   );
 }
 
@@ -45,6 +48,39 @@ export function whyKafkaInconclusive(operations: readonly Operation[]): string |
   return hasMessages
     ? null
     : "no poll returned a message, so nothing shows that the sends were kept";
+}
+
+/** Finds an acknowledged message that the final polls of a node have passed over, or stopped short of. */
+export function findMissingMessage(
+  load: readonly Operation[],
+  nodes: FinalOperations,
+): string | undefined {
+  const logs = logsOf(load.map(stepOf));
+  return firstProblem(nodes, ([node, operations]) => {
+    const polls = operations.map(stepOf).filter((step) => step.f === "poll");
+    const last = polls.findLast(({ operation }) => operation.outcome === "ok");
+    if (last === undefined)
+      return (
+        polls[0] &&
+        contradictionText(`no poll succeeded on ${node} after recovery`, cite(polls[0].operation))
+      );
+    // A node that was still returning messages at the last poll may have more.
+    const isDrained = last.entries.values().every(({ length }) => length === 0);
+    const copies = logsOf(polls);
+    return firstProblem(logs.values(), (log) => {
+      const copy = copies.get(log.key);
+      const missing = log.sightings.find(({ message }) => copy?.places.has(message) !== true);
+      const later = missing && copy?.sightings.find(({ offset }) => offset > missing.offset);
+      if (missing === undefined || (later === undefined && !isDrained)) return undefined;
+      const headline = `${node} did not return message ${abridge(missing.message)} after recovery, although the polls started from offset 0`;
+      return problem(
+        log,
+        headline,
+        citeOffset(missing),
+        cite((later ?? last).operation, "lacks it"),
+      );
+    });
+  });
 }
 
 function logsOf(steps: readonly Step[]): Map<string, Log> {

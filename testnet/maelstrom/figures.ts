@@ -1,6 +1,6 @@
 /** What authors of gossip protocols tune, by Maelstrom's definitions. */
 import { isOpen, nodeOf } from "../checkers/clients.ts";
-import type { Operation } from "../checkers/history.ts";
+import { hasMicroOperation, type Operation } from "../checkers/history.ts";
 import type { RouterStatus } from "./router-control.ts";
 
 export type GossipFigures = Omit<RouterStatus, "problem" | "warnings"> & {
@@ -15,9 +15,15 @@ export type GossipFigures = Omit<RouterStatus, "problem" | "warnings"> & {
   readonly spreadMs: Readonly<Record<"min" | "median" | "p95" | "p99" | "max", number>> | null;
 };
 
-/** An operation that is still open does not count. */
+/** An operation that is still open does not count, nor do the many final reads of transactions, unless they fail. */
 export function availabilityOf(operations: readonly Operation[]): number {
-  const ended = operations.filter((each) => !isOpen(each));
+  const lastWriteAt = operations.findLastIndex(
+    ({ name, input }) => name === "txn" && hasMicroOperation(input, ["w", "append"]),
+  );
+  const loadEnd = lastWriteAt < 0 ? Infinity : lastWriteAt;
+  const ended = operations.filter(
+    (each, at) => !isOpen(each) && (at <= loadEnd || each.outcome !== "ok"),
+  );
   return ended.filter(({ outcome }) => outcome === "ok").length / Math.max(1, ended.length);
 }
 

@@ -6,6 +6,7 @@ import { cite, contradictionText } from "../checkers/contradiction.ts";
 import { checkEventualCounter, checkEventualSet, type Findings } from "../checkers/eventual.ts";
 import type { Operation } from "../checkers/history.ts";
 import { outcomesText } from "../checkers/inconclusive.ts";
+import { recoveryWarnings } from "../checkers/recovery.ts";
 import { refusalWarnings } from "../checkers/refusals.ts";
 import type { RepeatedCheck } from "../scenario/always.ts";
 import { type CheckResult, inconclusive } from "../scenario/expect.ts";
@@ -84,7 +85,7 @@ export function checkWorkload(
 function findingsOf(model: ModelName, all: readonly Operation[], finalFrom: number): Findings {
   if (model === "set") return checkEventualSet(all, finalFrom);
   if (model === "counter") return checkEventualCounter(all, finalFrom);
-  if (model !== "register") return { warnings: [] };
+  if (model !== "register") return { warnings: recoveryWarnings(all, model, finalFrom) };
   const warnings = refusalWarnings(all);
   const final = all.slice(finalFrom);
   // Followers may refuse reads, so one node that answers is enough.

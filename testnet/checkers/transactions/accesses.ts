@@ -28,6 +28,8 @@ export type KeyHistory = {
   readonly reads: Read[];
   /** The writes by their value, including those of failed transactions. */
   readonly writes: Map<string, Write>;
+  /** The values that requests asked to write, whatever the replies say. */
+  readonly requested: Set<string>;
 };
 
 export const isRead = (access: Read | Write): access is Read => "items" in access;
@@ -93,11 +95,17 @@ export function keyHistories(operations: readonly Operation[], write: WriteName)
           accesses: new Map(),
           reads: [],
           writes: new Map(),
+          requested: new Set(),
         });
       const history = keys.get(id)!;
       if (!history.accesses.has(by)) history.accesses.set(by, []);
       if (f === "r") addRead(history, readOf(by, value, write));
       else addWrite(history, { by, value: textOf(value) });
+    }
+  }
+  for (const { input, key: group } of operations) {
+    for (const [f, key, value] of isTransaction(input, write) ? input : []) {
+      if (f === write) keys.get(textOf([group, key]))?.requested.add(textOf(value));
     }
   }
   return [...keys.values()];
@@ -126,6 +134,23 @@ function addWrite({ accesses, writes }: KeyHistory, write: Write): void {
 /** Returns the write that produced the state which the read saw. */
 export function sourceOf({ writes }: KeyHistory, { items }: Read): Write | undefined {
   return items.length === 0 ? undefined : writes.get(items.at(-1)!);
+}
+
+/** What programs return for a missing register instead of null. A consistency model allows any initial value. */
+const placeholders = new Set(["0", "-1", '""']);
+
+export function sawInitialState(
+  { writes, requested }: KeyHistory,
+  { items, value }: Read,
+): boolean {
+  return (
+    items.length === 0 || (placeholders.has(value) && !writes.has(value) && !requested.has(value))
+  );
+}
+
+/** Returns the last write of each transaction that may have committed. */
+export function installedWrites({ writes }: KeyHistory): Write[] {
+  return [...writes.values()].filter(({ by, next }) => by.outcome !== "fail" && next === undefined);
 }
 
 /** Returns the reads that precede all other accesses of their transaction to the key. */

@@ -1,12 +1,12 @@
 /**
- * Checks transactions on registers or lists by the method of Elle (https://github.com/jepsen-io/elle), with Maelstrom's options.
+ * Checks transactions on registers or lists by the method of Elle (https://github.com/jepsen-io/elle).
  *
  * Each value is written only once per key, so a read identifies its writer. That yields dependencies between transactions, and each
  * consistency model forbids certain cycles of them. An anomaly is always real, but one that the reads do not reveal is missed.
  */
 import { escapeText } from "../../../src/cli/format.ts";
 import { cite, contradictionText } from "../contradiction.ts";
-import { type Operation, operationText } from "../history.ts";
+import { abridge, type Operation } from "../history.ts";
 import {
   isTransaction,
   keyHistories,
@@ -19,6 +19,7 @@ import { type ConsistencyModel, impliedBy } from "./consistency-models.ts";
 import { findCycle } from "./cycles.ts";
 import { type Dependency, listDependencies, registerDependencies } from "./dependencies.ts";
 import { type Anomaly, anomaly, type Finder, finders } from "./key-anomalies.ts";
+import { realTimeDependencies } from "./real-time.ts";
 
 /** Explains an anomaly of the weakest model that is violated, or returns undefined. */
 export function checkTransactions(
@@ -44,7 +45,54 @@ export function checkTransactions(
     const cycle = findCycle(operations, dependencies, model);
     if (cycle !== undefined) return anomalyText(cycle, model, wanted);
   }
-  return undefined;
+  if (write !== "w" || wanted !== "strict-serializable") return undefined;
+  return checkRegisterOrder(operations, keys, dependencies ?? []);
+}
+
+/** A stale read implies several cycles. The clearest has it miss a write that began after the old value was in place. */
+function checkRegisterOrder(
+  operations: readonly Operation[],
+  keys: readonly KeyHistory[],
+  known: readonly Dependency[],
+): string | undefined {
+  const model = "strict-serializable";
+  const timed = keys.flatMap((key) => [...realTimeDependencies(key)]);
+  const cycle = findCycle(operations, [...known, ...timed], model);
+  if (cycle === undefined) return undefined;
+  const misses = timed
+    .filter(({ kind }) => kind === "rw")
+    .map((miss) => ({
+      ...miss,
+      to: miss.to.filter((write) => miss.witnesses!(write)[0].endedAt < write.by.startedAt),
+    }));
+  return anomalyText(findCycle(operations, [...known, ...misses], model) ?? cycle, model);
+}
+
+/** Returns one example of each oddity in a history that fits its model. */
+export function transactionWarnings(operations: readonly Operation[], write: WriteName): string[] {
+  const keys = keyHistories(operations, write);
+  const searches = finders[write].unintended!.map((find) => anomaliesIn(keys, write, [find]));
+  return [alteredSteps(operations, write), ...searches].flatMap(([found]) =>
+    found ? [explain(found)] : [],
+  );
+}
+
+function* alteredSteps(operations: readonly Operation[], write: WriteName): Generator<Anomaly> {
+  const asRequest = (steps: unknown): string =>
+    JSON.stringify(
+      isTransaction(steps, write)
+        ? steps.map(([f, key, value]) => [f, key, f === "r" ? null : value])
+        : [],
+    );
+  for (const operation of operations) {
+    const request = asRequest(operation.input);
+    if (operation.outcome !== "ok" || asRequest(operation.output) === request) continue;
+    yield anomaly(
+      "a reply that does not repeat the steps of its request",
+      `T1 asked for ${abridge(request)}`,
+      operation,
+    );
+  }
 }
 
 function* anomaliesIn(
@@ -55,14 +103,14 @@ function* anomaliesIn(
   for (const find of wanted) for (const key of keys) yield* find(key, write);
 }
 
-function anomalyText(
-  { name, reasons, transactions }: Anomaly,
-  violated: ConsistencyModel,
-  wanted = violated,
-): string {
-  const headline = `${name} violates ${violated}${wanted === violated ? "" : `, and so ${wanted}`}`;
+function anomalyText(found: Anomaly, violated: ConsistencyModel, wanted = violated): string {
+  const headline = `${found.name} violates ${violated}${wanted === violated ? "" : `, and so ${wanted}`}`;
+  return explain({ ...found, name: headline });
+}
+
+export function explain({ name, reasons, transactions }: Anomaly): string {
   return contradictionText(
-    [headline, ...reasons.map(escapeText)].join("\n  "),
+    [name, ...reasons.map(escapeText)].join("\n  "),
     ...transactions.map((operation, at) => cite(operation, `T${at + 1}`)),
   );
 }
@@ -79,22 +127,15 @@ export function whyTransactionsProveNothing(
 }
 
 /** Says what a verdict without anomalies does not prove. */
-export function transactionsNote(
-  operations: readonly Operation[],
-  write: WriteName,
-  model: ConsistencyModel,
-): string {
+export function transactionsNote(write: WriteName, model: ConsistencyModel): string {
   const parts = [`checked for ${model}`];
   if (!impliedBy(model).includes("snapshot-isolation"))
     parts.push("this model allows stale reads and lost updates");
-  if (write === "w")
+  if (write === "w") {
+    const writes = model === "strict-serializable" ? "concurrent writes" : "writes";
     parts.push(
-      "two writes to a register have a known order only if the second transaction read the first one's value, so anomalies can go unnoticed",
+      `reads do not always reveal the order of ${writes} to a register, so anomalies can go unnoticed`,
     );
-  const [odd] = anomaliesIn(keyHistories(operations, write), write, finders[write].tolerated);
-  if (odd !== undefined)
-    parts.push(
-      `as in Maelstrom, ${odd.name} was tolerated: ${operationText(odd.transactions[0]!)}`,
-    );
+  }
   return parts.join("; ");
 }

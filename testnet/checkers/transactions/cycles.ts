@@ -30,10 +30,26 @@ export function findCycle(
   const cycle = shortestCycle(graph.edges);
   if (cycle === undefined) return undefined;
   const shown = cycle.slice(0, shownStepsMax);
-  const reasons = shown.map((_, at) => stepText(cycle, at));
-  if (shown.length < cycle.length)
-    reasons.push(`and so on until T${cycle.length}, which precedes T1`);
-  return { name: cycleName(cycle), reasons, transactions: shown.map(({ from }) => from) };
+  const witnesses = shown.map((_, at) => witnessesOf(cycle, at));
+  const members = cycle.map(({ from }) => from);
+  // The numbers after those shown belong to the rest of a long cycle, so its witnesses get none.
+  const isWhole = shown.length === cycle.length;
+  const transactions = isWhole
+    ? [...new Set([...members, ...witnesses.flat()])]
+    : members.slice(0, shown.length);
+  const reasons = witnesses.map((pair, at) => {
+    if (pair.length === 0 || !isWhole) return stepText(cycle, at);
+    const [ended, began] = pair.map((each) => `T${transactions.indexOf(each) + 1}`);
+    return `${stepText(cycle, at)} (${ended} had the old value, and ended before ${began} began)`;
+  });
+  if (!isWhole) reasons.push(`and so on until T${cycle.length}, which precedes T1`);
+  return { name: cycleName(cycle), reasons, transactions };
+}
+
+function witnessesOf(cycle: readonly Step[], at: number): readonly Operation[] {
+  const { dependency } = cycle[at]!;
+  const next = cycle[(at + 1) % cycle.length]!.from;
+  return dependency?.witnesses?.(dependency.to.find(({ by }) => by === next)!) ?? [];
 }
 
 class PrecedenceGraph {
@@ -96,7 +112,7 @@ function cycleName(cycle: readonly Step[]): string {
   const kinds = cycle.map(({ dependency }) => dependency?.kind ?? "time");
   const misses = kinds.filter((kind) => kind === "rw").length;
   const named = (words: string, term: string): string =>
-    kinds.includes("time")
+    cycle.some(({ dependency }) => dependency === undefined || dependency.witnesses !== undefined)
       ? `an order that contradicts real time (${term}-realtime)`
       : `${words} (${term})`;
   if (misses === 0 && kinds.includes("wr")) return named("a circular flow of information", "G1c");

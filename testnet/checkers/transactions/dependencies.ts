@@ -1,11 +1,12 @@
 /** Infers from the reads and writes of a key which transactions must precede which. */
-import { abridge } from "../history.ts";
+import { abridge, type Operation } from "../history.ts";
 import {
-  firstReads,
+  installedWrites,
   type KeyHistory,
   lastWriteBy,
   longestRead,
   type Read,
+  sawInitialState,
   sourceOf,
   type Write,
 } from "./accesses.ts";
@@ -19,22 +20,29 @@ export type Dependency = {
   readonly key: KeyHistory;
   readonly from: readonly (Read | Write)[];
   readonly to: readonly (Read | Write)[];
+  /** If real time orders two values of a register: a transaction with the old value that ended before one with the new value began. */
+  readonly witnesses?: (later: Read | Write) => readonly [ended: Operation, began: Operation];
 };
 
 /**
- * A register forgets its past, so only two orders are known: null comes first, and a write follows the value that its transaction read.
- * As in Maelstrom, only successful transactions count.
+ * A register forgets its past, so only two orders hold in every model: null comes first, and a write follows the values that its
+ * transaction has read. A transaction with an unknown outcome precedes another only if it was seen, which shows that it took effect.
  */
 export function* registerDependencies(key: KeyHistory): Generator<Dependency> {
-  const isInstalled = ({ by, next }: Write): boolean => by.outcome === "ok" && next === undefined;
-  for (const [value, reads] of Map.groupBy(firstReads(key), (read) => read.value)) {
+  const foreign = key.reads.filter((read) => sourceOf(key, read)?.by !== read.by);
+  for (const reads of Map.groupBy(foreign, (read) => read.value).values()) {
     const source = sourceOf(key, reads[0]!);
-    const successors =
-      value === "null"
-        ? [...key.writes.values()].filter(isInstalled)
-        : reads.flatMap(({ by }) => lastWriteBy(key, by) ?? []).filter((write) => write !== source);
-    yield* around(key, source && isInstalled(source) ? [source] : [], reads, successors);
+    const successors = sawInitialState(key, reads[0]!)
+      ? installedWrites(key)
+      : reads.flatMap((read) => lastWriteAfter(key, read) ?? []);
+    yield* around(key, source && source.by.outcome !== "fail" ? [source] : [], reads, successors);
   }
+}
+
+function lastWriteAfter(key: KeyHistory, read: Read): Write | undefined {
+  const own = key.accesses.get(read.by)!;
+  const write = lastWriteBy(key, read.by);
+  return write && own.indexOf(write) > own.indexOf(read) ? write : undefined;
 }
 
 /** The longest read of a list shows the order of its appends, and the appends that it lacks came later. */

@@ -8,6 +8,7 @@ import {
   lastWriteBy,
   longestRead,
   type Read,
+  sawInitialState,
   sourceOf,
   type WriteName,
 } from "./accesses.ts";
@@ -22,22 +23,28 @@ export type Anomaly = {
 
 export type Finder = (key: KeyHistory, write: WriteName) => Iterable<Anomaly>;
 
-/** The anomalies under the weakest model that forbids them in Elle. Elle never looks for the `tolerated` ones. */
+/** The anomalies under the weakest model that forbids them. The `unintended` ones earn a warning where the model permits them. */
 export const finders: Record<
   WriteName,
-  Partial<Record<ConsistencyModel | "tolerated", Finder[]>>
+  Partial<Record<ConsistencyModel | "unintended", Finder[]>>
 > = {
   w: {
-    "read-uncommitted": [alteredWrites],
-    "read-committed": [abortedReads, intermediateReads],
+    "read-uncommitted": [alteredWrites, inventedValues],
+    "read-committed": [abortedReads, intermediateReads, futureReads],
     "snapshot-isolation": [inconsistentReads, lostUpdates],
-    tolerated: [garbageReads, futureReads],
+    unintended: [placeholderReads, futureReads, displacedWrites],
   },
   append: {
     "read-uncommitted": [alteredWrites, garbageReads, duplicateElements],
-    "read-committed": [abortedReads, intermediateReads, futureReads, incompatibleOrders],
+    "read-committed": [
+      abortedReads,
+      intermediateReads,
+      futureReads,
+      incompatibleOrders,
+      misplacedAppends,
+    ],
     "snapshot-isolation": [inconsistentReads, lostUpdates],
-    tolerated: [misplacedAppends],
+    unintended: [futureReads, misplacedAppends, displacedWrites],
   },
 };
 
@@ -65,6 +72,38 @@ function* garbageReads(key: KeyHistory): Generator<Anomaly> {
     if (item === undefined) continue;
     const reason = `${saw(key, read)}, but no transaction reports writing ${abridge(item)} there`;
     yield anomaly("a read of a value that nobody wrote", reason, read.by);
+  }
+}
+
+function inventedValues(key: KeyHistory): Iterable<Anomaly> {
+  const reads = key.reads.filter(
+    (read) => !sawInitialState(key, read) && !key.requested.has(read.value),
+  );
+  return garbageReads({ ...key, reads });
+}
+
+function* placeholderReads(key: KeyHistory): Generator<Anomaly> {
+  for (const read of key.reads) {
+    if (read.items.length === 0 || !sawInitialState(key, read)) continue;
+    const reason = `${saw(key, read)}, but a missing key should read as null`;
+    yield anomaly("a read of a value that nobody wrote", reason, read.by);
+  }
+}
+
+/** The history cannot tell whether another transaction overwrote the value, or the read ignored a buffered write. */
+function* displacedWrites(key: KeyHistory): Generator<Anomaly> {
+  for (const read of key.reads) {
+    const own = key.accesses.get(read.by)!;
+    const written = own.slice(0, own.indexOf(read)).findLast(isWrite);
+    if (written === undefined || read.items.at(-1) === written.value) continue;
+    const reason = `${saw(key, read)} after writing ${abridge(written.value)} there`;
+    const other = sourceOf(key, read)?.by ?? read.by;
+    if (other === read.by) {
+      yield anomaly("a read that misses the transaction's own write", reason, read.by);
+      continue;
+    }
+    const name = "a dirty write, or a read that misses the transaction's own write";
+    yield anomaly(name, `${reason}, so T2's write took its place before T1 ended`, read.by, other);
   }
 }
 

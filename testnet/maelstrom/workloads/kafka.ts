@@ -1,12 +1,11 @@
 /** The clients of Maelstrom's `kafka` workload. Each sends to any log, and polls the logs that it was last assigned. */
 import { parseLine } from "../../checkers/history-line.ts";
-import { entriesOf, isObject, offsetOf } from "../../checkers/kafka-history.ts";
+import { entriesOf, offsetOf, type Offsets, offsetsOf } from "../../checkers/kafka-history.ts";
 import { microOperations } from "./transactions.ts";
 import { type Action, type Ask, type Body, MalformedReply, type Scripts } from "./workload.ts";
 
-type Offsets = Map<string, bigint>;
-/** The highest offsets that any client has been told of, and that any has polled. */
-type Progress = { readonly known: Offsets; readonly polled: Offsets };
+/** The highest offsets that any client has been told of, has polled, and has asked to commit. */
+type Progress = { readonly known: Offsets; readonly polled: Offsets; readonly requested: Offsets };
 
 const assignChance = 1 / 64;
 /** This share of the assignments adds every key with messages that nobody has polled. */
@@ -15,11 +14,13 @@ const catchUpChance = 1 / 3;
 const crashChance = 1 / 2_000;
 /** Maelstrom's final phase has time for about 50 polls. Longer logs get one for each message. */
 const finalPollsMax = 50;
+/** A node that keeps its offsets in `seq-kv` may need several reads to see the newest. */
+const finalListingsMax = 20;
 
 export const kafkaScripts: Scripts = (options) => {
   const { random } = options;
   const steps = microOperations("append", options);
-  const progress: Progress = { known: new Map(), polled: new Map() };
+  const progress: Progress = { known: new Map(), polled: new Map(), requested: new Map() };
   return () => {
     const client = new KafkaClient(progress);
     return {
@@ -33,7 +34,7 @@ export const kafkaScripts: Scripts = (options) => {
         return f === "r" ? client.poll() : client.send(String(key), message);
       },
       finalReads: () =>
-        client.pollEverything(Math.max(finalPollsMax, options.maxWritesPerKey ?? 0)),
+        client.readEverything(Math.max(finalPollsMax, options.maxWritesPerKey ?? 0)),
     };
   };
 };
@@ -42,6 +43,8 @@ class KafkaClient {
   readonly #progress: Progress;
   /** The next offset to poll for each assigned key. */
   #positions: Offsets = new Map();
+  /** The reply to the latest listing of committed offsets, if it succeeded. */
+  #listed: Offsets | undefined;
 
   constructor(progress: Progress) {
     this.#progress = progress;
@@ -58,20 +61,24 @@ class KafkaClient {
     return { f: "send", value: [["send", key, msg]], perform };
   }
 
-  poll(): Action {
-    return { f: "poll", value: [["poll"]], perform: (ask) => this.#pollAndCommit(ask) };
+  poll({ commits } = { commits: true }): Action {
+    return { f: "poll", value: [["poll"]], perform: (ask) => this.#poll(ask, commits) };
   }
 
   /** Like Maelstrom's client, this asks for the committed offsets, but starts each new key at zero. */
   assign(keys: readonly string[]): Action {
     const perform = async (ask: Ask): Promise<unknown> => {
+      this.#listed = undefined;
       const { offsets } = await ask({ type: "list_committed_offsets", keys });
-      if (!isObject(offsets) || Object.values(offsets).map(offsetOf).includes(undefined)) {
+      this.#listed = offsetsOf(offsets);
+      if (this.#listed === undefined) {
         throw new MalformedReply(
           '"offsets" must map keys to integers; omit a key that has none, and use {} for no keys',
         );
       }
-      return this.#take(keys);
+      this.#take(keys);
+      const requested = [...this.#progress.requested].filter(([key]) => this.#positions.has(key));
+      return { committed: offsets, requested: bodyOf(new Map(requested)) };
     };
     return { f: "assign", value: keys, perform };
   }
@@ -80,15 +87,30 @@ class KafkaClient {
     return { f: "crash", perform: () => Promise.resolve(this.#positions.clear()) };
   }
 
-  *pollEverything(pollsMax: number): Iterable<Action> {
+  /** These polls commit nothing, since that would hide lost commits from the other clients. */
+  *readEverything(pollsMax: number): Iterable<Action> {
     const targets = [...this.#progress.known];
     if (targets.length === 0) return;
     const keys = targets.map(([key]) => key);
+    yield* this.#listEverything(keys);
     yield this.crash();
     yield { f: "assign", value: keys, perform: () => Promise.resolve(this.#take(keys)) };
     for (let polls = 0; polls < pollsMax; polls++) {
-      yield this.poll();
+      yield this.poll({ commits: false });
       if (targets.every(([key, offset]) => (this.#positions.get(key) ?? 0n) > offset)) return;
+    }
+  }
+
+  *#listEverything(keys: readonly string[]): Iterable<Action> {
+    const { requested } = this.#progress;
+    let behind = keys;
+    for (let listings = 0; listings < finalListingsMax && behind.length > 0; listings++) {
+      yield this.assign(behind);
+      const listed = this.#listed;
+      if (listed !== undefined)
+        behind = behind.filter(
+          (key) => requested.has(key) && (listed.get(key) ?? 0n) < requested.get(key)!,
+        );
     }
   }
 
@@ -97,7 +119,7 @@ class KafkaClient {
     return keys;
   }
 
-  async #pollAndCommit(ask: Ask): Promise<unknown> {
+  async #poll(ask: Ask, commits: boolean): Promise<unknown> {
     const { msgs } = await ask({ type: "poll", offsets: bodyOf(this.#positions) });
     const polled = entriesOf(msgs);
     if (polled === undefined) {
@@ -109,7 +131,10 @@ class KafkaClient {
     for (const [key, entries] of polled) {
       for (const { offset } of entries) raise(highest, key, offset);
     }
-    if (highest.size > 0) await ask({ type: "commit_offsets", offsets: bodyOf(highest) });
+    if (commits && highest.size > 0) {
+      for (const [key, offset] of highest) raise(this.#progress.requested, key, offset);
+      await ask({ type: "commit_offsets", offsets: bodyOf(highest) });
+    }
     // A failed commit keeps the messages out of the history, so advancing any earlier would look like a skip by the program.
     for (const [key, offset] of highest) {
       raise(this.#positions, key, offset + 1n);

@@ -5,6 +5,7 @@ import {
   transactionShape,
   type WriteName,
 } from "../../checkers/transactions/accesses.ts";
+import { FinalSweep } from "./final-sweep.ts";
 import { type Action, MalformedReply, type ScriptOptions, type Scripts } from "./workload.ts";
 
 export const registerScripts: Scripts = scriptsOf("w");
@@ -14,14 +15,22 @@ function scriptsOf(write: WriteName): Scripts {
   return (options) => {
     const { random, maxTxnLength = 4 } = options;
     const steps = microOperations(write, options);
+    const sweep = new FinalSweep(maxTxnLength);
     const next = (): Action => {
       const length = 1 + Math.floor(random.float() * maxTxnLength);
-      return actionOf(
-        Array.from({ length }, () => steps.next().value),
-        write,
-      );
+      const txn = Array.from({ length }, () => steps.next().value);
+      return actionOf(txn, write, () => {
+        for (const [f, key] of txn) if (f === write) sweep.add(key);
+      });
     };
-    return () => ({ next });
+    return (seat) => {
+      const node = seat === undefined ? 0 : seat.index % seat.nodes;
+      const read = (keys: readonly unknown[]): Action => {
+        const txn = keys.map((key): MicroOperation => ["r", key, null]);
+        return actionOf(txn, write, () => sweep.markRead(node, keys));
+      };
+      return { next, finalReads: () => sweep.batches(node).map(read) };
+    };
   };
 }
 
@@ -52,15 +61,17 @@ function exponentialSlot(uniform: number, count: number): number {
   return count - 1 - (fromLast % count);
 }
 
-function actionOf(txn: readonly MicroOperation[], write: WriteName): Action {
+function actionOf(txn: readonly MicroOperation[], write: WriteName, onSuccess: () => void): Action {
   return {
     f: "txn",
     value: txn,
     async perform(ask) {
-      const { txn: result } = await ask({ type: "txn", txn });
-      if (result === null) return [];
-      if (isTransaction(result, write)) return result;
-      throw new MalformedReply(`"txn" must be ${transactionShape(write)}`);
+      const reply = await ask({ type: "txn", txn });
+      const result = reply.txn === null ? [] : reply.txn;
+      if (!isTransaction(result, write))
+        throw new MalformedReply(`"txn" must be ${transactionShape(write)}`);
+      onSuccess();
+      return result;
     },
   };
 }

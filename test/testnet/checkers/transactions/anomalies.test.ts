@@ -44,6 +44,19 @@ test.each([
   [registers, "(G2-item)", "serializable", "rx wy1; ry wx1", [1, 3]],
   [registers, "(G-single-realtime)", "strict-serializable", "wx1; wy1; wz1; rx", [1, 7]],
   [registers, "(G1c-realtime)", "strict-serializable", "rx1; wx1", [1, 3]],
+  [registers, "(G-single-realtime)", "strict-serializable", "wx1; wx2; rx1", [1, 3, 5]],
+  [
+    registers,
+    "(G-single-realtime)",
+    "strict-serializable",
+    "wx1; wx2 info; rx2; rx1",
+    [1, 3, 5, 7],
+  ],
+  [registers, "(G-single)", "snapshot-isolation", "wx1 wy1 info; rx1 ry", [1, 3]],
+  [registers, "(G0)", "read-uncommitted", "wx1 rx2 wx3; wx2 rx3 wx4", [1, 3]],
+  [registers, "nobody wrote", "read-uncommitted", "wx1; rx7", [3]],
+  [registers, "own later write", "read-committed", "rx1 wx1", [1]],
+  [lists, "reorders", "read-committed", "ax1 ax2; ax3; rx[2,1,3]", [1, 5]],
   [lists, "nobody wrote", "read-uncommitted", 'ax1; rx["1"]', [3]],
   [lists, "duplicate", "read-uncommitted", "ax1; rx[1,1]", [1, 3]],
   [lists, "(G0)", "read-uncommitted", "ax1 ay1; ax2 ay2; rx[1,2] ry[2,1]", [1, 3]],
@@ -91,9 +104,7 @@ test("a very long cycle is found, and a shorter one is preferred", () => {
 
 test.each([
   [registers, "wx1; rx1", "anomalies can go unnoticed"],
-  [registers, "rx0 wx1; rx1", "nobody wrote was tolerated"],
-  [registers, "rx1 wx1; rx1", "own later write was tolerated"],
-  [lists, "ax1 ax2; ax3; rx[2,1,3]", "appends of one transaction was tolerated"],
+  [registers, "wx1 info; wx2; rx2; rx1", "anomalies can go unnoticed"],
   [lists, "ax1 info; rx; rx[]; rx[1]", "checked for strict-serializable"],
 ] as const)("%s passes %s, and notes: %s", (model, text, note) => {
   expect(checkHistory(transactions(text), model)).toMatchObject({
@@ -103,7 +114,30 @@ test.each([
   });
 });
 
-test.each(["wx1 fail", "wx1; wx2", "rx; wx1 rx1", "wx1; rx0"])("%s is inconclusive", (text) => {
+test.each([
+  [registers, "rx0 wx1; rx1", "should read as null"],
+  [registers, "rx1 wx1; rx1", "own later write"],
+  [registers, "wx1 rx2 wx3; wx2", "dirty write"],
+  [registers, "wx1 rx", "misses the transaction's own write"],
+  [lists, "ax1 rx[1,2]; ax2", "dirty write"],
+  [lists, "ax1 ax2; ax3; rx[2,1,3]", "appends of one transaction"],
+] as const)("%s permits %s as read-uncommitted, but warns: %s", (model, text, warning) => {
+  expect(
+    checkHistory(transactions(text), model, { consistencyModels: ["read-uncommitted"] }),
+  ).toMatchObject({
+    problems: [],
+    warnings: [expect.stringContaining(warning)],
+  });
+});
+
+test("a reply that omits its writes earns a warning", () => {
+  const history = `${historyOf('a invoke txn [["w","x",1]]; a ok txn []')}\n${transactions("rx1")}`;
+  expect(checkHistory(history, registers).warnings).toEqual([
+    expect.stringContaining("does not repeat"),
+  ]);
+});
+
+test.each(["wx1 fail", "wx1; wx2", "rx; wx1 rx1", "rx0; wx1"])("%s is inconclusive", (text) => {
   expect(checkHistory(transactions(text), registers).inconclusive).toMatch(/^no /);
 });
 

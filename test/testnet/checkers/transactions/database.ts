@@ -108,6 +108,20 @@ export function simulate(options: Options): Run[] {
   return runs;
 }
 
+/** Lets one read return another value of its key, and makes the outcome of one transaction unknown. */
+export function disturb(runs: readonly Run[], seed: number): void {
+  const random = seededRandom(~seed);
+  const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)]!;
+  const { reply } = pick(runs);
+  const at = pick([...reply.keys()]);
+  const [f, key] = reply[at] ?? [];
+  const states = runs
+    .flatMap((run) => run.reply)
+    .filter((step) => step[0] !== "append" && step[1] === key);
+  if (f === "r") reply[at] = [f, key!, pick(states)[2]];
+  pick(runs).outcome = "info";
+}
+
 export function historyText(runs: readonly Run[]): string {
   const lines: string[] = [];
   for (const { process, request, reply, startedAt, endedAt, outcome } of runs) {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { problemsIn, transactionWriteOf } from "../../../../testnet/checkers/check.ts";
 import { parseHistory } from "../../../../testnet/checkers/history.ts";
-import { historyText, isolations, type Run, simulate } from "./database.ts";
+import { disturb, historyText, isolations, type Run, simulate } from "./database.ts";
 import { isPossible } from "./oracle.ts";
 
 const seeds = 500;
@@ -52,5 +52,25 @@ test.each(["txn-rw-register", "txn-list-append"] as const)(
     const counts = [...Map.groupBy(agreed, String).values()].map(({ length }) => length);
     expect(counts).toHaveLength(2 * models.length);
     expect(Math.min(...counts)).toBeGreaterThan(20);
+  },
+);
+
+test.each(["txn-rw-register", "txn-list-append"] as const)(
+  "%s blames no possible history with blind writes and unknown outcomes, and misses few others",
+  (name) => {
+    const write = transactionWriteOf(name)!;
+    const caught: boolean[] = [];
+    for (let seed = 0; seed < seeds; seed++) {
+      const isolation = seed % 2 === 0 ? "serial" : isolations[seed % isolations.length]!;
+      const runs = simulate({ seed, write, isolation, count: 5, clients: 1 + (seed % 3), keys: 2 });
+      disturb(runs, seed);
+      const operations = parseHistory(historyText(runs));
+      for (const model of models) {
+        const [problem] = problemsIn(operations, name, { consistencyModels: [model] });
+        if (isPossible(runs, model)) expect(problem, `seed ${seed}, ${model}`).toBeUndefined();
+        else if (model === "strict-serializable") caught.push(problem !== undefined);
+      }
+    }
+    expect(caught.filter(Boolean).length).toBeGreaterThan(0.98 * caught.length);
   },
 );
