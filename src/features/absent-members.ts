@@ -7,7 +7,7 @@ type RetryContext = Pick<FeatureContext, "clock" | "net">;
 const patienceMs = 500;
 
 /** `ping` and `sync` ask for their own retries. */
-const routesNeedingMembers: ReadonlySet<RouteName> = new Set([
+export const routesNeedingMembers: ReadonlySet<RouteName> = new Set([
   "POST /v1/files/{what}/get",
   "GET /v1/files/{what}",
   "PUT /v1/files/{what}/pin",

@@ -50,7 +50,7 @@ export class Forwarder {
   }
 
   async #forward({ id, genesis }: Policy, route: Route, request: AnyRequest): Promise<Reply> {
-    const { clock, metrics, node } = this.#context;
+    const { clock, metrics, net, node } = this.#context;
     const sent = { ...request, params: { ...request.params, ns: `@${genesis.name}.${id}` } };
     const failures = new Map<PeerId, string>();
     for (let round = 1; ; round++) {
@@ -69,6 +69,7 @@ export class Forwarder {
         }
       }
       if (round === rounds.count) throw noHolder(this.#context, policy, [...failures.values()]);
+      if (round === 1) for (const peer of policy.holders()) net.retryPaths(peer);
       await clock.sleep(rounds.pauseMs, request.signal);
     }
   }
