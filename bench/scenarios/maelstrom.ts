@@ -1,16 +1,14 @@
 /**
- * `npm run bench -- maelstrom FOLDER`: what the tester costs in two Gossip Glomers exercises. FOLDER has the solutions `2` and `3e` of
- * github.com/teivah/gossip-glomers, built. 0.5.0 runs 3e from a scenario, at its fixed 30 requests a second instead of 100. Needs Linux.
+ * `npm run bench -- maelstrom FOLDER`: what the tester costs in two Gossip Glomers exercises, and with many clients. FOLDER has the
+ * solutions `2` and `3e` of github.com/teivah/gossip-glomers, built. Needs Linux.
  */
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { readdirSync, readFileSync, readlinkSync, realpathSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { stringify } from "smol-toml";
 import { errnoOf } from "../../src/host/files.ts";
-import { scriptOf } from "../../src/host/platform/shell.ts";
 import { buildRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";
 import type { ScenarioReport } from "../../testnet/scenario/recorder.ts";
@@ -23,7 +21,7 @@ const { values, positionals } = parseArgs({
   options: { json: { type: "boolean", default: false } },
 });
 const solution = (exercise: string): string => realpathSync(join(positionals[0] ?? ".", exercise));
-const release = "db03673";
+const release = "65b09879";
 const sampleMs = 200;
 
 type Cost = { readonly code: number | null; readonly cpuSeconds: number; readonly peakMB: number };
@@ -71,48 +69,55 @@ async function runExercise(
   folder: string,
   exercise: string,
   flags: string,
+  build = root,
 ): Promise<Cost & Pick<ScenarioReport, "gossip">> {
   const program = solution(exercise);
   const words = `maelstrom test ${flags} --seed 1 --report . --bin`.split(" ");
-  const cost = await costOf(root, [...words, program], folder, program);
-  if (cost.code !== 0) throw new Error(`exercise ${exercise} did not pass`);
+  const cost = await costOf(build, [...words, program], folder, program);
+  if (cost.code !== 0) throw new Error(`exercise ${exercise} did not pass on ${build}`);
   return {
     ...(JSON.parse(readFileSync(join(folder, "seed-1.json"), "utf8")) as ScenarioReport),
     ...cost,
   };
 }
 
-function runOnRelease(folder: string): Promise<Cost> {
-  const step = [
-    { ready: "60s" },
-    { testnet: "link 0-24 0-24 --latency 100ms" },
-    { wait: "20s" },
-    { model: "set", "last-reads": true, eventually: "10s" },
+/** The store answers after 200 ms, so nearly all clients have a request open. The time includes the tester's startup. */
+function measureManyClients(cwd: string): Measurement {
+  const limitSeconds = 20;
+  const words = `maelstrom test -w lin-kv --node-count 1 --concurrency 200 --rate 1000 --time-limit ${limitSeconds} --seed 1 --strict`;
+  const program = [
+    "--bin",
+    process.execPath,
+    "--",
+    join(root, "test/testnet/maelstrom/store.ts"),
+    "slow",
   ];
-  const program = solution("3e");
-  writeFileSync(
-    join(folder, "3e.toml"),
-    stringify({ nodes: 25, maelstrom: "broadcast", program: scriptOf([program]), step }),
-  );
-  return costOf(buildRelease(release), ["testnet", "run", "3e.toml"], folder, program);
+  const startedAt = performance.now();
+  execFileSync(process.execPath, [join(root, "bin/coterie.js"), ...words.split(" "), ...program], {
+    cwd,
+    stdio: "pipe",
+  });
+  return {
+    what: "lin-kv with 200 clients: time to a verdict, beyond the time limit",
+    wanted: 10_000,
+    value: Math.round(performance.now() - startedAt - 1_000 * limitSeconds),
+    unit: "ms",
+  };
 }
 
 async function* measure(folder: string): AsyncGenerator<Measurement> {
-  const ours = await runExercise(
-    folder,
-    "3e",
-    "-w broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100",
-  );
-  const theirs = await runOnRelease(folder);
+  yield measureManyClients(folder);
+  const broadcast = "-w broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100";
+  const theirs = await runExercise(folder, "3e", broadcast, buildRelease(release));
+  const ours = await runExercise(folder, "3e", broadcast);
   yield {
     what: `3e: the tester's CPU, to that of ${release}`,
-    wanted: 0.1,
+    wanted: 1.2,
     value: Number((ours.cpuSeconds / theirs.cpuSeconds).toFixed(3)),
     unit: "times",
     details: {
       seconds: ours.cpuSeconds,
       [`seconds on ${release}`]: theirs.cpuSeconds,
-      "its exit code": theirs.code ?? -1,
     },
   };
   yield {
