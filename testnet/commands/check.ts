@@ -6,7 +6,9 @@ import { readChunks, readInput } from "../../src/cli/input.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { decodeTextFile } from "../../src/core/text-file.ts";
 import {
+  checkHistory,
   type CheckOptions,
+  type HistoryVerdict,
   type ModelName,
   modelNames,
   transactionWriteOf,
@@ -71,6 +73,20 @@ function checkOptionsApply(model: ModelName, options: CheckOptions): void {
   }
 }
 
+/** So short a history is checked sooner than a thread starts. */
+const shortHistoryCharsMax = 2_000;
+
+async function checkWithProgress(
+  out: CommandContext["out"],
+  history: string,
+  model: ModelName,
+  options: CheckOptions,
+): Promise<HistoryVerdict> {
+  if (history.length <= shortHistoryCharsMax) return checkHistory(history, model, options);
+  const thread = new CheckThread((text) => out.noteUnlessJson(text));
+  return thread.run("checkHistory", history, model, options).finally(() => thread.stop());
+}
+
 async function check(
   { io, out }: CommandContext,
   model: ModelName,
@@ -82,10 +98,10 @@ async function check(
   const history = await readInput(chunks, testnetLimits.historyBytesMax, "a history");
   // A testnet's clients append to one file, and their clocks may be skewed on purpose.
   const order = options.order ?? (file === undefined ? "lines" : "auto");
-  const thread = new CheckThread((text) => out.noteUnlessJson(text));
-  const verdict = await thread
-    .run("checkHistory", decodeTextFile(history), model, { ...options, order })
-    .finally(() => thread.stop());
+  const verdict = await checkWithProgress(out, decodeTextFile(history), model, {
+    ...options,
+    order,
+  });
   const { counts, problems, inconclusive, note, warnings = [] } = verdict;
   const found =
     problems.length === 0 ? "no contradiction" : plural(problems.length, "contradiction");

@@ -21,8 +21,7 @@ import {
 } from "../processes/launch.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { startForwarder } from "../loopback/forwarder-control.ts";
-import { startRouter } from "../maelstrom/router-control.ts";
-import type { MaelstromSettings } from "../maelstrom/settings.ts";
+import { type RouterSettings, startRouter } from "../maelstrom/router-control.ts";
 import { findFirewallTool } from "../netns/firewall.ts";
 import { holdNamespaces, namespaceAddresses, type NetKind } from "../netns/namespaces.ts";
 import type { NatKind } from "../netns/nat.ts";
@@ -58,7 +57,7 @@ export type UpOptions = {
   readonly nat?: readonly NatKind[];
   readonly program?: string;
   /** If set, a router owns the program's stdin and stdout. */
-  readonly maelstrom?: MaelstromSettings | undefined;
+  readonly maelstrom?: RouterSettings | undefined;
   /** False for `--no-daemon`. */
   readonly daemon?: boolean;
   /** Whether `testnet clock` works. */

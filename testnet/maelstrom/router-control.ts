@@ -8,6 +8,9 @@ import { sharedAddress } from "../processes/launch.ts";
 import { readRecord } from "../record/testnet.ts";
 import type { MaelstromSettings } from "./settings.ts";
 
+/** With a time limit, the clients begin only at `waitUntilStarted`, and stop on time however busy the tester is. */
+export type RouterSettings = MaelstromSettings & { readonly timeLimitMs?: number | undefined };
+
 /** Why a test cannot continue. It has `failed` if a program is to blame. */
 export type RouterProblem = { readonly verdict: "failed" | "inconclusive"; readonly text: string };
 
@@ -32,8 +35,6 @@ export type RouterApi = {
   applyFaults(): null;
   /** While polling, clients only read. Every earlier write is in the history when this returns. */
   setPolling(isPolling: boolean): null;
-  /** No request begins after this time, however busy the tester is. */
-  stopLoadAfter(ms: number): null;
   /** Lets the open requests end, and resolves with the number of operations so far. */
   stopLoad(): Promise<number>;
   /** See `Load.finish`. Nothing is routed afterwards. */
@@ -52,7 +53,7 @@ export type RouterAnswer = { readonly value: unknown } | { readonly error: strin
 export async function startRouter(
   { io }: CommandContext,
   dir: string,
-  settings: MaelstromSettings,
+  settings: RouterSettings,
 ): Promise<void> {
   const words = [io.script, "testnet", "router", "--dir", dir, JSON.stringify(settings)];
   const router = await startInBackground([process.execPath, ...words], io.env);

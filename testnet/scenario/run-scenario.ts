@@ -45,7 +45,8 @@ export async function runScenario(
   options: ScenarioOptions,
 ): Promise<ScenarioReport> {
   const { dir, signal, keep = false } = options;
-  const { nodes: n, net, daemon, clocks, program, maelstrom } = scenario;
+  const { nodes: n, net, daemon, clocks, program, timeLimitMs } = scenario;
+  const maelstrom = scenario.maelstrom && { ...scenario.maelstrom, timeLimitMs };
   const startedAt = performance.now();
   const parts = { ...(net !== undefined && { net }), ...(program !== undefined && { program }) };
   const wanted = { dir, n, daemon, clocks, maelstrom, wait: false, isTemporary: !keep, ...parts };

@@ -139,10 +139,8 @@ async function waitForLastReads(
 async function waitUntilReady(doing: StepContext): Promise<CheckResult> {
   const { dir, scenario, evidence } = doing.context;
   if (scenario.maelstrom !== undefined) await callRouter(dir, "waitUntilStarted");
-  if (scenario.timeLimitMs !== undefined) {
+  if (scenario.timeLimitMs !== undefined)
     doing.context.timetable ??= new Timetable(scenario.timeLimitMs);
-    await callRouter(dir, "stopLoadAfter", scenario.timeLimitMs);
-  }
   // Maelstrom's time limit runs from the first request, whatever its outcome.
   if (scenario.steps.some(finishes)) return { ok: true, seen: "" };
   return runEventually(async () => evidence.checkReady(), doing);

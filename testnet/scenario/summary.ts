@@ -13,7 +13,7 @@ import { shellWords } from "./parse.ts";
 import { findFailure, type RunFiles, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { logsFolderName } from "./runs/manifest.ts";
 import { skippedText } from "./timetable.ts";
-import { otherWarningsOf, warningsOf, warningText } from "./warnings.ts";
+import { otherWarningsOf, warningText } from "./warnings.ts";
 
 const logsMax = 5;
 const logLinesMax = 6;

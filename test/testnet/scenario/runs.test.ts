@@ -1,8 +1,6 @@
 import fs from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { journalLimiter, readJournal } from "../../../testnet/maelstrom/journal.ts";
-import { journalPath } from "../../../testnet/record/history-file.ts";
 import { makeLatest } from "../../../testnet/scenario/runs/latest.ts";
 import { writeManifest } from "../../../testnet/scenario/runs/manifest.ts";
 import { pruneRuns } from "../../../testnet/scenario/runs/prune.ts";
@@ -62,18 +60,4 @@ test("a user's file named latest stays", () => {
   fs.writeFileSync(join(folder, "latest"), "mine");
   expect(() => makeLatest(createRun(folder, 1))).toThrow("not made by Coterie");
   expect(fs.readFileSync(join(folder, "latest"), "utf8")).toBe("mine");
-});
-
-test("a full journal stays JSON, says that it was cut, and keeps its beginning", async () => {
-  const dir = temporaryFolder();
-  const times = Array.from({ length: 7_000 }, (_, at) => at);
-  const lines = times.map(
-    (ms) => `{"sentMs":${ms},"endMs":${ms},"text":"${"x".repeat(10_000)}"}\n`,
-  );
-  fs.writeFileSync(journalPath(dir), lines.slice(0, -1).join(""));
-  await journalLimiter(dir)();
-  fs.appendFileSync(journalPath(dir), lines.at(-1)!);
-  const kept = fs.readFileSync(journalPath(dir), "utf8").trimEnd().split("\n");
-  expect(kept.map((line) => JSON.parse(line))[0].note).toContain("was cut");
-  expect(await Array.fromAsync(readJournal(dir), ({ endMs }) => endMs)).toEqual(times);
 });

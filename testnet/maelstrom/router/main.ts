@@ -9,8 +9,7 @@ import { identify } from "../../../src/host/process/process-tree.ts";
 import { sharedAddress } from "../../processes/launch.ts";
 import { runReaper } from "../../processes/reaper.ts";
 import { changeRecord } from "../../record/testnet.ts";
-import type { RouterAnswer, RouterCall } from "../router-control.ts";
-import type { MaelstromSettings } from "../settings.ts";
+import type { RouterAnswer, RouterCall, RouterSettings } from "../router-control.ts";
 import { Router } from "./router.ts";
 
 const callBytesMax = 4_096;
@@ -21,7 +20,7 @@ export async function runRouter(
   settings: string,
   { dir }: { readonly dir: string },
 ): Promise<void> {
-  const router = new Router(dir, JSON.parse(settings) as MaelstromSettings, call.io.env);
+  const router = new Router(dir, JSON.parse(settings) as RouterSettings, call.io.env);
   // Nobody reads this process's stderr, so the tester reports errors such as a full disk.
   process.removeAllListeners("uncaughtException").on("uncaughtException", (error) => {
     router.halt("inconclusive", `the router failed: ${toCoterieError(error).message}`);

@@ -13,9 +13,8 @@ import { historyPath, journalPath } from "../../record/history-file.ts";
 import type { NodeRecord } from "../../record/schema.ts";
 import { readRecord } from "../../record/testnet.ts";
 import { journalLimiter, monotonicMs } from "../journal.ts";
-import type { RouterApi, RouterProblem, RouterStatus } from "../router-control.ts";
+import type { RouterApi, RouterProblem, RouterSettings, RouterStatus } from "../router-control.ts";
 import { createServices } from "../services.ts";
-import type { MaelstromSettings } from "../settings.ts";
 import { topologyOf } from "../workloads/topology.ts";
 import type { Request } from "../workloads/workload.ts";
 import { Client } from "./client.ts";
@@ -37,7 +36,7 @@ const heapBytesMax = 512 * 1024 * 1024;
 export class Router implements RouterApi {
   readonly #dir: string;
   readonly #env: Env;
-  readonly #settings: MaelstromSettings;
+  readonly #settings: RouterSettings;
   readonly #nodes: string[];
   readonly #programs = new Map<string, MaelstromProgram>();
   readonly #serving = new Set<string>();
@@ -47,12 +46,13 @@ export class Router implements RouterApi {
   readonly #history: LineWriter;
   readonly #journal: LineWriter;
   readonly #limitJournal: () => Promise<void>;
+  readonly #awaited = Promise.withResolvers<null>();
   readonly #started = Promise.withResolvers<null>();
   #phase: "starting" | "running" | "ended" = "starting";
   #problem: RouterProblem | null = null;
   #historyBytes = 0;
 
-  constructor(dir: string, settings: MaelstromSettings, env: Env) {
+  constructor(dir: string, settings: RouterSettings, env: Env) {
     this.#dir = dir;
     this.#env = env;
     this.#settings = settings;
@@ -97,6 +97,7 @@ export class Router implements RouterApi {
   }
 
   waitUntilStarted(): Promise<null> {
+    this.#awaited.resolve(null);
     return this.#started.promise;
   }
 
@@ -108,11 +109,6 @@ export class Router implements RouterApi {
   setPolling(isPolling: boolean): null {
     if (this.#load.phase !== "stopped") this.#load.phase = isPolling ? "polling" : "running";
     this.#history.flush();
-    return null;
-  }
-
-  stopLoadAfter(ms: number): null {
-    setTimeout(() => void this.#load.stop(), ms);
     return null;
   }
 
@@ -217,10 +213,13 @@ export class Router implements RouterApi {
       await Promise.all(programs.map((each) => this.#require(each, request)));
     }
     for (const program of programs) if (this.#isRunning(program)) this.#serving.add(program.name);
+    const { timeLimitMs } = this.#settings;
+    if (timeLimitMs !== undefined) await this.#awaited.promise;
     if (this.#phase !== "starting") return;
     this.#phase = "running";
     this.#lag.tick(monotonicMs());
     this.#load.start();
+    if (timeLimitMs !== undefined) setTimeout(() => void this.#load.stop(), timeLimitMs);
     this.#started.resolve(null);
   }
 
