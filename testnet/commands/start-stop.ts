@@ -4,6 +4,7 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { ProgressLine } from "../../src/cli/output.ts";
 import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
+import { waitUntil } from "../../src/host/wait.ts";
 import { applyFaults, faultFailuresText, leaveStartFaults } from "../faults/faults.ts";
 import { checkPower, dropUnflushed, lossLines, mapFiles } from "../faults/power.ts";
 import { recordKilledPids, waitUntilReaped } from "../faults/zombies.ts";
@@ -16,6 +17,7 @@ import { runInterruptibly } from "../processes/interruptible.ts";
 import {
   killProcess,
   hasSignals,
+  isRunning,
   membersOf,
   pauseProcess,
   type ProcessIdentity,
@@ -67,18 +69,30 @@ async function stopOrHurry(
     .catch(() => killProcess(tree));
 }
 
+/** Ends most processes without searching the process table, which shortens each node's search for the rest. */
+async function killGroups(nodes: readonly NodeRecord[]): Promise<void> {
+  if (!hasSignals) return;
+  const leaders = nodes
+    .flatMap(({ program }) => program ?? [])
+    .filter((root) => root.leadsGroup && isRunning(root));
+  for (const { pid } of leaders) sendSignal(-pid, "SIGKILL");
+  await waitUntil(() => !leaders.some(isRunning), { timeoutMs: hurriedStopMs });
+}
+
 /** Removes the files only when all processes have ended: without the record, the others could not be found again. */
 export async function down(call: CommandContext, options: DownOptions): Promise<number> {
   // The router goes first, since it may still be starting programs.
   const { router } = readRecord(options.dir).record;
   if (router !== undefined) await killProcess(router.process);
   const { dir, record } = readRecord(options.dir);
-  const running = record.nodes.filter(hasProcess);
+  // Maelstrom programs need no graceful stop, which takes over a second for 25 of them.
+  const kills = router !== undefined && options.hurry?.aborted === true;
+  if (kills) await killGroups(record.nodes);
+  const running = kills ? record.nodes : record.nodes.filter(hasProcess);
+  const stop = kills ? killProcess : (tree: ProcessIdentity) => stopOrHurry(tree, options.hurry);
   const progress = new ProgressLine(call.io.stderr);
   progress.show(() => `stopping ${plural(running.length, "node")}`);
-  const gone = await Promise.all(
-    running.map((node) => changeAll(node, (tree) => stopOrHurry(tree, options.hurry))),
-  );
+  const gone = await Promise.all(running.map((node) => changeAll(node, stop)));
   const left = running.filter((_, at) => gone[at] === false).map(({ index }) => index);
   progress.clear();
   if (left.length > 0) {

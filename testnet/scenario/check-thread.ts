@@ -21,6 +21,11 @@ export class CheckThread {
     this.#onProgress = onProgress;
   }
 
+  /** Starts the thread early, which takes seconds on a busy machine. If that fails, the first check reports it. */
+  prepare(): void {
+    this.#thread.ask({ name: "nothing", args: [] }).catch(() => undefined);
+  }
+
   async run<Name extends keyof Checks>(
     name: Name,
     ...args: Parameters<Checks[Name]>

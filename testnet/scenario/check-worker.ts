@@ -5,7 +5,7 @@ import type { WorkerAnswer } from "../../src/host/process/worker-thread.ts";
 import { checkHistory, checkOperations } from "../checkers/check.ts";
 import { checkWorkload } from "../maelstrom/verdict.ts";
 
-const checks = { checkHistory, checkOperations, checkWorkload };
+const checks = { checkHistory, checkOperations, checkWorkload, nothing: () => null };
 export type Checks = typeof checks;
 
 type CheckRequest = { readonly name: keyof Checks; readonly args: readonly unknown[] };

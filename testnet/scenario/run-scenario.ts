@@ -22,7 +22,7 @@ import { runSteps, ScenarioContext } from "./run.ts";
 import { type KeepOptions, keepRun } from "./runs/keep-run.ts";
 
 /** After Ctrl-C, a longer history is saved, but not drawn. */
-const hurriedHistoryCharsMax = 500_000;
+const hurriedHistoryCharsMax = 200_000;
 
 export type ScenarioOptions = {
   /** Folder of the testnet. */
@@ -104,6 +104,7 @@ export async function runInTestnet(
     late.abort(new CoterieError("TIMEOUT", message));
   }, timeoutMs);
   const context = new ScenarioContext(call, dir, scenario);
+  if (maelstrom !== undefined) context.evidence.checks.prepare();
   const startedAt = performance.now();
   const recorder = new Recorder(dir, startedAt, () => context.killsUnderWay > 0);
   const done = new AbortController();

@@ -97,6 +97,11 @@ export async function printFiles(
   );
   await printText(call, `files of ${run}: ${dir}${latest === null ? "" : `, also at ${latest}`}`);
   await printText(call, `  ${[`${logsFolderName}/`, ...names].join(", ")}`);
+  if (journal !== null && history !== null)
+    await printText(
+      call,
+      "  operations are cited by their lines in history.jsonl; processes 2 and 2-1 are clients of n2",
+    );
   for (const cut of cuts) await printText(call, `  ${cut}`);
 }
 

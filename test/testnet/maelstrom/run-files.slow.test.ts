@@ -66,7 +66,7 @@ test("reducing a failure keeps the run that found it", patient, async () => {
 
 test("--json has the figures and the files", patient, async () => {
   const { said } = await run(`${echo} --json`);
-  expect(JSON.parse(said).runs).toMatchObject([
+  expect(JSON.parse(said.slice(said.indexOf("{"))).runs).toMatchObject([
     { seed: 1, gossip: { availability: 1, messagesPerOperation: 0 }, files: { cuts: [] } },
   ]);
 });

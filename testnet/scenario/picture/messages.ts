@@ -23,9 +23,9 @@ const colours = { client: "#0969da", server: ink, lost: "#cf222e" } as const;
 type Point = { readonly x: number; readonly y: number };
 
 function participantsOf(messages: readonly JournalEntry[]): string[] {
+  const collator = new Intl.Collator("en", { numeric: true });
   return [...new Set(messages.flatMap(({ from, to }) => [from, to]))].toSorted(
-    (a, b) =>
-      Number(isClient(b)) - Number(isClient(a)) || a.localeCompare(b, "en", { numeric: true }),
+    (a, b) => Number(isClient(b)) - Number(isClient(a)) || collator.compare(a, b),
   );
 }
 
