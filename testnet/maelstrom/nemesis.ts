@@ -1,7 +1,8 @@
 /** Faults in Maelstrom's rhythm: one at a time, alternating with calm periods of the same mean length. */
-import { FaultGenerator } from "../faults/fault-generator.ts";
+import { type FaultCommand, FaultGenerator } from "../faults/fault-generator.ts";
 import { isOutage, type RandomFaultKind, resolveFaultKinds } from "../faults/fault-kinds.ts";
 import { type ScheduledFault, seededRandom } from "../faults/random-faults.ts";
+import { formatNodeSet, parseNodeSet } from "../record/node-set.ts";
 
 type NemesisOptions = {
   readonly seed: number;
@@ -12,7 +13,7 @@ type NemesisOptions = {
 };
 
 const networkKinds: readonly RandomFaultKind[] = ["partition", "one-way", "bridge", "ring", "link"];
-/** As in Maelstrom, this share of the partitions has overlapping majorities instead of two sides. */
+/** As in Maelstrom, this share of later partitions has overlapping majorities instead of two sides. */
 const overlapShare = 0.25;
 
 /** Leaves out the faults of the network if there is only one node. */
@@ -35,6 +36,7 @@ export function nemesisFaults({
   const kinds = kindsFor(nodes, resolveFaultKinds(wanted, { nodes: Math.max(2, nodes) }));
   const random = seededRandom(seed);
   const faults: ScheduledFault[] = [];
+  const vary = partitionVariety(nodes, seededRandom(~seed));
   const pauseMs = (): number => Math.round((0.5 + random()) * intervalMs);
   for (
     let atMs = Math.round(random() * Math.min(intervalMs, forMs / 4));
@@ -43,20 +45,36 @@ export function nemesisFaults({
   ) {
     const kind = kinds[Math.floor(random() * kinds.length)]!;
     const drawn = new FaultGenerator(nodes, random, new Set([kind]));
-    faults.push({ atMs, command: isOutage(kind) ? drawn.outage("random") : drawn.next() });
+    const command = isOutage(kind) ? drawn.outage("random") : drawn.next();
+    faults.push({ atMs, command: kind === "partition" && nodes > 2 ? vary(command) : command });
     atMs += pauseMs();
     if (atMs < forMs) for (const command of drawn.endAll()) faults.push({ atMs, command });
   }
-  return nodes > 2 && kinds.includes("partition") ? withOverlaps(faults, nodes, seed) : faults;
+  return faults;
 }
 
-/** The first partition keeps its two sides, since only that cuts off a node for certain. */
-function withOverlaps(faults: ScheduledFault[], nodes: number, seed: number): ScheduledFault[] {
-  const random = seededRandom(~seed);
-  const kinds = new Set([nodes === 3 ? "bridge" : "ring"] as const);
-  const later = faults.filter(({ command }) => command.verb === "partition").slice(1);
-  return faults.map((fault) => {
-    if (!later.includes(fault) || random() >= overlapShare) return fault;
-    return { ...fault, command: new FaultGenerator(nodes, random, kinds).next() };
-  });
+/**
+ * Returns a function that adjusts each random partition in turn. A test has few, and they could all miss a leader, so every node is cut off
+ * from the majority once before chance takes over.
+ */
+function partitionVariety(
+  nodes: number,
+  random: () => number,
+): (drawn: FaultCommand) => FaultCommand {
+  const all = Array.from({ length: nodes }, (_, node) => node);
+  const overlapping = new Set([nodes === 3 ? "bridge" : "ring"] as const);
+  let spared: number[] | undefined;
+  return (drawn) => {
+    if (spared === undefined) {
+      const sides = drawn.args.map((side) => parseNodeSet(side, nodes));
+      spared = sides.find((side) => side.length > nodes / 2) ?? [];
+      return drawn;
+    }
+    if (spared.length > 0) {
+      const minority = spared.splice(0, Math.floor((nodes - 1) / 2));
+      const majority = all.filter((node) => !minority.includes(node));
+      return { ...drawn, args: [formatNodeSet(minority), formatNodeSet(majority)] };
+    }
+    return random() < overlapShare ? new FaultGenerator(nodes, random, overlapping).next() : drawn;
+  };
 }

@@ -137,6 +137,20 @@ test.each<[WorkloadName, string, string, string | undefined]>([
   expect(schemas.warnings[0]?.split('"')[1]).toBe(field);
 });
 
+test("three partitions cut off each of three nodes, whichever is the leader", () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const faults = nemesisFaults({
+      seed,
+      nodes: 3,
+      kinds: ["partition"],
+      forMs: 100,
+      intervalMs: 10,
+    });
+    const sides = faults.slice(0, 5).flatMap(({ command }) => command.args);
+    expect(sides).toEqual(expect.arrayContaining(["0", "1", "2"]));
+  }
+});
+
 test("some later partitions have overlapping majorities", () => {
   const faults = nemesisFaults({
     seed: 1,
