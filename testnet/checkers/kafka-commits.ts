@@ -80,10 +80,17 @@ export function finalCommitWarnings(load: readonly Operation[], nodes: FinalOper
         ),
       ];
     for (const [key, listed] of new Map(marks.map((mark) => [mark.key, mark]))) {
+      if (!commits.acknowledged.has(key)) continue;
       const lost = lostCommit(commits, listed);
       if (lost !== undefined) {
         const headline = `a committed offset was lost, or not replicated to ${node} after recovery`;
-        return [finding(listed, headline, cite(lost.operation, `committed offset ${lost.offset}`))];
+        return [
+          finding(
+            listed,
+            headline,
+            cite(lost.operation, `its commit_offsets stored ${lost.offset}`),
+          ),
+        ];
       }
       const other = elsewhere.get(key) ?? listed;
       if (other.offset !== listed.offset)
@@ -140,7 +147,9 @@ function listedBy(step: Step): Mark[] {
 function citeListed({ offset, operation }: Mark): Citation[] {
   return cite(
     operation,
-    offset === 0n ? "listed no offset above 0" : `listed offset ${abridge(String(offset))}`,
+    offset === 0n
+      ? "its list_committed_offsets returned no offset above 0"
+      : `its list_committed_offsets returned ${abridge(String(offset))}`,
   );
 }
 

@@ -201,6 +201,19 @@ describe("logs", () => {
     };
   }
 
+  test("a log that refuses every commit fails", async () => {
+    const correct = broker({});
+    const cluster: Cluster = (request, ...rest) => {
+      if (request.type === "commit_offsets") throw new ErrorReply(11);
+      return correct(request, ...rest);
+    };
+    expect(await outcomeOf("kafka", cluster, 100)).toMatch(/^failed/);
+  });
+
+  test("a short test reveals ignored commits", async () => {
+    expect(await outcomeOf("kafka", broker({ list: () => 0 }), 60)).toContain("was lost");
+  });
+
   test.each<[string, Design]>([
     ["the highest commit", {}],
     ["the latest commit", { list: (offsets) => offsets.at(-1) }],

@@ -25,19 +25,20 @@ type FinalState = {
 
 const isAcknowledged = ({ by }: Write): boolean => by.outcome === "ok";
 
-/** Returns only the most basic finding, since it tends to cause the others. */
 export function replicaWarnings(
   all: readonly Operation[],
   nodes: FinalOperations,
   write: WriteName,
 ): string[] {
   const states = finalStates(keyHistories(all, write), nodes);
+  const warnings: string[] = [];
   for (const find of [missingWrite, divergence]) {
     const found = states.flatMap((state) => find(state, write) ?? []);
     if (found[0] === undefined) continue;
-    const name = `${found[0].name} (${plural(found.length, "key")}); if replication is only slow, raise --recovery-time`;
-    return [explain({ ...found[0], name })];
+    const name = `${found[0].name} (${found.length} of ${plural(states.length, "key")}); if replication is only slow, raise --recovery-time`;
+    warnings.push(explain({ ...found[0], name }));
   }
+  if (warnings.length > 0) return warnings;
   const found = unreadKey(states, nodes) ?? (write === "w" ? mixedWinners(all, states) : undefined);
   return found === undefined ? [] : [explain(found)];
 }

@@ -8,6 +8,8 @@ import { type Action, type Ask, type Body, MalformedReply, type Scripts } from "
 type Progress = { readonly known: Offsets; readonly polled: Offsets; readonly requested: Offsets };
 
 const assignChance = 1 / 64;
+/** A client without keys gets one sooner, so that even a short test polls and commits. */
+const firstAssignChance = 1 / 4;
 /** This share of the assignments adds every key with messages that nobody has polled. */
 const catchUpChance = 1 / 3;
 /** Maelstrom crashes a client about every 30 s, but scripts have no clock. */
@@ -27,7 +29,7 @@ export const kafkaScripts: Scripts = (options) => {
       next(): Action {
         if (random.float() < crashChance) return client.crash();
         const [f, key, message] = steps.next().value;
-        if (random.float() < assignChance) {
+        if (random.float() < (client.hasKeys ? assignChance : firstAssignChance)) {
           const behind = random.float() < catchUpChance ? unpolledKeys(progress) : [];
           return client.assign([...new Set([...behind, String(key)])]);
         }
@@ -48,6 +50,10 @@ class KafkaClient {
 
   constructor(progress: Progress) {
     this.#progress = progress;
+  }
+
+  get hasKeys(): boolean {
+    return this.#positions.size > 0;
   }
 
   send(key: string, msg: unknown): Action {
@@ -87,16 +93,17 @@ class KafkaClient {
     return { f: "crash", perform: () => Promise.resolve(this.#positions.clear()) };
   }
 
-  /** These polls commit nothing, since that would hide lost commits from the other clients. */
   *readEverything(pollsMax: number): Iterable<Action> {
     const targets = [...this.#progress.known];
     if (targets.length === 0) return;
     const keys = targets.map(([key]) => key);
+    // Further commits would hide lost ones from the other clients, so they are made only if none has succeeded yet.
+    const commits = this.#progress.polled.size === 0;
     yield* this.#listEverything(keys);
     yield this.crash();
     yield { f: "assign", value: keys, perform: () => Promise.resolve(this.#take(keys)) };
     for (let polls = 0; polls < pollsMax; polls++) {
-      yield this.poll({ commits: false });
+      yield this.poll({ commits });
       if (targets.every(([key, offset]) => (this.#positions.get(key) ?? 0n) > offset)) return;
     }
   }
