@@ -12,7 +12,8 @@ import type { ConsistencyModel } from "../../testnet/checkers/transactions/consi
 const checkMsMax = 10_000;
 
 const published = [
-  ["rw-register.edn", "txn-rw-register", "strict-serializable", "valid"],
+  // The published verdict is "valid", but this history reads a 3 that nobody wrote.
+  ["rw-register.edn", "txn-rw-register", "strict-serializable", "invalid"],
   ["paper-example.edn", "txn-list-append", "strict-serializable", "invalid"],
   ["list-append-gh-30.edn", "txn-list-append", "serializable", "invalid"],
   ["si-without-g-single.edn", "txn-list-append", "snapshot-isolation", "valid"],

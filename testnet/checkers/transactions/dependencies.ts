@@ -47,6 +47,7 @@ function lastWriteAfter(key: KeyHistory, read: Read): Write | undefined {
 
 /** The longest read of a list shows the order of its appends, and the appends that it lacks came later. */
 export function* listDependencies(key: KeyHistory): Generator<Dependency> {
+  if (!readsAgree(key)) return;
   const order = (longestRead(key)?.items ?? []).map((item) => key.writes.get(item)!);
   const ordered = new Set(order);
   const unseen = [...new Set(key.writes.values())].filter((write) => !ordered.has(write));
@@ -61,6 +62,14 @@ export function* listDependencies(key: KeyHistory): Generator<Dependency> {
       successors,
     );
   }
+}
+
+/** `read-uncommitted` lets the reads of a list diverge, and then none of them shows the real order. Aborted appends may come and go. */
+function readsAgree(key: KeyHistory): boolean {
+  const lasting = (read: Read | undefined): string[] =>
+    read?.items.filter((item) => key.writes.get(item)?.by.outcome !== "fail") ?? [];
+  const order = lasting(longestRead(key));
+  return key.reads.every((read) => lasting(read).every((item, at) => item === (order[at] ?? item)));
 }
 
 /** Returns the dependencies around one state of a key. */

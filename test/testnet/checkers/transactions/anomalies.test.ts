@@ -192,3 +192,11 @@ test('testnet check applies the strongest of the given models, even to a history
   await expect(check("set", "--consistency-models", "PL-1")).rejects.toThrow("does not apply");
   await expect(check(lists, "--last-reads")).rejects.toThrow("does not apply");
 });
+
+test("lists whose reads diverge prove no cycle of writes", () => {
+  const history = transactions("ax1 ay1; ax2 ay2; rx[1] ry[2]; rx[2] ry[1]");
+  const problems = (model: "read-uncommitted" | "read-committed") =>
+    checkHistory(history, lists, { consistencyModels: [model] }).problems;
+  expect(problems("read-uncommitted")).toEqual([]);
+  expect(problems("read-committed")[0]).toContain("incompatible order");
+});
