@@ -102,6 +102,7 @@ function measureManyClients(cwd: string): Measurement {
     wanted: 10_000,
     value: Math.round(performance.now() - startedAt - 1_000 * limitSeconds),
     unit: "ms",
+    details: { "time limit in seconds": limitSeconds },
   };
 }
 

@@ -100,7 +100,7 @@ export async function printFiles(
   if (journal !== null && history !== null)
     await printText(
       call,
-      "  operations are cited by their lines in history.jsonl; processes 2 and 2-1 are clients of n2",
+      "  operations are cited by their lines in history.jsonl; processes 0, 0-1 and so on are clients of n0",
     );
   for (const cut of cuts) await printText(call, `  ${cut}`);
 }

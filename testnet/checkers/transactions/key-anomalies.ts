@@ -103,7 +103,7 @@ function* displacedWrites(key: KeyHistory): Generator<Anomaly> {
       continue;
     }
     const name = "a dirty write, or a read that misses the transaction's own write";
-    yield anomaly(name, `${reason}, so T2's write took its place before T1 ended`, read.by, other);
+    yield anomaly(name, `${reason}, so it saw T2's write instead of its own`, read.by, other);
   }
 }
 
