@@ -1,5 +1,4 @@
-/** The checks of a Maelstrom test. */
-import { setTimeout as sleep } from "node:timers/promises";
+/** The checks of the history of a Maelstrom test. */
 import { plural } from "../../src/cli/format.ts";
 import { checkOperations, type ModelName } from "../checkers/check.ts";
 import { cite, contradictionText } from "../checkers/contradiction.ts";
@@ -8,35 +7,15 @@ import type { Operation } from "../checkers/history.ts";
 import { outcomesText } from "../checkers/inconclusive.ts";
 import { recoveryWarnings } from "../checkers/recovery.ts";
 import { refusalWarnings } from "../checkers/refusals.ts";
-import type { RepeatedCheck } from "../scenario/always.ts";
 import { type CheckResult, inconclusive } from "../scenario/expect.ts";
 import { availabilityOf } from "./figures.ts";
-import { routerStatus } from "./router-control.ts";
 import type { MaelstromSettings } from "./settings.ts";
 import { workloads } from "./workloads/workloads.ts";
 
-const askEveryMs = 400;
 /** A correct store may refuse every `cas` of a test that has no more than these. */
 const excusedCasMax = 5;
 const notSupported = 10;
 const isOk = ({ outcome }: Operation): boolean => outcome === "ok";
-
-/** Holds while the programs run and keep to the protocol, and the router keeps up. */
-export async function checkRouter(dir: string): Promise<CheckResult> {
-  const { problem, warnings } = await routerStatus(dir);
-  if (problem === null) return { ok: true, seen: "", warnings };
-  return problem.verdict === "failed"
-    ? { ok: false, seen: problem.text }
-    : inconclusive(problem.text);
-}
-
-/** The router remembers its problem, so it need not be asked often. */
-export function routerCheck(dir: string): RepeatedCheck {
-  return async (isLast) => {
-    if (!isLast) await sleep(askEveryMs);
-    return checkRouter(dir);
-  };
-}
 
 type Ending = {
   /** The index of the first operation after the load had stopped. */
