@@ -87,8 +87,8 @@ function verdictOf({ steps }: ScenarioReport): Verdict {
   const program = steps.find(({ kind }) => kind === "program");
   if (program?.inconclusive) return { outcome: "void", reason: headline(program.seen) };
   const reason = headline(failure.seen);
-  if (failure.warnings?.some((warning) => failure.seen.includes(warning)))
-    return { outcome: "warned", reason };
+  const warning = failure.warnings?.find((each) => failure.seen.includes(each));
+  if (warning !== undefined) return { outcome: "warned", reason: headline(warning) };
   const isAboutAnswers = ["finish", "availability"].includes(failure.kind);
   if (!isAboutAnswers || reason.includes("the program hangs")) return { outcome: "void", reason };
   if (failure.inconclusive) return { outcome: "inconclusive", reason };
