@@ -195,7 +195,7 @@ function finalPollsOf(steps: readonly Step[]): Map<string, Operation> {
 
 /**
  * Checks that a client's sends move forward, and that its polls continue where they left off. As in Jepsen, its place in a log is
- * forgotten after a crash, an unknown outcome, an assignment without that key, or a poll with an empty list for it.
+ * forgotten after a crash, an unknown outcome, or an assignment without that key. Unlike there, it survives an empty poll.
  */
 function checkClient(steps: readonly Step[], logs: ReadonlyMap<string, Log>): string | undefined {
   const sent = new Map<string, Sighting | undefined>();
@@ -217,7 +217,7 @@ function checkClient(steps: readonly Step[], logs: ReadonlyMap<string, Log>): st
         checkPollOrder(logs.get(key)!, run[at - 1] ?? polled.get(key), current),
       );
       if (found !== undefined) return found;
-      polled.set(key, run.at(-1));
+      if (run.length > 0) polled.set(key, run.at(-1));
     }
     for (const latest of [sent, polled]) forgetPlaces(latest, step);
   }

@@ -22,6 +22,7 @@ test.each([
 test.each([
   ["G1c-realtime", [poll(1), send(1)]],
   ["nonmonotonic-poll", [send(1), poll(1), assign("k"), poll(1)]],
+  ["poll-skip", [send(1), send(2), send(3), poll(1), poll(), poll(3), assign("x"), poll(2)]],
   ["unseen", [send(1), send(5), assign("k"), poll(1), poll()]],
 ])("the model forbids %s", (anomaly, steps) => {
   expect(check(...steps).problems[0]).toContain(`(${anomaly})`);
