@@ -1,4 +1,4 @@
-import { stateHash } from "../src/state/fingerprints.ts";
+import { stateHash } from "../src/state/storage/fingerprints.ts";
 import type { Process, SimNode } from "./sim-node.ts";
 import { owners } from "./trust.ts";
 

@@ -1,9 +1,9 @@
 /** What must hold once everything healed. */
 import { decodeUtf8 } from "../src/core/codec.ts";
 import { toHex } from "../src/core/hex.ts";
-import { expiredDeletions, readHorizon } from "../src/state/deletions.ts";
+import { expiredDeletions, readHorizon } from "../src/state/storage/deletions.ts";
 import type { State } from "../src/state/state.ts";
-import { endBound, startBound } from "../src/state/tables.ts";
+import { endBound, startBound } from "../src/state/storage/tables.ts";
 import { LocalReplica } from "../src/reconciliation/local-replica.ts";
 import { getCounter } from "../src/crdt/counter.ts";
 import { itemsOf, logKeyRef } from "../src/crdt/log.ts";

@@ -13,7 +13,7 @@ import {
   isMemberUpdate,
   type MemberRecord,
 } from "../src/membership/messages.ts";
-import { mergeClasses, type Entry } from "../src/state/entry.ts";
+import { mergeClasses, type Entry } from "../src/state/format/entry.ts";
 import { encodeFrame, type Frame } from "../src/reconciliation/frames.ts";
 import { unknownRecency } from "../src/reconciliation/recency.ts";
 import { fingerprintOf } from "../src/reconciliation/negentropy.ts";
@@ -25,7 +25,7 @@ import type { Internet, SimNet } from "./sim-net.ts";
 import { epochMs } from "./sim-node.ts";
 import { carelessGate, network } from "./trust.ts";
 import { ProcessClock } from "./virtual-clock.ts";
-import { shardOf } from "../src/state/shards.ts";
+import { shardOf } from "../src/state/storage/shards.ts";
 
 const everyMs = 1_000;
 const topic = stateTopic(network);

@@ -1,6 +1,6 @@
 /** What was written and what of it was acknowledged, to hold the nodes to. */
 import { toHex } from "../src/core/hex.ts";
-import type { SignedHeader } from "../src/state/bundle.ts";
+import type { SignedHeader } from "../src/state/format/bundle.ts";
 import type { LocalBatch } from "../src/state/state.ts";
 import type { Operation } from "./plan.ts";
 import type { Recorder, Written } from "./recorded-state.ts";

@@ -32,14 +32,14 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** A put of the open batch is acknowledged before its row is on disk. */
   "reply-before-flush": {
-    file: "src/state/local-writes.ts",
+    file: "src/state/writes/local-writes.ts",
     from: "?? this.#deps.store.flushed()",
     to: "?? this.#deps.clock.sleep(1)",
     found: { mode: [], seed: 9, seedsMax: 60, violation: lostWrite, needs: "stream" },
   },
   /** An open batch is published before its seal is on disk. */
   "publish-before-seal": {
-    file: "src/state/put-stream.ts",
+    file: "src/state/writes/put-stream.ts",
     from: "await state.flushSigned();",
     to: "",
     found: { mode: [], seed: 291, seedsMax: 400, violation: /^fork: /, needs: "stream" },
@@ -83,7 +83,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** Deletions are never collected. */
   "deletions-stay": {
-    file: "src/state/deletion-collector.ts",
+    file: "src/state/deletions/deletion-collector.ts",
     from: "if (expired.length > 0) {",
     to: "if (expired.splice(0).length < 0) {",
     found: {
@@ -102,7 +102,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** Deletions do not wait for absent members. */
   "nobody-awaited": {
-    file: "src/state/deletion-collector.ts",
+    file: "src/state/deletions/deletion-collector.ts",
     from: "confirmedByAll(store, awaitedMembers())",
     to: "confirmedByAll(store, [])",
     found: { mode: ["--years"], seed: 95, seedsMax: 200, violation: /^collected early: / },
@@ -143,7 +143,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** Writes without contact keep the timestamps of a clock that was ahead. */
   "clock-unmoved": {
-    file: "src/state/unshared-writes.ts",
+    file: "src/state/writes/unshared-writes.ts",
     from: "if (moves.length === 0) return moves;",
     to: "if (moves.length < 99) return [];",
     found: { mode: [], seed: 18, seedsMax: 100, violation: divergence },

@@ -3,9 +3,9 @@
  * and restarts; keeps what each key held when its last change was told.
  */
 import { toHex } from "../src/core/hex.ts";
-import { isCollectable } from "../src/state/deletions.ts";
-import { decodeEntry } from "../src/state/entry.ts";
-import { liveEntries } from "../src/state/live-entries.ts";
+import { isCollectable } from "../src/state/storage/deletions.ts";
+import { decodeEntry } from "../src/state/format/entry.ts";
+import { liveEntries } from "../src/state/storage/live-entries.ts";
 import type { State } from "../src/state/state.ts";
 import type { Prng } from "./prng.ts";
 import { subjectName } from "./recorded-state.ts";

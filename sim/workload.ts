@@ -2,8 +2,8 @@
 import { encodeUtf8 } from "../src/core/codec.ts";
 import type { Value } from "../src/core/value.ts";
 import { YjsText } from "../src/features/documents/yjs-text.ts";
-import { mergeClasses, decodeEntry, type Entry } from "../src/state/entry.ts";
-import type { WriteOptions } from "../src/state/local-writes.ts";
+import { mergeClasses, decodeEntry, type Entry } from "../src/state/format/entry.ts";
+import type { WriteOptions } from "../src/state/writes/local-writes.ts";
 import type { State } from "../src/state/state.ts";
 import type { Write } from "../src/state/write.ts";
 import { counterAdd, counterDelete } from "../src/crdt/counter.ts";

@@ -33,20 +33,20 @@ import { awaitedMembers } from "./membership/awaited-members.ts";
 import type { MemberList } from "./membership/members.ts";
 import { Membership } from "./membership/membership.ts";
 import { Scopes } from "./scopes/scopes.ts";
-import { DeletionCollector } from "./state/deletion-collector.ts";
-import type { Entry } from "./state/entry.ts";
-import { parseForkProofKey } from "./state/fork-proof.ts";
-import type { AsyncVerifier } from "./state/header.ts";
+import { DeletionCollector } from "./state/deletions/deletion-collector.ts";
+import type { Entry } from "./state/format/entry.ts";
+import { parseForkProofKey } from "./state/format/fork-proof.ts";
+import type { AsyncVerifier } from "./state/format/header.ts";
 import {
   LocalWrites,
   type Replication,
   type WriteOptions,
   type WriteTime,
-} from "./state/local-writes.ts";
-import { renewWriterAfterPause } from "./state/pauses.ts";
+} from "./state/writes/local-writes.ts";
+import { renewWriterAfterPause } from "./state/storage/pauses.ts";
 import { RecentBatches } from "./state/recent-batches.ts";
 import type { LocalBatch, State } from "./state/state.ts";
-import type { KeyRef } from "./state/tables.ts";
+import type { KeyRef } from "./state/storage/tables.ts";
 import { type Write, writeIfAbsent } from "./state/write.ts";
 import { ClockCorrection } from "./reconciliation/clock-correction.ts";
 import type { LastSync } from "./reconciliation/last-sync.ts";
@@ -55,7 +55,7 @@ import type { SaveDropped } from "./reconciliation/obsolete-entries.ts";
 import { Recency } from "./reconciliation/recency.ts";
 import { SyncRunner } from "./reconciliation/runner.ts";
 import { Roster } from "./trust/roster.ts";
-import type { HistoryLimits } from "./state/history.ts";
+import type { HistoryLimits } from "./state/history/history.ts";
 
 export type NodeDeps = {
   readonly clock: Clock;

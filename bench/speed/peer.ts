@@ -12,13 +12,13 @@ import { createMetrics } from "../../src/host/metrics.ts";
 import { type RunningNet, startNet } from "../../src/host/net/network.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
-import type { Entry } from "../../src/state/entry.ts";
+import type { Entry } from "../../src/state/format/entry.ts";
 import { State } from "../../src/state/state.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { answerCalls } from "./calls.ts";
-import { type Accumulator, rangeFingerprint } from "../../src/state/fingerprints.ts";
-import { shardOf } from "../../src/state/shards.ts";
-import { startBound, endBound } from "../../src/state/tables.ts";
+import { type Accumulator, rangeFingerprint } from "../../src/state/storage/fingerprints.ts";
+import { shardOf } from "../../src/state/storage/shards.ts";
+import { startBound, endBound } from "../../src/state/storage/tables.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
 import { memoryScopeStores } from "../../test/support/memory-store.ts";
 

@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { readLocalBlocks } from "../../src/features/folders/engine/local-blocks.ts";
 import type { BlockSource } from "../../src/features/folders/engine/parts.ts";
 import type { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { timestampAt } from "../../src/state/hybrid-clock.ts";
 import type { State } from "../../src/state/state.ts";
 import { Prng } from "../prng.ts";

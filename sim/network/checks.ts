@@ -2,7 +2,7 @@
 import { pathKindOf } from "../../src/host/net/connections/connections.ts";
 import { isSmall } from "../../src/host/net/neighbours/selection.ts";
 import type { PeerStream } from "../../src/host/net/swarm.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { connectedTo, type Expectation } from "../../testnet/roaming/oracle.ts";
 import type { Pair } from "../../testnet/roaming/world.ts";
 import type { Machine } from "./machine.ts";

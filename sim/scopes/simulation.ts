@@ -10,7 +10,7 @@ import { removeMember, tagMember } from "../../src/features/members/ranks.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import type { HeldScope } from "../../src/scopes/held-scope.ts";
 import { type Access, type Policy, rulePrefix } from "../../src/scopes/policy.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import type { State } from "../../src/state/state.ts";
 import { cutLinks, shapeLinks } from "../link-faults.ts";
 import type { Process, SimNode } from "../sim-node.ts";

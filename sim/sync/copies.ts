@@ -1,7 +1,7 @@
 /** The workload of `--copies`: writes that wait for copies, while their keys are overwritten. */
 import { writtenScopeData } from "../../src/durability/scope-data.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
-import { keyRefOf } from "../../src/state/tables.ts";
+import { keyRefOf } from "../../src/state/storage/tables.ts";
 import type { Operation } from "../plan.ts";
 import { subjectName } from "../recorded-state.ts";
 import type { SimNode } from "../sim-node.ts";

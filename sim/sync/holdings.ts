@@ -1,5 +1,5 @@
 /** What a machine has on its disks, read from the stored batches and compared by the reference order. */
-import { tables } from "../../src/state/tables.ts";
+import { tables } from "../../src/state/storage/tables.ts";
 import { entriesOf, subjectName, type Written } from "../recorded-state.ts";
 import { beats } from "../reference-order.ts";
 import type { SimDisk } from "../sim-disk.ts";

@@ -1,5 +1,5 @@
 /** Which of the laptops that are on must become equal, and whether they are. */
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import type { Laptop } from "./laptop.ts";
 import { heldBy } from "./private-namespace.ts";
 

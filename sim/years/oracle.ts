@@ -7,9 +7,9 @@
  */
 import { equals } from "uint8arrays/equals";
 import { toHex } from "../../src/core/hex.ts";
-import { decodeEntry, mergeClasses } from "../../src/state/entry.ts";
+import { decodeEntry, mergeClasses } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
-import type { KeyRef } from "../../src/state/tables.ts";
+import type { KeyRef } from "../../src/state/storage/tables.ts";
 import { subjectName, type Written } from "../recorded-state.ts";
 import { beats } from "../reference-order.ts";
 

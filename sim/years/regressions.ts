@@ -12,7 +12,7 @@ export type Regression = {
 export const regressions: Readonly<Record<string, Regression>> = {
   /** A store vouches for all that its writer has signed, even while the store did not run. */
   "vouches-across-rollback": {
-    file: "src/state/own-spans.ts",
+    file: "src/state/deletions/own-spans.ts",
     from: "isUsed ? laterSpanName(write) : writer",
     to: "writer",
     violation: "erased",

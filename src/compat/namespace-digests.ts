@@ -2,10 +2,14 @@
 import { toHex } from "../core/hex.ts";
 import { sha256 } from "../core/identity.ts";
 import { limits } from "../core/limits.ts";
-import { type Accumulator, namespaceFingerprint, rangeFingerprint } from "../state/fingerprints.ts";
-import { shardOf } from "../state/shards.ts";
+import {
+  type Accumulator,
+  namespaceFingerprint,
+  rangeFingerprint,
+} from "../state/storage/fingerprints.ts";
+import { shardOf } from "../state/storage/shards.ts";
 import type { State } from "../state/state.ts";
-import { endBound, startBound } from "../state/tables.ts";
+import { endBound, startBound } from "../state/storage/tables.ts";
 
 export type NamespaceDigest = { name: string; entries: number; digest: string };
 

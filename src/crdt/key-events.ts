@@ -1,9 +1,9 @@
 /** What a key of any type holds, as JSON text for events. */
 import { type Change, type followChanges } from "../state/change-feed.ts";
-import { mergeClasses, recordType } from "../state/entry.ts";
-import type { LiveEntry } from "../state/live-entries.ts";
+import { mergeClasses, recordType } from "../state/format/entry.ts";
+import type { LiveEntry } from "../state/storage/live-entries.ts";
 import type { State } from "../state/state.ts";
-import type { KeyRef } from "../state/tables.ts";
+import type { KeyRef } from "../state/storage/tables.ts";
 import { anyBody } from "../state/write.ts";
 import { counterType, readCounter } from "./counter.ts";
 import { multiValueType, readMultiValue } from "./multi-value.ts";

@@ -1,7 +1,7 @@
-import { mergeClasses, type MergeClass, recordType } from "../state/entry.ts";
-import { liveTypes } from "../state/list-keys.ts";
+import { mergeClasses, type MergeClass, recordType } from "../state/format/entry.ts";
+import { liveTypes } from "../state/storage/list-keys.ts";
 import type { State } from "../state/state.ts";
-import type { KeyRef } from "../state/tables.ts";
+import type { KeyRef } from "../state/storage/tables.ts";
 import { counterType } from "./counter.ts";
 import { crdtLimits } from "./limits.ts";
 import { logType } from "./log.ts";

@@ -14,11 +14,11 @@ import { domainTag, sha256 } from "../core/identity.ts";
 import { writerBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { type Value, encodeValue } from "../core/value.ts";
-import { mergeClasses, decodeEntry, type TimestampRange } from "../state/entry.ts";
-import { listKeys, type Page, type PageOptions, writersOf } from "../state/list-keys.ts";
-import type { EntryFilter, LiveEntry } from "../state/live-entries.ts";
+import { mergeClasses, decodeEntry, type TimestampRange } from "../state/format/entry.ts";
+import { listKeys, type Page, type PageOptions, writersOf } from "../state/storage/list-keys.ts";
+import type { EntryFilter, LiveEntry } from "../state/storage/live-entries.ts";
 import type { State } from "../state/state.ts";
-import type { KeyRef } from "../state/tables.ts";
+import type { KeyRef } from "../state/storage/tables.ts";
 import {
   anyBody,
   type DeferredWrite,

@@ -8,12 +8,17 @@ import { bytesKey, compareBytes, encodeUtf8 } from "../core/codec.ts";
 import { writerBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { type Value, encodeValue } from "../core/value.ts";
-import { type CausalContext, mergeClasses, decodeEntry, type Entry } from "../state/entry.ts";
-import { listKeys, type Page, type PageOptions } from "../state/list-keys.ts";
-import type { LiveEntry } from "../state/live-entries.ts";
+import {
+  type CausalContext,
+  mergeClasses,
+  decodeEntry,
+  type Entry,
+} from "../state/format/entry.ts";
+import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
+import type { LiveEntry } from "../state/storage/live-entries.ts";
 import { isLater } from "../state/merge.ts";
 import type { State } from "../state/state.ts";
-import type { KeyRef } from "../state/tables.ts";
+import type { KeyRef } from "../state/storage/tables.ts";
 import {
   anyBody,
   type DeferredWrite,

@@ -18,12 +18,12 @@ import { CoterieError } from "../core/errors.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import { decodeValue, encodeValue, type Value } from "../core/value.ts";
-import { readHorizon } from "../state/deletions.ts";
-import { decodeEntry, type Entry, mergeClasses, recordType } from "../state/entry.ts";
-import { listKeys, type Page, type PageOptions } from "../state/list-keys.ts";
-import type { LiveEntry } from "../state/live-entries.ts";
+import { readHorizon } from "../state/storage/deletions.ts";
+import { decodeEntry, type Entry, mergeClasses, recordType } from "../state/format/entry.ts";
+import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
+import type { LiveEntry } from "../state/storage/live-entries.ts";
 import type { State } from "../state/state.ts";
-import type { KeyRef } from "../state/tables.ts";
+import type { KeyRef } from "../state/storage/tables.ts";
 import {
   anyBody,
   type DeferredWrite,

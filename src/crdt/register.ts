@@ -4,14 +4,14 @@ import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId, StoreReader } from "../core/ports.ts";
 import { decodeValue, encodeValue, type Value, valueProperty } from "../core/value.ts";
 import type { Change } from "../state/change-feed.ts";
-import { mergeClasses, decodeEntry, type Entry } from "../state/entry.ts";
+import { mergeClasses, decodeEntry, type Entry } from "../state/format/entry.ts";
 import { timestampMs, timestampText } from "../state/hybrid-clock.ts";
 import { deadlineOf } from "../state/lifetimes.ts";
-import { liveEntriesBetween, type LiveEntry } from "../state/live-entries.ts";
-import { liveKeys, type Page, type PageOptions } from "../state/list-keys.ts";
+import { liveEntriesBetween, type LiveEntry } from "../state/storage/live-entries.ts";
+import { liveKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
 import type { State } from "../state/state.ts";
-import { type KeyRef, keyTextOf, prefixEnd, typePrefix } from "../state/tables.ts";
-import { hasValueIndex } from "../state/value-index.ts";
+import { type KeyRef, keyTextOf, prefixEnd, typePrefix } from "../state/storage/tables.ts";
+import { hasValueIndex } from "../state/storage/value-index.ts";
 
 export const registerType = "register";
 

@@ -6,12 +6,12 @@
  */
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
-import { mergeClasses, decodeEntry } from "../state/entry.ts";
-import { listKeys, liveKeys, type Page, type PageOptions } from "../state/list-keys.ts";
-import type { LiveEntry } from "../state/live-entries.ts";
+import { mergeClasses, decodeEntry } from "../state/format/entry.ts";
+import { listKeys, liveKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
+import type { LiveEntry } from "../state/storage/live-entries.ts";
 import { isLater } from "../state/merge.ts";
 import type { State } from "../state/state.ts";
-import type { KeyRef } from "../state/tables.ts";
+import type { KeyRef } from "../state/storage/tables.ts";
 import type { DeferredWrite } from "../state/write.ts";
 import { causalWrite } from "./multi-value.ts";
 

@@ -23,9 +23,14 @@ import { equals } from "uint8arrays/equals";
 import { toCoterieError } from "../core/errors.ts";
 import { domainTag, sha256 } from "../core/identity.ts";
 import { limits } from "../core/limits.ts";
-import { mergeClasses, decodeEntry, type Entry, type TimestampRange } from "../state/entry.ts";
-import type { LiveEntry } from "../state/live-entries.ts";
-import type { EntryMetadata, KeyRef } from "../state/tables.ts";
+import {
+  mergeClasses,
+  decodeEntry,
+  type Entry,
+  type TimestampRange,
+} from "../state/format/entry.ts";
+import type { LiveEntry } from "../state/storage/live-entries.ts";
+import type { EntryMetadata, KeyRef } from "../state/storage/tables.ts";
 import {
   anyBody,
   type DeferredWrite,

@@ -64,7 +64,7 @@ import { openRepairedState, removeSeals, repairScopes } from "./repair-state.ts"
 import { ensureNode, joinNode, type LoadedNode, readConfig } from "./setup.ts";
 import { injectStartFaults } from "./start-faults.ts";
 import { reportPresence } from "./report-presence.ts";
-import { Scrubber } from "../state/scrubber.ts";
+import { Scrubber } from "../state/storage/scrubber.ts";
 import { Roster } from "../trust/roster.ts";
 import { checkClaim } from "../host/data-dir/claim.ts";
 import { watchDataDir } from "./watch-data-dir.ts";

@@ -10,17 +10,23 @@ import type { FileScan, RowVisitor } from "../host/store/checksum.ts";
 import { updateLearned } from "../membership/learned-statements.ts";
 import { saveRecency } from "../reconciliation/last-sync.ts";
 import { readyRow } from "../scopes/scope-copy.ts";
-import { BatchRecord } from "../state/batch-log.ts";
-import { decodeEntry, mergeClasses } from "../state/entry.ts";
-import { LeafSet } from "../state/merkle.ts";
+import { BatchRecord } from "../state/storage/batch-log.ts";
+import { decodeEntry, mergeClasses } from "../state/format/entry.ts";
+import { LeafSet } from "../state/format/merkle.ts";
 import { State, type StateDeps } from "../state/state.ts";
 import {
   acceptedStatement,
   registerType,
   rosterNamespace,
   statementProblem,
-} from "../state/statements.ts";
-import { batchNumberOf, decodeKeyRow, metaKey, tables, typePrefix } from "../state/tables.ts";
+} from "../state/format/statements.ts";
+import {
+  batchNumberOf,
+  decodeKeyRow,
+  metaKey,
+  tables,
+  typePrefix,
+} from "../state/storage/tables.ts";
 import type { Statement } from "../trust/statement.ts";
 
 /** Visits the rows of the damaged store that can be read. */

@@ -7,7 +7,7 @@ import { backoffDelayMs } from "../core/backoff.ts";
 import { createYielder } from "../core/concurrency.ts";
 import { toCoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
-import type { KeyRef } from "../state/tables.ts";
+import type { KeyRef } from "../state/storage/tables.ts";
 import type { Auditor, Contact, DurabilityDeps } from "./auditor.ts";
 import { type DataSet, Obstacle } from "./data-set.ts";
 import type { EntryQuestions } from "./entry-questions.ts";

@@ -4,7 +4,7 @@
  */
 import { CoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
-import type { KeyRef } from "../state/tables.ts";
+import type { KeyRef } from "../state/storage/tables.ts";
 import type { Amount, Lack } from "./amount.ts";
 import type { Reason } from "./reasons.ts";
 

@@ -2,11 +2,11 @@
 import { toHex } from "../core/hex.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
-import { BatchRecord, readLiveIndexes } from "../state/batch-log.ts";
+import { BatchRecord, readLiveIndexes } from "../state/storage/batch-log.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
-import { revisionOf } from "../state/live-entries.ts";
+import { revisionOf } from "../state/storage/live-entries.ts";
 import type { State } from "../state/state.ts";
-import { batchNumberOf, batchRecordKey, tables } from "../state/tables.ts";
+import { batchNumberOf, batchRecordKey, tables } from "../state/storage/tables.ts";
 import { type Amount, sumOf } from "./amount.ts";
 import { durabilityLimits } from "./limits.ts";
 

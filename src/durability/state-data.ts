@@ -3,7 +3,7 @@ import { createYielder } from "../core/concurrency.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Clock, PeerId, Store } from "../core/ports.ts";
 import type { MemberList } from "../membership/members.ts";
-import { stateHash } from "../state/fingerprints.ts";
+import { stateHash } from "../state/storage/fingerprints.ts";
 import type { State } from "../state/state.ts";
 import type { DataSet, Snapshot } from "./data-set.ts";
 import { changesSince, versionOf } from "./state-changes.ts";

@@ -3,12 +3,12 @@ import { badFormat, BinaryReader, BinaryWriter, decodeUtf8 } from "../core/codec
 import { hashBytes, writerBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Bound, StoreReader } from "../core/ports.ts";
-import { isCollectable, readHorizon } from "../state/deletions.ts";
-import { decodeEntry, encodeEntry } from "../state/entry.ts";
-import { rangeFingerprint } from "../state/fingerprints.ts";
+import { isCollectable, readHorizon } from "../state/storage/deletions.ts";
+import { decodeEntry, encodeEntry } from "../state/format/entry.ts";
+import { rangeFingerprint } from "../state/storage/fingerprints.ts";
 import { stateLimits } from "../state/limits.ts";
-import { compareWithLive } from "../state/live-entries.ts";
-import { entryKey, keyRefOf } from "../state/tables.ts";
+import { compareWithLive } from "../state/storage/live-entries.ts";
+import { entryKey, keyRefOf } from "../state/storage/tables.ts";
 import { type Digest, writeDigest } from "../reconciliation/digests.ts";
 import { compareBounds, fingerprintBytes, fingerprintOf } from "../reconciliation/negentropy.ts";
 import { durabilityLimits } from "./limits.ts";

@@ -7,14 +7,14 @@
  */
 import { createYielder } from "../core/concurrency.ts";
 import type { Bound, Clock, StoreReader } from "../core/ports.ts";
-import { BatchLogReader } from "../state/batch-log.ts";
-import { findNthItem, rangeFingerprint } from "../state/fingerprints.ts";
+import { BatchLogReader } from "../state/storage/batch-log.ts";
+import { findNthItem, rangeFingerprint } from "../state/storage/fingerprints.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
-import { type LiveEntry, revisionOf } from "../state/live-entries.ts";
-import { itemsWithin } from "../state/range-index.ts";
-import { shardsOf } from "../state/shards.ts";
+import { type LiveEntry, revisionOf } from "../state/storage/live-entries.ts";
+import { itemsWithin } from "../state/storage/range-index.ts";
+import { shardsOf } from "../state/storage/shards.ts";
 import type { State } from "../state/state.ts";
-import { endBound, startBound } from "../state/tables.ts";
+import { endBound, startBound } from "../state/storage/tables.ts";
 import { sameDigest } from "../reconciliation/digests.ts";
 import { type Amount, nothing, sumOf } from "./amount.ts";
 import { durabilityLimits } from "./limits.ts";

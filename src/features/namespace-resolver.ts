@@ -7,7 +7,7 @@ import { quote } from "../host/platform/shell.ts";
 import { nameWithId, scopeNamespace } from "../scopes/genesis.ts";
 import type { HeldScope } from "../scopes/held-scope.ts";
 import type { Policy } from "../scopes/policy.ts";
-import { checkWritable, type Replication } from "../state/local-writes.ts";
+import { checkWritable, type Replication } from "../state/writes/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { FeatureContext } from "./feature.ts";
 import {

@@ -7,7 +7,7 @@ import QuickLRU from "quick-lru";
 import { bytesKey } from "../core/codec.ts";
 import type { PeerId } from "../core/ports.ts";
 import { TokenBuckets } from "../core/token-bucket.ts";
-import type { SignedHeader } from "../state/bundle.ts";
+import type { SignedHeader } from "../state/format/bundle.ts";
 import { gossipLimits } from "./limits.ts";
 
 /** A batch costs one token for its signature, and one for this many entries. */

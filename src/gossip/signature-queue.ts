@@ -1,5 +1,5 @@
-import { verifyBundleAhead } from "../state/bundle.ts";
-import type { AsyncVerifier } from "../state/header.ts";
+import { verifyBundleAhead } from "../state/format/bundle.ts";
+import type { AsyncVerifier } from "../state/format/header.ts";
 
 /** Flushes wait behind them in the thread pool. Further bundles are verified on the event loop, which slows their senders down. */
 const verifyingMax = 64;

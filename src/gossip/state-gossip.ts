@@ -18,8 +18,8 @@ import {
   joinBatch,
   peekBundle,
   splitBatch,
-} from "../state/bundle.ts";
-import { headerHash, verifyHeader } from "../state/header.ts";
+} from "../state/format/bundle.ts";
+import { headerHash, verifyHeader } from "../state/format/header.ts";
 import { timestampLimit, timestampMs } from "../state/hybrid-clock.ts";
 import type { LocalBatch } from "../state/state.ts";
 import { BodyRequestRunner, type BodyRequestRunnerDeps } from "./body-request-runner.ts";

@@ -11,9 +11,9 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { authorBytes, isPeerId, publicKeyOf } from "../core/ids.ts";
 import type { Gate, GateExchange, Metrics, Net, PeerId, Store } from "../core/ports.ts";
 import { TokenBuckets } from "../core/token-bucket.ts";
-import type { Replication } from "../state/local-writes.ts";
+import type { Replication } from "../state/writes/local-writes.ts";
 import type { State } from "../state/state.ts";
-import { rosterNamespace, statementEntry } from "../state/statements.ts";
+import { rosterNamespace, statementEntry } from "../state/format/statements.ts";
 import { writeIfAbsent } from "../state/write.ts";
 import { type GateResult, GateSession } from "../trust/gate.ts";
 import {

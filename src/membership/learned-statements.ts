@@ -5,8 +5,8 @@
 import { toHex } from "../core/hex.ts";
 import type { Store } from "../core/ports.ts";
 import type { State } from "../state/state.ts";
-import { rosterNamespace, statementEntry } from "../state/statements.ts";
-import { keyRefOf, metaKey, prefixEnd } from "../state/tables.ts";
+import { rosterNamespace, statementEntry } from "../state/format/statements.ts";
+import { keyRefOf, metaKey, prefixEnd } from "../state/storage/tables.ts";
 import type { Statement } from "../trust/statement.ts";
 
 const prefix = "learned/";

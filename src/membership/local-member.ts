@@ -7,7 +7,7 @@ import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import type { Identity } from "../core/identity.ts";
 import { freeingSpace } from "../core/headroom.ts";
 import type { Store } from "../core/ports.ts";
-import { metaKey } from "../state/tables.ts";
+import { metaKey } from "../state/storage/tables.ts";
 import { membershipLimits } from "./limits.ts";
 import { type MemberRecord, type MemberUpdate, signRecord, verifyRecord } from "./messages.ts";
 

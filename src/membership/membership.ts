@@ -5,9 +5,13 @@
 import { toCoterieError } from "../core/errors.ts";
 import type { Tags } from "../core/tags.ts";
 import type { PeerId, ValidationResult } from "../core/ports.ts";
-import { forkProofKeyPrefix, forksByMember, memberFromForkKey } from "../state/fork-proof.ts";
+import {
+  forkProofKeyPrefix,
+  forksByMember,
+  memberFromForkKey,
+} from "../state/format/fork-proof.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
-import type { Replication } from "../state/local-writes.ts";
+import type { Replication } from "../state/writes/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { Roster } from "../trust/roster.ts";
 import { getRegister, registerEntry, registerKeys } from "../crdt/register.ts";

@@ -5,7 +5,7 @@
 import { toCoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
 import type { Clock, Log, PeerId, Store } from "../core/ports.ts";
-import { metaKey } from "../state/tables.ts";
+import { metaKey } from "../state/storage/tables.ts";
 import {
   encodeJoinRequest,
   type JoinRequest,

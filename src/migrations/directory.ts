@@ -17,7 +17,7 @@ import { requireIdentity } from "../host/data-dir/node-files.ts";
 import { readSecretFile, secretFileContent } from "../host/data-dir/passphrase.ts";
 import { systemClock, systemRandom } from "../host/system.ts";
 import { State } from "../state/state.ts";
-import { schemaVersion, tables } from "../state/tables.ts";
+import { schemaVersion, tables } from "../state/storage/tables.ts";
 import type { MigrationStep, NodeFiles, StoreMigration } from "./step.ts";
 import { syncFolder } from "../host/platform/flush.ts";
 

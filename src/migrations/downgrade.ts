@@ -8,10 +8,10 @@ import { dataDirPaths } from "../host/data-dir/data-dir.ts";
 import { acquireLock } from "../host/data-dir/lock.ts";
 import { scopePaths, scopeStores } from "../host/store/scope-stores.ts";
 import { openStore } from "../host/store/store.ts";
-import { byStamp, decodeRow, versionsPrefix } from "../state/history-rows.ts";
-import { encodeSchema, metaKeys, previousSchema, readSchema } from "../state/metadata.ts";
-import { readOpenRows } from "../state/open-batch.ts";
-import { keyAfter, metaKey, prefixEnd, schemaVersion, tables } from "../state/tables.ts";
+import { byStamp, decodeRow, versionsPrefix } from "../state/history/history-rows.ts";
+import { encodeSchema, metaKeys, previousSchema, readSchema } from "../state/storage/metadata.ts";
+import { readOpenRows } from "../state/writes/open-batch.ts";
+import { keyAfter, metaKey, prefixEnd, schemaVersion, tables } from "../state/storage/tables.ts";
 
 const previousRelease = "0.2.0";
 const sameSchemaReleases = ["0.3.0", "0.4.0", "0.5.0", "0.6.0"];

@@ -7,7 +7,7 @@ import { removeChecksum } from "../host/store/checksum.ts";
 import { findLmdbRow, lmdbDataFile } from "../host/store/lmdb-file.ts";
 import { acquireLock } from "../host/data-dir/lock.ts";
 import { markerSchema } from "../host/store/schema-marker.ts";
-import { metaKey } from "../state/tables.ts";
+import { metaKey } from "../state/storage/tables.ts";
 
 /** The schema of a node whose store is not in SQLite. Damage and later schemas are left for the start to find. */
 export function otherSchemaOf(paths: DataDirPaths): number | undefined {

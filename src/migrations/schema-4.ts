@@ -13,9 +13,9 @@ import {
   unfinishedDatabaseFile,
 } from "../host/store/store-folder.ts";
 import { storeOrigin, storePlace, surroundingsOf } from "../host/store/store-origin.ts";
-import { addCopies } from "../state/entry-copies.ts";
-import { encodeSchema, metaKeys } from "../state/metadata.ts";
-import { batchNumberOf, schemaVersion, tables } from "../state/tables.ts";
+import { addCopies } from "../state/storage/entry-copies.ts";
+import { encodeSchema, metaKeys } from "../state/storage/metadata.ts";
+import { batchNumberOf, schemaVersion, tables } from "../state/storage/tables.ts";
 import { keepStore, migrationError } from "./directory.ts";
 
 /** Leaves a damaged store to the repair, which writes the current schema. The caller holds the lock. */

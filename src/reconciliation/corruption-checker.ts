@@ -15,7 +15,7 @@ import { type Frame, rangeHashBytes, saltBytes } from "./frames.ts";
 import { syncLimits } from "./limits.ts";
 import type { ShardTask, ShardTaskResult } from "./shard-task.ts";
 import { compareBounds, laterBound, minimalBound } from "./negentropy.ts";
-import { endBound } from "../state/tables.ts";
+import { endBound } from "../state/storage/tables.ts";
 import { SyncCursors } from "./progress.ts";
 import type { Session, SessionContext } from "./session.ts";
 

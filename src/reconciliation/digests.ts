@@ -7,7 +7,7 @@ import { compareBytes, encodeUtf8, BinaryWriter } from "../core/codec.ts";
 import { domainTag, sha256 } from "../core/identity.ts";
 import type { Bound, Replica } from "../core/ports.ts";
 import { fingerprintOf } from "./negentropy.ts";
-import { endBound } from "../state/tables.ts";
+import { endBound } from "../state/storage/tables.ts";
 
 /** Number of current entries, and their Negentropy fingerprint (16 bytes). */
 export type Digest = { readonly count: number; readonly fingerprint: Uint8Array };

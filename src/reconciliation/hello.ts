@@ -8,7 +8,7 @@ import { authorBytes, peerIdOf, publicKeyOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Bound, Refusal } from "../core/ports.ts";
 import { refusalName } from "../state/quota.ts";
-import { fromDescendingTimestamp } from "../state/tables.ts";
+import { fromDescendingTimestamp } from "../state/storage/tables.ts";
 import type { ShardDigest } from "./digests.ts";
 import type { Frame, HeardMember } from "./frames.ts";
 import { syncLimits } from "./limits.ts";

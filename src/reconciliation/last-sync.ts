@@ -1,7 +1,7 @@
 /** When a store was last in sync with the network, and how that is saved and sent. */
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import type { Store, StoreReader } from "../core/ports.ts";
-import { metaKeys } from "../state/metadata.ts";
+import { metaKeys } from "../state/storage/metadata.ts";
 
 /**
  * A time in Unix milliseconds, or:

@@ -16,18 +16,18 @@ import type {
   SyncItem,
 } from "../core/ports.ts";
 import { emptyIngestResult, type Sieve } from "../state/acceptance.ts";
-import { type BatchRecord, readBatchRecord } from "../state/batch-log.ts";
-import { bundleOverheadBytes } from "../state/bundle.ts";
-import { decodeEntry } from "../state/entry.ts";
-import { findNthItem, rangeFingerprint } from "../state/fingerprints.ts";
-import { LeafSet } from "../state/merkle.ts";
+import { type BatchRecord, readBatchRecord } from "../state/storage/batch-log.ts";
+import { bundleOverheadBytes } from "../state/format/bundle.ts";
+import { decodeEntry } from "../state/format/entry.ts";
+import { findNthItem, rangeFingerprint } from "../state/storage/fingerprints.ts";
+import { LeafSet } from "../state/format/merkle.ts";
 import { refusalName } from "../state/quota.ts";
-import { itemsWithin, locate } from "../state/range-index.ts";
+import { itemsWithin, locate } from "../state/storage/range-index.ts";
 import type { RecentBatches } from "../state/recent-batches.ts";
-import { shardsOf } from "../state/shards.ts";
+import { shardsOf } from "../state/storage/shards.ts";
 import type { State } from "../state/state.ts";
-import { rosterNamespace } from "../state/statements.ts";
-import { type EntryLocator, startBound } from "../state/tables.ts";
+import { rosterNamespace } from "../state/format/statements.ts";
+import { type EntryLocator, startBound } from "../state/storage/tables.ts";
 
 export class LocalReplica implements Replica {
   readonly #state: State;

@@ -20,7 +20,7 @@ import { badFormat, compareBytes, BinaryReader, BinaryWriter } from "../core/cod
 import { sha256 } from "../core/identity.ts";
 import { hashBytes } from "../core/ids.ts";
 import type { Bound, SyncItem } from "../core/ports.ts";
-import { endBound, startBound } from "../state/tables.ts";
+import { endBound, startBound } from "../state/storage/tables.ts";
 import { syncLimits } from "./limits.ts";
 
 const noId = new Uint8Array(0);

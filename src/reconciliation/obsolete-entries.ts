@@ -10,17 +10,26 @@ import { toCoterieError } from "../core/errors.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { Clock, Log, PeerId, Store, SyncItem } from "../core/ports.ts";
 import type { Sieve } from "../state/acceptance.ts";
-import { BatchLogReader } from "../state/batch-log.ts";
-import type { VerifiedBundle } from "../state/bundle.ts";
-import { archivedDeletion, joinContexts, lastArchivedStamp } from "../state/deletion-archive.ts";
-import { isCollectable, readHorizon } from "../state/deletions.ts";
-import { decodeEntry, entryBytesUpperBound } from "../state/entry.ts";
-import { compareWithLive } from "../state/live-entries.ts";
-import type { Replication } from "../state/local-writes.ts";
-import { locate } from "../state/range-index.ts";
+import { BatchLogReader } from "../state/storage/batch-log.ts";
+import type { VerifiedBundle } from "../state/format/bundle.ts";
+import {
+  archivedDeletion,
+  joinContexts,
+  lastArchivedStamp,
+} from "../state/deletions/deletion-archive.ts";
+import { isCollectable, readHorizon } from "../state/storage/deletions.ts";
+import { decodeEntry, entryBytesUpperBound } from "../state/format/entry.ts";
+import { compareWithLive } from "../state/storage/live-entries.ts";
+import type { Replication } from "../state/writes/local-writes.ts";
+import { locate } from "../state/storage/range-index.ts";
 import type { State } from "../state/state.ts";
-import { entryKey, type EntryLocator, fromDescendingTimestamp, keyRefOf } from "../state/tables.ts";
-import { vouchesFor, vouchingOf } from "../state/version-vector.ts";
+import {
+  entryKey,
+  type EntryLocator,
+  fromDescendingTimestamp,
+  keyRefOf,
+} from "../state/storage/tables.ts";
+import { vouchesFor, vouchingOf } from "../state/deletions/version-vector.ts";
 import type { DeferredWrite, WriterStamp } from "../state/write.ts";
 import type { LastSync } from "./last-sync.ts";
 import { syncLimits } from "./limits.ts";

@@ -6,7 +6,7 @@
 import type { SlicedWork } from "../core/concurrency.ts";
 import type { Bound, Replica, SyncItem } from "../core/ports.ts";
 import { compareBounds, findLowerBound, type Summary } from "./negentropy.ts";
-import { endBound } from "../state/tables.ts";
+import { endBound } from "../state/storage/tables.ts";
 
 const pageItems = 512;
 const smallRangeItems = 64;

@@ -10,12 +10,12 @@ import { type CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { PeerId, SyncItem } from "../core/ports.ts";
 import type { Sieve } from "../state/acceptance.ts";
-import { lastBatchNumber } from "../state/batch-log.ts";
-import { type Confirmation, noteConfirmation } from "../state/confirmations.ts";
-import type { DeletionCollector } from "../state/deletion-collector.ts";
-import { readHorizon } from "../state/deletions.ts";
+import { lastBatchNumber } from "../state/storage/batch-log.ts";
+import { type Confirmation, noteConfirmation } from "../state/deletions/confirmations.ts";
+import type { DeletionCollector } from "../state/deletions/deletion-collector.ts";
+import { readHorizon } from "../state/storage/deletions.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
-import { VersionVector } from "../state/version-vector.ts";
+import { VersionVector } from "../state/deletions/version-vector.ts";
 import type { WriterStamp } from "../state/write.ts";
 import {
   decodeLastSync,

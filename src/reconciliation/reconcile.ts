@@ -25,7 +25,7 @@ import {
   minimalBound,
   type Summary,
 } from "./negentropy.ts";
-import { endBound } from "../state/tables.ts";
+import { endBound } from "../state/storage/tables.ts";
 import { RangeReader, summaryOf } from "./range-reader.ts";
 
 const bucketCount = 16;

@@ -13,8 +13,8 @@ import type {
   Store,
 } from "../core/ports.ts";
 import { slowdownOf } from "../core/slowdown.ts";
-import { peekBundle, verifyBundleAhead } from "../state/bundle.ts";
-import type { AsyncVerifier } from "../state/header.ts";
+import { peekBundle, verifyBundleAhead } from "../state/format/bundle.ts";
+import type { AsyncVerifier } from "../state/format/header.ts";
 import type { State } from "../state/state.ts";
 import { Agreement } from "./agreement.ts";
 import type { SessionId, SessionReport, SyncEffect, SyncInput } from "./effects.ts";

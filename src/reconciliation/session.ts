@@ -19,7 +19,7 @@ import { isStarved } from "../core/slowdown.ts";
 import type { CorruptionChecker } from "./corruption-checker.ts";
 import type { Now, SessionId, SyncEffect } from "./effects.ts";
 import { decodeFrame, encodeFrame, type Frame } from "./frames.ts";
-import { startBound } from "../state/tables.ts";
+import { startBound } from "../state/storage/tables.ts";
 import type { WriterStamp } from "../state/write.ts";
 import { syncLimits } from "./limits.ts";
 import type { SyncCursors, ShardLeases, UnavailableIds } from "./progress.ts";

@@ -11,7 +11,7 @@ import type { Frame } from "./frames.ts";
 import { syncLimits } from "./limits.ts";
 import type { ShardTask, ShardTaskResult } from "./shard-task.ts";
 import { compareBounds, laterBound } from "./negentropy.ts";
-import { endBound } from "../state/tables.ts";
+import { endBound } from "../state/storage/tables.ts";
 import type { Session, SessionContext } from "./session.ts";
 import { sendSnapshot } from "./transfer.ts";
 

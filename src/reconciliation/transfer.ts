@@ -12,12 +12,12 @@ import { CoterieError, protocolError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { Bound, IngestResult, PeerId, Replica, SyncItem } from "../core/ports.ts";
 import type { Sieve } from "../state/acceptance.ts";
-import type { VerifiedBundle } from "../state/bundle.ts";
+import type { VerifiedBundle } from "../state/format/bundle.ts";
 import { digestOf } from "./digests.ts";
 import type { Frame } from "./frames.ts";
 import { syncLimits } from "./limits.ts";
 import { laterBound } from "./negentropy.ts";
-import { endBound } from "../state/tables.ts";
+import { endBound } from "../state/storage/tables.ts";
 import type { Session, SessionContext } from "./session.ts";
 
 /** About 10 ms of reading and encoding, whether the entries share headers or not. */

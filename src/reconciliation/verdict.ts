@@ -1,5 +1,5 @@
 /**
- * Decides whether an entry was deleted, when its deletion has been collected (state/deletions.ts). One store, the *holder*, has the
+ * Decides whether an entry was deleted, when its deletion has been collected (state/storage/deletions.ts). One store, the *holder*, has the
  * entry, and another, the *witness*, lacks it. The first case that applies decides:
  *
  * | | Case                                                         | Verdict  | Why                                              |
@@ -15,8 +15,8 @@
  *
  * Why this is right:
  *
- *  - Nothing is erased. A store vouches only for what it has taken in (state/version-vector.ts). It loses an entry to a later write, to
- *    damage, after which it vouches for nothing, or to a rollback, which takes the claim back too (state/own-spans.ts). Releases up to
+ *  - Nothing is erased. A store vouches only for what it has taken in (state/deletions/version-vector.ts). It loses an entry to a later write, to
+ *    damage, after which it vouches for nothing, or to a rollback, which takes the claim back too (state/deletions/own-spans.ts). Releases up to
  *    0.5.0 could claim more. In the public state, case 5 shields members from that, since deletions wait for the absent. What is
  *    presumed deleted is saved.
  *  - States become equal. Every verdict ends the difference: the witness takes the entry, or the holder drops it, or the witness signs
@@ -27,11 +27,11 @@
  *    entry without one.
  */
 import { limits } from "../core/limits.ts";
-import { joinContexts } from "../state/deletion-archive.ts";
-import { type Entry, mergeClasses } from "../state/entry.ts";
+import { joinContexts } from "../state/deletions/deletion-archive.ts";
+import { type Entry, mergeClasses } from "../state/format/entry.ts";
 import { timestampAt } from "../state/hybrid-clock.ts";
 import { supersedesEntry, type VersionedEntry } from "../state/merge.ts";
-import { isRecoverable } from "../state/recoverable.ts";
+import { isRecoverable } from "../state/deletions/recoverable.ts";
 import type { LastSync } from "./last-sync.ts";
 
 /** The cases, in the order of the table. */

@@ -4,7 +4,7 @@
  * could cover entries that the comparison missed. Releases up to 4a53f3e know only hellos.
  */
 import { bytesKey, compareBytes } from "../core/codec.ts";
-import type { VersionVector } from "../state/version-vector.ts";
+import type { VersionVector } from "../state/deletions/version-vector.ts";
 import type { WriterStamp } from "../state/write.ts";
 import { syncLimits } from "./limits.ts";
 

@@ -7,7 +7,7 @@ import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, PeerId, Store } from "../core/ports.ts";
 import { parseJsonFields } from "../core/value.ts";
 import type { MemberList } from "../membership/members.ts";
-import { metaKey } from "../state/tables.ts";
+import { metaKey } from "../state/storage/tables.ts";
 
 type DowntimesDeps = {
   readonly clock: Clock;

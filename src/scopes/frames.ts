@@ -4,8 +4,8 @@ import { fromHex, toHex } from "../core/hex.ts";
 import { authorBytes, hashBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
-import { decodeKey } from "../state/entry.ts";
-import type { HistoryPage, ReplacedVersion } from "../state/history.ts";
+import { decodeKey } from "../state/format/entry.ts";
+import type { HistoryPage, ReplacedVersion } from "../state/history/history.ts";
 import { type ScopeId, scopeNamespace } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
 

@@ -5,8 +5,8 @@
  */
 import { CoterieError } from "../core/errors.ts";
 import type { PeerId } from "../core/ports.ts";
-import { stateHash } from "../state/fingerprints.ts";
-import type { Replication } from "../state/local-writes.ts";
+import { stateHash } from "../state/storage/fingerprints.ts";
+import type { Replication } from "../state/writes/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { ScopeId } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";

@@ -8,7 +8,7 @@ import { parseJsonFields } from "../core/value.ts";
 import { listRegisters, registerEntry, type RegisterRecord } from "../crdt/register.ts";
 import { memberKey } from "../membership/metadata.ts";
 import { timestampText } from "../state/hybrid-clock.ts";
-import type { Replication } from "../state/local-writes.ts";
+import type { Replication } from "../state/writes/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { Roster } from "../trust/roster.ts";
 import { ranks } from "../trust/statement.ts";

@@ -1,6 +1,6 @@
 import { CoterieError } from "../core/errors.ts";
 import type { FrameChannel, PeerId } from "../core/ports.ts";
-import { peekBundle } from "../state/bundle.ts";
+import { peekBundle } from "../state/format/bundle.ts";
 import { peerIdOf } from "../core/ids.ts";
 import { bundlesIn } from "../reconciliation/frames.ts";
 import type { Greeting } from "./frames.ts";

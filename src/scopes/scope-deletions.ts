@@ -1,5 +1,5 @@
 /**
- * Collects the deletions of one copy of a scope, as the public state does (state/deletion-collector.ts), and keeps stale copies from
+ * Collects the deletions of one copy of a scope, as the public state does (state/deletions/deletion-collector.ts), and keeps stale copies from
  * undoing them. Its trust rules differ from those of the public state:
  *
  *  - Nothing is collected while a holder runs a release that never collects, since that holder could not become equal again.
@@ -23,18 +23,18 @@ import {
 import type { JudgedEntry } from "../reconciliation/verdict.ts";
 import { VersionExchange } from "../reconciliation/version-exchange.ts";
 import type { Sieve } from "../state/acceptance.ts";
-import { lastBatchNumber } from "../state/batch-log.ts";
-import { decodeBundle } from "../state/bundle.ts";
-import { type Confirmation, noteConfirmation } from "../state/confirmations.ts";
-import { archivedProofs } from "../state/deletion-archive.ts";
-import { DeletionCollector } from "../state/deletion-collector.ts";
-import { horizonAt, readHorizon } from "../state/deletions.ts";
-import { decodeEntry } from "../state/entry.ts";
-import { writerOf } from "../state/header.ts";
-import type { Replication } from "../state/local-writes.ts";
+import { lastBatchNumber } from "../state/storage/batch-log.ts";
+import { decodeBundle } from "../state/format/bundle.ts";
+import { type Confirmation, noteConfirmation } from "../state/deletions/confirmations.ts";
+import { archivedProofs } from "../state/deletions/deletion-archive.ts";
+import { DeletionCollector } from "../state/deletions/deletion-collector.ts";
+import { horizonAt, readHorizon } from "../state/storage/deletions.ts";
+import { decodeEntry } from "../state/format/entry.ts";
+import { writerOf } from "../state/format/header.ts";
+import type { Replication } from "../state/writes/local-writes.ts";
 import { supersedesEntry } from "../state/merge.ts";
-import { keyRefOf } from "../state/tables.ts";
-import { VersionVector } from "../state/version-vector.ts";
+import { keyRefOf } from "../state/storage/tables.ts";
+import { VersionVector } from "../state/deletions/version-vector.ts";
 import type { WriterStamp } from "../state/write.ts";
 import type { Policy } from "./policy.ts";
 import type { ScopeCopy } from "./scope-copy.ts";

@@ -6,7 +6,7 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { toHex } from "../core/hex.ts";
 import type { Net, PeerId, Store } from "../core/ports.ts";
 import type { MemberList } from "../membership/members.ts";
-import type { Replication } from "../state/local-writes.ts";
+import type { Replication } from "../state/writes/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { Roster } from "../trust/roster.ts";
 import { CopyAnnouncer, copyFields } from "./copy-announcer.ts";

@@ -6,8 +6,8 @@ import { peerIdOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, PeerId } from "../core/ports.ts";
 import type { Sieve } from "../state/acceptance.ts";
-import { decodeBundle } from "../state/bundle.ts";
-import { metaKey } from "../state/tables.ts";
+import { decodeBundle } from "../state/format/bundle.ts";
+import { metaKey } from "../state/storage/tables.ts";
 import type { ScopeCopy } from "./scope-copy.ts";
 import type { ScopeSync } from "./scope-sync.ts";
 

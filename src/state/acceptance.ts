@@ -1,11 +1,11 @@
 /** Validates bundles from peers before anything is written. */
 import { CoterieError } from "../core/errors.ts";
 import type { IngestResult, PeerId } from "../core/ports.ts";
-import { type VerifiedBundle, verifyBundle } from "./bundle.ts";
+import { type VerifiedBundle, verifyBundle } from "./format/bundle.ts";
 import { timestampLimit } from "./hybrid-clock.ts";
 import type { Roster } from "../trust/roster.ts";
 import type { Quarantine } from "./quarantine.ts";
-import { rosterNamespace } from "./statements.ts";
+import { rosterNamespace } from "./format/statements.ts";
 
 /** `accepted` has the entries that can be applied, if there are any. */
 export type BundleValidation = {

@@ -5,11 +5,16 @@
  */
 import { BoundedQueue } from "../core/bounded-queue.ts";
 import type { Clock, StoreReader } from "../core/ports.ts";
-import { BatchRecord, lastBatchNumber, readLiveIndexes, type SkippedNumbers } from "./batch-log.ts";
-import { decodeEntry, type Entry } from "./entry.ts";
-import { type LiveEntry, revisionOf } from "./live-entries.ts";
+import {
+  BatchRecord,
+  lastBatchNumber,
+  readLiveIndexes,
+  type SkippedNumbers,
+} from "./storage/batch-log.ts";
+import { decodeEntry, type Entry } from "./format/entry.ts";
+import { type LiveEntry, revisionOf } from "./storage/live-entries.ts";
 import type { State } from "./state.ts";
-import { batchNumberOf, batchRecordKey, keyRefOf, tables } from "./tables.ts";
+import { batchNumberOf, batchRecordKey, keyRefOf, tables } from "./storage/tables.ts";
 
 /** A revision that is not below any existing one. */
 export function lastRevision(store: StoreReader): bigint {

@@ -5,7 +5,7 @@
  */
 import { bytesKey, compareBytes } from "../core/codec.ts";
 import { equals } from "uint8arrays/equals";
-import { mergeClasses, type Entry } from "./entry.ts";
+import { mergeClasses, type Entry } from "./format/entry.ts";
 
 /** An entry with its writer, timestamp and hash. */
 export type VersionedEntry = {

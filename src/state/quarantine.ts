@@ -5,8 +5,8 @@
  */
 import { bytesKey } from "../core/codec.ts";
 import type { PeerId } from "../core/ports.ts";
-import type { VerifiedBundle } from "./bundle.ts";
-import type { MergeClass } from "./entry.ts";
+import type { VerifiedBundle } from "./format/bundle.ts";
+import type { MergeClass } from "./format/entry.ts";
 import { stateLimits } from "./limits.ts";
 
 type HeldBundle = {

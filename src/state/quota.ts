@@ -18,9 +18,9 @@ import { bytesKey } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Refusal, StoreReader } from "../core/ports.ts";
 import { type BundleValidation, refuseTemporarily } from "./acceptance.ts";
-import { encodeEntry, type Entry } from "./entry.ts";
-import { rosterNamespace } from "./statements.ts";
-import { addToUsage, authorUsages, footprintOf, readUsage, type Usage } from "./usage.ts";
+import { encodeEntry, type Entry } from "./format/entry.ts";
+import { rosterNamespace } from "./format/statements.ts";
+import { addToUsage, authorUsages, footprintOf, readUsage, type Usage } from "./storage/usage.ts";
 
 /** The quota of a member is that of the state, divided by this. */
 export const memberQuotaDivisor = 4;

@@ -5,8 +5,8 @@
 import QuickLRU from "quick-lru";
 import { bytesKey } from "../core/codec.ts";
 import type { Clock, PeerId, Store } from "../core/ports.ts";
-import { encodedHeaderOf } from "./bundle.ts";
-import { headerHash } from "./header.ts";
+import { encodedHeaderOf } from "./format/bundle.ts";
+import { headerHash } from "./format/header.ts";
 import { stateLimits } from "./limits.ts";
 
 /** All times are Unix milliseconds of this node's clock. */

@@ -28,8 +28,8 @@ import {
   sift,
   validateBundle,
 } from "./acceptance.ts";
-import { lastBatchNumber, skipBatchNumbers, type SkippedNumbers } from "./batch-log.ts";
-import type { VerifiedBundle } from "./bundle.ts";
+import { lastBatchNumber, skipBatchNumbers, type SkippedNumbers } from "./storage/batch-log.ts";
+import type { VerifiedBundle } from "./format/bundle.ts";
 import {
   batchRecordsAfter,
   type Change,
@@ -38,12 +38,12 @@ import {
   lastRevision,
   type RawBatchRecord,
 } from "./change-feed.ts";
-import { archiveDeletions, archiveReplaced } from "./deletion-archive.ts";
-import { removeEntries, saveCollected } from "./deletions.ts";
-import type { Entry } from "./entry.ts";
-import { detectForks, missingRetirements } from "./fork-detector.ts";
-import { noteForgotten } from "./fork-windows.ts";
-import { History, type HistoryLimits } from "./history.ts";
+import { archiveDeletions, archiveReplaced } from "./deletions/deletion-archive.ts";
+import { removeEntries, saveCollected } from "./storage/deletions.ts";
+import type { Entry } from "./format/entry.ts";
+import { detectForks, missingRetirements } from "./forks/fork-detector.ts";
+import { noteForgotten } from "./forks/fork-windows.ts";
+import { History, type HistoryLimits } from "./history/history.ts";
 import { HybridClock, nextTimestamp, timestampLimit, timestampMs } from "./hybrid-clock.ts";
 import { stateLimits } from "./limits.ts";
 import {
@@ -51,8 +51,8 @@ import {
   entriesSupersededBy,
   liveEntries,
   type LiveEntry,
-} from "./live-entries.ts";
-import { type ApplyResult, LiveEntriesWriter } from "./live-entries-writer.ts";
+} from "./storage/live-entries.ts";
+import { type ApplyResult, LiveEntriesWriter } from "./storage/live-entries-writer.ts";
 import {
   metaKeys,
   migrateSchema,
@@ -61,22 +61,22 @@ import {
   readStoreId,
   renewStoreId,
   unlessReadOnly,
-} from "./metadata.ts";
-import { countValues, listNamespaces } from "./namespaces.ts";
-import { OpenBatch } from "./open-batch.ts";
-import { migrateOwnSpan, OwnSpans } from "./own-spans.ts";
+} from "./storage/metadata.ts";
+import { countValues, listNamespaces } from "./storage/namespaces.ts";
+import { OpenBatch } from "./writes/open-batch.ts";
+import { migrateOwnSpan, OwnSpans } from "./deletions/own-spans.ts";
 import { type HeldEntry, Quarantine } from "./quarantine.ts";
 import { Quota } from "./quota.ts";
-import { RangeIndexWriter } from "./range-index-writer.ts";
-import { BoundaryHasher } from "./range-index.ts";
-import { noteRestart } from "./restarts.ts";
-import { RunWriter } from "./run-writer.ts";
-import { entryKey, type EntryLocator, type KeyRef, keyRefOf } from "./tables.ts";
+import { RangeIndexWriter } from "./storage/range-index-writer.ts";
+import { BoundaryHasher } from "./storage/range-index.ts";
+import { noteRestart } from "./storage/restarts.ts";
+import { RunWriter } from "./writes/run-writer.ts";
+import { entryKey, type EntryLocator, type KeyRef, keyRefOf } from "./storage/tables.ts";
 import type { Roster } from "../trust/roster.ts";
-import { acceptedStatement, rosterNamespace } from "./statements.ts";
-import { storedStatements } from "./stored-statements.ts";
-import { lastSettledStamp, UnsharedWrites } from "./unshared-writes.ts";
-import { completeValueIndex, ValueIndexWriter } from "./value-index.ts";
+import { acceptedStatement, rosterNamespace } from "./format/statements.ts";
+import { storedStatements } from "./storage/stored-statements.ts";
+import { lastSettledStamp, UnsharedWrites } from "./writes/unshared-writes.ts";
+import { completeValueIndex, ValueIndexWriter } from "./storage/value-index.ts";
 import {
   onlyRemovals,
   resolveWrites,
@@ -84,7 +84,7 @@ import {
   type WriteBatch,
   type WriteConditions,
 } from "./write.ts";
-import { forgetFormerWriters, LocalWriter, signAndApply, type Signer } from "./writer.ts";
+import { forgetFormerWriters, LocalWriter, signAndApply, type Signer } from "./storage/writer.ts";
 
 export type StateDeps = {
   readonly store: Store;

@@ -7,11 +7,11 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { systemNamespaces } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { StoreReader } from "../core/ports.ts";
-import { decodeEntry, encodeEntry, type Entry, entryBytesUpperBound } from "./entry.ts";
-import { type EntryFilter, liveEntries, type LiveEntry } from "./live-entries.ts";
+import { decodeEntry, encodeEntry, type Entry, entryBytesUpperBound } from "./format/entry.ts";
+import { type EntryFilter, liveEntries, type LiveEntry } from "./storage/live-entries.ts";
 import type { Budget } from "./quota.ts";
-import { readRestarts } from "./restarts.ts";
-import { type KeyRef, keyRefOf } from "./tables.ts";
+import { readRestarts } from "./storage/restarts.ts";
+import { type KeyRef, keyRefOf } from "./storage/tables.ts";
 
 /** The writer (40 bytes) and timestamp of the new entry. */
 export type WriterStamp = { readonly writer: Uint8Array; readonly stamp: bigint };

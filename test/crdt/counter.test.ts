@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
-import { liveKeys, liveTypes } from "../../src/state/list-keys.ts";
+import { liveKeys, liveTypes } from "../../src/state/storage/list-keys.ts";
 import {
   counterAdd,
   counterDelete,

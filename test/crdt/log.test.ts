@@ -3,8 +3,8 @@ import { describe, expect, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toHex } from "../../src/core/hex.ts";
 import { crdtLimits } from "../../src/crdt/limits.ts";
-import { mergeClasses } from "../../src/state/entry.ts";
-import { liveKeys } from "../../src/state/list-keys.ts";
+import { mergeClasses } from "../../src/state/format/entry.ts";
+import { liveKeys } from "../../src/state/storage/list-keys.ts";
 import type { Write } from "../../src/state/write.ts";
 import {
   encodeLogCheckpoint,

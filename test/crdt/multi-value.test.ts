@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../src/core/limits.ts";
-import { mergeClasses, type Entry } from "../../src/state/entry.ts";
+import { mergeClasses, type Entry } from "../../src/state/format/entry.ts";
 import {
   getMultiValue,
   listMultiValues,

@@ -6,8 +6,8 @@ import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
 import { toHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
 import { crdtLimits } from "../../src/crdt/limits.ts";
-import { horizonAt, moveHorizon } from "../../src/state/deletions.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { horizonAt, moveHorizon } from "../../src/state/storage/deletions.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import {
   encodeFields,
   fieldsOf,

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { keyProblem } from "../../src/core/ids.ts";
 import { decodeValue, encodeValue } from "../../src/core/value.ts";
-import { mergeClasses } from "../../src/state/entry.ts";
+import { mergeClasses } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import { getRegister, listRegisters, registerEntry } from "../../src/crdt/register.ts";
 import { makeBatch, openState, register, somePeer, testWriter, wallMs } from "../state/fixture.ts";

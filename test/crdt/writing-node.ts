@@ -1,6 +1,6 @@
 /** Nodes that write the types for themselves and meet now and then. */
 import { encodeUtf8 } from "../../src/core/codec.ts";
-import { decodeEntry, type Entry } from "../../src/state/entry.ts";
+import { decodeEntry, type Entry } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import type { Write } from "../../src/state/write.ts";
 import { getCounter } from "../../src/crdt/counter.ts";

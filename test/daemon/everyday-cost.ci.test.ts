@@ -6,7 +6,7 @@ import { PackFiles } from "../../src/features/files/blocks/pack-files.ts";
 import { usageLimits } from "../../src/features/usage/limits.ts";
 import { Layers } from "../../src/host/store/layers.ts";
 import { openNode, type OpenNode } from "../../src/index.ts";
-import { tables } from "../../src/state/tables.ts";
+import { tables } from "../../src/state/storage/tables.ts";
 import { runPiped } from "../support/cli-terminal.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

@@ -7,7 +7,7 @@ import { Database } from "../../src/host/store/database.ts";
 import { removeSeal, sealedBytesMin } from "../../src/host/store/seal.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { openNode } from "../../src/index.ts";
-import { metaKey } from "../../src/state/tables.ts";
+import { metaKey } from "../../src/state/storage/tables.ts";
 import { rot } from "../support/bit-rot.ts";
 import { runPiped } from "../support/cli-terminal.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

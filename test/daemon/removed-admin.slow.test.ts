@@ -11,7 +11,7 @@ import { controlSocketPath } from "../../src/host/data-dir/data-dir.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { Admission } from "../../src/membership/admission.ts";
-import { storedStatements } from "../../src/state/stored-statements.ts";
+import { storedStatements } from "../../src/state/storage/stored-statements.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { node as bareNode, type TestNode } from "../host/net/fixture.ts";
 import { coterie } from "../support/coterie-command.ts";

@@ -7,7 +7,7 @@ import { openStore } from "../../src/host/store/store.ts";
 import { openState } from "../../src/daemon/open-state.ts";
 import { configSet, initNode, loadNode } from "../../src/daemon/setup.ts";
 import { offlineDoctor } from "../../src/daemon/start-checks.ts";
-import { metaKeys } from "../../src/state/metadata.ts";
+import { metaKeys } from "../../src/state/storage/metadata.ts";
 import { startChild } from "../support/child-process.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";

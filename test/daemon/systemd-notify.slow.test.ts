@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { removeSeal, sealedBytesMin } from "../../src/host/store/seal.ts";
 import { openStore } from "../../src/host/store/store.ts";
-import { metaKey } from "../../src/state/tables.ts";
+import { metaKey } from "../../src/state/storage/tables.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { launchDaemon } from "../support/daemon-process.ts";
 import { needsProgram } from "../support/skipping.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Obstacle } from "../../src/durability/data-set.ts";
 import { stateData } from "../../src/durability/state-data.ts";
-import { keyRefOf } from "../../src/state/tables.ts";
+import { keyRefOf } from "../../src/state/storage/tables.ts";
 import { register } from "../state/fixture.ts";
 import { Group, type Member } from "./group.ts";
 

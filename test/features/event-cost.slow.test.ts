@@ -12,7 +12,7 @@ import { followLog, readTail } from "../../src/features/logs/follow.ts";
 import { watchMembers } from "../../src/features/members/members.ts";
 import { feature as services } from "../../src/features/services/index.ts";
 import { memberKey } from "../../src/membership/metadata.ts";
-import type { Entry } from "../../src/state/entry.ts";
+import type { Entry } from "../../src/state/format/entry.ts";
 import { logAppend } from "../../src/crdt/log.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { watchKeys } from "../../src/crdt/watch.ts";

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { verifySignatureInPool } from "../../src/core/identity.ts";
 import { SignatureQueue } from "../../src/gossip/signature-queue.ts";
-import { encodedHeaderOf } from "../../src/state/bundle.ts";
+import { encodedHeaderOf } from "../../src/state/format/bundle.ts";
 import { openState, register, somePeer, wallMs } from "../state/fixture.ts";
 import { memoryStore } from "../support/memory-store.ts";
 

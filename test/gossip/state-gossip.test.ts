@@ -11,7 +11,7 @@ import {
   isBatchAnnouncement,
   stateTopic,
 } from "../../src/gossip/messages.ts";
-import { joinBatch, splitBatch } from "../../src/state/bundle.ts";
+import { joinBatch, splitBatch } from "../../src/state/format/bundle.ts";
 import { type Batch, makeBatch, register, stampOf, testWriter } from "../state/fixture.ts";
 import { codedError } from "../support/coded-error.ts";
 import type { TestNet } from "../support/test-net.ts";

@@ -1,7 +1,7 @@
 /** Attacks with signed and mostly well-formed batches that no honest writer would send. */
 import { sha256 } from "../../src/core/identity.ts";
 import { encodeBundleMessage, stateTopic } from "../../src/gossip/messages.ts";
-import { mergeClasses, encodeEntry, type Entry } from "../../src/state/entry.ts";
+import { mergeClasses, encodeEntry, type Entry } from "../../src/state/format/entry.ts";
 import {
   type Batch,
   makeBatch,
@@ -12,7 +12,7 @@ import {
 } from "../state/fixture.ts";
 import { type Attack, type Attacker, type Honest, network } from "./hostile-network.ts";
 import { claim, talkTo } from "./manual-session.ts";
-import { shardOf } from "../../src/state/shards.ts";
+import { shardOf } from "../../src/state/storage/shards.ts";
 
 export const topic = stateTopic(network);
 const year = 365 * 24 * 3_600_000;

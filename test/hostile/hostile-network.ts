@@ -12,7 +12,7 @@ import { openStore } from "../../src/host/store/store.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { waitUntil } from "../../src/host/wait.ts";

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { openStore } from "../../src/host/store/store.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { chain, testNetwork, type TestNode, until } from "../host/net/fixture.ts";
 import { register } from "../state/fixture.ts";

@@ -4,7 +4,7 @@ import { decodeFrame, encodeFrame, type Frame } from "../../src/reconciliation/f
 import { unknownRecency } from "../../src/reconciliation/recency.ts";
 import { fingerprintOf } from "../../src/reconciliation/negentropy.ts";
 import type { Attacker, Honest } from "./hostile-network.ts";
-import { shardOf } from "../../src/state/shards.ts";
+import { shardOf } from "../../src/state/storage/shards.ts";
 
 export class Talk {
   readonly #channel: FrameChannel;

@@ -18,7 +18,7 @@ import {
   encodeProbeFrame,
 } from "../../src/membership/messages.ts";
 import type { LoadedNode } from "../../src/daemon/setup.ts";
-import { splitBatch } from "../../src/state/bundle.ts";
+import { splitBatch } from "../../src/state/format/bundle.ts";
 import { cidOf } from "../features/files/transfer/memory-blocks.ts";
 import { makeBatch, register } from "../state/fixture.ts";
 

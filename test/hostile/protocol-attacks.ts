@@ -2,14 +2,14 @@
 import { concatBytes } from "../../src/core/codec.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import { encodeBatchAnnouncement } from "../../src/gossip/messages.ts";
-import { splitBatch } from "../../src/state/bundle.ts";
+import { splitBatch } from "../../src/state/format/bundle.ts";
 import { MessageWriter } from "../../src/reconciliation/negentropy.ts";
-import { endBound, startBound } from "../../src/state/tables.ts";
+import { endBound, startBound } from "../../src/state/storage/tables.ts";
 import { register } from "../state/fixture.ts";
 import { batchOf, topic } from "./content-attacks.ts";
 import type { Attack, Attacker } from "./hostile-network.ts";
 import { answerWith, claim, type Talk, talkTo } from "./manual-session.ts";
-import { shardOf } from "../../src/state/shards.ts";
+import { shardOf } from "../../src/state/storage/shards.ts";
 
 function listing(seed: number): Uint8Array {
   const message = new MessageWriter();

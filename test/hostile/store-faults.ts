@@ -13,7 +13,7 @@ import { createMetrics } from "../../src/host/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
 import { repairState } from "../../src/daemon/repair-state.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { register, testWriter } from "../state/fixture.ts";
 import { TestNet } from "../support/test-net.ts";

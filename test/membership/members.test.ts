@@ -11,7 +11,11 @@ import {
   memberKey,
   type MemberMetadata,
 } from "../../src/membership/metadata.ts";
-import { forkProofKey, forksByMember, retiredWriterKey } from "../../src/state/fork-proof.ts";
+import {
+  forkProofKey,
+  forksByMember,
+  retiredWriterKey,
+} from "../../src/state/format/fork-proof.ts";
 import { testWriter, type TestWriter, writerBytesOf } from "../state/fixture.ts";
 import { scaled } from "../support/suite.ts";
 

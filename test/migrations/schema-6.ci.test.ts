@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openStore } from "../../src/host/store/store.ts";
 import { downgradeNode } from "../../src/migrations/downgrade.ts";
-import { migrateSchema, readSchema } from "../../src/state/metadata.ts";
+import { migrateSchema, readSchema } from "../../src/state/storage/metadata.ts";
 import { expectedIn, unpack } from "../releases/fixture.ts";
 import { privateData } from "../releases/private-data.ts";
 import { openState, register, wallMs } from "../state/fixture.ts";

@@ -10,7 +10,7 @@ import {
   type Payload,
   type NegentropyRange,
 } from "../../src/reconciliation/negentropy.ts";
-import { endBound, startBound } from "../../src/state/tables.ts";
+import { endBound, startBound } from "../../src/state/storage/tables.ts";
 
 export function bytes(length: number): fc.Arbitrary<Uint8Array> {
   return fc.uint8Array({ minLength: length, maxLength: length });

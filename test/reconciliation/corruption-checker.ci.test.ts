@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { Bound } from "../../src/core/ports.ts";
 import { rangeHash } from "../../src/reconciliation/corruption-checker.ts";
-import { endBound, startBound } from "../../src/state/tables.ts";
+import { endBound, startBound } from "../../src/state/storage/tables.ts";
 import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";
 import { stampOf } from "./reference-replica.ts";

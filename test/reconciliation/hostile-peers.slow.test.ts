@@ -5,7 +5,7 @@ import { limits } from "../../src/core/limits.ts";
 import { encodeFrame } from "../../src/reconciliation/frames.ts";
 import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { decodeMessage, MessageWriter } from "../../src/reconciliation/negentropy.ts";
-import { endBound, startBound } from "../../src/state/tables.ts";
+import { endBound, startBound } from "../../src/state/storage/tables.ts";
 import { frames } from "./arbitraries.ts";
 import { epochMs } from "./memory-network.ts";
 import { fc, test } from "./property.ts";

@@ -5,10 +5,10 @@ import { toHex } from "../../src/core/hex.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { Bound, Replica, Store, SyncItem } from "../../src/core/ports.ts";
-import { verifyBundle } from "../../src/state/bundle.ts";
-import { mergeClasses, type Entry } from "../../src/state/entry.ts";
+import { verifyBundle } from "../../src/state/format/bundle.ts";
+import { mergeClasses, type Entry } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
-import { descendingTimestamp, endBound, startBound } from "../../src/state/tables.ts";
+import { descendingTimestamp, endBound, startBound } from "../../src/state/storage/tables.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { checkTables } from "../state/check-tables.ts";
 import {
@@ -24,8 +24,8 @@ import {
 } from "../state/fixture.ts";
 import { failingStore } from "../support/failing-store.ts";
 import { memoryStore } from "../support/memory-store.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
-import { shardOf } from "../../src/state/shards.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
+import { shardOf } from "../../src/state/storage/shards.ts";
 
 type Node = { readonly store: Store; readonly state: State; readonly replica: Replica };
 

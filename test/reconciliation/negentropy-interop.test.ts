@@ -2,7 +2,7 @@
 import { describe, expect, test as plain } from "vitest";
 import { fromHex, toHex } from "../../src/core/hex.ts";
 import type { SyncItem } from "../../src/core/ports.ts";
-import { endBound, startBound } from "../../src/state/tables.ts";
+import { endBound, startBound } from "../../src/state/storage/tables.ts";
 import {
   firstMessage,
   nextMessage,

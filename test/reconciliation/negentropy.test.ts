@@ -10,7 +10,7 @@ import {
   minimalBound,
   type NegentropyRange,
 } from "../../src/reconciliation/negentropy.ts";
-import { startBound } from "../../src/state/tables.ts";
+import { startBound } from "../../src/state/storage/tables.ts";
 import { summaryOf } from "../../src/reconciliation/range-reader.ts";
 import { codedError } from "../support/coded-error.ts";
 import { bytes, messageOf, ranges } from "./arbitraries.ts";

@@ -3,8 +3,12 @@ import { expect, test, vi } from "vitest";
 import { limits } from "../../src/core/limits.ts";
 import { getRegister } from "../../src/crdt/register.ts";
 import { systemClock } from "../../src/host/system.ts";
-import { expiredDeletions, moveHorizon, oldestDeletions } from "../../src/state/deletions.ts";
-import { encodeVersion, versionKey } from "../../src/state/version-vector.ts";
+import {
+  expiredDeletions,
+  moveHorizon,
+  oldestDeletions,
+} from "../../src/state/storage/deletions.ts";
+import { encodeVersion, versionKey } from "../../src/state/deletions/version-vector.ts";
 import type { SyncInput } from "../../src/reconciliation/effects.ts";
 import { decodeFrame, encodeFrame, type Frame } from "../../src/reconciliation/frames.ts";
 import { decodeLastSync, saveRecency } from "../../src/reconciliation/last-sync.ts";

@@ -3,7 +3,7 @@ import { describe, expect, test as plain } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import type { Bound, SyncItem } from "../../src/core/ports.ts";
 import { boundOfTime, compareBounds, decodeMessage } from "../../src/reconciliation/negentropy.ts";
-import { endBound, startBound } from "../../src/state/tables.ts";
+import { endBound, startBound } from "../../src/state/storage/tables.ts";
 import {
   type Differences,
   firstMessage,

@@ -1,7 +1,7 @@
 /** What a session between two honest nodes does, and what it costs. */
 import { describe, expect, test } from "vitest";
 import type { Frame } from "../../src/reconciliation/frames.ts";
-import { endBound } from "../../src/state/tables.ts";
+import { endBound } from "../../src/state/storage/tables.ts";
 import { sessionBound } from "../../src/reconciliation/hello.ts";
 import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";

@@ -6,7 +6,7 @@ import {
   verdicts,
   type Witness,
 } from "../../src/reconciliation/verdict.ts";
-import { type Entry, mergeClasses } from "../../src/state/entry.ts";
+import { type Entry, mergeClasses } from "../../src/state/format/entry.ts";
 import { register, stampOf, testWriter, wallMs, writerBytesOf } from "../state/fixture.ts";
 
 const [writer, stamp, hash] = [writerBytesOf(testWriter("a")), stampOf(wallMs), new Uint8Array(32)];

@@ -7,9 +7,9 @@ import { scopeNamespace as namespace } from "../../src/scopes/genesis.ts";
 import type { Access } from "../../src/scopes/policy.ts";
 import { readyRow, ScopeCopy } from "../../src/scopes/scope-copy.ts";
 import { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
-import { oldestDeletions, readHorizon } from "../../src/state/deletions.ts";
-import { mergeClasses } from "../../src/state/entry.ts";
-import { metaKey } from "../../src/state/tables.ts";
+import { oldestDeletions, readHorizon } from "../../src/state/storage/deletions.ts";
+import { mergeClasses } from "../../src/state/format/entry.ts";
+import { metaKey } from "../../src/state/storage/tables.ts";
 import { Prng } from "../../sim/prng.ts";
 import { ProcessClock, VirtualTime } from "../../sim/virtual-clock.ts";
 import {

@@ -5,8 +5,8 @@ import type { Store } from "../../src/core/ports.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { stateLimits } from "../../src/state/limits.ts";
 import { Quarantine } from "../../src/state/quarantine.ts";
-import { verifyBundle } from "../../src/state/bundle.ts";
-import { mergeClasses } from "../../src/state/entry.ts";
+import { verifyBundle } from "../../src/state/format/bundle.ts";
+import { mergeClasses } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import { getRegister } from "../../src/crdt/register.ts";
 import { failingStore } from "../support/failing-store.ts";
@@ -23,7 +23,7 @@ import {
   testWriter,
   wallMs,
 } from "./fixture.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { slowTest } from "../support/suite.ts";
 
 const minute = 60_000;

@@ -6,8 +6,13 @@ import { createHash } from "node:crypto";
 import { expect } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import type { StoreReader } from "../../src/core/ports.ts";
-import { decodeEntry } from "../../src/state/entry.ts";
-import { decodeHeader, type Header, leafHasher, verifyHeader } from "../../src/state/header.ts";
+import { decodeEntry } from "../../src/state/format/entry.ts";
+import {
+  decodeHeader,
+  type Header,
+  leafHasher,
+  verifyHeader,
+} from "../../src/state/format/header.ts";
 
 const zero = Buffer.of(0);
 const order64 = 2n ** 64n - 2n;

@@ -8,10 +8,10 @@ import { expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import type { Store } from "../../src/core/ports.ts";
 import { openStore } from "../../src/host/store/store.ts";
-import { verifyBundle } from "../../src/state/bundle.ts";
-import { mergeClasses, type Entry } from "../../src/state/entry.ts";
+import { verifyBundle } from "../../src/state/format/bundle.ts";
+import { mergeClasses, type Entry } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
-import { endBound, startBound } from "../../src/state/tables.ts";
+import { endBound, startBound } from "../../src/state/storage/tables.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { getRegister, listRegisters } from "../../src/crdt/register.ts";
 import { memoryStore } from "../support/memory-store.ts";
@@ -30,7 +30,7 @@ import {
 } from "./fixture.ts";
 import { batchOf, somePlan } from "./hostile-entries.ts";
 import { liveSet, type Placed } from "./laws/reference-merge.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { scaled } from "../support/suite.ts";
 
 const registerKeys = ["a", "b", "é", "members/nobody"];

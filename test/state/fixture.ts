@@ -5,8 +5,8 @@ import { type Identity, identityFromSeed, sha256 } from "../../src/core/identity
 import { peerIdOf } from "../../src/core/ids.ts";
 import type { PeerId, Random, Store } from "../../src/core/ports.ts";
 import { encodeValue } from "../../src/core/value.ts";
-import { encodeBundle } from "../../src/state/bundle.ts";
-import { mergeClasses, encodeEntry, type Entry } from "../../src/state/entry.ts";
+import { encodeBundle } from "../../src/state/format/bundle.ts";
+import { mergeClasses, encodeEntry, type Entry } from "../../src/state/format/entry.ts";
 import {
   encodeHeader,
   type Header,
@@ -15,8 +15,8 @@ import {
   signHeader,
   writerOf,
   zeroHash,
-} from "../../src/state/header.ts";
-import { LeafSet, PrunedTree } from "../../src/state/merkle.ts";
+} from "../../src/state/format/header.ts";
+import { LeafSet, PrunedTree } from "../../src/state/format/merkle.ts";
 import { State } from "../../src/state/state.ts";
 import { network } from "../trust/fixture.ts";
 import { seededRandom } from "../support/seeded-random.ts";

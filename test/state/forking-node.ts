@@ -1,10 +1,10 @@
 /** Nodes whose stores can be copied and restored, and that exchange all entries. */
 import { toHex } from "../../src/core/hex.ts";
 import type { Store } from "../../src/core/ports.ts";
-import type { Entry } from "../../src/state/entry.ts";
-import { forksByMember } from "../../src/state/fork-proof.ts";
+import type { Entry } from "../../src/state/format/entry.ts";
+import { forksByMember } from "../../src/state/format/fork-proof.ts";
 import type { State } from "../../src/state/state.ts";
-import { endBound, startBound } from "../../src/state/tables.ts";
+import { endBound, startBound } from "../../src/state/storage/tables.ts";
 import { type Write, writeIfAbsent } from "../../src/state/write.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { getCounter } from "../../src/crdt/counter.ts";
@@ -15,7 +15,7 @@ import { listElements } from "../../src/crdt/set.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { seededRandom } from "../support/seeded-random.ts";
 import { openState, somePeer, testWriter, wallMs } from "./fixture.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 
 export const ns = "default";
 let opened = 0;

@@ -8,8 +8,8 @@ import {
   mergeClasses,
   type Entry,
   type MergeClass,
-} from "../../src/state/entry.ts";
-import { zeroHash } from "../../src/state/header.ts";
+} from "../../src/state/format/entry.ts";
+import { zeroHash } from "../../src/state/format/header.ts";
 import { type Batch, makeBatch, stampOf, testWriter, wallMs, writerBytesOf } from "./fixture.ts";
 
 /** Three writers, two of them of one author. */

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { openStore } from "../../src/host/store/store.ts";
-import { mergeClasses } from "../../src/state/entry.ts";
+import { mergeClasses } from "../../src/state/format/entry.ts";
 import {
   HybridClock,
   nextTimestamp,
@@ -20,7 +20,7 @@ import {
   testWriter,
   wallMs,
 } from "./fixture.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 
 const minute = 60_000;
 

@@ -1,7 +1,7 @@
 /** The design's table by example, each rule at its edge, and that the laws (laws.test.ts) meet what they are about. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { mergeClasses, type Entry } from "../../src/state/entry.ts";
+import { mergeClasses, type Entry } from "../../src/state/format/entry.ts";
 import { supersedesEntry, type VersionedEntry } from "../../src/state/merge.ts";
 import { standing } from "./laws/order-laws.ts";
 import { beats } from "./laws/reference-merge.ts";

@@ -1,12 +1,12 @@
 /** Quotas of the replicated state: what a node may write, and what others accept from a node that ignores its quota. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { refusalName } from "../../src/state/quota.ts";
-import { shardOf } from "../../src/state/shards.ts";
+import { shardOf } from "../../src/state/storage/shards.ts";
 import { State } from "../../src/state/state.ts";
-import { statementEntry } from "../../src/state/statements.ts";
-import { endBound, startBound } from "../../src/state/tables.ts";
+import { statementEntry } from "../../src/state/format/statements.ts";
+import { endBound, startBound } from "../../src/state/storage/tables.ts";
 import type { Write } from "../../src/state/write.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { ranks } from "../../src/trust/statement.ts";

@@ -7,7 +7,7 @@ import type { Log, Metrics, Store } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/metrics.ts";
 import type { MemberList } from "../../src/membership/members.ts";
 import { Node } from "../../src/node.ts";
-import { stateHash } from "../../src/state/fingerprints.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { testWriter } from "../state/fixture.ts";
 import { failingStore, type FailingStore } from "./failing-store.ts";

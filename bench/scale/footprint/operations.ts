@@ -14,7 +14,7 @@ import {
   signRecord,
 } from "../../../src/membership/messages.ts";
 import { probeTargetsOf } from "../../../src/membership/probe.ts";
-import { VersionVector } from "../../../src/state/version-vector.ts";
+import { VersionVector } from "../../../src/state/deletions/version-vector.ts";
 import { syncLimits } from "../../../src/reconciliation/limits.ts";
 import { Roster } from "../../../src/trust/roster.ts";
 import { Prng } from "../../../sim/prng.ts";

@@ -5,10 +5,10 @@ import { openState } from "../../../src/daemon/open-state.ts";
 import { ensureNode } from "../../../src/daemon/setup.ts";
 import { version } from "../../../src/host/system.ts";
 import { encodeMetadata, memberKey } from "../../../src/membership/metadata.ts";
-import type { Entry } from "../../../src/state/entry.ts";
+import type { Entry } from "../../../src/state/format/entry.ts";
 import { timestampAt } from "../../../src/state/hybrid-clock.ts";
-import { rosterNamespace, statementEntry } from "../../../src/state/statements.ts";
-import { VersionVector } from "../../../src/state/version-vector.ts";
+import { rosterNamespace, statementEntry } from "../../../src/state/format/statements.ts";
+import { VersionVector } from "../../../src/state/deletions/version-vector.ts";
 import { Roster } from "../../../src/trust/roster.ts";
 import { ranks, signGrant } from "../../../src/trust/statement.ts";
 import {

@@ -3,7 +3,7 @@
  * gossip. Both halves have written; the connections between them come back as lost ones are redialled.
  */
 import { netLimits } from "../../../src/host/net/limits.ts";
-import { stateHash, stateFingerprint } from "../../../src/state/fingerprints.ts";
+import { stateHash, stateFingerprint } from "../../../src/state/storage/fingerprints.ts";
 import { makeBatch, openState, register, testWriter, wallMs } from "../../../test/state/fixture.ts";
 import { memoryStore } from "../../../test/support/memory-store.ts";
 import { Prng } from "../../../sim/prng.ts";

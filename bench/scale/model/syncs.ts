@@ -1,7 +1,7 @@
 /** The reconciliation machines (src/reconciliation) over real states, one of each per node, with their streams. */
 import { limits } from "../../../src/core/limits.ts";
 import type { PeerId } from "../../../src/core/ports.ts";
-import { peekBundle } from "../../../src/state/bundle.ts";
+import { peekBundle } from "../../../src/state/format/bundle.ts";
 import type { State } from "../../../src/state/state.ts";
 import type { SyncEffect, SyncInput } from "../../../src/reconciliation/effects.ts";
 import { LocalReplica } from "../../../src/reconciliation/local-replica.ts";

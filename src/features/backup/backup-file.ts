@@ -12,9 +12,9 @@ import { decryptFile, passphraseOfEnvironment, unwrapKey } from "../../host/data
 import { errnoOf, fileError } from "../../host/files.ts";
 import { fromSchema2 } from "../../migrations/schema-2/step.ts";
 import type { MigrationStep } from "../../migrations/step.ts";
-import { verifyBundle } from "../../state/bundle.ts";
-import type { StateHash } from "../../state/fingerprints.ts";
-import { rosterNamespace } from "../../state/statements.ts";
+import { verifyBundle } from "../../state/format/bundle.ts";
+import type { StateHash } from "../../state/storage/fingerprints.ts";
+import { rosterNamespace } from "../../state/format/statements.ts";
 import {
   type BackupInfo,
   BackupReader,

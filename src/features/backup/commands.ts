@@ -26,7 +26,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
-import type { StateHash } from "../../state/fingerprints.ts";
+import type { StateHash } from "../../state/storage/fingerprints.ts";
 import { lastingPath } from "../../host/platform/autostart/lasting-path.ts";
 import { findLosses, printLosses } from "../losses/farewell.ts";
 import type { Loss } from "../losses/loss-schema.ts";

@@ -22,7 +22,7 @@ import { limits } from "../../core/limits.ts";
 import { parseObject } from "../../core/network-file.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { readFirstLayoutEnd } from "../../migrations/schema-2/backup-end.ts";
-import type { StateHash } from "../../state/fingerprints.ts";
+import type { StateHash } from "../../state/storage/fingerprints.ts";
 
 /** Names the node that was backed up. */
 export type BackupInfo = {

@@ -18,7 +18,7 @@ import {
 import { version } from "../../host/system.ts";
 import { encodeLastSync, readRecency } from "../../reconciliation/last-sync.ts";
 import type { Scopes } from "../../scopes/scopes.ts";
-import { stateHash } from "../../state/fingerprints.ts";
+import { stateHash } from "../../state/storage/fingerprints.ts";
 import { decodeGrant, ranks } from "../../trust/statement.ts";
 import type { DaemonControl, FeatureContext } from "../feature.ts";
 import { type BackupRecord, namespacesFile, secretFiles } from "./format.ts";

@@ -5,7 +5,7 @@ import type { Store } from "../../core/ports.ts";
 import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { scopeStores } from "../../host/store/scope-stores.ts";
 import { systemRandom } from "../../host/system.ts";
-import { verifyBundle } from "../../state/bundle.ts";
+import { verifyBundle } from "../../state/format/bundle.ts";
 import { State } from "../../state/state.ts";
 
 /** Writes the private namespaces of a backup into new stores. They are not ready, since the backup may be old. */

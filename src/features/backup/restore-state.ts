@@ -10,9 +10,9 @@ import {
   laterSync,
   saveRecency,
 } from "../../reconciliation/last-sync.ts";
-import { peekBundle } from "../../state/bundle.ts";
-import { oldestDeletions } from "../../state/deletions.ts";
-import { stateHash, type StateHash } from "../../state/fingerprints.ts";
+import { peekBundle } from "../../state/format/bundle.ts";
+import { oldestDeletions } from "../../state/storage/deletions.ts";
+import { stateHash, type StateHash } from "../../state/storage/fingerprints.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import type { State } from "../../state/state.ts";
 import type { BackupInfo } from "./format.ts";

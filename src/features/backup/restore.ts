@@ -22,9 +22,9 @@ import { storeOrigin } from "../../host/store/store-origin.ts";
 import { acquireLock } from "../../host/data-dir/lock.ts";
 import { systemClock, systemRandom } from "../../host/system.ts";
 import type { NodeFiles, StoreMigration } from "../../migrations/step.ts";
-import { namespaceFingerprint, type StateHash } from "../../state/fingerprints.ts";
+import { namespaceFingerprint, type StateHash } from "../../state/storage/fingerprints.ts";
 import { State } from "../../state/state.ts";
-import { rosterNamespace } from "../../state/statements.ts";
+import { rosterNamespace } from "../../state/format/statements.ts";
 import { saveRecency } from "../../reconciliation/last-sync.ts";
 import { decodeGrant, type Grant, type Issuer, ranks, signGrant } from "../../trust/statement.ts";
 import {

@@ -7,8 +7,8 @@ import { setBounded } from "../../core/bounded-map.ts";
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { Clock, Store } from "../../core/ports.ts";
-import { unlessReadOnly } from "../../state/metadata.ts";
-import { metaKey, prefixEnd } from "../../state/tables.ts";
+import { unlessReadOnly } from "../../state/storage/metadata.ts";
+import { metaKey, prefixEnd } from "../../state/storage/tables.ts";
 import { type Collected, collectedSlot, withCollected } from "./collected.ts";
 import { councilLimits } from "./limits.ts";
 import {

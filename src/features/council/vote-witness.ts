@@ -1,8 +1,8 @@
 /** The latest vote that this node has seen of each voter. Questions carry it, so that a voter notices a rollback (voter-clock.ts). */
 import { BinaryWriter } from "../../core/codec.ts";
 import type { Clock, Store } from "../../core/ports.ts";
-import { readNumber, unlessReadOnly } from "../../state/metadata.ts";
-import { metaKey } from "../../state/tables.ts";
+import { readNumber, unlessReadOnly } from "../../state/storage/metadata.ts";
+import { metaKey } from "../../state/storage/tables.ts";
 import { councilLimits } from "./limits.ts";
 
 export class VoteWitness {

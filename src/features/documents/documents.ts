@@ -1,9 +1,9 @@
 import type { ListPage, ListOptions } from "../../api/route.ts";
 import { toHex } from "../../core/hex.ts";
-import { mergeClasses } from "../../state/entry.ts";
-import { liveKeys } from "../../state/list-keys.ts";
+import { mergeClasses } from "../../state/format/entry.ts";
+import { liveKeys } from "../../state/storage/list-keys.ts";
 import { followChanges } from "../../state/change-feed.ts";
-import { isSameKey } from "../../state/tables.ts";
+import { isSameKey } from "../../state/storage/tables.ts";
 import { docKeyRef, docType } from "../../crdt/text.ts";
 import {
   type DocumentDeps,

@@ -10,11 +10,11 @@ import { equals } from "uint8arrays/equals";
 import { bytesKey } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { Clock } from "../../core/ports.ts";
-import { decodeEntry, type TimestampRange } from "../../state/entry.ts";
-import { authorOfWriter } from "../../state/fork-proof.ts";
-import type { LiveEntry } from "../../state/live-entries.ts";
+import { decodeEntry, type TimestampRange } from "../../state/format/entry.ts";
+import { authorOfWriter } from "../../state/format/fork-proof.ts";
+import type { LiveEntry } from "../../state/storage/live-entries.ts";
 import type { State } from "../../state/state.ts";
-import type { KeyRef } from "../../state/tables.ts";
+import type { KeyRef } from "../../state/storage/tables.ts";
 import {
   clientOfUpdate,
   comparePieces,

@@ -13,7 +13,7 @@ import { setKeyParts, setType } from "../../crdt/set.ts";
 import { fileError } from "../../host/files.ts";
 import { syncFolder } from "../../host/platform/flush.ts";
 import type { JudgedEntry } from "../../reconciliation/verdict.ts";
-import { mergeClasses } from "../../state/entry.ts";
+import { mergeClasses } from "../../state/format/entry.ts";
 import { deadlineOf } from "../../state/lifetimes.ts";
 import { endLine, headerLine, type Item, itemLine, type Origin } from "./format.ts";
 import { exportLimits } from "./limits.ts";

@@ -16,7 +16,7 @@ import {
 } from "../../core/value.ts";
 import { fieldNameProblem } from "../../crdt/record.ts";
 import { setKey, setKeyProblem } from "../../crdt/set.ts";
-import { checkKey } from "../../state/local-writes.ts";
+import { checkKey } from "../../state/writes/local-writes.ts";
 import { exportLimits } from "./limits.ts";
 import { type ItemType, itemTypes } from "./selection.ts";
 

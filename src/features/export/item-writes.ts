@@ -6,7 +6,7 @@ import { multiValuesWrite, readMultiValue } from "../../crdt/multi-value.ts";
 import { readRecord, recordChange } from "../../crdt/record.ts";
 import { registerEntry } from "../../crdt/register.ts";
 import { setAdd } from "../../crdt/set.ts";
-import { decodeEntry, entryBytesUpperBound } from "../../state/entry.ts";
+import { decodeEntry, entryBytesUpperBound } from "../../state/format/entry.ts";
 import { lifetimeOf } from "../../state/lifetimes.ts";
 import { anyBody, type DeferredWrite, type KeyEntries } from "../../state/write.ts";
 import type { OpenNamespace } from "../namespace-resolver.ts";

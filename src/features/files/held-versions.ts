@@ -7,7 +7,7 @@ import { toCoterieError } from "../../core/errors.ts";
 import { freeingSpace } from "../../core/headroom.ts";
 import type { Clock, Log, Store } from "../../core/ports.ts";
 import type { State } from "../../state/state.ts";
-import { metaKey, prefixEnd } from "../../state/tables.ts";
+import { metaKey, prefixEnd } from "../../state/storage/tables.ts";
 import { BlockIndex } from "./blocks/block-index.ts";
 import { keyFromCid, parseRootCid } from "./blocks/cid.ts";
 import { decodeU48, encodeU48, type RootRow } from "./blocks/index-rows.ts";

@@ -10,7 +10,7 @@ import { toHex } from "../../core/hex.ts";
 import { unlessFailing } from "../../host/files.ts";
 import { fileStamp, isRecent } from "../../host/store/seal.ts";
 import { sizeOf } from "../../host/store/store-folder.ts";
-import { metaKey } from "../../state/tables.ts";
+import { metaKey } from "../../state/storage/tables.ts";
 import type { FeatureContext } from "../feature.ts";
 import { decodePackRow, keySuffix, rowKinds, rowRange } from "./blocks/index-rows.ts";
 import { fileLimits } from "./limits.ts";

@@ -8,7 +8,7 @@ import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, toCoterieError, quotePath } from "../../core/errors.ts";
 import { normalizeName } from "../../core/names.ts";
 import type { Hasher, Log, PeerId, Store } from "../../core/ports.ts";
-import { metaKey, prefixEnd } from "../../state/tables.ts";
+import { metaKey, prefixEnd } from "../../state/storage/tables.ts";
 import { rootOfPath } from "./add.ts";
 import { checkPathFree } from "./extract.ts";
 import { fileLimits } from "./limits.ts";

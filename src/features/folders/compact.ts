@@ -6,7 +6,7 @@ import { type Static, Type } from "typebox";
 import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { scopeNamespace } from "../../scopes/genesis.ts";
-import type { Replication } from "../../state/local-writes.ts";
+import type { Replication } from "../../state/writes/local-writes.ts";
 import type { State } from "../../state/state.ts";
 import { checkManager, legacyHoldersText, refusal } from "../namespace-errors.ts";
 import type { ResolverContext } from "../namespace-resolver.ts";

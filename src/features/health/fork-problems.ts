@@ -1,6 +1,6 @@
 /**
  * Names the members that were rolled back or cloned, and the keys and files that may have lost a change. A replaced entry leaves no
- * trace, so these are all that the member changed in its window (state/fork-windows.ts), except for the types that merge anyway.
+ * trace, so these are all that the member changed in its window (state/forks/fork-windows.ts), except for the types that merge anyway.
  */
 import { equals } from "uint8arrays/equals";
 import { peerIdOf } from "../../core/ids.ts";
@@ -8,14 +8,14 @@ import type { PeerId } from "../../core/ports.ts";
 import { getRegister } from "../../crdt/register.ts";
 import { setKeyParts, setType } from "../../crdt/set.ts";
 import { docType } from "../../crdt/text.ts";
-import { mergeClasses } from "../../state/entry.ts";
-import { authorOfWriter, retiredWriterKey } from "../../state/fork-proof.ts";
+import { mergeClasses } from "../../state/format/entry.ts";
+import { authorOfWriter, retiredWriterKey } from "../../state/format/fork-proof.ts";
 import {
   entriesInWindow,
   type ForkWindow,
   forkWindows,
   type WindowEntry,
-} from "../../state/fork-windows.ts";
+} from "../../state/forks/fork-windows.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import type { State } from "../../state/state.ts";
 import type { FeatureContext } from "../feature.ts";

@@ -1,6 +1,6 @@
 import { humanBytes } from "../../cli/format.ts";
 import { peerIdOf } from "../../core/ids.ts";
-import { footprintOf } from "../../state/usage.ts";
+import { footprintOf } from "../../state/storage/usage.ts";
 import type { FeatureContext } from "../feature.ts";
 
 /** Usage of a quota is shown above this share. */

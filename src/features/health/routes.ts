@@ -7,7 +7,7 @@ import { authorBytes } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { version } from "../../host/system.ts";
 import { memberKey } from "../../membership/metadata.ts";
-import { stateHash } from "../../state/fingerprints.ts";
+import { stateHash } from "../../state/storage/fingerprints.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import { rankName } from "../../trust/statement.ts";
 import { listRegisters, registerKeyRef } from "../../crdt/register.ts";

@@ -4,7 +4,7 @@ import { toCoterieError } from "../../core/errors.ts";
 import { freeingSpace } from "../../core/headroom.ts";
 import type { Semaphore } from "../../core/semaphore.ts";
 import { runLoggedCommand } from "../../host/process/logged-command.ts";
-import { metaKey } from "../../state/tables.ts";
+import { metaKey } from "../../state/storage/tables.ts";
 import type { FeatureContext } from "../feature.ts";
 import { createReader, type EventReader } from "./event-reader.ts";
 import { hookLimits } from "./limits.ts";

@@ -2,7 +2,7 @@ import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import { freeingSpace } from "../../core/headroom.ts";
 import type { Clock, Log, Store } from "../../core/ports.ts";
-import { metaKey } from "../../state/tables.ts";
+import { metaKey } from "../../state/storage/tables.ts";
 
 /** Changes wait this long for others, since each commit flushes the disk. */
 const groupMs = 5;

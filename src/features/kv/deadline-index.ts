@@ -14,11 +14,11 @@ import {
 import { authorBytes } from "../../core/ids.ts";
 import type { Store, StoreWriter } from "../../core/ports.ts";
 import { bundlesAfter, type Change, changesAfter, lastRevision } from "../../state/change-feed.ts";
-import { decodeEntry } from "../../state/entry.ts";
-import type { RegisterName } from "../../state/history-rows.ts";
+import { decodeEntry } from "../../state/format/entry.ts";
+import type { RegisterName } from "../../state/history/history-rows.ts";
 import { deadlineOf, mayHaveLifetime } from "../../state/lifetimes.ts";
-import { readStoreId, storeIdBytes } from "../../state/metadata.ts";
-import { metaKey, prefixEnd } from "../../state/tables.ts";
+import { readStoreId, storeIdBytes } from "../../state/storage/metadata.ts";
+import { metaKey, prefixEnd } from "../../state/storage/tables.ts";
 
 /** This node's values have a queue of their own, so that they never wait behind those of others. */
 export type Queue = "own" | "others";

@@ -8,7 +8,7 @@ import { toCoterieError } from "../../core/errors.ts";
 import { authorBytes, peerIdOf } from "../../core/ids.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { registerKeyRef } from "../../crdt/register.ts";
-import { decodeEntry, entryBytesUpperBound } from "../../state/entry.ts";
+import { decodeEntry, entryBytesUpperBound } from "../../state/format/entry.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import { deadlineOf, expiryOf } from "../../state/lifetimes.ts";
 import type { DeferredWrite } from "../../state/write.ts";

@@ -16,11 +16,11 @@ import {
   type Entry,
   type MergeClass,
   recordType,
-} from "../../state/entry.ts";
+} from "../../state/format/entry.ts";
 import { timestampMs, timestampText } from "../../state/hybrid-clock.ts";
-import type { LiveEntry } from "../../state/live-entries.ts";
-import { checkKey } from "../../state/local-writes.ts";
-import type { KeyRef } from "../../state/tables.ts";
+import type { LiveEntry } from "../../state/storage/live-entries.ts";
+import { checkKey } from "../../state/writes/local-writes.ts";
+import type { KeyRef } from "../../state/storage/tables.ts";
 import { counterType, decodeCounterSums } from "../../crdt/counter.ts";
 import { keyOfEveryType } from "../../crdt/key-types.ts";
 import { itemsOf, logType } from "../../crdt/log.ts";

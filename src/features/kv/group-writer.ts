@@ -2,8 +2,8 @@ import { backoffDelayMs } from "../../core/backoff.ts";
 import { type CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type { Clock } from "../../core/ports.ts";
-import type { Entry } from "../../state/entry.ts";
-import type { WriteOptions } from "../../state/local-writes.ts";
+import type { Entry } from "../../state/format/entry.ts";
+import type { WriteOptions } from "../../state/writes/local-writes.ts";
 import type { ImportStats } from "./import-progress.ts";
 import { kvLimits } from "./limits.ts";
 

@@ -10,7 +10,7 @@ import { settledWithin } from "../../core/concurrency.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { type ImportLine, ImportLines } from "../../core/import-lines.ts";
 import { limits } from "../../core/limits.ts";
-import type { Entry } from "../../state/entry.ts";
+import type { Entry } from "../../state/format/entry.ts";
 import type { State } from "../../state/state.ts";
 import { contentProperties, listRegisters, type RegisterRecord } from "../../crdt/register.ts";
 import { ImportBatcher, type ImportedWrite, type WriteEntries } from "./group-writer.ts";

@@ -7,7 +7,7 @@ import { PageEnd, WriteResult, WrittenValue } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { valueContentTypes, valueFromBody } from "../../core/value.ts";
-import type { Entry } from "../../state/entry.ts";
+import type { Entry } from "../../state/format/entry.ts";
 import {
   getRegister,
   listRegisters,

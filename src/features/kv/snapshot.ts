@@ -3,9 +3,9 @@ import { type Static, Type } from "typebox";
 import { eventPageStream } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
 import { limits } from "../../core/limits.ts";
-import { mergeClasses } from "../../state/entry.ts";
-import { liveKeys } from "../../state/list-keys.ts";
-import type { KeyRef } from "../../state/tables.ts";
+import { mergeClasses } from "../../state/format/entry.ts";
+import { liveKeys } from "../../state/storage/list-keys.ts";
+import type { KeyRef } from "../../state/storage/tables.ts";
 import {
   eventPages,
   isSelected,

@@ -6,8 +6,8 @@ import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { DataSet } from "../../durability/data-set.ts";
 import { writtenScopeData } from "../../durability/scope-data.ts";
 import { timestampText } from "../../state/hybrid-clock.ts";
-import type { WriteOptions } from "../../state/local-writes.ts";
-import { keyRefOf } from "../../state/tables.ts";
+import type { WriteOptions } from "../../state/writes/local-writes.ts";
+import { keyRefOf } from "../../state/storage/tables.ts";
 import type { Write } from "../../state/write.ts";
 import {
   findHeld,

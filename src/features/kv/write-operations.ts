@@ -12,7 +12,7 @@ import {
   valueFromBase64,
   valueFromJson,
 } from "../../core/value.ts";
-import type { Entry } from "../../state/entry.ts";
+import type { Entry } from "../../state/format/entry.ts";
 import { registerEntry } from "../../crdt/register.ts";
 import { withLifetime } from "../../state/lifetimes.ts";
 import { ExpiresAt } from "./key-schema.ts";

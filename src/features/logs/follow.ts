@@ -3,8 +3,8 @@ import { bytesKey } from "../../core/codec.ts";
 import { createYielder } from "../../core/concurrency.ts";
 import { limits } from "../../core/limits.ts";
 import { followChanges } from "../../state/change-feed.ts";
-import { decodeEntry } from "../../state/entry.ts";
-import { isSameKey, type KeyRef } from "../../state/tables.ts";
+import { decodeEntry } from "../../state/format/entry.ts";
+import { isSameKey, type KeyRef } from "../../state/storage/tables.ts";
 import { anyBody, epochOf } from "../../state/write.ts";
 import {
   itemsOf,

@@ -10,7 +10,7 @@ import { limits } from "../../core/limits.ts";
 import type { Tags } from "../../core/tags.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { timestampAt } from "../../state/hybrid-clock.ts";
-import { keysWrittenSince } from "../../state/recent-writes.ts";
+import { keysWrittenSince } from "../../state/storage/recent-writes.ts";
 import {
   type Grant,
   type Issuer,

@@ -4,7 +4,7 @@ import { toCoterieError } from "../../core/errors.ts";
 import type { DurationName } from "../../core/ports.ts";
 import { reportedFreeBytesOn } from "../../host/files.ts";
 import { readResourceUsage } from "../../host/metrics.ts";
-import { stateHash } from "../../state/fingerprints.ts";
+import { stateHash } from "../../state/storage/fingerprints.ts";
 import type { FeatureContext, Gauge } from "../feature.ts";
 import { counterFamilies, encodeMetrics, gaugeFamily, histogramFamily } from "./prometheus.ts";
 

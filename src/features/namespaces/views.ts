@@ -3,7 +3,7 @@ import type { PrivateNamespaceSummary } from "../../api/schema.ts";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { Access, Policy } from "../../scopes/policy.ts";
-import { stateHash } from "../../state/fingerprints.ts";
+import { stateHash } from "../../state/storage/fingerprints.ts";
 import { memberName } from "../namespace-errors.ts";
 import { frozenNames, type ResolverContext } from "../namespace-resolver.ts";
 import { placementOf } from "./placement-views.ts";

@@ -3,7 +3,7 @@ import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { freeingSpace } from "../../core/headroom.ts";
 import type { Semaphore } from "../../core/semaphore.ts";
 import { runLoggedCommand } from "../../host/process/logged-command.ts";
-import { metaKey } from "../../state/tables.ts";
+import { metaKey } from "../../state/storage/tables.ts";
 import { feature as councilFeature } from "../council/index.ts";
 import { readRegister, writeRegister } from "../council/user-registers.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";

@@ -6,7 +6,7 @@ import { jsonReply } from "../../api/reply.ts";
 import { NameList, PageEnd, Timestamp, WriteResult, WrittenAt } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { timestampMs, timestampText } from "../../state/hybrid-clock.ts";
-import { checkKey } from "../../state/local-writes.ts";
+import { checkKey } from "../../state/writes/local-writes.ts";
 import {
   getElement,
   listElements,

@@ -5,7 +5,7 @@
 import { badFormat, BinaryReader, BinaryWriter, decodeUtf8 } from "../../core/codec.ts";
 import type { Framing } from "../../core/framing.ts";
 import { isPeerId } from "../../core/ids.ts";
-import { headerBytesMax } from "../../state/header.ts";
+import { headerBytesMax } from "../../state/format/header.ts";
 import type { BatchArrival } from "../../state/recent-batches.ts";
 
 /** Names the protocol among the bulk channels. */

@@ -3,7 +3,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { encodeFrame, readFrames } from "../../core/framing.ts";
 import type { BulkChannel, BulkHandler } from "../../core/ports.ts";
 import { TokenBuckets } from "../../core/token-bucket.ts";
-import { hasLiveEntries } from "../../state/header-index.ts";
+import { hasLiveEntries } from "../../state/storage/header-index.ts";
 import type { FeatureContext } from "../feature.ts";
 import { abortCall } from "../member-calls.ts";
 import { traceLimits } from "./limits.ts";

@@ -5,7 +5,7 @@ import { systemNamespaces } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { DaemonLog, LogRecord } from "../../host/log.ts";
 import { version } from "../../host/system.ts";
-import { stateHash } from "../../state/fingerprints.ts";
+import { stateHash } from "../../state/storage/fingerprints.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
 import { feature as filesFeature } from "../files/index.ts";
 import { feature as foldersFeature } from "../folders/index.ts";

@@ -2,14 +2,14 @@
  * Finds the bytes of each namespace's entries, as the quota counts them. Small namespaces are read. The large ones have the rest of the
  * quota's totals, and a sample shows how that is divided.
  */
-import { readBatchRecord } from "../../state/batch-log.ts";
-import { isCollectable } from "../../state/deletions.ts";
-import { decodeEntry, type Entry } from "../../state/entry.ts";
-import type { LiveEntry } from "../../state/live-entries.ts";
-import { shardOf } from "../../state/shards.ts";
+import { readBatchRecord } from "../../state/storage/batch-log.ts";
+import { isCollectable } from "../../state/storage/deletions.ts";
+import { decodeEntry, type Entry } from "../../state/format/entry.ts";
+import type { LiveEntry } from "../../state/storage/live-entries.ts";
+import { shardOf } from "../../state/storage/shards.ts";
 import type { State } from "../../state/state.ts";
-import { type EntryLocator, keyRefOf, tables } from "../../state/tables.ts";
-import { bytesPerEntry } from "../../state/usage.ts";
+import { type EntryLocator, keyRefOf, tables } from "../../state/storage/tables.ts";
+import { bytesPerEntry } from "../../state/storage/usage.ts";
 import { isPathKey, versionOf } from "../folders/store/versions.ts";
 import { usageLimits } from "./limits.ts";
 import { apportion, firstEntries, namespacesIn, type Pause, sampleShard } from "./sampling.ts";

@@ -1,6 +1,6 @@
 /** Finds the bytes of each namespace's history. Short histories are read, and a sample divides the rest of the total among the long ones. */
 import type { State } from "../../state/state.ts";
-import { tables } from "../../state/tables.ts";
+import { tables } from "../../state/storage/tables.ts";
 import { emptyTally, type Tally } from "./count-entries.ts";
 import { usageLimits } from "./limits.ts";
 import { apportion, namespacesIn, type Pause, samplePositions } from "./sampling.ts";

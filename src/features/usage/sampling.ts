@@ -1,8 +1,8 @@
 /** Chooses the few rows of a store that a report reads, and divides known totals by what they show. */
 import { BinaryReader, decodeUtf8 } from "../../core/codec.ts";
 import type { StoreReader } from "../../core/ports.ts";
-import { findNthItem, rangeFingerprint } from "../../state/fingerprints.ts";
-import { locate } from "../../state/range-index.ts";
+import { findNthItem, rangeFingerprint } from "../../state/storage/fingerprints.ts";
+import { locate } from "../../state/storage/range-index.ts";
 import {
   endBound,
   type EntryLocator,
@@ -10,7 +10,7 @@ import {
   namespacePrefix,
   prefixEnd,
   startBound,
-} from "../../state/tables.ts";
+} from "../../state/storage/tables.ts";
 import { usageLimits } from "./limits.ts";
 
 /** Lets other work run, and rejects if the report was aborted. */

@@ -10,7 +10,7 @@ import { scopeNamespace } from "../../scopes/genesis.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import type { State } from "../../state/state.ts";
-import type { Usage } from "../../state/usage.ts";
+import type { Usage } from "../../state/storage/usage.ts";
 import { frozenName } from "../namespace-resolver.ts";
 import { advice } from "./advice.ts";
 import { countEntries, emptyTally, type Kind, type Tally } from "./count-entries.ts";

@@ -12,7 +12,7 @@ import type { PeerId } from "../../core/ports.ts";
 import { systemClock } from "../../host/system.ts";
 import { decodeMetadata, memberKey } from "../../membership/metadata.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
-import { rosterNamespace, statementEntry } from "../../state/statements.ts";
+import { rosterNamespace, statementEntry } from "../../state/format/statements.ts";
 import { decodeGrant, ranks, signGrant } from "../../trust/statement.ts";
 import { getRegister } from "../../crdt/register.ts";
 import type { NodeFiles, Target } from "../step.ts";

@@ -6,9 +6,9 @@
 import { equals } from "uint8arrays/equals";
 import { bytesKey } from "../../core/codec.ts";
 import { hashBytes } from "../../core/ids.ts";
-import { decodeBundle } from "../../state/bundle.ts";
-import { decodeEntry, mergeClasses } from "../../state/entry.ts";
-import { signBatch } from "../../state/writer.ts";
+import { decodeBundle } from "../../state/format/bundle.ts";
+import { decodeEntry, mergeClasses } from "../../state/format/entry.ts";
+import { signBatch } from "../../state/storage/writer.ts";
 import type { Target } from "../step.ts";
 
 export const movedRoster = "roster-old";

@@ -6,7 +6,7 @@ import { backupRecords } from "../../../src/features/backup/records.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
 import { initNode, type LoadedNode, loadNode, readConfig } from "../../../src/daemon/setup.ts";
-import { stateHash, type StateHash } from "../../../src/state/fingerprints.ts";
+import { stateHash, type StateHash } from "../../../src/state/storage/fingerprints.ts";
 import { State } from "../../../src/state/state.ts";
 import { register } from "../../state/fixture.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";

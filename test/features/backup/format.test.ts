@@ -10,7 +10,7 @@ import {
   type BackupRecord,
   encodeBackup,
 } from "../../../src/features/backup/format.ts";
-import type { StateHash } from "../../../src/state/fingerprints.ts";
+import type { StateHash } from "../../../src/state/storage/fingerprints.ts";
 import { collect } from "../../support/api-server.ts";
 
 const info: BackupInfo = {

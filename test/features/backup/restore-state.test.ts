@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { StateRestorer } from "../../../src/features/backup/restore-state.ts";
 import { readRecency } from "../../../src/reconciliation/last-sync.ts";
-import { oldestDeletions } from "../../../src/state/deletions.ts";
-import { stateHash } from "../../../src/state/fingerprints.ts";
+import { oldestDeletions } from "../../../src/state/storage/deletions.ts";
+import { stateHash } from "../../../src/state/storage/fingerprints.ts";
 import {
   makeBatch,
   openState,

@@ -8,7 +8,7 @@ import { restoreBackup, verifyBackup } from "../../../src/features/backup/restor
 import { acquireLock } from "../../../src/host/data-dir/lock.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { ensureNode, initNode, joinNode, loadNode } from "../../../src/daemon/setup.ts";
-import { stateHash } from "../../../src/state/fingerprints.ts";
+import { stateHash } from "../../../src/state/storage/fingerprints.ts";
 import { startChild } from "../../support/child-process.ts";
 import type { State } from "../../../src/state/state.ts";
 import { registerKeyRef } from "../../../src/crdt/register.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { BackupReader } from "../../../src/features/backup/format.ts";
 import { backupRoutes } from "../../../src/features/backup/routes.ts";
-import { stateHash } from "../../../src/state/fingerprints.ts";
+import { stateHash } from "../../../src/state/storage/fingerprints.ts";
 import { register } from "../../state/fixture.ts";
 import { collect, serveRoutes } from "../../support/api-server.ts";
 import { createFeatureContext } from "../../support/feature-context.ts";

@@ -12,7 +12,7 @@ import { CoterieError } from "../../../src/core/errors.ts";
 import { toHex } from "../../../src/core/hex.ts";
 import type { Clock, PeerId, Random } from "../../../src/core/ports.ts";
 import { storePlace } from "../../../src/host/store/store-origin.ts";
-import { openStoreMetadata } from "../../../src/state/metadata.ts";
+import { openStoreMetadata } from "../../../src/state/storage/metadata.ts";
 import { Prng } from "../../../sim/prng.ts";
 import { SimDisk } from "../../../sim/sim-disk.ts";
 import { ProcessClock, VirtualTime } from "../../../sim/virtual-clock.ts";

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../../src/core/codec.ts";
 import { mapRegisters } from "../../../src/features/council/majority.ts";
 import { openStore } from "../../../src/host/store/store.ts";
-import { metaKeys } from "../../../src/state/metadata.ts";
+import { metaKeys } from "../../../src/state/storage/metadata.ts";
 import { buildRelease } from "../../releases/build.ts";
 import { root, until } from "../../support/daemon-process.ts";
 import { inSync, type Laptop, switchOff, switchOn } from "../../support/laptops.ts";

@@ -6,7 +6,12 @@ import { sha256 } from "../../../src/core/identity.ts";
 import { documentLimits } from "../../../src/features/documents/limits.ts";
 import { type OwnDocEntry, planCheckpoints } from "../../../src/features/documents/updates.ts";
 import { joinDocUpdates } from "../../../src/features/documents/worker.ts";
-import { mergeClasses, encodeEntry, type Entry, entryProblem } from "../../../src/state/entry.ts";
+import {
+  mergeClasses,
+  encodeEntry,
+  type Entry,
+  entryProblem,
+} from "../../../src/state/format/entry.ts";
 import { supersedesEntry } from "../../../src/state/merge.ts";
 import type { WriterStamp } from "../../../src/state/write.ts";
 import {

@@ -5,7 +5,7 @@ import { documentLimits } from "../../../src/features/documents/limits.ts";
 import { readDocUpdates } from "../../../src/features/documents/updates.ts";
 import { YjsText } from "../../../src/features/documents/yjs-text.ts";
 import { systemClock } from "../../../src/host/system.ts";
-import { mergeClasses } from "../../../src/state/entry.ts";
+import { mergeClasses } from "../../../src/state/format/entry.ts";
 import { docClientId, docDelete, docKeyRef } from "../../../src/crdt/text.ts";
 import {
   makeBatch,

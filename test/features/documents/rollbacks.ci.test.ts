@@ -13,7 +13,7 @@ import type { WorkerThread } from "../../../src/host/process/worker-thread.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { LocalReplica } from "../../../src/reconciliation/local-replica.ts";
 import type { State } from "../../../src/state/state.ts";
-import { endBound, startBound } from "../../../src/state/tables.ts";
+import { endBound, startBound } from "../../../src/state/storage/tables.ts";
 import { openState, somePeer, testWriter, wallMs } from "../../state/fixture.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 import { seededRandom } from "../../support/seeded-random.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { DroppedValues } from "../../../src/features/export/dropped-values.ts";
 import { parseLine } from "../../../src/features/export/format.ts";
-import { type Entry, mergeClasses } from "../../../src/state/entry.ts";
+import { type Entry, mergeClasses } from "../../../src/state/format/entry.ts";
 import { withLifetime } from "../../../src/state/lifetimes.ts";
 import { register, stampOf, wallMs } from "../../state/fixture.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";

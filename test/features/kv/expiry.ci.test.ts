@@ -9,7 +9,7 @@ import { DeadlineIndex } from "../../../src/features/kv/deadline-index.ts";
 import { Expiry } from "../../../src/features/kv/expiry.ts";
 import { planUndo } from "../../../src/features/kv/history.ts";
 import { entryLifetime } from "../../../src/features/kv/put-lifetime.ts";
-import type { Entry } from "../../../src/state/entry.ts";
+import type { Entry } from "../../../src/state/format/entry.ts";
 import { timestampMs } from "../../../src/state/hybrid-clock.ts";
 import { expiryOf, withLifetime } from "../../../src/state/lifetimes.ts";
 import { createFeatureContext } from "../../support/feature-context.ts";

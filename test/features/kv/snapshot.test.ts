@@ -3,7 +3,7 @@ import { limits } from "../../../src/core/limits.ts";
 import { encodeValue } from "../../../src/core/value.ts";
 import { readSnapshot, SnapshotEvent } from "../../../src/features/kv/snapshot.ts";
 import { systemClock } from "../../../src/host/system.ts";
-import { mergeClasses } from "../../../src/state/entry.ts";
+import { mergeClasses } from "../../../src/state/format/entry.ts";
 import { encodeFields } from "../../../src/crdt/record.ts";
 import { registerEntry } from "../../../src/crdt/register.ts";
 import { makeBatch, somePeer, stampOf, testWriter } from "../../state/fixture.ts";

@@ -2,9 +2,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { currentRecord, registerEntry } from "../../../src/crdt/register.ts";
 import { DeadlineIndex } from "../../../src/features/kv/deadline-index.ts";
-import { BatchRecord } from "../../../src/state/batch-log.ts";
+import { BatchRecord } from "../../../src/state/storage/batch-log.ts";
 import { followChanges } from "../../../src/state/change-feed.ts";
-import type { Entry } from "../../../src/state/entry.ts";
+import type { Entry } from "../../../src/state/format/entry.ts";
 import { withLifetime } from "../../../src/state/lifetimes.ts";
 import { Quota } from "../../../src/state/quota.ts";
 import { systemClock } from "../../../src/host/system.ts";

@@ -6,7 +6,7 @@ import type { BulkChannel, BulkNet, PeerId } from "../../../src/core/ports.ts";
 import { Services } from "../../../src/features/services/services.ts";
 import { channelPair, type TunnelChannel } from "../../../src/features/services/tunnel.ts";
 import { systemClock } from "../../../src/host/system.ts";
-import { stateHash } from "../../../src/state/fingerprints.ts";
+import { stateHash } from "../../../src/state/storage/fingerprints.ts";
 import { ranks } from "../../../src/trust/statement.ts";
 import { testWriter } from "../../state/fixture.ts";
 import { until } from "../../support/daemon-process.ts";

@@ -12,9 +12,9 @@ import {
   type TraceAnswer,
 } from "../../../src/features/trace/protocol.ts";
 import { TraceResponder } from "../../../src/features/trace/responder.ts";
-import { headerBytesMax } from "../../../src/state/header.ts";
-import { lastBatchNumber, readBatchRecord } from "../../../src/state/batch-log.ts";
-import { encodedHeaderOf } from "../../../src/state/bundle.ts";
+import { headerBytesMax } from "../../../src/state/format/header.ts";
+import { lastBatchNumber, readBatchRecord } from "../../../src/state/storage/batch-log.ts";
+import { encodedHeaderOf } from "../../../src/state/format/bundle.ts";
 import { makeBatch, register, somePeer, testWriter } from "../../state/fixture.ts";
 import { createFeatureContext, type TestContext } from "../../support/feature-context.ts";
 

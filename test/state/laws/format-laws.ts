@@ -5,10 +5,25 @@ import { concatBytes } from "../../../src/core/codec.ts";
 import { toHex } from "../../../src/core/hex.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { limits } from "../../../src/core/limits.ts";
-import { encodeBundle, joinBatch, splitBatch, verifyBundle } from "../../../src/state/bundle.ts";
-import { mergeClasses, decodeEntry, encodeEntry, type Entry } from "../../../src/state/entry.ts";
-import { decodeHeader, encodeHeader, type Header, zeroHash } from "../../../src/state/header.ts";
-import { LeafSet } from "../../../src/state/merkle.ts";
+import {
+  encodeBundle,
+  joinBatch,
+  splitBatch,
+  verifyBundle,
+} from "../../../src/state/format/bundle.ts";
+import {
+  mergeClasses,
+  decodeEntry,
+  encodeEntry,
+  type Entry,
+} from "../../../src/state/format/entry.ts";
+import {
+  decodeHeader,
+  encodeHeader,
+  type Header,
+  zeroHash,
+} from "../../../src/state/format/header.ts";
+import { LeafSet } from "../../../src/state/format/merkle.ts";
 import { makeBatch, network } from "../fixture.ts";
 import {
   batchOf,

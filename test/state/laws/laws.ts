@@ -1,6 +1,6 @@
 /** The laws of the state as properties, for `npm test` (few cases) and bench/scenarios/laws.ts (many). See docs/internals/testing.md. */
 import type { IRawProperty } from "fast-check";
-import type { MergeClass } from "../../../src/state/entry.ts";
+import type { MergeClass } from "../../../src/state/format/entry.ts";
 import { docLaws } from "./document-laws.ts";
 import { formatLaws } from "./format-laws.ts";
 import { crowdLaws, mergeLaws } from "./merge-laws.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { toHex } from "../../../src/core/hex.ts";
 import { sha256 } from "../../../src/core/identity.ts";
-import { encodeEntry, type MergeClass, entryProblem } from "../../../src/state/entry.ts";
+import { encodeEntry, type MergeClass, entryProblem } from "../../../src/state/format/entry.ts";
 import { supersedesEntry } from "../../../src/state/merge.ts";
 import { writerBytesOf } from "../fixture.ts";
 import { hostileWriters, someEntry, someStamp } from "../hostile-entries.ts";

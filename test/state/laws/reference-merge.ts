@@ -3,7 +3,7 @@
  * index, no early dropping, everything compared with everything. Nothing of src's rules is used here.
  */
 import { toHex } from "../../../src/core/hex.ts";
-import type { Entry } from "../../../src/state/entry.ts";
+import type { Entry } from "../../../src/state/format/entry.ts";
 
 export type Placed = {
   readonly namespace: string;

@@ -8,8 +8,8 @@ import {
   type Entry,
   recordType,
   type TimestampRange,
-} from "../../../src/state/entry.ts";
-import type { LiveEntry } from "../../../src/state/live-entries.ts";
+} from "../../../src/state/format/entry.ts";
+import type { LiveEntry } from "../../../src/state/storage/live-entries.ts";
 import { counterType, readCounter } from "../../../src/crdt/counter.ts";
 import { LogTail, logType } from "../../../src/crdt/log.ts";
 import { multiValueType, readMultiValue } from "../../../src/crdt/multi-value.ts";

@@ -8,9 +8,9 @@ import { expect, test } from "vitest";
 import { toHex } from "../../../src/core/hex.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { Store } from "../../../src/core/ports.ts";
-import { type VerifiedBundle, verifyBundle } from "../../../src/state/bundle.ts";
-import { mergeClasses, type Entry } from "../../../src/state/entry.ts";
-import { zeroHash } from "../../../src/state/header.ts";
+import { type VerifiedBundle, verifyBundle } from "../../../src/state/format/bundle.ts";
+import { mergeClasses, type Entry } from "../../../src/state/format/entry.ts";
+import { zeroHash } from "../../../src/state/format/header.ts";
 import type { State } from "../../../src/state/state.ts";
 import { failingStore, type FailingStore } from "../../support/failing-store.ts";
 import { memoryStore } from "../../support/memory-store.ts";
@@ -25,7 +25,7 @@ import {
   wallMs,
 } from "../fixture.ts";
 import { liveSet } from "./reference-merge.ts";
-import { stateHash } from "../../../src/state/fingerprints.ts";
+import { stateHash } from "../../../src/state/storage/fingerprints.ts";
 import { slowTest } from "../../support/suite.ts";
 
 const author = testWriter("here");

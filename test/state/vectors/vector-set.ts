@@ -13,8 +13,8 @@ import { encodeValue } from "../../../src/core/value.ts";
 import { encodeUserEvent, eventsTopic } from "../../../src/features/events/event.ts";
 import { encodeBundleMessage, stateTopic } from "../../../src/gossip/messages.ts";
 import { encodeMetadata, memberKey } from "../../../src/membership/metadata.ts";
-import { mergeClasses, encodeEntry, type Entry } from "../../../src/state/entry.ts";
-import { Accumulator, stateHash } from "../../../src/state/fingerprints.ts";
+import { mergeClasses, encodeEntry, type Entry } from "../../../src/state/format/entry.ts";
+import { Accumulator, stateHash } from "../../../src/state/storage/fingerprints.ts";
 import { timestampText } from "../../../src/state/hybrid-clock.ts";
 import { State } from "../../../src/state/state.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
@@ -26,7 +26,7 @@ import {
   wholeTree,
   writerBytesOf,
 } from "../fixture.ts";
-import { shardOf } from "../../../src/state/shards.ts";
+import { shardOf } from "../../../src/state/storage/shards.ts";
 
 export const network: Uint8Array = new Uint8Array(32).fill(0x11);
 export const atMs = 1_800_000_000_000;

@@ -2,7 +2,7 @@
 import { createYielder } from "../../../core/concurrency.ts";
 import { type Lack, nothing, sumOf } from "../../../durability/amount.ts";
 import { timestampMs } from "../../../state/hybrid-clock.ts";
-import { revisionOf } from "../../../state/live-entries.ts";
+import { revisionOf } from "../../../state/storage/live-entries.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, stateId } from "../model/content.ts";
 import { contendersOf, vectorOf } from "../model/planner.ts";

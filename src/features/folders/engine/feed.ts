@@ -2,7 +2,7 @@
 import { equals } from "uint8arrays/equals";
 import { createYielder } from "../../../core/concurrency.ts";
 import { scopeNamespace } from "../../../scopes/genesis.ts";
-import { collectedRevision, readHorizon } from "../../../state/deletions.ts";
+import { collectedRevision, readHorizon } from "../../../state/storage/deletions.ts";
 import { folderLimits } from "../limits.ts";
 import { hasSameBytes, isSameContent } from "../model/content.ts";
 import { isConflictCopy, parentOf } from "../model/paths.ts";

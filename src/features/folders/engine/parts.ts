@@ -1,7 +1,7 @@
 /** What the parts of the engine get from their host, and what they hand to one another. */
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
-import type { Replication } from "../../../state/local-writes.ts";
+import type { Replication } from "../../../state/writes/local-writes.ts";
 import type { State } from "../../../state/state.ts";
 import type { Cause } from "../disk/causes.ts";
 import type { FileStat } from "../disk/file-system.ts";

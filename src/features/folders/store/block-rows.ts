@@ -1,7 +1,7 @@
 /** Finds blocks in the user's files and in history. The rows of hash lists and of mergeable text hold the bytes themselves. */
 import { BinaryReader, BinaryWriter, decodeUtf8 } from "../../../core/codec.ts";
 import type { Store } from "../../../core/ports.ts";
-import { prefixEnd } from "../../../state/tables.ts";
+import { prefixEnd } from "../../../state/storage/tables.ts";
 import {
   blocksOf,
   type Content,

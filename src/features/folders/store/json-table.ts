@@ -1,7 +1,7 @@
 import { BinaryWriter, decodeUtf8 } from "../../../core/codec.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Store, StoreWriter } from "../../../core/ports.ts";
-import { prefixEnd } from "../../../state/tables.ts";
+import { prefixEnd } from "../../../state/storage/tables.ts";
 
 /** This node's rows in the store of a folder's namespace. Layout: docs/reference/formats/storage.md, "Folders". */
 export const folderTables = {

@@ -5,7 +5,7 @@
  */
 import { BinaryWriter, decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
-import { prefixEnd } from "../../../state/tables.ts";
+import { prefixEnd } from "../../../state/storage/tables.ts";
 import { encodeStatList, type KnownStats, lengthOf, type StatEntry } from "../disk/stat-list.ts";
 import { folderLimits } from "../limits.ts";
 import type { IgnoreRules } from "../model/ignore-rules.ts";

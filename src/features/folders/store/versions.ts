@@ -5,16 +5,16 @@ import { limits } from "../../../core/limits.ts";
 import { causalEntry, causalWrite, readContext } from "../../../crdt/multi-value.ts";
 import { scopeNamespace } from "../../../scopes/genesis.ts";
 import { parseFields } from "../../../scopes/policies.ts";
-import { archivedDeletion } from "../../../state/deletion-archive.ts";
-import { readHorizon } from "../../../state/deletions.ts";
-import { decodeEntry, mergeClasses } from "../../../state/entry.ts";
+import { archivedDeletion } from "../../../state/deletions/deletion-archive.ts";
+import { readHorizon } from "../../../state/storage/deletions.ts";
+import { decodeEntry, mergeClasses } from "../../../state/format/entry.ts";
 import { timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
-import { liveKeys, liveTypes } from "../../../state/list-keys.ts";
-import type { LiveEntry } from "../../../state/live-entries.ts";
+import { liveKeys, liveTypes } from "../../../state/storage/list-keys.ts";
+import type { LiveEntry } from "../../../state/storage/live-entries.ts";
 import { isLater } from "../../../state/merge.ts";
 import type { State } from "../../../state/state.ts";
-import type { KeyRef } from "../../../state/tables.ts";
-import { vouchesFor } from "../../../state/version-vector.ts";
+import type { KeyRef } from "../../../state/storage/tables.ts";
+import { vouchesFor } from "../../../state/deletions/version-vector.ts";
 import {
   anyBody,
   type DeferredWrite,

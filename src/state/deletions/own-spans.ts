@@ -1,0 +1,123 @@
+/**
+ * Adds what this store writes to its version vector (version-vector.ts).
+ *
+ * A store cannot tell whether it was rolled back while it did not run. Its writer may then have signed values that it has forgotten, and
+ * vouching for them would erase them on the other members. So a span covers only a time through which one process has kept running. It
+ * ends with the process, and when the clock jumps, as after sleep or when a snapshot of a running machine is resumed.
+ *
+ * The spans of unshared writes wait outside the vector until their timestamps are final (unshared-writes.ts).
+ */
+import { equals } from "uint8arrays/equals";
+import { BinaryReader, BinaryWriter, concatBytes } from "../../core/codec.ts";
+import { writerBytes } from "../../core/ids.ts";
+import type { Row, Store, StoreReader, StoreWriter } from "../../core/ports.ts";
+import type { VerifiedBundle } from "../format/bundle.ts";
+import { timestampMs } from "../hybrid-clock.ts";
+import { stateLimits } from "../limits.ts";
+import { putWithNext, readStoreId, storeIdBytes } from "../storage/metadata.ts";
+import { isRecoverable } from "./recoverable.ts";
+import { metaKey, prefixEnd } from "../storage/tables.ts";
+import { addSpans, encodeVersion, laterSpanName, spansUpTo, versionKey } from "./version-vector.ts";
+import type { WriterStamp } from "../write.ts";
+
+const migratedKey = metaKey("spans/1");
+const waitingPrefix = metaKey("spans/1/waiting/");
+
+type Span = {
+  readonly writer: Uint8Array;
+  readonly name: Uint8Array;
+  /** The timestamps of its first and its latest write. */
+  readonly first: bigint;
+  readonly last: bigint;
+};
+
+type OwnSpansOptions = {
+  /** A writer that this process has not created may have written anything before. */
+  readonly inheritedWriter: Uint8Array | undefined;
+  /** Of an open batch that an earlier process left. If the store is a snapshot, that process went on to add puts. */
+  readonly inheritedStamp: bigint | undefined;
+};
+
+export class OwnSpans {
+  readonly #options: OwnSpansOptions;
+  #span: Span | undefined;
+  /** The writer that can no longer begin a first span. */
+  #usedWriter: Uint8Array | undefined;
+  /** For how long the process is known to have run since the span's latest write. */
+  #ranMs = 0;
+
+  constructor(options: OwnSpansOptions) {
+    this.#options = options;
+    this.#usedWriter = options.inheritedWriter;
+  }
+
+  /** Call this every minute or so, with the time since the last call that was certainly not spent asleep. */
+  onRan(forMs: number): void {
+    this.#ranMs += forMs;
+  }
+
+  /** Call this in the transaction that signs a batch. Batches that no verdict could depend on add no span. */
+  record(tx: StoreWriter, { header, writer, entries }: VerifiedBundle, isFinal: boolean): void {
+    const { namespace, stamp } = header;
+    if (stamp === this.#options.inheritedStamp) return;
+    if (!entries.some(({ entry }) => isRecoverable({ namespace, entry }))) return;
+    // A first span reaches back for ever, and another copy of this store may move unshared writes there.
+    if (!isFinal) this.#usedWriter = writer;
+    const { name, first } = this.#extend({ writer, stamp });
+    if (isFinal) return addSpans(tx, [{ writer: name, stamp }]);
+    const row = new BinaryWriter().bytes(readStoreId(tx)).bytes(name).u64(stamp).finish();
+    tx.put(concatBytes(waitingPrefix, encodeVersion(first)), row);
+    if (stamp !== first) return;
+    for (const { key } of waitingRows(tx).slice(0, -stateLimits.spansPerWriterMax)) tx.remove(key);
+  }
+
+  /** Call this in the transaction that makes the timestamps up to `last` final. */
+  onShared(tx: StoreWriter, last: bigint): void {
+    const spans: WriterStamp[] = [];
+    for (const { key, value } of waitingRows(tx)) {
+      const reader = new BinaryReader(value.slice());
+      // A repair keeps these rows, but may have lost the writes. It gives the store a new id.
+      if (equals(reader.bytes(storeIdBytes), readStoreId(tx)))
+        spans.push({ writer: reader.bytes(writerBytes), stamp: reader.u64() });
+      tx.remove(key);
+    }
+    addSpans(tx, spansUpTo(spans, last));
+  }
+
+  /** Call this in the transaction that moves timestamps. Those are estimates, and may fall in a time when the store did not run. */
+  onMoved(tx: StoreWriter): void {
+    for (const { key } of waitingRows(tx)) tx.remove(key);
+    this.#span = undefined;
+  }
+
+  #extend(write: WriterStamp): Span {
+    const { writer, stamp } = write;
+    const span = this.#span && this.#continues(this.#span, write) ? this.#span : this.#begin(write);
+    this.#span = { ...span, last: stamp };
+    this.#usedWriter = writer;
+    this.#ranMs = 0;
+    return this.#span;
+  }
+
+  #continues(span: Span, { writer, stamp }: WriterStamp): boolean {
+    const gapMs = timestampMs(stamp) - timestampMs(span.last) - this.#ranMs;
+    return equals(writer, span.writer) && stamp > span.last && gapMs <= stateLimits.spanGapMsMax;
+  }
+
+  #begin(write: WriterStamp): Span {
+    const { writer, stamp } = write;
+    const isUsed = this.#usedWriter !== undefined && equals(writer, this.#usedWriter);
+    return { writer, name: isUsed ? laterSpanName(write) : writer, first: stamp, last: stamp };
+  }
+}
+
+function waitingRows(store: StoreReader): Row[] {
+  return [...store.range({ from: waitingPrefix, to: prefixEnd(waitingPrefix) })];
+}
+
+/** Releases up to 0.5.0 vouched for their own writer without a row. That claim becomes its first span, and is never extended. */
+export function migrateOwnSpan(store: Store, writer: Uint8Array | undefined, upTo: bigint): void {
+  if (store.get(migratedKey) !== undefined) return;
+  if (writer !== undefined) putWithNext(store, versionKey(writer), encodeVersion(upTo));
+  putWithNext(store, migratedKey, Uint8Array.of(1));
+}

@@ -1,0 +1,75 @@
+/**
+ * Gives a store a new writer when it starts after an unusually long pause, since that is how an old snapshot looks from the inside. A
+ * writer's changes to a counter, a document or a file replace its earlier ones, so the old writer would overwrite those it has forgotten.
+ *
+ * Each writer takes room in counters and causal contexts for good. So the pause that counts as long grows with each new writer, and a
+ * machine that is always off for n days takes about n of them in its life.
+ */
+import { equals } from "uint8arrays/equals";
+import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
+import { writerBytes } from "../../core/ids.ts";
+import type { Store, StoreReader } from "../../core/ports.ts";
+import type { SignedHeader } from "../format/bundle.ts";
+import { type HybridClock, timestampMs } from "../hybrid-clock.ts";
+import { stateLimits } from "../limits.ts";
+import { unlessReadOnly } from "./metadata.ts";
+import { metaKey } from "./tables.ts";
+
+const runningKey = metaKey("running/1");
+/** The current writer, the one that it replaced after a pause, and the store's latest timestamp then. */
+const replacedKey = metaKey("running/1/replaced");
+const notesPerLongPause = 4;
+
+type WriterOwner = {
+  readonly clock: HybridClock;
+  readonly writer: Uint8Array;
+  renewWriter(): void;
+};
+type Running = { readonly atMs: number; readonly renewals: number };
+
+/** Call this at a start, before the first write. */
+export function renewWriterAfterPause(store: Store, state: WriterOwner, wallMs: number): void {
+  const { atMs, renewals } = readRunning(store);
+  const lastMs = Math.max(atMs, timestampMs(state.clock.last));
+  if (lastMs === 0 || wallMs - lastMs <= (renewals + 1) * stateLimits.longPauseMs) return;
+  unlessReadOnly(() => {
+    const replaced = state.writer;
+    state.renewWriter();
+    const row = new BinaryWriter().bytes(state.writer).bytes(replaced).u64(state.clock.last);
+    store.transaction((tx) => tx.put(replacedKey, row.finish()));
+    saveRunning(store, { atMs: wallMs, renewals: renewals + 1 });
+  });
+}
+
+/** Call this now and then, so that an idle time is not taken for a pause. It seldom writes, and throws errors of the store. */
+export function noteRunning(store: Store, wallMs: number): void {
+  const { atMs, renewals } = readRunning(store);
+  if (Math.abs(wallMs - atMs) > stateLimits.longPauseMs / notesPerLongPause)
+    saveRunning(store, { atMs: wallMs, renewals });
+}
+
+/** True if the header was signed during the pause before the `current` writer, which proves that the pause was a rollback. */
+export function isSignedDuringPause(
+  store: StoreReader,
+  current: Uint8Array,
+  { header, writer }: SignedHeader,
+): boolean {
+  const row = store.get(replacedKey);
+  if (row === undefined) return false;
+  const reader = new BinaryReader(row);
+  const successor = reader.bytes(writerBytes);
+  const replaced = reader.bytes(writerBytes);
+  return equals(successor, current) && equals(replaced, writer) && header.stamp > reader.u64();
+}
+
+function readRunning(store: StoreReader): Running {
+  const row = store.get(runningKey);
+  if (row === undefined) return { atMs: 0, renewals: 0 };
+  const reader = new BinaryReader(row);
+  return { atMs: reader.u48(), renewals: reader.u16() };
+}
+
+function saveRunning(store: Store, { atMs, renewals }: Running): void {
+  const row = new BinaryWriter().u48(Math.floor(atMs)).u16(renewals).finish();
+  store.transaction((tx) => tx.put(runningKey, row));
+}

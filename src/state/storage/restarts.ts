@@ -1,0 +1,27 @@
+/**
+ * The store's latest timestamp at each of its last starts. Any start may have been from a snapshot, so the writer may have forgotten
+ * entries right after such a timestamp, and a checkpoint that reached across it would replace them.
+ */
+import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
+import type { Store, StoreReader } from "../../core/ports.ts";
+import { stateLimits } from "../limits.ts";
+import { putWithNext } from "./metadata.ts";
+import { metaKey } from "./tables.ts";
+
+const restartsKey = metaKey("restarts/1");
+
+/** Call this at a start, before the first write. */
+export function noteRestart(store: Store, lastStamp: bigint): void {
+  const known = readRestarts(store);
+  if (lastStamp === (known.at(-1) ?? 0n)) return;
+  const out = new BinaryWriter();
+  for (const stamp of [...known, lastStamp].slice(-stateLimits.restartsKept)) out.u64(stamp);
+  putWithNext(store, restartsKey, out.finish());
+}
+
+export function readRestarts(store: StoreReader): bigint[] {
+  const reader = new BinaryReader(store.get(restartsKey) ?? new Uint8Array(0));
+  const stamps: bigint[] = [];
+  while (reader.remaining > 0) stamps.push(reader.u64());
+  return stamps;
+}

@@ -1,0 +1,90 @@
+/**
+ * Decides which puts join the open batch, seals it in time, and publishes it. Only a run of puts in quick succession opens one. A client
+ * that waits for each put to be seen gains nothing from that, so batches of one put double the run that the next needs.
+ */
+import { toCoterieError } from "../../core/errors.ts";
+import type { Entry } from "../format/entry.ts";
+import { stateLimits } from "../limits.ts";
+import type { LocalWritesDeps, WriteTime } from "./local-writes.ts";
+import type { LocalBatch } from "../state.ts";
+
+const { openBatchMs, putGapMs, putRun } = stateLimits;
+const retryMs = 1_000;
+
+export class PutStream {
+  readonly #deps: LocalWritesDeps;
+  readonly #unsubscribe: () => void;
+  #run = 0;
+  #runNeeded: number = putRun.min;
+  /** One such batch can be chance. */
+  #wasSingle = false;
+  #repliedMs = -Infinity;
+  #opened: WriteTime | undefined;
+  #cancelSeal: (() => void) | undefined;
+
+  constructor(deps: LocalWritesDeps) {
+    this.#deps = deps;
+    this.#unsubscribe = deps.state.onSeal((batch) => void this.#onSeal(batch));
+    if (deps.state.openNamespace !== undefined) this.#sealAfter(0);
+  }
+
+  /** Returns the put's timestamp, or undefined if it needs a batch of its own. Throws errors of the store. */
+  add(namespace: string, entry: Entry, time: WriteTime): bigint | undefined {
+    const { clock, state } = this.#deps;
+    this.#run = clock.monotonicMs() - this.#repliedMs <= putGapMs ? this.#run + 1 : 0;
+    if (this.#run < this.#runNeeded) return undefined;
+    const { nowMs, isShared } = this.#opened ?? time;
+    if (isShared !== time.isShared || Math.abs(time.nowMs - nowMs) > openBatchMs) state.seal();
+    const stamp = state.writeUnsigned(namespace, entry, time.nowMs, time.isShared);
+    if (stamp !== undefined) {
+      this.#opened ??= time;
+      this.#sealAfter(openBatchMs); // in case the flush is slow, or fails
+    }
+    return stamp;
+  }
+
+  /** Call it after each reply, with false unless that was to a single put. */
+  onReplied(wasPut: boolean): void {
+    this.#repliedMs = wasPut ? this.#deps.clock.monotonicMs() : -Infinity;
+    if (this.#opened !== undefined) this.#sealAfter(putGapMs);
+  }
+
+  stop(): void {
+    this.#unsubscribe();
+    this.#seal();
+    this.#cancelSeal?.();
+  }
+
+  #sealAfter(delayMs: number): void {
+    this.#cancelSeal?.();
+    this.#cancelSeal = this.#deps.clock.after(delayMs, () => this.#seal());
+  }
+
+  #seal(): void {
+    try {
+      this.#deps.state.seal();
+    } catch (error) {
+      this.#deps.onCommitResult(toCoterieError(error));
+      this.#sealAfter(retryMs);
+    }
+  }
+
+  async #onSeal(batch: LocalBatch): Promise<void> {
+    const { clock, metrics, onCommitResult, publish, recentBatches, state } = this.#deps;
+    this.#cancelSeal?.();
+    this.#opened = undefined;
+    if (batch.entries > 1) this.#runNeeded = putRun.min;
+    else if (this.#wasSingle)
+      [this.#run, this.#runNeeded] = [0, Math.min(2 * this.#runNeeded, putRun.max)];
+    this.#wasSingle = batch.entries === 1;
+    metrics.count("write.sealed");
+    recentBatches?.add(batch.bundle, { via: "local", receivedMs: clock.wallMs() });
+    try {
+      await Promise.resolve(); // the write that caused the seal shares its flush
+      await state.flushSigned();
+      publish(batch);
+    } catch (error) {
+      onCommitResult(toCoterieError(error));
+    }
+  }
+}

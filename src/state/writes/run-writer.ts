@@ -1,0 +1,58 @@
+/**
+ * A second writer of the store, which signs the edits of documents and lasts for one run.
+ *
+ * A writer numbers the characters that it inserts, and its checkpoints replace all its edits in a range. After a rollback, the store's
+ * lasting writer would use those numbers again, and replace edits that it has forgotten. This writer's nonce is never read from disk, so
+ * no image of the disk brings it back. A snapshot of a running machine does, so a run also ends when the clock jumps.
+ */
+import { equals } from "uint8arrays/equals";
+import { concatBytes, encodeUtf8 } from "../../core/codec.ts";
+import { sha256 } from "../../core/identity.ts";
+import { nonceBytes } from "../../core/ids.ts";
+import type { Clock, Random } from "../../core/ports.ts";
+import { stateLimits } from "../limits.ts";
+
+type Times = { readonly wallMs: number; readonly monotonicMs: number };
+
+export class RunWriter {
+  readonly #author: Uint8Array;
+  readonly #random: Random;
+  #writer: Uint8Array | undefined;
+  #checked: Times | undefined;
+
+  constructor(author: Uint8Array, random: Random) {
+    this.#author = author;
+    this.#random = random;
+  }
+
+  /** Author and nonce, 40 bytes. */
+  get bytes(): Uint8Array {
+    this.#writer ??= concatBytes(this.#author, this.#newNonce());
+    return this.#writer;
+  }
+
+  /** Ends the run if the clock has jumped. Call this every minute or so, and before an edit. */
+  checkClock(clock: Clock): void {
+    const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
+    if (this.#checked !== undefined && hasJumped(this.#checked, now)) this.#writer = undefined;
+    this.#checked = now;
+  }
+
+  /** Call this with the writer of new entries from a peer. If it is this one, a clone shares it, and the run ends. */
+  onReceived(writer: Uint8Array): void {
+    if (this.#writer !== undefined && equals(writer, this.#writer)) this.#writer = undefined;
+  }
+
+  /** The time goes into the nonce, because a snapshot also restores the random generator. */
+  #newNonce(): Uint8Array {
+    const time = encodeUtf8(`${this.#checked?.wallMs}`);
+    return sha256(concatBytes(this.#random.bytes(nonceBytes), time)).subarray(0, nonceBytes);
+  }
+}
+
+/** On some systems the monotonic clock jumps too, which shows only in a late check. */
+function hasJumped(before: Times, now: Times): boolean {
+  const ranMs = now.monotonicMs - before.monotonicMs;
+  const stepMs = Math.abs(now.wallMs - before.wallMs - ranMs);
+  return stepMs > stateLimits.runClockStepMsMax || ranMs > stateLimits.runUncheckedMsMax;
+}
