@@ -299,7 +299,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** A member without neighbours expires keys by its own clock. */
   "unconfirmed-clock": {
-    file: "src/features/kv/expiry-clock.ts",
+    file: "src/features/kv/expiry/expiry-clock.ts",
     from: "node.clocks.neighbours > 0",
     to: "true",
     found: { mode: ["--lifetimes"], seed: 5, seedsMax: 60, violation: /^early: / },

@@ -5,7 +5,7 @@
  */
 import { parseArgs } from "node:util";
 import { runHistory } from "../../test/features/council/histories.ts";
-import { runLeaseHistory } from "../../test/features/council/lease-histories.ts";
+import { runLeaseHistory } from "../../test/features/council/leases/lease-histories.ts";
 import { type PlantedBug, plantedBugs } from "../../test/features/council/machines.ts";
 
 const { values } = parseArgs({

@@ -12,7 +12,7 @@ import { encodeValue } from "../core/value.ts";
 import { listRegisters, registerEntry, registerKeyRef, registerType } from "../crdt/register.ts";
 import type { BroughtKeys } from "../features/admin/join-schema.ts";
 import { adminLimits } from "../features/admin/limits.ts";
-import { entryLifetime } from "../features/kv/put-lifetime.ts";
+import { entryLifetime } from "../features/kv/expiry/put-lifetime.ts";
 import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { unlockCopy } from "../host/data-dir/passphrase.ts";
 import type { Node } from "../node.ts";

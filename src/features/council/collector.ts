@@ -1,14 +1,14 @@
 /** Where this node is a voter, it ends the leases that have expired, and lets the voters forget deleted registers. */
 import { toCoterieError } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
-import type { Acceptor } from "./acceptor.ts";
+import type { Acceptor } from "./voting/acceptor.ts";
 import { Alarm } from "./alarm.ts";
 import type { Council } from "./council.ts";
 import type { Councils } from "./councils.ts";
-import { endIfExpired, leasePrefix, leftMsOf } from "./leases.ts";
+import { endIfExpired, leasePrefix, leftMsOf } from "./leases/leases.ts";
 import { councilLimits } from "./limits.ts";
-import type { LocalVoters } from "./local-voters.ts";
-import { mapRegisters } from "./majority.ts";
+import type { LocalVoters } from "./voting/local-voters.ts";
+import { mapRegisters } from "./proposing/majority.ts";
 import type { Register } from "./register.ts";
 import { votersOf } from "./voters.ts";
 

@@ -5,7 +5,7 @@ import { escapeText, humanDuration, shortPeerId } from "../../cli/format.ts";
 import { parseCountOption } from "../../cli/options.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { recover, type RecoverOptions } from "./recover-command.ts";
-import { unknownError } from "./proposer.ts";
+import { unknownError } from "./proposing/proposer.ts";
 import type { CouncilView } from "./routes.ts";
 import type { RegisterView } from "./user-registers.ts";
 

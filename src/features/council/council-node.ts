@@ -3,7 +3,7 @@ import type { PeerId } from "../../core/ports.ts";
 import { Collector } from "./collector.ts";
 import { CouncilHealth } from "./council-health.ts";
 import { Councils, type CouncilsDeps } from "./councils.ts";
-import { Leases } from "./leases.ts";
+import { Leases } from "./leases/leases.ts";
 import { votersOf } from "./voters.ts";
 
 export class CouncilNode {

@@ -1,13 +1,13 @@
 /** One council as a member uses it: knows its latest voters and their last answers, and stamps each question with what the asker assumes. */
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
-import type { VoterAction, VoterState } from "./acceptor.ts";
-import { OtherVotersError, rolledBackMessage } from "./local-voters.ts";
-import { keysOf, listKeys, type VoterLinks } from "./majority.ts";
-import { Proposer, type ProposerDeps } from "./proposer.ts";
+import type { VoterAction, VoterState } from "./voting/acceptor.ts";
+import { OtherVotersError, rolledBackMessage } from "./voting/local-voters.ts";
+import { keysOf, listKeys, type VoterLinks } from "./proposing/majority.ts";
+import { Proposer, type ProposerDeps } from "./proposing/proposer.ts";
 import { isFullMessage, votersKey } from "./register.ts";
-import type { VoteWitness } from "./vote-witness.ts";
-import { VoterChange } from "./voter-change.ts";
+import type { VoteWitness } from "./voting/vote-witness.ts";
+import { VoterChange } from "./proposing/voter-change.ts";
 import { type Voter, voterId, type VoterSet, votersOf } from "./voters.ts";
 
 type CouncilDeps = Omit<ProposerDeps, "voters" | "ask" | "nameOf"> &

@@ -2,17 +2,17 @@
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
 import type { Clock, Log, Net, PeerId, Random } from "../../core/ports.ts";
-import type { Floor } from "./acceptor.ts";
+import type { Floor } from "./voting/acceptor.ts";
 import { Council } from "./council.ts";
 import { type CouncilRecord, currentRecords, type Directory } from "./directory.ts";
 import { councilLimits } from "./limits.ts";
 import type { Links } from "./links.ts";
-import type { LocalVoters } from "./local-voters.ts";
-import type { VoterLinks } from "./majority.ts";
-import { copyRegisters, type OnDiscards, type Salvage, salvage } from "./recovery.ts";
+import type { LocalVoters } from "./voting/local-voters.ts";
+import type { VoterLinks } from "./proposing/majority.ts";
+import { copyRegisters, type OnDiscards, type Salvage, salvage } from "./recovery/recovery.ts";
 import { votersKey } from "./register.ts";
-import type { VoteWitness } from "./vote-witness.ts";
-import { createVoters } from "./voter-change.ts";
+import type { VoteWitness } from "./voting/vote-witness.ts";
+import { createVoters } from "./proposing/voter-change.ts";
 import type { Voter, VoterSet } from "./voters.ts";
 
 export type CouncilsDeps = {

@@ -9,13 +9,13 @@ import { messagesOf } from "../problem.ts";
 import { CouncilNode } from "./council-node.ts";
 import type { Councils } from "./councils.ts";
 import { directoryInState, directoryNamespace } from "./directory.ts";
-import type { Leases } from "./leases.ts";
+import type { Leases } from "./leases/leases.ts";
 import { Links } from "./links.ts";
-import { LocalVoters } from "./local-voters.ts";
-import { MarkFolder } from "./mark-folder.ts";
+import { LocalVoters } from "./voting/local-voters.ts";
+import { MarkFolder } from "./voting/mark-folder.ts";
 import { councilPurpose } from "./protocol.ts";
 import { councilRoutes } from "./routes.ts";
-import { VoteWitness } from "./vote-witness.ts";
+import { VoteWitness } from "./voting/vote-witness.ts";
 
 export type CouncilApi = { readonly councils: Councils; readonly leases: Leases };
 

@@ -9,8 +9,8 @@ import { stopSignals } from "../../cli/stop-signals.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import { checkProgram } from "../../host/process/run-command.ts";
 import { msWithSleep } from "../../host/system.ts";
-import { type LeaseHolderDeps, waitForLease } from "./lease-holder.ts";
-import { runLeasedProgram } from "./leased-program.ts";
+import { type LeaseHolderDeps, waitForLease } from "./leases/lease-holder.ts";
+import { runLeasedProgram } from "./leases/leased-program.ts";
 import { councilLimits } from "./limits.ts";
 import type { LeaseStatusView } from "./routes.ts";
 

@@ -10,7 +10,7 @@ import { dialTimeMs, needsDial } from "../../membership/dial-time.ts";
 import type { FeatureContext } from "../feature.ts";
 import { abortCall } from "../member-calls.ts";
 import { councilLimits } from "./limits.ts";
-import { type LocalVoters, OtherVotersError } from "./local-voters.ts";
+import { type LocalVoters, OtherVotersError } from "./voting/local-voters.ts";
 import {
   type Answer,
   AnswerLine,

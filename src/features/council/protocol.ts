@@ -1,6 +1,6 @@
 /** What members ask voters, and the answers, as lines of JSON on a bulk channel. Layout: docs/reference/formats/wire.md, "Councils". */
 import { type Static, Type } from "typebox";
-import { Floor, VoterAction, VoterState } from "./acceptor.ts";
+import { Floor, VoterAction, VoterState } from "./voting/acceptor.ts";
 import { councilLimits } from "./limits.ts";
 import { Voter, VoterSet } from "./voters.ts";
 

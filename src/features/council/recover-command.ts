@@ -5,7 +5,7 @@ import { confirm } from "../../cli/input.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { wouldAsk } from "../losses/farewell.ts";
 import { councilLimits } from "./limits.ts";
-import type { DiscardView } from "./recovery-view.ts";
+import type { DiscardView } from "./recovery/recovery-view.ts";
 import type { CouncilView, RecoveryView } from "./routes.ts";
 
 export type RecoverOptions = {

@@ -8,8 +8,8 @@ import { statusText } from "../../core/status-text.ts";
 import type { FeatureContext } from "../feature.ts";
 import type { Council } from "./council.ts";
 import type { Councils } from "./councils.ts";
-import { appendDiscards, discardFilePath } from "./discard-file.ts";
-import type { Leases } from "./leases.ts";
+import { appendDiscards, discardFilePath } from "./recovery/discard-file.ts";
+import type { Leases } from "./leases/leases.ts";
 import { councilLimits } from "./limits.ts";
 import {
   abridged,
@@ -17,8 +17,8 @@ import {
   discardView,
   SalvageView,
   salvageView,
-} from "./recovery-view.ts";
-import { type OnDiscards, previewDiscards } from "./recovery.ts";
+} from "./recovery/recovery-view.ts";
+import { type OnDiscards, previewDiscards } from "./recovery/recovery.ts";
 import {
   RegisterView,
   RegisterRequest,

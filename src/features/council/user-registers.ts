@@ -4,8 +4,8 @@ import { CoterieError } from "../../core/errors.ts";
 import type { ListOptions } from "../../api/route.ts";
 import type { Council } from "./council.ts";
 import { councilLimits } from "./limits.ts";
-import { mapRegisters } from "./majority.ts";
-import type { Change } from "./proposal.ts";
+import { mapRegisters } from "./proposing/majority.ts";
+import type { Change } from "./proposing/proposal.ts";
 import { type Register, registerKey } from "./register.ts";
 
 const Value = Type.Union([Type.String({ maxLength: councilLimits.valueBytesMax }), Type.Null()], {

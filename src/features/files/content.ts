@@ -1,11 +1,11 @@
 /** Files and folders without names, for other features, such as the inputs and results of jobs. */
 import { CoterieError } from "../../core/errors.ts";
 import type { Content, ContentStore } from "../content-store.ts";
-import { addPath } from "./add.ts";
+import { addPath } from "./dag/add.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
 import { parseRootCid } from "./blocks/cid.ts";
-import { OfflineDag } from "./dag.ts";
-import { extract } from "./extract.ts";
+import { OfflineDag } from "./dag/dag.ts";
+import { extract } from "./dag/extract.ts";
 import type { Files, FilesDeps } from "./files.ts";
 import { OnlineDag } from "./online-dag.ts";
 

@@ -2,10 +2,10 @@
 import type { CID } from "multiformats/cid";
 import { toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
-import type { AllocationCandidates } from "./allocation.ts";
+import type { AllocationCandidates } from "./copies/allocation.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
-import type { OfflineDag } from "./dag.ts";
-import { freeSpaceOf } from "./free-space.ts";
+import type { OfflineDag } from "./dag/dag.ts";
+import { freeSpaceOf } from "./copies/free-space.ts";
 import type { DiagnosisStep } from "./schemas.ts";
 import type { ShareState } from "./shares.ts";
 import type { ContentProviders, DagFetcher } from "./transfer/transfer.ts";

@@ -4,10 +4,10 @@ import { type Static, Type } from "typebox";
 import { Count } from "../../api/schema.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import { blockCodecs } from "./blocks/cid.ts";
-import { readCar } from "./car.ts";
+import { readCar } from "./dag/car.ts";
 import type { Files } from "./files.ts";
 import { fileLimits } from "./limits.ts";
-import { badDag, type FolderLink, type ReadBlock, readFolder, readNode } from "./unixfs.ts";
+import { badDag, type FolderLink, type ReadBlock, readFolder, readNode } from "./dag/unixfs.ts";
 
 const pageEntries = 100;
 const entriesMax = 100_000;

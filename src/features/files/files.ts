@@ -9,21 +9,21 @@ import { normalizeName } from "../../core/names.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { Clock, Hasher, Log, Random } from "../../core/ports.ts";
 import { refuseDataDir } from "../../host/data-dir/guard.ts";
-import { addPath, fileBytesUnder } from "./add.ts";
-import { type AllocationCandidates, presentMembers } from "./allocation.ts";
-import type { Announcer } from "./announcer.ts";
+import { addPath, fileBytesUnder } from "./dag/add.ts";
+import { type AllocationCandidates, presentMembers } from "./copies/allocation.ts";
+import type { Announcer } from "./copies/announcer.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
 import { isCid, parseRootCid } from "./blocks/cid.ts";
-import { readCar, writeCar } from "./car.ts";
-import { OfflineDag } from "./dag.ts";
+import { readCar, writeCar } from "./dag/car.ts";
+import { OfflineDag } from "./dag/dag.ts";
 import { diagnose } from "./diagnose.ts";
-import type { DropProof } from "./drop-proof.ts";
-import { earlierVersionsOf, isReadable, withEarlierVersion } from "./earlier-versions.ts";
-import { checkPathFree, extract } from "./extract.ts";
-import { type HeldVersions, isRetained } from "./held-versions.ts";
+import type { DropProof } from "./copies/drop-proof.ts";
+import { earlierVersionsOf, isReadable, withEarlierVersion } from "./copies/earlier-versions.ts";
+import { checkPathFree, extract } from "./dag/extract.ts";
+import { type HeldVersions, isRetained } from "./copies/held-versions.ts";
 import { fileLimits } from "./limits.ts";
-import { damagedCopyError, type LocalCopies } from "./local-copies.ts";
+import { damagedCopyError, type LocalCopies } from "./copies/local-copies.ts";
 import { OnlineDag } from "./online-dag.ts";
 import { PartialDag } from "./partial-dag.ts";
 import type { PinFetcher } from "./pins/pin-fetcher.ts";
@@ -41,11 +41,11 @@ import type {
   ShareView,
   VerifyResult,
 } from "./schemas.ts";
-import { ShareCleanup } from "./share-cleanup.ts";
+import { ShareCleanup } from "./copies/share-cleanup.ts";
 import type { Replacement, ShareProtection } from "./share-protection.ts";
 import { checkShareName, type ShareRecord, type ShareState } from "./shares.ts";
 import type { ContentProviders, DagFetcher } from "./transfer/transfer.ts";
-import { buildFile, type BuiltNode, type ReadBlock, readNode } from "./unixfs.ts";
+import { buildFile, type BuiltNode, type ReadBlock, readNode } from "./dag/unixfs.ts";
 
 export type FilesDeps = {
   readonly blocks: BlockStore;

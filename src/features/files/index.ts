@@ -17,7 +17,7 @@ import {
 import { feature as notices } from "../notices/index.ts";
 import { failure, messagesOf } from "../problem.ts";
 import { checksOf, underWay } from "../reporting.ts";
-import { Announcer } from "./announcer.ts";
+import { Announcer } from "./copies/announcer.ts";
 import { BlockStore } from "./blocks/block-store.ts";
 import { ContentCache } from "./content-cache.ts";
 import { createContentStore, unavailableContent } from "./content.ts";
@@ -27,29 +27,29 @@ import {
   excessProblems,
   fetchProblems,
   updateProblems,
-} from "./copy-problems.ts";
-import { CopyRepair } from "./copy-repair.ts";
-import { DropProof } from "./drop-proof.ts";
-import { earlierHoldings, earlierVersionsOf } from "./earlier-versions.ts";
+} from "./copies/copy-problems.ts";
+import { CopyRepair } from "./copies/copy-repair.ts";
+import { DropProof } from "./copies/drop-proof.ts";
+import { earlierHoldings, earlierVersionsOf } from "./copies/earlier-versions.ts";
 import { Files } from "./files.ts";
-import { FreeSpaceCache, freeSpaceOf, publishFreeSpace } from "./free-space.ts";
-import { Handover } from "./handover.ts";
-import { HeldVersions } from "./held-versions.ts";
+import { FreeSpaceCache, freeSpaceOf, publishFreeSpace } from "./copies/free-space.ts";
+import { Handover } from "./copies/handover.ts";
+import { HeldVersions } from "./copies/held-versions.ts";
 import { type ShareSites, shareSites } from "./http/sites.ts";
-import { LocalCopies } from "./local-copies.ts";
-import { readPackSeal, writePackSeal } from "./pack-seal.ts";
+import { LocalCopies } from "./copies/local-copies.ts";
+import { readPackSeal, writePackSeal } from "./copies/pack-seal.ts";
 import { PinFetcher } from "./pins/pin-fetcher.ts";
 import { openPinFile, pinFileName } from "./pins/pin-file.ts";
 import { PinNames } from "./pins/pin-names.ts";
 import { outdatedPinProblems, pinFileProblems, stalledPinProblem } from "./pins/pin-problems.ts";
 import { Pins } from "./pins/pins.ts";
-import { ReadRequests } from "./read-requests.ts";
+import { ReadRequests } from "./copies/read-requests.ts";
 import { ownShares } from "./removed-shares.ts";
-import { Replicator } from "./replicator.ts";
+import { Replicator } from "./copies/replicator.ts";
 import { Rounds } from "./rounds.ts";
 import { filesRoutes } from "./routes.ts";
 import { ShareCatalog } from "./share-catalog.ts";
-import { ShareData, unavailableData } from "./share-data.ts";
+import { ShareData, unavailableData } from "./copies/share-data.ts";
 import { ShareProtection } from "./share-protection.ts";
 import { createShareState, sharedAt } from "./shares.ts";
 import { createRateLimiters, type RateLimiters, startTransfers } from "./transfer/transfer.ts";

@@ -5,12 +5,12 @@ import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
 import type { RetentionReason } from "./blocks/index-rows.ts";
-import { OfflineDag } from "./dag.ts";
-import { freeSpaceOf } from "./free-space.ts";
+import { OfflineDag } from "./dag/dag.ts";
+import { freeSpaceOf } from "./copies/free-space.ts";
 import { quotaAdvice } from "./limits.ts";
 import type { ShareState } from "./shares.ts";
 import type { DagFetcher } from "./transfer/transfer.ts";
-import type { ReadBlock } from "./unixfs.ts";
+import type { ReadBlock } from "./dag/unixfs.ts";
 
 export type OnlineDagDeps = {
   readonly blocks: BlockStore;

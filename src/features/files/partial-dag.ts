@@ -3,11 +3,11 @@ import { setMaxListeners } from "node:events";
 import type { CID } from "multiformats/cid";
 import type { Hasher } from "../../core/ports.ts";
 import { isOnlyCached } from "./blocks/block-index.ts";
-import { OfflineDag } from "./dag.ts";
-import { freeSpaceOf } from "./free-space.ts";
+import { OfflineDag } from "./dag/dag.ts";
+import { freeSpaceOf } from "./copies/free-space.ts";
 import { fileLimits } from "./limits.ts";
 import type { OnlineDagDeps } from "./online-dag.ts";
-import { type FileNode, type FileRange, leavesIn, type ReadBlock, readFile } from "./unixfs.ts";
+import { type FileNode, type FileRange, leavesIn, type ReadBlock, readFile } from "./dag/unixfs.ts";
 
 type PartialDagDeps = OnlineDagDeps & { readonly hasher: Hasher };
 

@@ -7,7 +7,7 @@ import {
   allocationOf,
   mergeCopies,
   type SharedRoot,
-} from "./allocation.ts";
+} from "./copies/allocation.ts";
 import type { Share } from "./schemas.ts";
 import type { ShareState } from "./shares.ts";
 

@@ -9,8 +9,8 @@ import { CoterieError, toCoterieError, quotePath } from "../../core/errors.ts";
 import { normalizeName } from "../../core/names.ts";
 import type { Hasher, Log, PeerId, Store } from "../../core/ports.ts";
 import { metaKey, prefixEnd } from "../../state/storage/tables.ts";
-import { rootOfPath } from "./add.ts";
-import { checkPathFree } from "./extract.ts";
+import { rootOfPath } from "./dag/add.ts";
+import { checkPathFree } from "./dag/extract.ts";
 import { fileLimits } from "./limits.ts";
 import type { Share } from "./schemas.ts";
 

@@ -27,7 +27,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { followLinks } from "../../cli/output-file.ts";
 import { refuseNodeFile } from "../../host/data-dir/guard.ts";
 import { type DeleteOptions, deletePrefix } from "./delete-prefix.ts";
-import { expiryPrefix } from "./expiry-text.ts";
+import { expiryPrefix } from "./expiry/expiry-text.ts";
 import { historyCommands } from "./history-commands.ts";
 import { transferCommands } from "./transfer-commands.ts";
 import { watchCommand } from "./watch-command.ts";

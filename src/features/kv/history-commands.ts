@@ -14,8 +14,8 @@ import {
 import { ProgressLine } from "../../cli/output.ts";
 import { type Column, timeColumn, truncate } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
-import type { KeyUndo, KeyVersion } from "./history-routes.ts";
-import { expiryPrefix } from "./expiry-text.ts";
+import type { KeyUndo, KeyVersion } from "./history/history-routes.ts";
+import { expiryPrefix } from "./expiry/expiry-text.ts";
 
 export function historyCommands(kv: Command): void {
   kv.command("history")

@@ -1,11 +1,11 @@
 /** Keys with values: registers and multi-value keys, with import, export, `watch` and `explain` for keys of all types. */
 import type { Feature } from "../feature.ts";
 import { bindingRoutes } from "./binding.ts";
-import { Expiry } from "./expiry.ts";
+import { Expiry } from "./expiry/expiry.ts";
 import { explainRoutes } from "./explain.ts";
-import { pruneHistories } from "./history-pruner.ts";
-import { historyRoutes } from "./history-routes.ts";
-import { importExportRoutes } from "./import.ts";
+import { pruneHistories } from "./history/history-pruner.ts";
+import { historyRoutes } from "./history/history-routes.ts";
+import { importExportRoutes } from "./import/import.ts";
 import { multiValueRoutes } from "./multi-values.ts";
 import { registerRoutes } from "./routes.ts";
 import { snapshotRoutes } from "./snapshot.ts";

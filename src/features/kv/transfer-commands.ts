@@ -12,8 +12,8 @@ import {
 } from "../../cli/options.ts";
 import { type Output, ProgressLine } from "../../cli/output.ts";
 import { CoterieError, isErrorCode, toCoterieError } from "../../core/errors.ts";
-import { type FileOptions, importFormats } from "./import-options.ts";
-import type { ImportProgress } from "./import-progress.ts";
+import { type FileOptions, importFormats } from "./formats/import-options.ts";
+import type { ImportProgress } from "./import/import-progress.ts";
 
 /** `kv import` and `kv export`. */
 export function transferCommands(kv: Command): void {
@@ -156,7 +156,7 @@ async function importLines(
 ): Promise<void> {
   const startedAt = performance.now();
   // other kv commands start faster without the parsers
-  const { openImportFile } = await import("./import-file.ts");
+  const { openImportFile } = await import("./import/import-file.ts");
   const {
     lines,
     warnings = [],

@@ -17,7 +17,7 @@ import { registerEntry } from "../../crdt/register.ts";
 import { withLifetime } from "../../state/lifetimes.ts";
 import { ExpiresAt } from "./key-schema.ts";
 import { kvLimits } from "./limits.ts";
-import { entryLifetime, type LifetimePlace, TtlMs } from "./put-lifetime.ts";
+import { entryLifetime, type LifetimePlace, TtlMs } from "./expiry/put-lifetime.ts";
 
 export const KvOp = Type.Object(
   {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Council } from "../../../src/features/council/council.ts";
-import { OtherVotersError } from "../../../src/features/council/local-voters.ts";
+import { OtherVotersError } from "../../../src/features/council/voting/local-voters.ts";
 import type { Question, QuestionKind } from "../../../src/features/council/protocol.ts";
 import type { Voter, VoterSet } from "../../../src/features/council/voters.ts";
 import { CoterieError } from "../../../src/core/errors.ts";

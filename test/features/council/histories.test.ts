@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { runHistory } from "./histories.ts";
-import { runLeaseHistory } from "./lease-histories.ts";
+import { runLeaseHistory } from "./leases/lease-histories.ts";
 import { runLife } from "./lives.ts";
 import { plantedBugs } from "./machines.ts";
 import { slowTest } from "../../support/suite.ts";

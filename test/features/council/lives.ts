@@ -2,7 +2,7 @@
  * The whole life of a council in virtual time: one thing happens after another, while clients use it. After each, the council must decide
  * exactly if a majority with intact disks is on, and `status` and `doctor` on every machine must say the same.
  */
-import { mapRegisters } from "../../../src/features/council/majority.ts";
+import { mapRegisters } from "../../../src/features/council/proposing/majority.ts";
 import { listRegisters } from "../../../src/features/council/user-registers.ts";
 import { isMajority, voterId, votersOf } from "../../../src/features/council/voters.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";

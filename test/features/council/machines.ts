@@ -5,9 +5,9 @@
 import type { Council } from "../../../src/features/council/council.ts";
 import { CouncilNode } from "../../../src/features/council/council-node.ts";
 import { type CouncilRecord, currentRecords } from "../../../src/features/council/directory.ts";
-import { LocalVoters } from "../../../src/features/council/local-voters.ts";
+import { LocalVoters } from "../../../src/features/council/voting/local-voters.ts";
 import type { Answer, Question, QuestionKind } from "../../../src/features/council/protocol.ts";
-import { VoteWitness } from "../../../src/features/council/vote-witness.ts";
+import { VoteWitness } from "../../../src/features/council/voting/vote-witness.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { toHex } from "../../../src/core/hex.ts";
 import type { Clock, PeerId, Random } from "../../../src/core/ports.ts";

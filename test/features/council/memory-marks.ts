@@ -1,4 +1,4 @@
-import type { Mark, Marks } from "../../../src/features/council/vote-mark.ts";
+import type { Mark, Marks } from "../../../src/features/council/voting/vote-mark.ts";
 
 /** The marks of one machine. Only their creation is durable. */
 export class MemoryMarks implements Marks {

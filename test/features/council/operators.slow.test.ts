@@ -3,7 +3,7 @@ import { chmodSync, cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../../src/core/codec.ts";
-import { mapRegisters } from "../../../src/features/council/majority.ts";
+import { mapRegisters } from "../../../src/features/council/proposing/majority.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { metaKeys } from "../../../src/state/storage/metadata.ts";
 import { buildRelease } from "../../releases/build.ts";

@@ -1,5 +1,5 @@
 /** What clients asked of one register and were told, for the checkers of the testnet. */
-import type { Change } from "../../../src/features/council/proposal.ts";
+import type { Change } from "../../../src/features/council/proposing/proposal.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";
 import type { Operation } from "../../../testnet/checkers/history.ts";
 import { checkRegister } from "../../../testnet/checkers/register.ts";

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, renameSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { councilLimits } from "../../../src/features/council/limits.ts";
-import { mapRegisters } from "../../../src/features/council/majority.ts";
+import { mapRegisters } from "../../../src/features/council/proposing/majority.ts";
 import { until } from "../../support/daemon-process.ts";
 import { inSync, type Laptop, switchOff, switchOn } from "../../support/laptops.ts";
 import { councilFounder, deployed } from "./laptop-council.ts";

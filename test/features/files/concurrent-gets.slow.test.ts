@@ -6,7 +6,7 @@ import { slowTest } from "../../support/suite.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { MiB } from "./fixture.ts";
 import { folderWith, holderAndCache } from "./served-share.ts";
-import { treeOf } from "./unixfs-fixture.ts";
+import { treeOf } from "./dag/unixfs-fixture.ts";
 
 slowTest("concurrent gets of a directory share one download, which stays cached", async () => {
   const { holder, cache, serve, fetchedBytes } = await holderAndCache();

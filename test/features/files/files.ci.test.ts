@@ -20,7 +20,7 @@ import {
   signal,
 } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
-import { dagNode, unixfs } from "./unixfs-fixture.ts";
+import { dagNode, unixfs } from "./dag/unixfs-fixture.ts";
 import { slowTest } from "../../support/suite.ts";
 
 const three = { copies: { copiesMin: 3, copiesMax: 3 } };

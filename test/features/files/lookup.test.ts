@@ -3,12 +3,12 @@ import { BlockWriter } from "../../../src/features/files/blocks/block-writer.ts"
 import type { DirectoryCache } from "../../../src/features/files/http/directory-index.ts";
 import { lookUp } from "../../../src/features/files/http/lookup.ts";
 import { SizedCache } from "../../../src/features/files/sized-cache.ts";
-import { buildFolder } from "../../../src/features/files/unixfs.ts";
+import { buildFolder } from "../../../src/features/files/dag/unixfs.ts";
 import { blocksOfTest } from "./blocks/block-store-of-test.ts";
 import { leaf, MiB } from "./fixture.ts";
 import { done, member, options, plant } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
-import { readerOf, signal } from "./unixfs-fixture.ts";
+import { readerOf, signal } from "./dag/unixfs-fixture.ts";
 
 const file = leaf(1, 10);
 const twin = leaf(2, 10);

@@ -3,11 +3,11 @@ import type { CID } from "multiformats/cid";
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { Answerer, Ask } from "../../../src/durability/data-set.ts";
 import type { BlockStore } from "../../../src/features/files/blocks/block-store.ts";
-import { walkDag } from "../../../src/features/files/dag.ts";
+import { walkDag } from "../../../src/features/files/dag/dag.ts";
 import type {
   AllocationCandidate,
   AllocationCandidates,
-} from "../../../src/features/files/allocation.ts";
+} from "../../../src/features/files/copies/allocation.ts";
 import type { Share } from "../../../src/features/files/schemas.ts";
 import type { EarlierCopy, ShareRecord, ShareState } from "../../../src/features/files/shares.ts";
 import type {

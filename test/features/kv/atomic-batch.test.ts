@@ -10,7 +10,7 @@ import {
   vi,
 } from "vitest";
 import type { Client } from "../../../src/client/client.ts";
-import { ImportProgress } from "../../../src/features/kv/import-progress.ts";
+import { ImportProgress } from "../../../src/features/kv/import/import-progress.ts";
 import type { KvOp } from "../../../src/features/kv/write-operations.ts";
 import type { LocalBatch, State } from "../../../src/state/state.ts";
 import { chunked, collect, type Fixture, startFixture } from "../../support/api-server.ts";

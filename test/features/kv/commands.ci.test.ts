@@ -4,7 +4,7 @@ import { basename, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { Value } from "typebox/value";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ImportProgress } from "../../../src/features/kv/import-progress.ts";
+import { ImportProgress } from "../../../src/features/kv/import/import-progress.ts";
 import { KvList } from "../../../src/features/kv/routes.ts";
 import { WatchEvent } from "../../../src/features/kv/watch.ts";
 import {

@@ -2,11 +2,11 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { limits } from "../../../src/core/limits.ts";
 import { decodeValue, type Value } from "../../../src/core/value.ts";
-import { exportLine } from "../../../src/features/kv/import.ts";
+import { exportLine } from "../../../src/features/kv/import/import.ts";
 import { kvItemText } from "../../../src/features/kv/routes.ts";
 import { parseImportLine } from "../../../src/features/kv/write-operations.ts";
 import type { RegisterRecord } from "../../../src/crdt/register.ts";
-import type { LifetimePlace } from "../../../src/features/kv/put-lifetime.ts";
+import type { LifetimePlace } from "../../../src/features/kv/expiry/put-lifetime.ts";
 
 /** Only a write with a lifetime looks at it. */
 const place = {} as LifetimePlace;

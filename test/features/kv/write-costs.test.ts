@@ -1,7 +1,7 @@
 /** Counts the work that follows each written entry. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { currentRecord, registerEntry } from "../../../src/crdt/register.ts";
-import { DeadlineIndex } from "../../../src/features/kv/deadline-index.ts";
+import { DeadlineIndex } from "../../../src/features/kv/expiry/deadline-index.ts";
 import { BatchRecord } from "../../../src/state/storage/batch-log.ts";
 import { followChanges } from "../../../src/state/change-feed.ts";
 import type { Entry } from "../../../src/state/format/entry.ts";

@@ -3,8 +3,8 @@
  * clocks. A council of all of them may decide who runs a tick.
  */
 import { CoterieError } from "../../../src/core/errors.ts";
-import { Acceptor, type VoterAction } from "../../../src/features/council/acceptor.ts";
-import { Proposer } from "../../../src/features/council/proposer.ts";
+import { Acceptor, type VoterAction } from "../../../src/features/council/voting/acceptor.ts";
+import { Proposer } from "../../../src/features/council/proposing/proposer.ts";
 import type { Voter } from "../../../src/features/council/voters.ts";
 import type { Claims } from "../../../src/features/schedules/claims.ts";
 import { type ClaimRegister, claimTick } from "../../../src/features/schedules/council-claims.ts";

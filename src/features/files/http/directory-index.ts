@@ -1,7 +1,7 @@
 import { CID } from "multiformats/cid";
 import { keyFromString, keyString } from "../blocks/cid.ts";
 import type { SizedCache } from "../sized-cache.ts";
-import type { FolderEntry } from "../unixfs.ts";
+import type { FolderEntry } from "../dag/unixfs.ts";
 
 /** Indexes are kept by CID, so they never become stale. */
 export type DirectoryCache = SizedCache<DirectoryIndex>;

@@ -6,7 +6,7 @@ import { toHex } from "../../../core/hex.ts";
 import { keyString } from "../blocks/cid.ts";
 import { linksOf } from "../entries.ts";
 import type { PartialDag } from "../partial-dag.ts";
-import { decodeUnixfs, type FolderEntry, readNode, type UnixfsNode } from "../unixfs.ts";
+import { decodeUnixfs, type FolderEntry, readNode, type UnixfsNode } from "../dag/unixfs.ts";
 import { type DirectoryCache, DirectoryIndex } from "./directory-index.ts";
 
 export type Tree = {

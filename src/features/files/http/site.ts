@@ -8,7 +8,7 @@ import { CoterieError } from "../../../core/errors.ts";
 import { escapeHtml } from "../../../core/html.ts";
 import { isLeaf } from "../blocks/cid.ts";
 import type { PartialDag } from "../partial-dag.ts";
-import { type FileNode, readNode } from "../unixfs.ts";
+import { type FileNode, readNode } from "../dag/unixfs.ts";
 import { entriesOf, type Found, lookUp, type Tree } from "./lookup.ts";
 
 type Site = Tree & { readonly dag: PartialDag; readonly sharedAt: number };

@@ -5,11 +5,11 @@
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import { type CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { parseRootCid } from "../blocks/cid.ts";
-import { freeSpaceOf } from "../free-space.ts";
+import { freeSpaceOf } from "../copies/free-space.ts";
 import { fileLimits } from "../limits.ts";
-import { damagedCopyError } from "../local-copies.ts";
+import { damagedCopyError } from "../copies/local-copies.ts";
 import { OnlineDag, type OpenDagOptions } from "../online-dag.ts";
-import type { ReplicatorDeps } from "../replicator.ts";
+import type { ReplicatorDeps } from "../copies/replicator.ts";
 import type { PinView } from "../schemas.ts";
 import type { Pins } from "./pins.ts";
 

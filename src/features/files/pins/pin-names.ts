@@ -6,9 +6,9 @@ import { BinaryReader, BinaryWriter, decodeUtf8, encodeUtf8 } from "../../../cor
 import { toCoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import type { Answerer } from "../../../durability/data-set.ts";
-import type { RemoteCopiesDeps } from "../remote-copies.ts";
+import type { RemoteCopiesDeps } from "../copies/remote-copies.ts";
 import type { ShareProtection } from "../share-protection.ts";
-import { readRoot } from "../share-questions.ts";
+import { readRoot } from "../copies/share-questions.ts";
 import type { ShareState } from "../shares.ts";
 import type { Pins } from "./pins.ts";
 

@@ -1,7 +1,7 @@
 /** Says which pins lack the version that their user would expect. Other members get no names. */
 import { withAge } from "../../../core/backoff.ts";
 import { type Problem, warning } from "../../problem.ts";
-import { shareCommand } from "../copy-problems.ts";
+import { shareCommand } from "../copies/copy-problems.ts";
 import { quotaAdvice } from "../limits.ts";
 import type { PinView } from "../schemas.ts";
 import type { StalledPin } from "./pin-fetcher.ts";

@@ -8,7 +8,7 @@ import { normalizeName } from "../../../core/names.ts";
 import type { Log } from "../../../core/ports.ts";
 import { isCid, parseRootCid } from "../blocks/cid.ts";
 import type { PinView } from "../schemas.ts";
-import type { SuccessionDeps } from "../succession.ts";
+import type { SuccessionDeps } from "../copies/succession.ts";
 import type { Pin, PinFile } from "./pin-file.ts";
 
 type PinsDeps = SuccessionDeps & { readonly log: Log };

@@ -10,7 +10,7 @@ import {
   keepLease,
   type LeaseHolderDeps,
   waitForLease,
-} from "../../council/lease-holder.ts";
+} from "../../council/leases/lease-holder.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { msWithSleep } from "../../../host/system.ts";
 import { apiOf, type FeatureContext } from "../../feature.ts";

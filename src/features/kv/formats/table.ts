@@ -1,6 +1,6 @@
 /** Reads CSV and TSV as spreadsheets save them. Cells are text: nothing is taken for a number or a date. */
 import { CoterieError } from "../../../core/errors.ts";
-import type { FileOptions } from "../import-options.ts";
+import type { FileOptions } from "./import-options.ts";
 import { kvLimits } from "../limits.ts";
 import { ConvertedLines, countLineEnds } from "./converted-lines.ts";
 import { isRule, markdownCells, markdownRows } from "./markdown-rows.ts";

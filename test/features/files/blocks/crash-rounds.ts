@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CID } from "multiformats/cid";
-import { OfflineDag } from "../../../../src/features/files/dag.ts";
+import { OfflineDag } from "../../../../src/features/files/dag/dag.ts";
 import { seededRandom } from "../../../support/seeded-random.ts";
 import { closeBlocks, openBlocks } from "../fixture.ts";
 

@@ -1,0 +1,172 @@
+/**
+ * Fetches the blocks that this node's shares and pins have lost. It looks for them after a start
+ * without a pack seal, and whenever a read has found damage. A damaged copy stays marked as complete,
+ * so that its other files stay readable and are not collected: they may exist nowhere else.
+ */
+import type { CID } from "multiformats/cid";
+import { createYielder } from "../../../core/concurrency.ts";
+import { toCoterieError } from "../../../core/errors.ts";
+import type { BlockStore } from "../blocks/block-store.ts";
+import { parseRootCid } from "../blocks/cid.ts";
+import { fileLimits } from "../limits.ts";
+import type { ReplicatorDeps } from "./replicator.ts";
+import type { ShareCatalog } from "../share-catalog.ts";
+import { isWholeOnDisk } from "../dag/whole-on-disk.ts";
+
+type CopyRepairDeps = Pick<
+  ReplicatorDeps,
+  "shares" | "held" | "fetcher" | "clock" | "log" | "concurrent"
+> & {
+  readonly blocks: BlockStore;
+  readonly catalog: Pick<ShareCatalog, "get" | "named">;
+  /** See `readPackSeal`. */
+  readonly sealedWholeAt?: number | undefined;
+};
+
+export type DamagedCopy = { readonly name: string; readonly repair: "pending" | "failed" };
+
+export class CopyRepair {
+  readonly #deps: CopyRepairDeps;
+  readonly #stopped = new AbortController();
+  readonly #damaged = new Map<string, DamagedCopy["repair"]>();
+  /** The block store's count of damaged blocks when the last search began. */
+  #searchedAt: number | undefined;
+  /** When all copies were last walked, in Unix ms. */
+  #walkedAt: number | undefined;
+  #cancelRound: (() => void) | undefined;
+  #round: Promise<void> | undefined;
+
+  constructor(deps: CopyRepairDeps) {
+    this.#deps = deps;
+    this.#walkedAt = deps.sealedWholeAt;
+  }
+
+  start(): void {
+    const { blocks } = this.#deps;
+    blocks.onRootChange((cid) => {
+      if (blocks.root(cid)?.complete === false && this.#shouldBeWhole(cid)) this.add(cid);
+    });
+    this.#runAfter(fileLimits.replicatorIntervalMs);
+  }
+
+  get damaged(): DamagedCopy[] {
+    return [...this.#damaged]
+      .filter(([root]) => this.#shouldBeWhole(parseRootCid(root)))
+      .map(([root, repair]) => ({
+        name: this.#deps.catalog.get(root)?.name ?? this.#deps.held.namesOf(root)[0] ?? root,
+        repair,
+      }));
+  }
+
+  get isSearchDue(): boolean {
+    return this.#searchedAt !== this.#deps.blocks.damagedBlocks;
+  }
+
+  /** When all copies were found whole, in Unix ms. Undefined if one is damaged, or a block has been since the start. */
+  get wholeAt(): number | undefined {
+    const isUndamaged = this.#deps.blocks.damagedBlocks === 0 && this.#damaged.size === 0;
+    return isUndamaged ? this.#walkedAt : undefined;
+  }
+
+  has(root: string): boolean {
+    return this.#damaged.has(root);
+  }
+
+  /** Reports a copy as damaged from now on, and repairs it soon. */
+  add(cid: CID): void {
+    if (this.#damaged.has(cid.toString())) return;
+    this.#damaged.set(cid.toString(), "pending");
+    if (this.#round === undefined) this.#runAfter(fileLimits.replicatorDelayMs);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#cancelRound?.();
+    await this.#round;
+  }
+
+  #runAfter(delayMs: number): void {
+    if (this.#stopped.signal.aborted) return;
+    this.#cancelRound?.();
+    this.#cancelRound = this.#deps.clock.after(delayMs, () => {
+      this.#round = this.#run().finally(() => {
+        this.#round = undefined;
+        this.#runAfter(fileLimits.replicatorIntervalMs);
+      });
+    });
+  }
+
+  async #run(): Promise<void> {
+    const { log } = this.#deps;
+    const { signal } = this.#stopped;
+    try {
+      if (this.isSearchDue) await this.#search(signal);
+      for (const root of Array.from(this.#damaged.keys())) await this.#repair(root, signal);
+    } catch (error) {
+      const { code, message: reason } = toCoterieError(error);
+      if (!signal.aborted) log.warn("could not look for damaged shares", { code, reason });
+    }
+  }
+
+  async #search(signal: AbortSignal): Promise<void> {
+    const { blocks, clock } = this.#deps;
+    const { damagedBlocks } = blocks;
+    const { wholeAt } = this;
+    const breathe = createYielder(clock);
+    for (const { cid, complete } of Array.from(blocks.roots())) {
+      await breathe();
+      signal.throwIfAborted();
+      if (!this.#shouldBeWhole(cid)) continue;
+      if (complete && wholeAt !== undefined) continue;
+      if (!complete || !(await isWholeOnDisk(this.#deps, cid, signal))) this.add(cid);
+    }
+    // A fetch skips the blocks that the index lists, so it must first drop all that are lost.
+    if (this.#damaged.size > 0) await blocks.verifySuspects(signal);
+    this.#searchedAt = damagedBlocks;
+    this.#walkedAt = wholeAt ?? clock.wallMs();
+  }
+
+  async #repair(root: string, signal: AbortSignal): Promise<void> {
+    const { blocks, catalog, shares, fetcher, log, concurrent } = this.#deps;
+    const cid = parseRootCid(root);
+    if (!this.#shouldBeWhole(cid)) return void this.#damaged.delete(root);
+    const isWhole = (): Promise<boolean> => isWholeOnDisk(this.#deps, cid, signal);
+    // An earlier version may have the lost blocks too, and is kept until they are repaired.
+    const earlier = catalog.get(root)?.earlier ?? [];
+    const holders = [...shares.holders(root), ...earlier.map(({ holder }) => holder)];
+    const session = blocks.session();
+    try {
+      if (concurrent() > 0 && !(await isWhole()))
+        await fetcher.fetch(cid, { holders, signal, onProgress() {} });
+      if (!(await isWhole())) return;
+      // The replicator marks shares as complete again, but does not look after pins or earlier versions.
+      if (blocks.root(cid)?.reasons.includes("pinned"))
+        await blocks.retain(cid, "pinned", { whole: true });
+      else if (this.#isEarlier(cid)) await blocks.retain(cid, "kept", { whole: true });
+      this.#damaged.delete(root);
+      log.info("repaired a damaged copy", { root });
+    } catch (error) {
+      signal.throwIfAborted();
+      if (this.#damaged.get(root) === "failed") return;
+      this.#damaged.set(root, "failed");
+      log.warn("could not repair a damaged copy", { root, reason: toCoterieError(error).message });
+    } finally {
+      session.end();
+    }
+  }
+
+  #isEarlier(cid: CID): boolean {
+    const { catalog, held } = this.#deps;
+    const root = cid.toString();
+    return catalog.get(root) === undefined && catalog.named(held.namesOf(root)).length > 0;
+  }
+
+  /** False for a cache, a removed share, and a replica that is still being fetched. */
+  #shouldBeWhole(cid: CID): boolean {
+    const { blocks, catalog } = this.#deps;
+    const { reasons = [], complete = false } = blocks.root(cid) ?? {};
+    if (reasons.includes("pinned") || this.#isEarlier(cid)) return true;
+    const isHeld = reasons.includes("shared") || (complete && reasons.includes("kept"));
+    return isHeld && catalog.get(cid.toString()) !== undefined;
+  }
+}

@@ -1,0 +1,109 @@
+/** The checks of other members' copies that `drop-proof.ts` combines. A member that does not answer fails them. */
+import { withDeadline } from "../../../core/concurrency.ts";
+import { toCoterieError } from "../../../core/errors.ts";
+import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
+import { isNothing } from "../../../durability/amount.ts";
+import type { Ask } from "../../../durability/data-set.ts";
+import { decodeLack } from "../../../durability/messages.ts";
+import type { AllocationCandidates } from "./allocation.ts";
+import { parseRootCid } from "../blocks/cid.ts";
+import { fileLimits, transferMs } from "../limits.ts";
+import { askToRead, readTokenBytes } from "./read-requests.ts";
+import type { CatalogEntry, ShareCatalog } from "../share-catalog.ts";
+import { encodeQuestion, questionsId } from "./share-questions.ts";
+import type { DagFetcher } from "../transfer/transfer.ts";
+
+export type RemoteCopiesDeps = {
+  readonly catalog: ShareCatalog;
+  readonly candidates: Pick<AllocationCandidates, "self">;
+  readonly fetcher: Pick<DagFetcher, "probe">;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  askerOf(peer: PeerId, signal: AbortSignal): Ask;
+  runsVersionBefore(peer: PeerId, version: string): boolean;
+  /** Returns 0 on a metered connection. */
+  concurrent(): number;
+};
+
+type Content = Pick<CatalogEntry, "root" | "bytes">;
+
+export class RemoteCopies {
+  readonly #deps: RemoteCopiesDeps;
+
+  constructor(deps: RemoteCopiesDeps) {
+    this.#deps = deps;
+  }
+
+  /** The other members that report a copy, and could prove it now. */
+  holdersOf({ root, bytes }: Content): PeerId[] {
+    const { candidates, catalog, concurrent } = this.#deps;
+    const mayDownload = bytes <= fileLimits.proofDownloadBytesMax && concurrent() > 0;
+    return (catalog.get(root)?.holders ?? [])
+      .filter((peer) => peer !== candidates.self && catalog.members.get(peer)?.status === "alive")
+      .filter((peer) => mayDownload || this.#readsOnRequest(peer));
+  }
+
+  /** Returns the members that know of no damage to their copy, and are not about to drop it. */
+  async audit(share: Content, peers: readonly PeerId[], signal: AbortSignal): Promise<PeerId[]> {
+    const question = encodeQuestion({ ...share, isUrgent: false });
+    const confirms = (peer: PeerId): Promise<boolean> =>
+      this.#passes(peer, fileLimits.probeMs, signal, async (inner) =>
+        isNothing(decodeLack(await this.#deps.askerOf(peer, inner)(questionsId, question))),
+      );
+    const confirmed = await Promise.all(peers.map(confirms));
+    return peers.filter((_peer, index) => confirmed[index]);
+  }
+
+  /** True if every block of the member's copy was read after this call, and matched its CID. */
+  async isIntact(share: Content, peer: PeerId, signal: AbortSignal): Promise<boolean> {
+    const { probeMs, proofMs, proofDownloadBytesMax } = fileLimits;
+    const readMs = proofMs + transferMs(share.bytes);
+    const sends = (withinMs: number, allUpToBytes?: number): Promise<boolean> =>
+      this.#passes(peer, withinMs, signal, async (inner) => {
+        const root = parseRootCid(share.root);
+        return (await this.#deps.fetcher.probe(root, peer, inner, allUpToBytes)).copy === "present";
+      });
+    if (!this.#readsOnRequest(peer)) return sends(readMs, proofDownloadBytesMax);
+    // The result of a read is only the member's word, so it has to send random blocks as well.
+    if (!(await sends(probeMs))) return false;
+    return this.#passes(peer, readMs, signal, (inner) => this.#reads(share, peer, inner));
+  }
+
+  #readsOnRequest(peer: PeerId): boolean {
+    return !this.#deps.runsVersionBefore(peer, "0.7.0");
+  }
+
+  async #reads(share: Content, peer: PeerId, signal: AbortSignal): Promise<boolean> {
+    const { askerOf, clock, random } = this.#deps;
+    const token = random.bytes(readTokenBytes);
+    let failures = 0;
+    while (this.holdersOf(share).includes(peer)) {
+      try {
+        const result = await askToRead(askerOf(peer, signal), share.root, token);
+        if (result !== "reading") return result === "intact";
+        failures = 0;
+      } catch (error) {
+        // One lost question must not waste a long read.
+        if (++failures >= fileLimits.probeTriesMax) throw error;
+      }
+      await clock.sleep(fileLimits.readPollMs, signal);
+    }
+    return false;
+  }
+
+  async #passes(
+    peer: PeerId,
+    withinMs: number,
+    signal: AbortSignal,
+    check: (signal: AbortSignal) => Promise<boolean>,
+  ): Promise<boolean> {
+    const { clock, log } = this.#deps;
+    try {
+      return await withDeadline(clock, withinMs, signal, check);
+    } catch (error) {
+      log.debug("could not check a copy", { peer, code: toCoterieError(error).code });
+      return false;
+    }
+  }
+}
