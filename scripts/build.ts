@@ -142,7 +142,7 @@ for (const input of [
 }
 
 copyFileSync(
-  join(root, "src/host/platform/list-processes.js"),
+  join(root, "src/host/platform/processes/list-processes.js"),
   join(root, "dist/list-processes.js"),
 );
 

@@ -5,7 +5,7 @@
 import { toHex } from "../src/core/hex.ts";
 import type { Identity } from "../src/core/identity.ts";
 import type { Log, Metrics, PeerId, Store } from "../src/core/ports.ts";
-import { createMetrics } from "../src/host/metrics.ts";
+import { createMetrics } from "../src/host/observability/metrics.ts";
 import { Admission } from "../src/membership/admission.ts";
 import { Node } from "../src/node.ts";
 import type { SaveDropped } from "../src/reconciliation/obsolete-entries.ts";

@@ -70,7 +70,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     // for a testnet's programs on loopback
     "src/host/net/faults/shaped-connection.ts",
     "src/host/files.ts",
-    "src/host/log-file.ts",
+    "src/host/observability/log-file.ts",
     "src/host/process/",
     "src/host/sqlite.ts",
     "src/host/system.ts",

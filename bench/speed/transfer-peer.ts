@@ -24,7 +24,7 @@ import { blocksProtocol } from "../../src/features/files/transfer/frames.ts";
 import { BlockServer } from "../../src/features/files/transfer/server.ts";
 import { HashThread } from "../../src/features/files/transfer/verify.ts";
 import { collectBuffersEarly } from "../../src/host/process/heap.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { Libp2pByteStream } from "../../src/host/net/channels/byte-stream.ts";
 import type { Libp2pNode } from "../../src/host/net/libp2p/libp2p.ts";
 import { type RunningNet, startNet } from "../../src/host/net/network.ts";

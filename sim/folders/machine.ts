@@ -13,7 +13,7 @@ import type { BlockSource, EngineDeps } from "../../src/features/folders/engine/
 import { Patterns } from "../../src/features/folders/model/ignore-rules.ts";
 import { parentOf } from "../../src/features/folders/model/paths.ts";
 import { FolderIndex } from "../../src/features/folders/store/folder-index.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import type { Access } from "../../src/scopes/policy.ts";
 import { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
 import { LocalWrites } from "../../src/state/writes/local-writes.ts";

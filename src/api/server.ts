@@ -19,7 +19,7 @@ import { createBodyMemoryLimiter } from "./request-body.ts";
 import { handleRequest, rejectBrowserRequest, type ServerContext } from "./request.ts";
 import type { Route } from "./route.ts";
 import { createRouter } from "./router.ts";
-import { listenOnPrivateSocket } from "../host/platform/control-socket.ts";
+import { listenOnPrivateSocket } from "../host/platform/network/control-socket.ts";
 
 export type ApiServerDeps = {
   readonly routes: readonly Route[];

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import type { CommandSettings } from "../api/command-settings.ts";
 import type { CommandContext } from "./context.ts";
-import { isPath } from "../host/platform/file-names.ts";
+import { isPath } from "../host/platform/files/file-names.ts";
 
 /** A command that the daemon is to run as this shell would: in this folder and with this PATH. */
 export function commandForDaemon(

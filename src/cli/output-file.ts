@@ -6,8 +6,8 @@ import type { CommandContext } from "./context.ts";
 import { escapeJson, humanBytes } from "./format.ts";
 import { inputFileError } from "./input.ts";
 import { type Output, ProgressLine } from "./output.ts";
-import { rename } from "../host/platform/rename.ts";
-import { hasModes, makePrivate } from "../host/platform/private-files.ts";
+import { rename } from "../host/platform/files/rename.ts";
+import { hasModes, makePrivate } from "../host/platform/files/private-files.ts";
 import { refuseNodeFile } from "../host/data-dir/guard.ts";
 
 export type OutputFile = {

@@ -43,11 +43,11 @@ import {
 import { removeTemporaryFiles } from "../host/files.ts";
 import { acquireLock, type DataDirLock } from "../host/data-dir/lock.ts";
 import { recordProgress } from "../host/data-dir/start-progress.ts";
-import { createLog, type DaemonLog } from "../host/log.ts";
+import { createLog, type DaemonLog } from "../host/observability/log.ts";
 import { journalPrefix } from "../host/platform/journal.ts";
-import { isNetworkMount, networkMountWarning } from "../host/platform/network-mounts.ts";
+import { isNetworkMount, networkMountWarning } from "../host/platform/files/network-mounts.ts";
 import { MachineMonitor } from "../host/machine.ts";
-import { createMetrics, readProcessStats } from "../host/metrics.ts";
+import { createMetrics, readProcessStats } from "../host/observability/metrics.ts";
 import { relayRates } from "../host/net/nat/relay-service.ts";
 import { type RunningNet, startNet } from "../host/net/network.ts";
 import { finishPurges, scopeStores } from "../host/store/scope-stores.ts";

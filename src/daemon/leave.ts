@@ -19,8 +19,8 @@ import { otherSchemaOf } from "../migrations/index.ts";
 import { migrateSchema4 } from "../migrations/schema-4.ts";
 import type { State } from "../state/state.ts";
 import { openState } from "./open-state.ts";
-import { syncFolder } from "../host/platform/flush.ts";
-import { rename } from "../host/platform/rename.ts";
+import { syncFolder } from "../host/platform/files/flush.ts";
+import { rename } from "../host/platform/files/rename.ts";
 
 /** All files that belong to one node of one network, in the order in which they move. */
 export function nodeFiles(paths: DataDirPaths): string[] {

@@ -12,8 +12,8 @@ import { parseObject } from "../core/network-file.ts";
 import type { PreviousNetwork } from "../features/admin/join-schema.ts";
 import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { fileError, readTextFile, writeFileAtomic } from "../host/files.ts";
-import { syncFolder } from "../host/platform/flush.ts";
-import { rename } from "../host/platform/rename.ts";
+import { syncFolder } from "../host/platform/files/flush.ts";
+import { rename } from "../host/platform/files/rename.ts";
 import { leftFolderName, moveNode, nodeFiles } from "./leave.ts";
 
 /** Reads `joined.json`, which names the folder in `left/` without its path, since a data directory can move. */

@@ -5,7 +5,7 @@ import { onTick } from "../core/ticks.ts";
 import type { ApiServer } from "../api/server.ts";
 import { leadsToSocket, restoreSocketPointer } from "../host/data-dir/data-dir.ts";
 import type { DataDirLock } from "../host/data-dir/lock.ts";
-import { FolderChanges } from "../host/folder-changes.ts";
+import { FolderChanges } from "../host/disk/folder-changes.ts";
 import { hostLimits } from "../host/limits.ts";
 
 type WatchDeps = {

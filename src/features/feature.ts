@@ -19,8 +19,8 @@ import type {
 } from "../core/ports.ts";
 import type { Answerer, DataSet } from "../durability/data-set.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
-import type { DaemonLog } from "../host/log.ts";
-import type { ProcessStats } from "../host/metrics.ts";
+import type { DaemonLog } from "../host/observability/log.ts";
+import type { ProcessStats } from "../host/observability/metrics.ts";
 import type { RunningNet } from "../host/net/types.ts";
 import type { Admission } from "../membership/admission.ts";
 import type { MemberList } from "../membership/members.ts";

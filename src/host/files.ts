@@ -7,9 +7,9 @@ import { basename, dirname, join } from "node:path";
 import { decodeUtf8 } from "../core/codec.ts";
 import { CoterieError, type ErrorCode, toCoterieError, quotePath } from "../core/errors.ts";
 import { encodingOf } from "../core/text-file.ts";
-import { syncFolder } from "./platform/flush.ts";
-import { othersMayRead } from "./platform/private-files.ts";
-import { rename } from "./platform/rename.ts";
+import { syncFolder } from "./platform/files/flush.ts";
+import { othersMayRead } from "./platform/files/private-files.ts";
+import { rename } from "./platform/files/rename.ts";
 import { quote } from "./platform/shell.ts";
 import { checkClaim } from "./data-dir/claim.ts";
 

@@ -1,7 +1,7 @@
 /** Follows whether this machine runs on battery, and whether its network connection is metered. */
 import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, Machine } from "../core/ports.ts";
-import { type PowerProbe, systemPower } from "./platform/power.ts";
+import { type PowerProbe, systemPower } from "./platform/power/power.ts";
 
 type MachineMonitorDeps = {
   readonly clock: Clock;

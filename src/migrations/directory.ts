@@ -19,7 +19,7 @@ import { systemClock, systemRandom } from "../host/system.ts";
 import { State } from "../state/state.ts";
 import { schemaVersion, tables } from "../state/storage/tables.ts";
 import type { MigrationStep, NodeFiles, StoreMigration } from "./step.ts";
-import { syncFolder } from "../host/platform/flush.ts";
+import { syncFolder } from "../host/platform/files/flush.ts";
 
 type Report = (line: string) => void;
 

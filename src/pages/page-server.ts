@@ -18,7 +18,7 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { toHex } from "../core/hex.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Log, Metrics, Random } from "../core/ports.ts";
-import { isOwnConnection } from "../host/platform/connection-owner.ts";
+import { isOwnConnection } from "../host/platform/network/connection-owner.ts";
 import { type PageFile, readPageFiles } from "./page-files.ts";
 import {
   attachmentHeaders,

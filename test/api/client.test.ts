@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Client, createClient } from "../../src/client/client.ts";
 import { collect, startFixture, until } from "../support/api-server.ts";
 import { needsOrdinaryUser } from "../support/skipping.ts";
-import { listenOnPrivateSocket } from "../../src/host/platform/control-socket.ts";
+import { listenOnPrivateSocket } from "../../src/host/platform/network/control-socket.ts";
 
 let folder: string;
 let socketPath: string;

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { collect, startFixture } from "../support/api-server.ts";
 import { connections, upload } from "../support/upload.ts";
-import { endpointOf } from "../../src/host/platform/control-pipe.ts";
+import { endpointOf } from "../../src/host/platform/network/control-pipe.ts";
 import { slowTest } from "../support/suite.ts";
 
 slowTest.each(connections)(

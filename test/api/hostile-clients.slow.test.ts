@@ -15,7 +15,7 @@ import {
 } from "../support/api-server.ts";
 import { countWatches } from "../support/feature-context.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
-import { endpointOf } from "../../src/host/platform/control-pipe.ts";
+import { endpointOf } from "../../src/host/platform/network/control-pipe.ts";
 import { scaled } from "../support/suite.ts";
 
 let fixture: Fixture;

@@ -3,7 +3,7 @@ import { type AddressInfo, connect, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { apiLimits } from "../../src/api/limits.ts";
 import { createHttpServer } from "../../src/api/server.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 
 /** Returns a function that connects. The server has room for four connections, and never ends its response to `/stream`. */
 async function startServer(): Promise<() => Socket> {

@@ -12,7 +12,7 @@ import type { RouteName } from "../../src/api/route.ts";
 import { CommandContext } from "../../src/cli/context.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { controlSocketPath } from "../../src/host/data-dir/data-dir.ts";
-import { listenOnPrivateSocket } from "../../src/host/platform/control-socket.ts";
+import { listenOnPrivateSocket } from "../../src/host/platform/network/control-socket.ts";
 import { collect } from "../support/api-server.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { launchDaemon } from "../support/daemon-process.ts";

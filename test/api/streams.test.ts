@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { apiLimits } from "../../src/api/limits.ts";
 import { LogRecord } from "../../src/features/admin/schema.ts";
 import { ask, collect, type Fixture, startFixture } from "../support/api-server.ts";
-import { endpointOf } from "../../src/host/platform/control-pipe.ts";
+import { endpointOf } from "../../src/host/platform/network/control-pipe.ts";
 
 let fixture: Fixture;
 beforeEach(async () => {

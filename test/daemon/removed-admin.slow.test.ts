@@ -8,7 +8,7 @@ import type { OpenNode } from "../../src/daemon/node-options.ts";
 import { openState } from "../../src/daemon/open-state.ts";
 import { loadNode } from "../../src/daemon/setup.ts";
 import { controlSocketPath } from "../../src/host/data-dir/data-dir.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { Admission } from "../../src/membership/admission.ts";
 import { storedStatements } from "../../src/state/storage/stored-statements.ts";

@@ -9,7 +9,7 @@ import { plainEnvironment, program, root, until } from "../support/daemon-proces
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { needsUnix } from "../support/skipping.ts";
 import { nodeCommand } from "../support/fake-programs.ts";
-import { sendSignal } from "../../src/host/platform/unix-processes.ts";
+import { sendSignal } from "../../src/host/platform/processes/unix-processes.ts";
 import { slowTest } from "../support/suite.ts";
 
 slowTest("the commands of the guide do what it says", async () => {

@@ -9,7 +9,7 @@ import { Durability } from "../../src/durability/durability.ts";
 import type { Receipt } from "../../src/durability/receipts.ts";
 import { stateData } from "../../src/durability/state-data.ts";
 import type { SyncRequest } from "../../src/durability/sync-run.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { openState, register, testWriter, wallMs } from "../state/fixture.ts";
 import { silentLog } from "../support/silent-log.ts";
 

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MachineMonitor } from "../../src/host/machine.ts";
-import { linuxPower } from "../../src/host/platform/power.ts";
+import { linuxPower } from "../../src/host/platform/power/power.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { silentLog } from "../support/silent-log.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

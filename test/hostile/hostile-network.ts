@@ -9,7 +9,7 @@ import { type Identity, sha256 } from "../../src/core/identity.ts";
 import type { Clock, Metrics, PeerId, Store } from "../../src/core/ports.ts";
 import { gossipLimits } from "../../src/gossip/limits.ts";
 import { openStore } from "../../src/host/store/store.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";

@@ -9,7 +9,7 @@ import { toCoterieError } from "../../src/core/errors.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { listJournals } from "../../src/host/store/journal.ts";
 import { openStore } from "../../src/host/store/store.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
 import { repairState } from "../../src/daemon/repair-state.ts";

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { BinaryWriter } from "../../src/core/codec.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { Admission } from "../../src/membership/admission.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { ranks, signRemoval, type Statement } from "../../src/trust/statement.ts";

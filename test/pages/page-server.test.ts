@@ -4,7 +4,7 @@ import { jsonReply } from "../../src/api/reply.ts";
 import { defineRoute } from "../../src/api/route.ts";
 import { Ok } from "../../src/api/schema.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { PageServer, type SavedPage } from "../../src/pages/page-server.ts";
 import { silentLog } from "../support/silent-log.ts";

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { fixtureOf } from "./build.ts";
-import { hasModes } from "../../src/host/platform/private-files.ts";
+import { hasModes } from "../../src/host/platform/files/private-files.ts";
 
 export const surfaceOf = (release: string): string[] =>
   readFileSync(fixtureOf(release, "surface.txt"), "utf8").trimEnd().split("\n");

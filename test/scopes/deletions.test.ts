@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import { getRegister } from "../../src/crdt/register.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { scopeNamespace as namespace } from "../../src/scopes/genesis.ts";
 import type { Access } from "../../src/scopes/policy.ts";
 import { readyRow, ScopeCopy } from "../../src/scopes/scope-copy.ts";

@@ -11,11 +11,11 @@ import { startFeatures } from "../../src/daemon/start-features.ts";
 import { builtInFeatures } from "../../src/features/index.ts";
 import { type ApiServer, startApiServer } from "../../src/api/server.ts";
 import type { Clock, Metrics } from "../../src/core/ports.ts";
-import { createLog } from "../../src/host/log.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createLog } from "../../src/host/observability/log.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { createFeatureContext, type TestContext } from "./feature-context.ts";
-import { endpointOf } from "../../src/host/platform/control-pipe.ts";
+import { endpointOf } from "../../src/host/platform/network/control-pipe.ts";
 
 export type Fixture = {
   /** Replace those of routes, by name, while the server runs. */

@@ -8,7 +8,7 @@ import { startApiServer } from "../../src/api/server.ts";
 import { startFeatures } from "../../src/daemon/start-features.ts";
 import { builtInFeatures } from "../../src/features/index.ts";
 import type { Log } from "../../src/core/ports.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { createFeatureContext } from "./feature-context.ts";
 import { program } from "./daemon-process.ts";

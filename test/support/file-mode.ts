@@ -1,6 +1,6 @@
 import { chmodSync, statSync } from "node:fs";
 import { expect } from "vitest";
-import { hasModes } from "../../src/host/platform/private-files.ts";
+import { hasModes } from "../../src/host/platform/files/private-files.ts";
 import { needsUnix } from "./skipping.ts";
 
 /** On Windows, which has no modes, it only expects the file. */

@@ -1,7 +1,7 @@
 /** A member with a network of its own instead of a daemon, which can send whatever it likes. */
 import { publicKeyOf } from "../../src/core/ids.ts";
 import type { Gate } from "../../src/core/ports.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { type RunningNet, startNet } from "../../src/host/net/network.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { joinNode, type LoadedNode, loadNode } from "../../src/daemon/setup.ts";

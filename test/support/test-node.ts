@@ -4,7 +4,7 @@ import { Prng } from "../../sim/prng.ts";
 import { ProcessClock, VirtualTime } from "../../sim/virtual-clock.ts";
 import { type Identity, sha256 } from "../../src/core/identity.ts";
 import type { Log, Metrics, Store } from "../../src/core/ports.ts";
-import { createMetrics } from "../../src/host/metrics.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
 import type { MemberList } from "../../src/membership/members.ts";
 import { Node } from "../../src/node.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";

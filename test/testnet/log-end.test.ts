@@ -1,6 +1,6 @@
 import { appendFileSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { limitLogFile } from "../../src/host/log-file.ts";
+import { limitLogFile } from "../../src/host/observability/log-file.ts";
 import { logPath } from "../../testnet/processes/launch.ts";
 import { lastLogLine } from "../../testnet/processes/log-end.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

@@ -5,7 +5,7 @@ import { humanBytes, humanDuration, shortPeerId } from "../../src/cli/format.ts"
 import type { Output } from "../../src/cli/output.ts";
 import type { Column } from "../../src/cli/table.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
-import { descriptorsOf } from "../../src/host/platform/process-usage.ts";
+import { descriptorsOf } from "../../src/host/platform/processes/process-usage.ts";
 import { logPath } from "../processes/launch.ts";
 import { addressOf } from "../netns/namespaces.ts";
 import { peersOf, programExit } from "../processes/program.ts";

@@ -2,7 +2,7 @@
 import { createReadStream, existsSync, statSync, writeFileSync } from "node:fs";
 import { copyFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
-import { logFileBytesMax, readLogEnd } from "../../src/host/log-file.ts";
+import { logFileBytesMax, readLogEnd } from "../../src/host/observability/log-file.ts";
 import { testnetLimits } from "../limits.ts";
 import { firstPartPath, journalPath } from "../record/history-file.ts";
 

@@ -16,7 +16,7 @@ import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError, type ErrorBody } from "../../src/core/errors.ts";
 import { detachChild, firstLine } from "./background-process.ts";
 import { anyAddress, enterNamespaceWords } from "../netns/namespaces.ts";
-import { endedIdentity } from "../../src/host/platform/processes.ts";
+import { endedIdentity } from "../../src/host/platform/processes/processes.ts";
 import {
   identify,
   type ProcessIdentity,

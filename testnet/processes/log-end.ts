@@ -4,7 +4,7 @@ import {
   logFileBytesMax,
   readLogEnd,
   truncationNote,
-} from "../../src/host/log-file.ts";
+} from "../../src/host/observability/log-file.ts";
 import { pipeToFile } from "../../src/host/process/pipes.ts";
 import { logPath } from "./launch.ts";
 import { firstPartPath } from "../record/history-file.ts";

@@ -27,7 +27,7 @@ import { hasMembers } from "../../src/host/process/process-tree.ts";
 import { changeNodes, nodeDir, programDir, readRecord } from "../record/testnet.ts";
 import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 import { callRouter } from "../maelstrom/router-control.ts";
-import type { StartedTree } from "../../src/host/platform/processes.ts";
+import type { StartedTree } from "../../src/host/platform/processes/processes.ts";
 import { isWindows } from "../../src/host/platform/os.ts";
 import { shellCommand } from "../../src/host/platform/shell.ts";
 

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { humanBytes } from "../../src/cli/format.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { renameSync } from "../../src/host/platform/rename.ts";
+import { renameSync } from "../../src/host/platform/files/rename.ts";
 import { testnetLimits } from "../limits.ts";
 
 export const historyFileName = "history.jsonl";

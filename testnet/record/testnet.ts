@@ -28,7 +28,7 @@ import {
 } from "./history-file.ts";
 import { NodeRecord, TestnetRecord } from "./schema.ts";
 import { openDatabase } from "../../src/host/sqlite.ts";
-import { renameSync } from "../../src/host/platform/rename.ts";
+import { renameSync } from "../../src/host/platform/files/rename.ts";
 
 const recordFileName = "testnet.json";
 const appliedLinksFileName = "applied-links.json";

@@ -17,7 +17,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { median, percentile } from "../../src/core/percentile.ts";
 import { ifPresent } from "../../src/host/files.ts";
-import { descriptorsOf, ownBytesOf } from "../../src/host/platform/process-usage.ts";
+import { descriptorsOf, ownBytesOf } from "../../src/host/platform/processes/process-usage.ts";
 import type { LiveNode, LiveTestnet } from "../processes/nodes.ts";
 
 const sampleTimeoutMs = 3_000;

@@ -8,7 +8,7 @@ import {
 import { CoterieError } from "../../core/errors.ts";
 import { lostWriteError, mayWrite } from "./lost-write.ts";
 import { abortError, type HttpRequest, type HttpResponse, refusalOf } from "./request.ts";
-import { endpointOf } from "../../host/platform/control-pipe.ts";
+import { endpointOf } from "../../host/platform/network/control-pipe.ts";
 import { isBrokenPipe } from "../../host/platform/os.ts";
 
 export type Connection = {

@@ -3,7 +3,7 @@ import { flushCompileCache } from "node:module";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import { alignedDelayMs } from "../../core/ticks.ts";
 import type { NodeOptions, OpenNode, ReadyInfo } from "../../daemon/node-options.ts";
-import { limitLogFile } from "../../host/log-file.ts";
+import { limitLogFile } from "../../host/observability/log-file.ts";
 import { canImproveCodeCache, saveCodeCache } from "../../host/process/code-cache.ts";
 import { collectBuffersEarly, withDefaultFlags } from "../../host/process/heap.ts";
 import {
@@ -12,7 +12,7 @@ import {
   notifyServiceManager,
 } from "../../host/process/service-manager.ts";
 import { watchParentProcess, watchSignals } from "../../host/process/signals.ts";
-import { SleepWatcher } from "../../host/platform/sleep-watcher.ts";
+import { SleepWatcher } from "../../host/platform/power/sleep-watcher.ts";
 import { systemClock } from "../../host/system.ts";
 import { adminLimits } from "./limits.ts";
 import { startLogOf } from "./start-log.ts";

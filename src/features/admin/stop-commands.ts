@@ -14,7 +14,7 @@ import { adminLimits } from "./limits.ts";
 import { proxyVariables } from "../health/proxy-variables.ts";
 import type { Health, Status } from "../health/schema.ts";
 import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
-import { keepsProcessId } from "../../host/platform/replace-process.ts";
+import { keepsProcessId } from "../../host/platform/processes/replace-process.ts";
 import { howToEnd, killCommand } from "../../host/platform/shell.ts";
 import { hostLimits } from "../../host/limits.ts";
 

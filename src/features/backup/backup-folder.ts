@@ -7,8 +7,8 @@ import type { PeerId } from "../../core/ports.ts";
 import { refuseNodeFile } from "../../host/data-dir/guard.ts";
 import { systemClock } from "../../host/system.ts";
 import { errnoOf } from "../../host/files.ts";
-import { syncFolder } from "../../host/platform/flush.ts";
-import { rename } from "../../host/platform/rename.ts";
+import { syncFolder } from "../../host/platform/files/flush.ts";
+import { rename } from "../../host/platform/files/rename.ts";
 import type { BackupInfo } from "./format.ts";
 
 type BackupToAdd = {

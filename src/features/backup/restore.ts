@@ -39,8 +39,8 @@ import {
 import { type BackupInfo, type BackupRecord, isBackupFile } from "./format.ts";
 import { ScopeRestorer } from "./restore-scopes.ts";
 import { StateRestorer } from "./restore-state.ts";
-import { syncFolder } from "../../host/platform/flush.ts";
-import { rename } from "../../host/platform/rename.ts";
+import { syncFolder } from "../../host/platform/files/flush.ts";
+import { rename } from "../../host/platform/files/rename.ts";
 
 /** What a backup contains. */
 export type BackupReport = BackupInfo &

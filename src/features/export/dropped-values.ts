@@ -11,7 +11,7 @@ import { Semaphore } from "../../core/semaphore.ts";
 import { decodeValue } from "../../core/value.ts";
 import { setKeyParts, setType } from "../../crdt/set.ts";
 import { fileError } from "../../host/files.ts";
-import { syncFolder } from "../../host/platform/flush.ts";
+import { syncFolder } from "../../host/platform/files/flush.ts";
 import type { JudgedEntry } from "../../reconciliation/verdict.ts";
 import { mergeClasses } from "../../state/format/entry.ts";
 import { deadlineOf } from "../../state/lifetimes.ts";

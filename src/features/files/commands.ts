@@ -22,7 +22,7 @@ import { pinNotes, removalNotes, unpinNotes } from "./confirmations.ts";
 import { pinColumns, pinText } from "./pins/pin-text.ts";
 import type { AddedShare, FilesProgress, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
 import { serveCommand } from "./serve-command.ts";
-import { fileNameProblem } from "../../host/platform/file-names.ts";
+import { fileNameProblem } from "../../host/platform/files/file-names.ts";
 
 export function shareCommands(share: Command): void {
   share.synonyms({

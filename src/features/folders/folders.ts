@@ -3,7 +3,7 @@ import { posix } from "node:path";
 import { type Static, Type } from "typebox";
 import { CoterieError, quotePath, toCoterieError } from "../../core/errors.ts";
 import { parsePrivateName, type PrivateName } from "../../core/ids.ts";
-import { portableLinkTarget } from "../../host/platform/file-names.ts";
+import { portableLinkTarget } from "../../host/platform/files/file-names.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import { CommandFile } from "../command-file.ts";

@@ -1,7 +1,7 @@
 /** Synchronized folders: directories that stay the same on several members. Design: docs/internals/folders.md. */
 import type { FolderSummary } from "../../api/schema.ts";
 import { plural } from "../../cli/format.ts";
-import type { KnownSizes } from "../../host/disk-meter.ts";
+import type { KnownSizes } from "../../host/disk/disk-meter.ts";
 import { apiOf, type Feature, type Gauge } from "../feature.ts";
 import { feature as files } from "../files/index.ts";
 import { feature as notices } from "../notices/index.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { createYielder } from "../../core/concurrency.ts";
 import type { Clock } from "../../core/ports.ts";
-import type { DiskMeter, KnownSizes } from "../../host/disk-meter.ts";
+import type { DiskMeter, KnownSizes } from "../../host/disk/disk-meter.ts";
 import { historyDirectory } from "./disk/folder-disk.ts";
 import { tempDirectory } from "./disk/hard-links.ts";
 import { StatReader } from "./disk/stat-list.ts";

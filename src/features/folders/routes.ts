@@ -3,7 +3,7 @@ import { eventStream, jsonReply } from "../../api/reply.ts";
 import { defineRoute, type Reply } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
-import { DiskMeter } from "../../host/disk-meter.ts";
+import { DiskMeter } from "../../host/disk/disk-meter.ts";
 import type { FeatureContext } from "../feature.ts";
 import { withLosses } from "../losses/losses.ts";
 import { Compacted, compactFolder } from "./compact.ts";

@@ -17,13 +17,13 @@ import {
 import { errnoOf, fileError, reportedFreeBytesOn, writeFileAtomic } from "../../host/files.ts";
 import { isWeb } from "../../host/net/addresses.ts";
 import { poolFullPrefix } from "../../host/net/channels/fair-pool.ts";
-import { localNetworkAdvice } from "../../host/platform/local-network.ts";
+import { localNetworkAdvice } from "../../host/platform/network/local-network.ts";
 import { healthLimits } from "./limits.ts";
 import type { HealthProblem, Status } from "./schema.ts";
 import type { DoctorCheckResult } from "../feature.ts";
-import { endpointOf } from "../../host/platform/control-pipe.ts";
-import { hasModes, othersMayRead } from "../../host/platform/private-files.ts";
-import { isNetworkMount, networkMountWarning } from "../../host/platform/network-mounts.ts";
+import { endpointOf } from "../../host/platform/network/control-pipe.ts";
+import { hasModes, othersMayRead } from "../../host/platform/files/private-files.ts";
+import { isNetworkMount, networkMountWarning } from "../../host/platform/files/network-mounts.ts";
 import { missingSecurityRelease, neededNodeFor } from "../../host/platform/runtime.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { quotaFix } from "./quota.ts";

@@ -3,7 +3,7 @@ import { toCoterieError } from "../../core/errors.ts";
 import { isWeb, webUrl } from "../../host/net/addresses.ts";
 import { timeoutSignal } from "../../host/net/timeout-signal.ts";
 import type { WebRoute } from "../../host/net/types.ts";
-import { hasModes, othersMayRead } from "../../host/platform/private-files.ts";
+import { hasModes, othersMayRead } from "../../host/platform/files/private-files.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { DoctorCheckResult, FeatureContext } from "../feature.ts";
 import { type CheckResult, modeOf, ok, runCheck, warn } from "./doctor.ts";

@@ -3,7 +3,7 @@ import { statfs } from "node:fs/promises";
 import { toCoterieError } from "../../core/errors.ts";
 import type { DurationName } from "../../core/ports.ts";
 import { reportedFreeBytesOn } from "../../host/files.ts";
-import { readResourceUsage } from "../../host/metrics.ts";
+import { readResourceUsage } from "../../host/observability/metrics.ts";
 import { stateHash } from "../../state/storage/fingerprints.ts";
 import type { FeatureContext, Gauge } from "../feature.ts";
 import { counterFamilies, encodeMetrics, gaugeFamily, histogramFamily } from "./prometheus.ts";

@@ -3,7 +3,7 @@ import { homedir } from "node:os";
 import { CoterieError } from "../../core/errors.ts";
 import { systemNamespaces } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
-import type { DaemonLog, LogRecord } from "../../host/log.ts";
+import type { DaemonLog, LogRecord } from "../../host/observability/log.ts";
 import { version } from "../../host/system.ts";
 import { stateHash } from "../../state/storage/fingerprints.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";

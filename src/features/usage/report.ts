@@ -2,7 +2,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { damagedStorePrefix } from "../../host/data-dir/data-dir.ts";
-import { DiskMeter } from "../../host/disk-meter.ts";
+import { DiskMeter } from "../../host/disk/disk-meter.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
 import { feature as folders } from "../folders/index.ts";
 import { advice } from "./advice.ts";

@@ -1,4 +1,4 @@
-import type { DiskMeter } from "../../host/disk-meter.ts";
+import type { DiskMeter } from "../../host/disk/disk-meter.ts";
 import type { FeatureContext } from "../feature.ts";
 
 /** What the parts of one report share. */

@@ -22,9 +22,14 @@ import { homedir, tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { CoterieError } from "../../core/errors.ts";
 import { errnoOf, fileError } from "../files.ts";
-import { usesControlPipe } from "../platform/control-pipe.ts";
-import { defaultDataDir } from "../platform/default-data-dir.ts";
-import { hasModes, isOwnedByUser, makePrivate, othersMayRead } from "../platform/private-files.ts";
+import { usesControlPipe } from "../platform/network/control-pipe.ts";
+import { defaultDataDir } from "../platform/files/default-data-dir.ts";
+import {
+  hasModes,
+  isOwnedByUser,
+  makePrivate,
+  othersMayRead,
+} from "../platform/files/private-files.ts";
 import { quote } from "../platform/shell.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -17,7 +17,7 @@ import { errnoOf, fileError } from "../files.ts";
 import { openDatabase } from "../sqlite.ts";
 import { systemClock } from "../system.ts";
 import { waitUntil } from "../wait.ts";
-import { checkHeld, type HeldFile, holdFile } from "../held-file.ts";
+import { checkHeld, type HeldFile, holdFile } from "../disk/held-file.ts";
 import { Claim, claimOn } from "./claim.ts";
 
 export type DataDirLock = {

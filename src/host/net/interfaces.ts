@@ -1,6 +1,6 @@
 /** The network interfaces of this machine, ranked by how likely other machines can reach them. */
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
-import { mainInterface } from "../platform/routing.ts";
+import { mainInterface } from "../platform/network/routing.ts";
 import { ipOf, isLoopback } from "./addresses.ts";
 
 export type InterfaceAddress = NetworkInterfaceInfo & { readonly name: string };

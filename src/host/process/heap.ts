@@ -5,7 +5,7 @@
  */
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
-import { noteFullCollection } from "../metrics.ts";
+import { noteFullCollection } from "../observability/metrics.ts";
 import { exposeGarbageCollector } from "../platform/garbage-collector.ts";
 import { systemClock } from "../system.ts";
 import { HeapShrinker } from "./heap-shrinker.ts";

@@ -5,7 +5,7 @@
 import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import type { Socket } from "node:net";
 import { isWindows } from "../platform/os.ts";
-import type { TreeOptions } from "../platform/processes.ts";
+import type { TreeOptions } from "../platform/processes/processes.ts";
 import { supervise, type SupervisedTree } from "./supervisor.ts";
 
 export type PipedTree = SupervisedTree & { readonly child: ChildProcessWithoutNullStreams };

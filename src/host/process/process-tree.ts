@@ -3,9 +3,9 @@
  * one that started the tree.
  */
 import { isWindows } from "../platform/os.ts";
-import type { ProcessIdentity } from "../platform/processes.ts";
-import * as unix from "../platform/unix-processes.ts";
-import * as windows from "../platform/windows-processes.ts";
+import type { ProcessIdentity } from "../platform/processes/processes.ts";
+import * as unix from "../platform/processes/unix-processes.ts";
+import * as windows from "../platform/processes/windows-processes.ts";
 import { waitUntil } from "../wait.ts";
 
 export type { ProcessIdentity };
@@ -15,7 +15,7 @@ export {
   resumeProcess,
   sendSignal,
   signalProcess,
-} from "../platform/unix-processes.ts";
+} from "../platform/processes/unix-processes.ts";
 
 type Processes = {
   exists(pid: number): boolean;

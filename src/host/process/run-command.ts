@@ -12,7 +12,7 @@ import { systemClock } from "../system.ts";
 import { superviseWithPipes } from "./pipes.ts";
 import { stopProcess } from "./process-tree.ts";
 import { signalOf, survivorsText, waitForSurvivors } from "./supervisor.ts";
-import { isPath, programFiles } from "../platform/file-names.ts";
+import { isPath, programFiles } from "../platform/files/file-names.ts";
 
 export type CommandToRun = {
   /** The program and its arguments. No shell interprets them. */

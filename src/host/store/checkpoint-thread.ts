@@ -1,4 +1,4 @@
-import type { HeldFile } from "../held-file.ts";
+import type { HeldFile } from "../disk/held-file.ts";
 import { entryUrl } from "../process/entry-url.ts";
 import { WorkerThread } from "../process/worker-thread.ts";
 import type { CheckpointRequest, VacuumRequest } from "./checkpoint-worker.ts";

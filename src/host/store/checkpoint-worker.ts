@@ -4,7 +4,7 @@ import type { WorkerAnswer } from "../process/worker-thread.ts";
 import { Database } from "./database.ts";
 import { Memtable } from "./memtable.ts";
 import { storeError } from "./store-errors.ts";
-import { checkHeld, type HeldFile } from "../held-file.ts";
+import { checkHeld, type HeldFile } from "../disk/held-file.ts";
 
 export type CheckpointRequest = {
   readonly file: HeldFile;

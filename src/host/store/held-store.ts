@@ -1,7 +1,7 @@
 import { closeSync, fstatSync } from "node:fs";
 import { join } from "node:path";
 import { checkClaim } from "../data-dir/claim.ts";
-import { checkHeld, type HeldFile, holdFile, lostError } from "../held-file.ts";
+import { checkHeld, type HeldFile, holdFile, lostError } from "../disk/held-file.ts";
 import { Database, databaseFile } from "./database.ts";
 import { listJournals } from "./journal.ts";
 

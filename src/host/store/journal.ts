@@ -20,10 +20,10 @@ import fs, {
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import { Memtable } from "./memtable.ts";
-import { syncFolder } from "../platform/flush.ts";
-import { renameSync } from "../platform/rename.ts";
-import { FolderChanges } from "../folder-changes.ts";
-import { checkHeld, type HeldFile, holdFile, lostError } from "../held-file.ts";
+import { syncFolder } from "../platform/files/flush.ts";
+import { renameSync } from "../platform/files/rename.ts";
+import { FolderChanges } from "../disk/folder-changes.ts";
+import { checkHeld, type HeldFile, holdFile, lostError } from "../disk/held-file.ts";
 
 const saltBytes = 4;
 const headerBytes = 16;

@@ -23,8 +23,8 @@ import type { Memtable } from "./memtable.ts";
 import { schemaMarker } from "./schema-marker.ts";
 import { hasSeal, readSeal, removeSeal, sealedBytesMin, type Verification } from "./seal.ts";
 import { checkWhole, storeError, unmigratedError } from "./store-errors.ts";
-import { renameSync } from "../platform/rename.ts";
-import { syncFileNow, syncFolderNow } from "../platform/flush.ts";
+import { renameSync } from "../platform/files/rename.ts";
+import { syncFileNow, syncFolderNow } from "../platform/files/flush.ts";
 
 export type CheckedStore = Verification & {
   /** What the journals have, the oldest first. */

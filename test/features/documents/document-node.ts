@@ -3,7 +3,7 @@ import { onTestFinished } from "vitest";
 import type { Log } from "../../../src/core/ports.ts";
 import { Documents } from "../../../src/features/documents/documents.ts";
 import { createDocWorker } from "../../../src/features/documents/worker-client.ts";
-import { createMetrics } from "../../../src/host/metrics.ts";
+import { createMetrics } from "../../../src/host/observability/metrics.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
 import type { WorkerThread } from "../../../src/host/process/worker-thread.ts";
 import type { State } from "../../../src/state/state.ts";

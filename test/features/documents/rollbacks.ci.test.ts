@@ -8,7 +8,7 @@ import { Documents } from "../../../src/features/documents/documents.ts";
 import { EditorCopy } from "../../../src/features/documents/editor-copy.ts";
 import { documentLimits } from "../../../src/features/documents/limits.ts";
 import { createDocWorker } from "../../../src/features/documents/worker-client.ts";
-import { createMetrics } from "../../../src/host/metrics.ts";
+import { createMetrics } from "../../../src/host/observability/metrics.ts";
 import type { WorkerThread } from "../../../src/host/process/worker-thread.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { LocalReplica } from "../../../src/reconciliation/local-replica.ts";

@@ -6,7 +6,7 @@ import { codedError } from "../../support/coded-error.ts";
 import { bytesOf, MiB } from "./fixture.ts";
 import { member, plant, signal } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
-import { hasModes } from "../../../src/host/platform/private-files.ts";
+import { hasModes } from "../../../src/host/platform/files/private-files.ts";
 import { needsUnix } from "../../support/skipping.ts";
 
 test("content goes to another member without a name, stays until it is released, and can be run", async () => {

@@ -6,7 +6,7 @@ import type { Clock, Metrics, Store } from "../../../src/core/ports.ts";
 import { BlockStore } from "../../../src/features/files/blocks/block-store.ts";
 import { sha256Of } from "../../../src/features/files/blocks/cid.ts";
 import { openStore } from "../../../src/host/store/store.ts";
-import { createMetrics } from "../../../src/host/metrics.ts";
+import { createMetrics } from "../../../src/host/observability/metrics.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { silentLog } from "../../support/silent-log.ts";
 

@@ -18,7 +18,7 @@ import type { FilesProgress } from "../../../src/features/files/schemas.ts";
 import { ShareCatalog } from "../../../src/features/files/share-catalog.ts";
 import { ShareData } from "../../../src/features/files/copies/share-data.ts";
 import { ShareProtection } from "../../../src/features/files/share-protection.ts";
-import { createMetrics } from "../../../src/host/metrics.ts";
+import { createMetrics } from "../../../src/host/observability/metrics.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
 import { blocksOfTest } from "./blocks/block-store-of-test.ts";
 import { bytesOf, KiB, MiB } from "./fixture.ts";

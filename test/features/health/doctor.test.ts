@@ -14,7 +14,7 @@ import { securityReleases } from "../../../src/host/platform/runtime.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { needsLinux } from "../../support/skipping.ts";
 import { setMode } from "../../support/file-mode.ts";
-import { listenOnPrivateSocket } from "../../../src/host/platform/control-socket.ts";
+import { listenOnPrivateSocket } from "../../../src/host/platform/network/control-socket.ts";
 
 const MiB = 1024 * 1024;
 

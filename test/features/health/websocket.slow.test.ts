@@ -11,7 +11,7 @@ import { WebSocketServer } from "ws";
 import { createClient } from "../../../src/client/client.ts";
 import { startLogOf } from "../../../src/features/admin/start-log.ts";
 import { controlSocketPath } from "../../../src/host/data-dir/data-dir.ts";
-import { hasModes } from "../../../src/host/platform/private-files.ts";
+import { hasModes } from "../../../src/host/platform/files/private-files.ts";
 import { certificate } from "../../support/certificate.ts";
 import { runOnTerminal, runPiped } from "../../support/cli-terminal.ts";
 import { coterie } from "../../support/coterie-command.ts";

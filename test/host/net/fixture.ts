@@ -4,7 +4,7 @@ import { expect, onTestFinished } from "vitest";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
 import { type Identity, identityFromSeed, sha256 } from "../../../src/core/identity.ts";
 import type { Clock, Metrics, NetworkKeys } from "../../../src/core/ports.ts";
-import { createMetrics } from "../../../src/host/metrics.ts";
+import { createMetrics } from "../../../src/host/observability/metrics.ts";
 import type { Libp2pNode } from "../../../src/host/net/libp2p/libp2p.ts";
 import { type NetDeps, type RunningNet, startNet } from "../../../src/host/net/network.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";

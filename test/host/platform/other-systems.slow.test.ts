@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { findProcess } from "../../../src/host/platform/unix-process-table.ts";
+import { findProcess } from "../../../src/host/platform/processes/unix-process-table.ts";
 import { coterie, coterieJson } from "../../support/coterie-command.ts";
 import { launchDaemon, until } from "../../support/daemon-process.ts";
 import { fakePrograms, prints } from "../../support/fake-programs.ts";

@@ -1,9 +1,9 @@
 /** The rules for Windows that need no Windows. `test/windows` runs the program there. */
 import { expect, test } from "vitest";
-import { fileNameProblem } from "../../../src/host/platform/file-names.ts";
+import { fileNameProblem } from "../../../src/host/platform/files/file-names.ts";
 import { quoteForPowerShell } from "../../../src/host/platform/shell.ts";
-import { parseProcessTable } from "../../../src/host/platform/windows-process-table.ts";
-import { membersIn } from "../../../src/host/platform/windows-processes.ts";
+import { parseProcessTable } from "../../../src/host/platform/processes/windows-process-table.ts";
+import { membersIn } from "../../../src/host/platform/processes/windows-processes.ts";
 
 test.each([
   "..\\x",

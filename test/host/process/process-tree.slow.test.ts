@@ -16,7 +16,7 @@ import {
   signalProcess,
   stopProcess,
 } from "../../../src/host/process/process-tree.ts";
-import { fromPs } from "../../../src/host/platform/unix-process-table.ts";
+import { fromPs } from "../../../src/host/platform/processes/unix-process-table.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { failsUnderWine, needsProgram, needsUnix } from "../../support/skipping.ts";
 import { isWindows } from "../../../src/host/platform/os.ts";

@@ -5,7 +5,7 @@ import { CheckpointThread } from "../../../src/host/store/checkpoint-thread.ts";
 import { Database, databaseFile } from "../../../src/host/store/database.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { holdFile } from "../../../src/host/held-file.ts";
+import { holdFile } from "../../../src/host/disk/held-file.ts";
 
 function createStore() {
   const path = join(temporaryFolder(), databaseFile);

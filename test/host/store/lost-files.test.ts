@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { Store } from "../../../src/core/ports.ts";
 import { PackFiles } from "../../../src/features/files/blocks/pack-files.ts";
-import { checkHeld, holdFile } from "../../../src/host/held-file.ts";
+import { checkHeld, holdFile } from "../../../src/host/disk/held-file.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { needsUnix } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";

@@ -14,7 +14,7 @@ import { basename, join } from "node:path";
 import { humanBytes } from "../../../src/cli/format.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";
 import { refuseDataDir } from "../../../src/host/data-dir/guard.ts";
-import { limitLogFile, logFileBytesMax } from "../../../src/host/log-file.ts";
+import { limitLogFile, logFileBytesMax } from "../../../src/host/observability/log-file.ts";
 import { logPath } from "../../processes/launch.ts";
 import { firstPartPath, historyPath, journalPath, timeInName } from "../../record/history-file.ts";
 import { readRecord } from "../../record/testnet.ts";

@@ -2,7 +2,7 @@
 import { appendFile, mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileError } from "../../../host/files.ts";
-import { syncFolder } from "../../../host/platform/flush.ts";
+import { syncFolder } from "../../../host/platform/files/flush.ts";
 
 /** The name does not end in `.jsonl`, since such files are taken for exports, and deleted to make room. */
 export function discardFilePath(folder: string, nowMs: number): string {

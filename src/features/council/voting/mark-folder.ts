@@ -3,9 +3,9 @@ import { existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Log } from "../../../core/ports.ts";
 import { fileError } from "../../../host/files.ts";
-import { syncFolderNow } from "../../../host/platform/flush.ts";
+import { syncFolderNow } from "../../../host/platform/files/flush.ts";
 import { isLinux } from "../../../host/platform/os.ts";
-import { renameSync } from "../../../host/platform/rename.ts";
+import { renameSync } from "../../../host/platform/files/rename.ts";
 import { hasFalseBirthTimes } from "../../../host/store/store-origin.ts";
 import type { Mark, Marks } from "./vote-mark.ts";
 

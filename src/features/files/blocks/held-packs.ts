@@ -2,8 +2,8 @@ import { readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { CoterieError } from "../../../core/errors.ts";
 import { checkClaim, claimOn } from "../../../host/data-dir/claim.ts";
-import { FolderChanges } from "../../../host/folder-changes.ts";
-import { checkHeld, type HeldFile, lostError } from "../../../host/held-file.ts";
+import { FolderChanges } from "../../../host/disk/folder-changes.ts";
+import { checkHeld, type HeldFile, lostError } from "../../../host/disk/held-file.ts";
 
 /** A terabyte has thousands of packs, so an unchanged folder is rarely listed. */
 const listingMs = 60_000;

@@ -18,9 +18,9 @@ import { errnoOf, freeBytesOn, pathError } from "../../../host/files.ts";
 import { fileLimits } from "../limits.ts";
 import { writeAll } from "../write-all.ts";
 import { blockKeyBytes, sha256Of } from "./cid.ts";
-import { syncFolder } from "../../../host/platform/flush.ts";
+import { syncFolder } from "../../../host/platform/files/flush.ts";
 import { checkClaim } from "../../../host/data-dir/claim.ts";
-import { holdFile } from "../../../host/held-file.ts";
+import { holdFile } from "../../../host/disk/held-file.ts";
 import { HeldPacks } from "./held-packs.ts";
 
 const packNamePattern = /^([0-9a-f]{8})\.pack$/;

@@ -27,7 +27,7 @@ import {
 } from "./unixfs.ts";
 import type { BigIntStats } from "node:fs";
 import { isWindows } from "../../../host/platform/os.ts";
-import { fileNameProblem, portableLinkTarget } from "../../../host/platform/file-names.ts";
+import { fileNameProblem, portableLinkTarget } from "../../../host/platform/files/file-names.ts";
 
 export type AddPathOptions = {
   /** `follow` adds the target in place of the link, and leaves out links without a target. */

@@ -40,9 +40,9 @@ import {
   type UnixfsNode,
 } from "./unixfs.ts";
 import { writeAll } from "../write-all.ts";
-import { rename } from "../../../host/platform/rename.ts";
-import { fileNameProblem } from "../../../host/platform/file-names.ts";
-import { syncFile, syncFolder } from "../../../host/platform/flush.ts";
+import { rename } from "../../../host/platform/files/rename.ts";
+import { fileNameProblem } from "../../../host/platform/files/file-names.ts";
+import { syncFile, syncFolder } from "../../../host/platform/files/flush.ts";
 
 export type ExtractOptions = {
   readonly signal: AbortSignal;

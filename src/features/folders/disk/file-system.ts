@@ -2,11 +2,16 @@
 import fs, { constants } from "node:fs";
 import { basename, join } from "node:path";
 import { freeBytesOn, unlessFailing } from "../../../host/files.ts";
-import { copyAcl, defaultAcls, inheritAcl, inodesWithAcl } from "../../../host/platform/acls.ts";
-import { syncFileNow } from "../../../host/platform/flush.ts";
-import { showsWritesAfterFlush } from "../../../host/platform/mapped-writes.ts";
+import {
+  copyAcl,
+  defaultAcls,
+  inheritAcl,
+  inodesWithAcl,
+} from "../../../host/platform/files/acls.ts";
+import { syncFileNow } from "../../../host/platform/files/flush.ts";
+import { showsWritesAfterFlush } from "../../../host/platform/files/mapped-writes.ts";
 import { isWindows } from "../../../host/platform/os.ts";
-import { overflowGid } from "../../../host/platform/user-namespace.ts";
+import { overflowGid } from "../../../host/platform/files/user-namespace.ts";
 import { DataDirGuard, dataDirReason } from "../../../host/data-dir/guard.ts";
 
 /** Who may use a file. The mode includes the setgid and sticky bits. */

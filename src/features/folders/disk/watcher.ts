@@ -2,8 +2,8 @@
 import fs, { type FSWatcher } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { errnoOf } from "../../../host/files.ts";
-import { portableLinkTarget } from "../../../host/platform/file-names.ts";
-import { isNetworkMount } from "../../../host/platform/network-mounts.ts";
+import { portableLinkTarget } from "../../../host/platform/files/file-names.ts";
+import { isNetworkMount } from "../../../host/platform/files/network-mounts.ts";
 import { isMacOs, isWindows } from "../../../host/platform/os.ts";
 import { childOf } from "../model/paths.ts";
 

@@ -1,6 +1,6 @@
 /** Paths inside a folder: relative, in NFC, with `/`. The folder itself is the empty path. */
 import { keyProblem } from "../../../core/ids.ts";
-import { fileNameProblem } from "../../../host/platform/file-names.ts";
+import { fileNameProblem } from "../../../host/platform/files/file-names.ts";
 import { folderLimits } from "../limits.ts";
 
 export const ignoreFile = ".coterieignore";

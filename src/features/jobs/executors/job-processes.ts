@@ -19,8 +19,8 @@ import { openPidNamespace, type PidNamespace } from "./pid-namespace.ts";
 import { holdDescriptor, readStatus } from "./sandbox.ts";
 import { areStopped, type ProcessList, processesIn } from "./usage.ts";
 import { ifPresent } from "../../../host/files.ts";
-import { environmentOf } from "../../../host/platform/unix-process-table.ts";
-import { membersOf } from "../../../host/platform/unix-processes.ts";
+import { environmentOf } from "../../../host/platform/processes/unix-process-table.ts";
+import { membersOf } from "../../../host/platform/processes/unix-processes.ts";
 
 export interface JobProcesses {
   /** Resolves when none is left, with the limit if the kernel ended them for it. */

@@ -3,7 +3,7 @@ import { freemem, totalmem } from "node:os";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
 import { isLinux } from "../../../host/platform/os.ts";
-import { residentBytesOf } from "../../../host/platform/process-usage.ts";
+import { residentBytesOf } from "../../../host/platform/processes/process-usage.ts";
 import type { DiskWatch } from "./disk-watch.ts";
 import type { JobToRun } from "./executor.ts";
 import type { JobProcesses } from "./job-processes.ts";

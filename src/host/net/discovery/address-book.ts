@@ -17,7 +17,7 @@ import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
 import { readTextFile, writeFileAtomic } from "../../files.ts";
 import { directAddress } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
-import { rename } from "../../platform/rename.ts";
+import { rename } from "../../platform/files/rename.ts";
 
 type BookAddress = { readonly address: string; readonly lastSuccessAt: number };
 type BookPeer = { readonly peer: PeerId; readonly addresses: readonly BookAddress[] };

@@ -12,7 +12,7 @@ import { toCoterieError } from "../../../core/errors.ts";
 import type { Log } from "../../../core/ports.ts";
 import { errnoOf } from "../../files.ts";
 import { type InterfaceAddress, interfaceAddresses } from "../interfaces.ts";
-import { zoneOf } from "../../platform/routing.ts";
+import { zoneOf } from "../../platform/network/routing.ts";
 
 /** RFC 6762, section 3. */
 const families = {

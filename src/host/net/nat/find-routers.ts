@@ -1,7 +1,7 @@
 /** Finds routers that open ports: the default gateway for NAT-PMP, then UPnP devices by SSDP (UPnP Device Architecture 2.0, section 1.3). */
 import { createSocket } from "node:dgram";
 import { on, once } from "node:events";
-import { defaultGateway } from "../../platform/routing.ts";
+import { defaultGateway } from "../../platform/network/routing.ts";
 import type { Gateway } from "./gateway.ts";
 import { natPmpGateway } from "./nat-pmp.ts";
 import { timeoutSignal } from "../timeout-signal.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { CoterieError } from "../../../core/errors.ts";
 import { lockHolder } from "../../data-dir/lock.ts";
 import { waitUntil } from "../../wait.ts";
-import { localNetworkAdvice } from "../local-network.ts";
+import { localNetworkAdvice } from "../network/local-network.ts";
 import {
   installFile,
   type Job,

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
-import { fromPs } from "../../../../src/host/platform/unix-process-table.ts";
+import { fromPs } from "../../../../src/host/platform/processes/unix-process-table.ts";
 import { createCouncil } from "../../../support/council.ts";
 import { joining } from "../../../support/daemon-pair.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { CopyChecks } from "../../../../src/features/files/copies/copy-checks.ts";
 import { fileLimits } from "../../../../src/features/files/limits.ts";
 import type { ProbeResult } from "../../../../src/features/files/transfer/transfer.ts";
-import { createMetrics } from "../../../../src/host/metrics.ts";
+import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import { manualClock } from "../../../host/net/fixture.ts";
 import { cidOf } from "../transfer/memory-blocks.ts";
 import { silentLog } from "../../../support/silent-log.ts";

@@ -5,7 +5,7 @@ import { join, posix } from "node:path";
 import { encode, prepare } from "@ipld/dag-pb";
 import type { CID } from "multiformats/cid";
 import { CoterieError } from "../../../../src/core/errors.ts";
-import { portableLinkTarget } from "../../../../src/host/platform/file-names.ts";
+import { portableLinkTarget } from "../../../../src/host/platform/files/file-names.ts";
 import { addPath, type AddPathOptions } from "../../../../src/features/files/dag/add.ts";
 import type { OutsideLinks } from "../../../../src/features/files/schemas.ts";
 import type { BlockStore } from "../../../../src/features/files/blocks/block-store.ts";

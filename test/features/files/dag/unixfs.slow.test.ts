@@ -14,7 +14,7 @@ import { join, resolve } from "node:path";
 import { exporter, recursive } from "ipfs-unixfs-exporter";
 import type { CID } from "multiformats/cid";
 import { describe, expect, test } from "vitest";
-import { portableLinkTarget } from "../../../../src/host/platform/file-names.ts";
+import { portableLinkTarget } from "../../../../src/host/platform/files/file-names.ts";
 import { BlockWriter } from "../../../../src/features/files/blocks/block-writer.ts";
 import {
   buildFile,

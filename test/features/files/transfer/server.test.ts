@@ -3,7 +3,7 @@ import type { BulkChannel, Clock } from "../../../../src/core/ports.ts";
 import { fileLimits } from "../../../../src/features/files/limits.ts";
 import { encodeWants } from "../../../../src/features/files/transfer/frames.ts";
 import { BlockServer } from "../../../../src/features/files/transfer/server.ts";
-import { createMetrics } from "../../../../src/host/metrics.ts";
+import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { cidOf, MemoryBlocks } from "./memory-blocks.ts";
 import { pluggedIn } from "../../../support/machine.ts";

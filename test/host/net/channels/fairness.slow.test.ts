@@ -9,7 +9,7 @@ import {
   encodeBulkRequest,
   readBulkFrame,
 } from "../../../../src/host/net/channels/bulk-handshake.ts";
-import { createMetrics } from "../../../../src/host/metrics.ts";
+import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import { hostOf } from "../../../../src/host/net/addresses.ts";
 import { FairPool } from "../../../../src/host/net/channels/fair-pool.ts";
 import { needsLoopbackRange } from "../../../support/skipping.ts";

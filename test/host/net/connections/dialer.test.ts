@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createMetrics } from "../../../../src/host/metrics.ts";
+import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import { DialLimiter } from "../../../../src/host/net/connections/dialer.ts";
 import { backOffMs } from "../../../../src/host/net/connections/reconnect.ts";
 import { netLimits } from "../../../../src/host/net/limits.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CoterieError } from "../../../../src/core/errors.ts";
-import { createMetrics } from "../../../../src/host/metrics.ts";
+import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import {
   AddressBook,
   AddressBookFile,

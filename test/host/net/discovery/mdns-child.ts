@@ -10,7 +10,7 @@ import multicastDns from "multicast-dns";
 import { toHex } from "../../../../src/core/hex.ts";
 import { identityFromSeed, sha256 } from "../../../../src/core/identity.ts";
 import type { Log } from "../../../../src/core/ports.ts";
-import { createMetrics } from "../../../../src/host/metrics.ts";
+import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import { startNet } from "../../../../src/host/net/network.ts";
 import { systemClock, systemRandom } from "../../../../src/host/system.ts";
 

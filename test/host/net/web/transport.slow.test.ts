@@ -16,7 +16,7 @@ import { connectWeb } from "../../../../src/host/net/web/connect.ts";
 import { WebConnection, webSocketOptions } from "../../../../src/host/net/web/connection.ts";
 import { listenWeb } from "../../../../src/host/net/web/listener.ts";
 import { proxyOf } from "../../../../src/host/net/web/transport.ts";
-import { createMetrics } from "../../../../src/host/metrics.ts";
+import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import { silentLog } from "../../../support/silent-log.ts";
 import { insideOf, node, testNetwork, until, virtualClock } from "../fixture.ts";
 import { httpProxy, ignore, serve } from "./mock-servers.ts";

@@ -7,7 +7,7 @@ import type { Listener, Transport } from "@libp2p/interface";
 import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
 import { addressAt, ipOf, isUnspecified, needsZone } from "../../addresses.ts";
 import { advertisedIps, interfaceAddresses } from "../../interfaces.ts";
-import { zoneOf } from "../../../platform/routing.ts";
+import { zoneOf } from "../../../platform/network/routing.ts";
 
 /** The options are passed on to `net.connect`. */
 type Connect = (address: Multiaddr, options: object) => Promise<Socket>;

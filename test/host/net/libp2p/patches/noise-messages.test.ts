@@ -4,7 +4,7 @@ import { noise, type NoiseComponents } from "@libp2p/noise";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { networkEncrypters, noisePrologue } from "../../../../../src/host/net/libp2p/encryption.ts";
-import { createMetrics } from "../../../../../src/host/metrics.ts";
+import { createMetrics } from "../../../../../src/host/observability/metrics.ts";
 import { testNetwork } from "../../fixture.ts";
 import { LineEnd } from "./line-end.ts";
 

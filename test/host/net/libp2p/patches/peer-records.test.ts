@@ -8,7 +8,7 @@ import { encodeUtf8 } from "../../../../../src/core/codec.ts";
 import { sha256 } from "../../../../../src/core/identity.ts";
 import { peerIdOf } from "../../../../../src/core/ids.ts";
 import { limits } from "../../../../../src/core/limits.ts";
-import { createMetrics } from "../../../../../src/host/metrics.ts";
+import { createMetrics } from "../../../../../src/host/observability/metrics.ts";
 import { peerRecordLimits } from "../../../../../src/host/net/libp2p/limits.ts";
 import { keepPeersAsObjects } from "../../../../../src/host/net/libp2p/patches/peer-records.ts";
 
