@@ -14,10 +14,10 @@ import { withLifetime } from "../src/state/lifetimes.ts";
 import type { LiveEntry } from "../src/state/storage/live-entries.ts";
 import { predecessorOf } from "../src/state/history/predecessors.ts";
 import { silentLog } from "../test/support/silent-log.ts";
-import { cutLinks } from "./link-faults.ts";
+import { cutLinks } from "./actors/link-faults.ts";
 import { createNodes } from "./scopes/nodes.ts";
 import { pairsAround } from "./scopes/plan.ts";
-import type { Process, SimNode } from "./sim-node.ts";
+import type { Process, SimNode } from "./machine/sim-node.ts";
 import type { Outcome, SimulationOptions } from "./simulation.ts";
 import { World } from "./world.ts";
 

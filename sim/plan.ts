@@ -1,5 +1,5 @@
 /** What happens in one run, drawn from its seed: as data, so that it can be printed, cut down and run again. */
-import { Prng } from "./prng.ts";
+import { Prng } from "./engine/prng.ts";
 
 /** What a node is told to write. `key` is one of a few, so that nodes meet. */
 export type Operation = {

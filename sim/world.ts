@@ -1,8 +1,8 @@
-import { Model } from "./model.ts";
-import { Prng } from "./prng.ts";
-import { Trace } from "./trace.ts";
-import { VirtualTime } from "./virtual-clock.ts";
-import { Wires } from "./wires.ts";
+import { Model } from "./checks/model.ts";
+import { Prng } from "./engine/prng.ts";
+import { Trace } from "./engine/trace.ts";
+import { VirtualTime } from "./engine/virtual-clock.ts";
+import { Wires } from "./transport/wires.ts";
 
 export type RunFacts = {
   readonly violations: readonly string[];

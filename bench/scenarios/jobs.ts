@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { JobView } from "../../src/features/jobs/submitter/routes.ts";
-import { Prng } from "../../sim/prng.ts";
+import { Prng } from "../../sim/engine/prng.ts";
 import { formatNodeSet } from "../../testnet/record/node-set.ts";
 import type { TemporaryTestnet } from "../../testnet/commands/temporary-testnet.ts";
 import type { LiveNode } from "../../testnet/processes/nodes.ts";

@@ -1,5 +1,5 @@
 /** A machine forgets what it had: it leaves and joins again, or gets an earlier copy of its data directory back. */
-import type { Prng } from "../prng.ts";
+import type { Prng } from "../engine/prng.ts";
 import type { Machine } from "./machine.ts";
 import type { Loss } from "./removals.ts";
 import type { World } from "./world.ts";

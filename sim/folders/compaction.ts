@@ -5,7 +5,7 @@
 import { createYielder } from "../../src/core/concurrency.ts";
 import { compactDeletions } from "../../src/features/folders/compact.ts";
 import { readHorizon } from "../../src/state/storage/deletions.ts";
-import type { Prng } from "../prng.ts";
+import type { Prng } from "../engine/prng.ts";
 import { gracePeriodMs, type Machine } from "./machine.ts";
 import type { Loss } from "./removals.ts";
 import type { World } from "./world.ts";

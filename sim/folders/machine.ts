@@ -20,10 +20,10 @@ import { LocalWrites } from "../../src/state/writes/local-writes.ts";
 import { State } from "../../src/state/state.ts";
 import type { KeyRef } from "../../src/state/storage/tables.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
-import type { Prng } from "../prng.ts";
-import type { SimCalls } from "../sim-calls.ts";
-import { SimDisk } from "../sim-disk.ts";
-import { ProcessClock, type VirtualTime } from "../virtual-clock.ts";
+import type { Prng } from "../engine/prng.ts";
+import type { SimCalls } from "../transport/sim-calls.ts";
+import { SimDisk } from "../machine/sim-disk.ts";
+import { ProcessClock, type VirtualTime } from "../engine/virtual-clock.ts";
 import { type Platform, SimFiles } from "./sim-files.ts";
 
 /** Small, so that short files have hash lists of several levels. */

@@ -7,7 +7,7 @@
 import { childOf, parentOf } from "../../src/features/folders/model/paths.ts";
 import { restore } from "../../src/features/folders/restore.ts";
 import type { RestoreRequest } from "../../src/features/folders/schema.ts";
-import type { Prng } from "../prng.ts";
+import type { Prng } from "../engine/prng.ts";
 import { chunkBytes, type Machine } from "./machine.ts";
 import { makeDirectories, move, remove, save, treeOf } from "./user.ts";
 import { World } from "./world.ts";

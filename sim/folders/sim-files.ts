@@ -10,7 +10,7 @@ import {
 } from "../../src/features/folders/disk/file-system.ts";
 import { childOf, nameOf, parentOf } from "../../src/features/folders/model/paths.ts";
 import { unlessFailing } from "../../src/host/files.ts";
-import type { Prng } from "../prng.ts";
+import type { Prng } from "../engine/prng.ts";
 
 export const platforms = {
   linux: { foldsNames: false, hasLinks: true, hasModes: true, tickMs: 4, isWindows: false },

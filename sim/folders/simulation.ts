@@ -5,9 +5,9 @@
 import { UnknownDirectory } from "../../src/features/folders/engine/marker.ts";
 import { ignoreFile, isReserved, parentOf } from "../../src/features/folders/model/paths.ts";
 import { stignoreFile } from "../../src/features/folders/model/stignore.ts";
-import { Prng } from "../prng.ts";
+import { Prng } from "../engine/prng.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
-import { Trace } from "../trace.ts";
+import { Trace } from "../engine/trace.ts";
 import { planAbsence } from "./absences.ts";
 import { compactDuringAbsence } from "./compaction.ts";
 import { copiesOfWinner } from "./copies.ts";

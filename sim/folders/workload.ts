@@ -2,7 +2,7 @@
 import { errnoOf } from "../../src/host/files.ts";
 import { twinReason } from "../../src/features/folders/engine/scanner.ts";
 import { ignoreFile } from "../../src/features/folders/model/paths.ts";
-import type { Prng } from "../prng.ts";
+import type { Prng } from "../engine/prng.ts";
 import { type Ledger, textLines } from "./ledger.ts";
 import { chunkBytes, type Machine } from "./machine.ts";
 import type { SimInode } from "./sim-files.ts";

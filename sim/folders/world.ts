@@ -6,9 +6,9 @@ import type { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { timestampAt } from "../../src/state/hybrid-clock.ts";
 import type { State } from "../../src/state/state.ts";
-import { Prng } from "../prng.ts";
-import { SimCalls } from "../sim-calls.ts";
-import { VirtualTime } from "../virtual-clock.ts";
+import { Prng } from "../engine/prng.ts";
+import { SimCalls } from "../transport/sim-calls.ts";
+import { VirtualTime } from "../engine/virtual-clock.ts";
 import { Machine, type MachineOptions, type Running, type Surroundings } from "./machine.ts";
 import { hashOf } from "../../src/features/folders/model/content.ts";
 

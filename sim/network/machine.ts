@@ -13,8 +13,8 @@ import {
   serverPort,
   websiteName,
 } from "../../testnet/roaming/world.ts";
-import type { Prng } from "../prng.ts";
-import { type Process, SimNode, type SimNodeParts } from "../sim-node.ts";
+import type { Prng } from "../engine/prng.ts";
+import { type Process, SimNode, type SimNodeParts } from "../machine/sim-node.ts";
 import { RoutedNet } from "./routed-net.ts";
 import type { Route, Routers } from "./routers.ts";
 import type { SwarmConnection } from "./swarm-connection.ts";

@@ -9,7 +9,7 @@ import {
 } from "../../testnet/roaming/plan.ts";
 import { afterStep, type Step } from "../../testnet/roaming/steps.ts";
 import type { World } from "../../testnet/roaming/world.ts";
-import type { Prng } from "../prng.ts";
+import type { Prng } from "../engine/prng.ts";
 
 export type NetworkPlan = {
   /** Only the first member runs. The others join with its ticket when they first start. */

@@ -5,9 +5,9 @@ import type { PeerHandler } from "../../src/host/net/connections/connections.ts"
 import { Handshakes } from "../../src/host/net/connections/handshakes.ts";
 import { InterruptionMonitor } from "../../src/host/net/connections/interruption-monitor.ts";
 import { Overlay } from "../../src/host/net/overlay.ts";
-import type { Connection } from "../sim-connection.ts";
-import { SimNet } from "../sim-net.ts";
-import type { NetParts } from "../sim-node.ts";
+import type { Connection } from "../transport/sim-connection.ts";
+import { SimNet } from "../transport/sim-net.ts";
+import type { NetParts } from "../machine/sim-node.ts";
 import type { Machine } from "./machine.ts";
 import { simulatedDht } from "./sim-dht.ts";
 import { SimSwarm } from "./sim-swarm.ts";

@@ -7,7 +7,7 @@
  * 3. Afterwards, everybody lists all members as alive within `healingMsMax`.
  */
 import { createWorld } from "../../testnet/roaming/world.ts";
-import type { Prng } from "../prng.ts";
+import type { Prng } from "../engine/prng.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import type { Cpu, Machine } from "./machine.ts";
 import { RoutedWorld } from "./routed-world.ts";

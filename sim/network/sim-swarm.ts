@@ -14,7 +14,7 @@ import type { RelayQuestion } from "../../src/host/net/nat/messages.ts";
 import { partProtocol, syncProtocol } from "../../src/host/net/protocol-ids.ts";
 import type { DialOptions, Identification, Swarm } from "../../src/host/net/swarm.ts";
 import { timeoutSignal } from "../../src/host/net/timeout-signal.ts";
-import type { Connection } from "../sim-connection.ts";
+import type { Connection } from "../transport/sim-connection.ts";
 import type { RoutedNet } from "./routed-net.ts";
 import type { SwarmConnection } from "./swarm-connection.ts";
 import { connectRelayed, connectTcp, punchTcp, type Socket, watchDial } from "./transports.ts";

@@ -5,7 +5,7 @@ import { CoterieError } from "../../src/core/errors.ts";
 import type { PeerId } from "../../src/core/ports.ts";
 import { isRelayed } from "../../src/host/net/addresses.ts";
 import type { PeerConnection, PeerStream } from "../../src/host/net/swarm.ts";
-import type { Connection } from "../sim-connection.ts";
+import type { Connection } from "../transport/sim-connection.ts";
 
 /** What lies between the two ends. */
 export type Link = {

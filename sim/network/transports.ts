@@ -5,9 +5,9 @@ import { addressAt, isWeb, relayedAddress } from "../../src/host/net/addresses.t
 import { netLimits } from "../../src/host/net/limits.ts";
 import { relayedProtocol, relayProtocol } from "../../src/host/net/nat/messages.ts";
 import { DhtError } from "../../src/host/net/public-dht/causes.ts";
-import { Connection } from "../sim-connection.ts";
+import { Connection } from "../transport/sim-connection.ts";
 import { passGates } from "../trust.ts";
-import type { Direction } from "../wires.ts";
+import type { Direction } from "../transport/wires.ts";
 import type { RoutedNet } from "./routed-net.ts";
 import type { Route } from "./routers.ts";
 import { type Link, SwarmConnection } from "./swarm-connection.ts";

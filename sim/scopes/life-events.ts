@@ -6,8 +6,8 @@ import { type Access, rulePrefix } from "../../src/scopes/policy.ts";
 import type { Scopes } from "../../src/scopes/scopes.ts";
 import { signRemoval } from "../../src/trust/statement.ts";
 import { nowMs, root } from "../../test/trust/fixture.ts";
-import type { Prng } from "../prng.ts";
-import type { SimNode } from "../sim-node.ts";
+import type { Prng } from "../engine/prng.ts";
+import type { SimNode } from "../machine/sim-node.ts";
 import { foundingGrant } from "../trust.ts";
 
 type Group = {

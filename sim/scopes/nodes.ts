@@ -1,10 +1,10 @@
 /** The nodes of a simulated namespace, none of them started. */
 import { limits } from "../../src/core/limits.ts";
 import { testWriter } from "../../test/state/fixture.ts";
-import type { Model } from "../model.ts";
-import type { Prng } from "../prng.ts";
-import { SimNode } from "../sim-node.ts";
-import type { Wires } from "../wires.ts";
+import type { Model } from "../checks/model.ts";
+import type { Prng } from "../engine/prng.ts";
+import { SimNode } from "../machine/sim-node.ts";
+import type { Wires } from "../transport/wires.ts";
 
 type NodesOptions = {
   readonly nodes: number;

@@ -1,7 +1,7 @@
 /** What happens to one private namespace in a run. Node 3, a plain member, creates it; the last node skips its own checks. */
 import type { Access } from "../../src/scopes/policy.ts";
 import type { Pair } from "../plan.ts";
-import { Prng } from "../prng.ts";
+import { Prng } from "../engine/prng.ts";
 
 export const creator = 3;
 

@@ -3,8 +3,8 @@ import { writtenScopeData } from "../../src/durability/scope-data.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import { keyRefOf } from "../../src/state/storage/tables.ts";
 import type { Operation } from "../plan.ts";
-import { subjectName } from "../recorded-state.ts";
-import type { SimNode } from "../sim-node.ts";
+import { subjectName } from "../machine/recorded-state.ts";
+import type { SimNode } from "../machine/sim-node.ts";
 import { requestsOf } from "../workload.ts";
 import { type Holdings, holdingsOf, publicState } from "./holdings.ts";
 

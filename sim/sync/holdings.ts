@@ -1,9 +1,9 @@
 /** What a machine has on its disks, read from the stored batches and compared by the reference order. */
 import { tables } from "../../src/state/storage/tables.ts";
-import { entriesOf, subjectName, type Written } from "../recorded-state.ts";
-import { beats } from "../reference-order.ts";
-import type { SimDisk } from "../sim-disk.ts";
-import type { SimNode } from "../sim-node.ts";
+import { entriesOf, subjectName, type Written } from "../machine/recorded-state.ts";
+import { beats } from "../checks/reference-order.ts";
+import type { SimDisk } from "../machine/sim-disk.ts";
+import type { SimNode } from "../machine/sim-node.ts";
 
 export const publicState = "public state";
 

@@ -3,7 +3,7 @@
  * specialize, as in swarm testing.
  */
 import type { OperationKind } from "../plan.ts";
-import type { Prng } from "../prng.ts";
+import type { Prng } from "../engine/prng.ts";
 
 /**
  * What happens to a laptop while it is off. A copy that is *put back* is in a new file. One that is *rolled back*, as a disk image is,

@@ -11,11 +11,11 @@ import { stateHash, type StateHash } from "../../src/state/storage/fingerprints.
 import { State } from "../../src/state/state.ts";
 import { registerType, rosterNamespace } from "../../src/state/format/statements.ts";
 import { metaKey, tables, typePrefix } from "../../src/state/storage/tables.ts";
-import type { Prng } from "../prng.ts";
-import { subjectName } from "../recorded-state.ts";
-import type { Process, SimNode } from "../sim-node.ts";
+import type { Prng } from "../engine/prng.ts";
+import { subjectName } from "../machine/recorded-state.ts";
+import type { Process, SimNode } from "../machine/sim-node.ts";
 import { network } from "../trust.ts";
-import { ProcessClock, type VirtualTime } from "../virtual-clock.ts";
+import { ProcessClock, type VirtualTime } from "../engine/virtual-clock.ts";
 import { type AllWrites, DiskOracle, type DiskPast, type Entries } from "./oracle.ts";
 import { heldBy } from "./private-namespace.ts";
 import type { Mishap } from "./story.ts";

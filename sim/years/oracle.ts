@@ -10,8 +10,8 @@ import { toHex } from "../../src/core/hex.ts";
 import { decodeEntry, mergeClasses } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import type { KeyRef } from "../../src/state/storage/tables.ts";
-import { subjectName, type Written } from "../recorded-state.ts";
-import { beats } from "../reference-order.ts";
+import { subjectName, type Written } from "../machine/recorded-state.ts";
+import { beats } from "../checks/reference-order.ts";
 
 /** Entries by their hashes. */
 export type Entries = ReadonlyMap<string, Written>;

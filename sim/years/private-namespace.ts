@@ -7,8 +7,8 @@ import { type Access, rulePrefix } from "../../src/scopes/policy.ts";
 import type { ScopeCopy } from "../../src/scopes/scope-copy.ts";
 import type { State } from "../../src/state/state.ts";
 import { isDeferred, type Write } from "../../src/state/write.ts";
-import type { Written } from "../recorded-state.ts";
-import type { SimNode } from "../sim-node.ts";
+import type { Written } from "../machine/recorded-state.ts";
+import type { SimNode } from "../machine/sim-node.ts";
 import type { Laptop } from "./laptop.ts";
 import type { Story } from "./story.ts";
 

@@ -1,7 +1,7 @@
 /** The limits of the deletion protocol. A story is far too small to reach the real ones, so most seeds shrink them. */
 import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { stateLimits } from "../../src/state/limits.ts";
-import type { Prng } from "../prng.ts";
+import type { Prng } from "../engine/prng.ts";
 
 export type Sizes = {
   /** Deletions in the archive. */

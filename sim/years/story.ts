@@ -1,7 +1,7 @@
 /** Draws two years in the life of a few laptops, as data that does not depend on how the nodes behave. */
 import type { Access } from "../../src/scopes/policy.ts";
 import type { OperationKind } from "../plan.ts";
-import { Prng } from "../prng.ts";
+import { Prng } from "../engine/prng.ts";
 import { drawHabits, type Habits, type MishapKind } from "./habits.ts";
 import { opening } from "./opening.ts";
 import { drawSizes, type Sizes } from "./sizes.ts";

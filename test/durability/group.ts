@@ -1,7 +1,7 @@
 /** Members in virtual time that audit each other. Entries move only when a test copies them. */
-import { Prng } from "../../sim/prng.ts";
-import { SimDisk } from "../../sim/sim-disk.ts";
-import { ProcessClock, VirtualTime } from "../../sim/virtual-clock.ts";
+import { Prng } from "../../sim/engine/prng.ts";
+import { SimDisk } from "../../sim/machine/sim-disk.ts";
+import { ProcessClock, VirtualTime } from "../../sim/engine/virtual-clock.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { MemberCalls } from "../../src/core/ports.ts";
 import type { DataSet } from "../../src/durability/data-set.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Prng } from "../../sim/prng.ts";
+import { Prng } from "../../sim/engine/prng.ts";
 import { decodeLack, encodeLack } from "../../src/durability/messages.ts";
 import { answerQuestion } from "../../src/durability/state-questions.ts";
 import { StateSnapshot } from "../../src/durability/state-snapshot.ts";

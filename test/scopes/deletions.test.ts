@@ -10,8 +10,8 @@ import { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
 import { oldestDeletions, readHorizon } from "../../src/state/storage/deletions.ts";
 import { mergeClasses } from "../../src/state/format/entry.ts";
 import { metaKey } from "../../src/state/storage/tables.ts";
-import { Prng } from "../../sim/prng.ts";
-import { ProcessClock, VirtualTime } from "../../sim/virtual-clock.ts";
+import { Prng } from "../../sim/engine/prng.ts";
+import { ProcessClock, VirtualTime } from "../../sim/engine/virtual-clock.ts";
 import {
   makeBatch,
   network,

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { Model } from "../../sim/model.ts";
-import { Prng } from "../../sim/prng.ts";
+import { Model } from "../../sim/checks/model.ts";
+import { Prng } from "../../sim/engine/prng.ts";
 import { createNodes } from "../../sim/scopes/nodes.ts";
-import { Trace } from "../../sim/trace.ts";
-import { VirtualTime } from "../../sim/virtual-clock.ts";
-import { Wires } from "../../sim/wires.ts";
+import { Trace } from "../../sim/engine/trace.ts";
+import { VirtualTime } from "../../sim/engine/virtual-clock.ts";
+import { Wires } from "../../sim/transport/wires.ts";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { registerEntry, registerKeyRef } from "../../src/crdt/register.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";

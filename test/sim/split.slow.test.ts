@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { simulateSilentSplits } from "../../sim/network/silent-splits.ts";
 import { simulateSplit } from "../../sim/split.ts";
-import { ProcessClock } from "../../sim/virtual-clock.ts";
+import { ProcessClock } from "../../sim/engine/virtual-clock.ts";
 import { Neighbours } from "../../src/host/net/neighbours/neighbours.ts";
 
 test("healing a split over slow links fails no member that stayed reachable", async () => {

@@ -1,10 +1,10 @@
 /** The simulator's network for tests that connect nodes by hand, and look at what these gossip. */
-import { Prng } from "../../sim/prng.ts";
-import { Connection } from "../../sim/sim-connection.ts";
-import { SimNet } from "../../sim/sim-net.ts";
-import { Trace } from "../../sim/trace.ts";
-import { ProcessClock, type Time } from "../../sim/virtual-clock.ts";
-import { Wires } from "../../sim/wires.ts";
+import { Prng } from "../../sim/engine/prng.ts";
+import { Connection } from "../../sim/transport/sim-connection.ts";
+import { SimNet } from "../../sim/transport/sim-net.ts";
+import { Trace } from "../../sim/engine/trace.ts";
+import { ProcessClock, type Time } from "../../sim/engine/virtual-clock.ts";
+import { Wires } from "../../sim/transport/wires.ts";
 import type {
   FrameChannel,
   MessageValidator,

@@ -1,7 +1,7 @@
 /** Nodes that a test connects by hand. They run in virtual time, which passes whenever the test waits. */
 import { expect, onTestFinished } from "vitest";
-import { Prng } from "../../sim/prng.ts";
-import { ProcessClock, VirtualTime } from "../../sim/virtual-clock.ts";
+import { Prng } from "../../sim/engine/prng.ts";
+import { ProcessClock, VirtualTime } from "../../sim/engine/virtual-clock.ts";
 import { type Identity, sha256 } from "../../src/core/identity.ts";
 import type { Log, Metrics, Store } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";

@@ -17,7 +17,7 @@ import { probeTargetsOf } from "../../../src/membership/probe.ts";
 import { VersionVector } from "../../../src/state/deletions/version-vector.ts";
 import { syncLimits } from "../../../src/reconciliation/limits.ts";
 import { Roster } from "../../../src/trust/roster.ts";
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 
 export type MembershipCosts = {
   /** Verifying the record of every member, as a node does after each start. */

@@ -2,7 +2,7 @@
  * What is to happen, in the order of time. Nothing in a scale run waits for promises, so unlike the simulator's
  * `VirtualTime` it needs no turn of the platform's loop between two events: that is what makes 10,000 nodes affordable.
  */
-import { EventHeap } from "../../../sim/event-heap.ts";
+import { EventHeap } from "../../../sim/engine/event-heap.ts";
 
 type Event = { readonly atMs: number; readonly order: number; readonly run: () => void };
 

@@ -7,7 +7,7 @@
 import { limits } from "../../../src/core/limits.ts";
 import { netLimits } from "../../../src/host/net/limits.ts";
 import type { MemberStatus } from "../../../src/membership/effects.ts";
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import { membershipLimits } from "../../../src/membership/limits.ts";
 import { costs } from "./costs.ts";
 import { Lives } from "./detectors.ts";

@@ -6,7 +6,7 @@ import { netLimits } from "../../../src/host/net/limits.ts";
 import { stateHash, stateFingerprint } from "../../../src/state/storage/fingerprints.ts";
 import { makeBatch, openState, register, testWriter, wallMs } from "../../../test/state/fixture.ts";
 import { memoryStore } from "../../../test/support/memory-store.ts";
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import { costs } from "./costs.ts";
 import { join } from "./join.ts";
 import { type LinkProfile, Links } from "./links.ts";

@@ -1,4 +1,4 @@
-import type { Prng } from "../../../sim/prng.ts";
+import type { Prng } from "../../../sim/engine/prng.ts";
 import type { Members } from "./members.ts";
 import { Overlay } from "./overlay.ts";
 import type { World } from "./world.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import { Members } from "./members.ts";
 import { Overlay } from "./overlay.ts";
 import { slowTest } from "../../../test/support/suite.ts";

@@ -14,7 +14,7 @@ import {
   membersToExplore,
   partRequests,
 } from "../../../src/host/net/neighbours/selection.ts";
-import type { Prng } from "../../../sim/prng.ts";
+import type { Prng } from "../../../sim/engine/prng.ts";
 import type { Members } from "./members.ts";
 
 type End = { readonly isOutbound: boolean; isReferred: boolean; askInRound: number };

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { probeTargetsOf } from "../../../src/membership/probe.ts";
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import { costs } from "./costs.ts";
 import { boundMs, type DetectResult, runDetect } from "./detect.ts";
 import { runHeal } from "./heal.ts";

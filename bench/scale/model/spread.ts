@@ -1,5 +1,5 @@
 /** How far and how fast a write gets: one small write after the other, by gossip alone. */
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import { costs, putBytes } from "./costs.ts";
 import { join } from "./join.ts";
 import { type LinkProfile, Links } from "./links.ts";

@@ -1,5 +1,5 @@
 /** Nodes by number, the connections between them, and what goes over these: the ground that scale runs stand on. */
-import type { Prng } from "../../../sim/prng.ts";
+import type { Prng } from "../../../sim/engine/prng.ts";
 import { Agenda } from "./agenda.ts";
 import type { Links } from "./links.ts";
 import type { Processors } from "./processors.ts";

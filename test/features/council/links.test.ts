@@ -1,7 +1,7 @@
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
-import { Prng } from "../../../sim/prng.ts";
-import { ProcessClock, VirtualTime } from "../../../sim/virtual-clock.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
+import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
 import type { BulkChannel } from "../../../src/core/ports.ts";
 import { Links } from "../../../src/features/council/links.ts";

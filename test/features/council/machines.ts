@@ -13,9 +13,9 @@ import { toHex } from "../../../src/core/hex.ts";
 import type { Clock, PeerId, Random } from "../../../src/core/ports.ts";
 import { storePlace } from "../../../src/host/store/store-origin.ts";
 import { openStoreMetadata } from "../../../src/state/storage/metadata.ts";
-import { Prng } from "../../../sim/prng.ts";
-import { SimDisk } from "../../../sim/sim-disk.ts";
-import { ProcessClock, VirtualTime } from "../../../sim/virtual-clock.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
+import { SimDisk } from "../../../sim/machine/sim-disk.ts";
+import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
 import { silentLog } from "../../support/silent-log.ts";
 import { MemoryMarks } from "./memory-marks.ts";
 

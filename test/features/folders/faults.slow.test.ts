@@ -6,7 +6,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import { isConflictCopy } from "../../../src/features/folders/model/paths.ts";
 import { findingText } from "../../../testnet/model/check-history.ts";
 import { FolderUser, readFiles } from "../../../testnet/model/folder-user.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { SimFiles } from "../../../sim/folders/sim-files.ts";
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import { Listings } from "../../../src/features/folders/disk/listings.ts";
 import { spellingsOf } from "../../../src/features/folders/model/spellings.ts";
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import { lendingRefusal } from "../../../src/host/platform/refusals.ts";
 import { buildRelease, testedBuild } from "../../releases/build.ts";
 import { coterie } from "../../support/coterie-command.ts";

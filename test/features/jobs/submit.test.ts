@@ -4,8 +4,8 @@ import { ContentUses } from "../../../src/features/jobs/content-uses.ts";
 import type { Job } from "../../../src/features/jobs/submitter/job.ts";
 import { jobLimits } from "../../../src/features/jobs/limits.ts";
 import { submitJobs } from "../../../src/features/jobs/submitter/submit.ts";
-import { Prng } from "../../../sim/prng.ts";
-import { ProcessClock, VirtualTime } from "../../../sim/virtual-clock.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
+import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
 
 function submitter() {
   const random = new Prng(1);

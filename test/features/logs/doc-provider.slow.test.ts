@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import * as Y from "yjs";
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { DocProvider } from "../../../src/yjs.ts";

@@ -12,8 +12,8 @@ import type { When } from "../../../src/features/schedules/routes.ts";
 import { tickText } from "../../../src/features/schedules/run-records.ts";
 import { TickRunner } from "../../../src/features/schedules/tick-runner.ts";
 import { openTicks, type Ticks } from "../../../src/features/schedules/ticks.ts";
-import { Prng } from "../../../sim/prng.ts";
-import { ProcessClock, VirtualTime } from "../../../sim/virtual-clock.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
+import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 import { MemoryMarks } from "../council/memory-marks.ts";
 

@@ -3,8 +3,8 @@ import { CoterieError } from "../../../src/core/errors.ts";
 import type { CatchUp } from "../../../src/features/schedules/routes.ts";
 import { TickRunner } from "../../../src/features/schedules/tick-runner.ts";
 import { openTicks } from "../../../src/features/schedules/ticks.ts";
-import { Prng } from "../../../sim/prng.ts";
-import { ProcessClock, VirtualTime } from "../../../sim/virtual-clock.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
+import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;

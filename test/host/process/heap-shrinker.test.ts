@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { Prng } from "../../../sim/prng.ts";
-import { ProcessClock, VirtualTime } from "../../../sim/virtual-clock.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
+import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
 import { HeapShrinker } from "../../../src/host/process/heap-shrinker.ts";
 
 class Daemon {

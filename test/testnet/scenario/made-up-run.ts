@@ -2,7 +2,7 @@
  * Plays a program and its clients in virtual time, and lets the tester's judges decide as `testnet test` would. Node 0 is cut off from
  * the other two from second 2 to second 6.
  */
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import { problemsIn, whyInconclusiveAs } from "../../../testnet/checkers/check.ts";
 import type { Operation } from "../../../testnet/checkers/history.ts";
 import type { CheckResult } from "../../../testnet/scenario/expect.ts";

@@ -1,6 +1,6 @@
 /** Whatever habits its clients have, no broken program passes and no correct one fails. */
 import { expect, test } from "vitest";
-import { Prng } from "../../../sim/prng.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
 import { bySuite } from "../../support/suite.ts";
 import { type Habits, type Network, playRun, type Program } from "./made-up-run.ts";
 

@@ -10,7 +10,7 @@ import {
 } from "../../../../src/features/council/leases/lease-holder.ts";
 import { Leases } from "../../../../src/features/council/leases/leases.ts";
 import { CoterieError } from "../../../../src/core/errors.ts";
-import type { ProcessClock } from "../../../../sim/virtual-clock.ts";
+import type { ProcessClock } from "../../../../sim/engine/virtual-clock.ts";
 import { type Machine, Machines, type PlantedBug } from "../machines.ts";
 
 export type LeaseHistoryResult = {

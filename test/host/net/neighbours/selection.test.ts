@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Prng } from "../../../../sim/prng.ts";
+import { Prng } from "../../../../sim/engine/prng.ts";
 import { Capacity } from "../../../../src/host/net/neighbours/capacity.ts";
 import { MemberRing } from "../../../../src/host/net/neighbours/member-ring.ts";
 import {

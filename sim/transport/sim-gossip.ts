@@ -3,13 +3,13 @@
  * topic, small messages of one's own to all, no lazy gossip. A message is judged before it is relayed. Scores are left
  * out: whom to drop is for the driver here.
  */
-import { encodeUtf8, BinaryWriter } from "../src/core/codec.ts";
-import { CoterieError } from "../src/core/errors.ts";
-import { sha256 } from "../src/core/identity.ts";
-import { limits } from "../src/core/limits.ts";
-import type { MessageValidator, PeerId, PubSub, ValidationResult } from "../src/core/ports.ts";
-import { netLimits } from "../src/host/net/limits.ts";
-import type { Prng } from "./prng.ts";
+import { encodeUtf8, BinaryWriter } from "../../src/core/codec.ts";
+import { CoterieError } from "../../src/core/errors.ts";
+import { sha256 } from "../../src/core/identity.ts";
+import { limits } from "../../src/core/limits.ts";
+import type { MessageValidator, PeerId, PubSub, ValidationResult } from "../../src/core/ports.ts";
+import { netLimits } from "../../src/host/net/limits.ts";
+import type { Prng } from "../engine/prng.ts";
 import type { SimNet } from "./sim-net.ts";
 
 const mesh = { low: 3, wanted: 4, high: 8 };

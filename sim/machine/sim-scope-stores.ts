@@ -1,8 +1,8 @@
 /** The disks of one machine's private namespaces. A power cut hits each on its own, as no transaction spans two. */
-import type { ScopeStores } from "../src/core/ports.ts";
-import type { Prng } from "./prng.ts";
+import type { ScopeStores } from "../../src/core/ports.ts";
+import type { Prng } from "../engine/prng.ts";
 import { SimDisk, type SimStoreOptions } from "./sim-disk.ts";
-import type { ProcessClock } from "./virtual-clock.ts";
+import type { ProcessClock } from "../engine/virtual-clock.ts";
 
 export type ScopeDisk = {
   readonly scope: string;

@@ -5,8 +5,8 @@
  * last after each of them, whatever their number; they are queued by the dozen because a turn of the whole loop costs
  * ten times as much.
  */
-import type { Clock } from "../src/core/ports.ts";
-import { Slowdown } from "../src/core/slowdown.ts";
+import type { Clock } from "../../src/core/ports.ts";
+import { Slowdown } from "../../src/core/slowdown.ts";
 import { EventHeap } from "./event-heap.ts";
 import type { Prng } from "./prng.ts";
 

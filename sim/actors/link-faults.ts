@@ -1,7 +1,7 @@
 /** Faults of the links between nodes. Each returns what ends it. */
-import type { Fault, Pair } from "./plan.ts";
-import type { SimNode } from "./sim-node.ts";
-import type { Wires } from "./wires.ts";
+import type { Fault, Pair } from "../plan.ts";
+import type { SimNode } from "../machine/sim-node.ts";
+import type { Wires } from "../transport/wires.ts";
 
 type Direction = ReturnType<Wires["direction"]>;
 

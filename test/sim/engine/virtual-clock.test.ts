@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { Prng } from "../../sim/prng.ts";
-import { ProcessClock, VirtualTime } from "../../sim/virtual-clock.ts";
+import { Prng } from "../../../sim/engine/prng.ts";
+import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
 
 function timeOf(seed: number): VirtualTime {
   return new VirtualTime(new Prng(seed));

@@ -3,7 +3,7 @@
  * Generators", 2021; reference code at prng.di.unimi.it), its state filled by splitmix32 from the seed. Streams that
  * are forked by name are independent of one another, so that a draw more in one part shifts none in the others.
  */
-import type { Random } from "../src/core/ports.ts";
+import type { Random } from "../../src/core/ports.ts";
 
 export class Prng implements Random {
   readonly #seed: number;

@@ -2,15 +2,15 @@
  * The `Net` port of one process over simulated wires: channels, gossip and bans on the connections that it has. It dials nobody.
  * dialling-net.ts adds that for the simulations of replication, and network/routed-net.ts with the daemon's own decisions.
  */
-import { CoterieError } from "../src/core/errors.ts";
-import type { FrameChannel, Net, PeerId } from "../src/core/ports.ts";
-import { DenyList } from "../src/host/net/connections/connection-gater.ts";
-import type { PeerHandler } from "../src/host/net/connections/connections.ts";
-import type { Prng } from "./prng.ts";
+import { CoterieError } from "../../src/core/errors.ts";
+import type { FrameChannel, Net, PeerId } from "../../src/core/ports.ts";
+import { DenyList } from "../../src/host/net/connections/connection-gater.ts";
+import type { PeerHandler } from "../../src/host/net/connections/connections.ts";
+import type { Prng } from "../engine/prng.ts";
 import type { ChannelKind, SimChannel } from "./sim-channel.ts";
 import type { Connection } from "./sim-connection.ts";
 import { SimGossip } from "./sim-gossip.ts";
-import type { ProcessClock } from "./virtual-clock.ts";
+import type { ProcessClock } from "../engine/virtual-clock.ts";
 import type { Wires } from "./wires.ts";
 
 /** Who listens, by peer id. */

@@ -2,10 +2,10 @@
  * What lies between nodes: for each direction of each pair a delay and what goes wrong there, and connections over it.
  * A connection loses nothing and keeps its order, as TCP does: what cannot pass waits until it can, and a loss is a reset.
  */
-import type { PeerId } from "../src/core/ports.ts";
-import type { Prng } from "./prng.ts";
-import type { Trace } from "./trace.ts";
-import type { Time } from "./virtual-clock.ts";
+import type { PeerId } from "../../src/core/ports.ts";
+import type { Prng } from "../engine/prng.ts";
+import type { Trace } from "../engine/trace.ts";
+import type { Time } from "../engine/virtual-clock.ts";
 
 /** From one node to another. */
 export type Direction = {

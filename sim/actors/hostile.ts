@@ -2,30 +2,30 @@
  * A member with a valid key that breaks the rules, in one way at a time and once a second. Its attacks are those of
  * test/hostile, brought under virtual time.
  */
-import { encodeUtf8 } from "../src/core/codec.ts";
-import { sha256 } from "../src/core/identity.ts";
-import type { FrameChannel, PeerId } from "../src/core/ports.ts";
-import { encodeBundleMessage, membersTopic, stateTopic } from "../src/gossip/messages.ts";
+import { encodeUtf8 } from "../../src/core/codec.ts";
+import { sha256 } from "../../src/core/identity.ts";
+import type { FrameChannel, PeerId } from "../../src/core/ports.ts";
+import { encodeBundleMessage, membersTopic, stateTopic } from "../../src/gossip/messages.ts";
 import {
   decodeMemberUpdate,
   decodeProbeFrame,
   encodeMemberUpdate,
   isMemberUpdate,
   type MemberRecord,
-} from "../src/membership/messages.ts";
-import { mergeClasses, type Entry } from "../src/state/format/entry.ts";
-import { encodeFrame, type Frame } from "../src/reconciliation/frames.ts";
-import { unknownRecency } from "../src/reconciliation/recency.ts";
-import { fingerprintOf } from "../src/reconciliation/negentropy.ts";
-import { makeBatch, register, stampOf, testWriter } from "../test/state/fixture.ts";
-import type { AttackKind } from "./plan.ts";
-import type { Prng } from "./prng.ts";
-import { DiallingNet } from "./dialling-net.ts";
-import type { Internet, SimNet } from "./sim-net.ts";
-import { epochMs } from "./sim-node.ts";
-import { carelessGate, network } from "./trust.ts";
-import { ProcessClock } from "./virtual-clock.ts";
-import { shardOf } from "../src/state/storage/shards.ts";
+} from "../../src/membership/messages.ts";
+import { mergeClasses, type Entry } from "../../src/state/format/entry.ts";
+import { encodeFrame, type Frame } from "../../src/reconciliation/frames.ts";
+import { unknownRecency } from "../../src/reconciliation/recency.ts";
+import { fingerprintOf } from "../../src/reconciliation/negentropy.ts";
+import { makeBatch, register, stampOf, testWriter } from "../../test/state/fixture.ts";
+import type { AttackKind } from "../plan.ts";
+import type { Prng } from "../engine/prng.ts";
+import { DiallingNet } from "../transport/dialling-net.ts";
+import type { Internet, SimNet } from "../transport/sim-net.ts";
+import { epochMs } from "../machine/sim-node.ts";
+import { carelessGate, network } from "../trust.ts";
+import { ProcessClock } from "../engine/virtual-clock.ts";
+import { shardOf } from "../../src/state/storage/shards.ts";
 
 const everyMs = 1_000;
 const topic = stateTopic(network);

@@ -3,10 +3,10 @@
  * a power cut takes back any number of the last commits that no flush has confirmed, a kill none. Reads, writes and
  * flushes fail on demand with the coded errors of src/host/store/store.ts.
  */
-import { CoterieError } from "../src/core/errors.ts";
-import type { RangeOptions, Row, Store, StoreWriter } from "../src/core/ports.ts";
-import type { Prng } from "./prng.ts";
-import type { ProcessClock } from "./virtual-clock.ts";
+import { CoterieError } from "../../src/core/errors.ts";
+import type { RangeOptions, Row, Store, StoreWriter } from "../../src/core/ports.ts";
+import type { Prng } from "../engine/prng.ts";
+import type { ProcessClock } from "../engine/virtual-clock.ts";
 
 /** What a commit changed, as it was before; undefined where there was nothing. */
 type Undo = Map<string, Uint8Array | undefined>;

@@ -1,6 +1,6 @@
 /** Which entries supersede which, written down once more from docs/reference/formats, without a look at the daemon's own. */
-import { toHex } from "../src/core/hex.ts";
-import type { Written } from "./recorded-state.ts";
+import { toHex } from "../../src/core/hex.ts";
+import type { Written } from "../machine/recorded-state.ts";
 
 /** Both are of one subject. */
 export function beats(x: Written, y: Written): boolean {

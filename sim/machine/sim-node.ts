@@ -2,23 +2,23 @@
  * One machine of the simulated network: its disk, its wall clock, and the process on it, which comes and goes. The
  * process runs the same `Node` as the daemon; only what is below the ports is simulated.
  */
-import { toHex } from "../src/core/hex.ts";
-import type { Identity } from "../src/core/identity.ts";
-import type { Log, Metrics, PeerId, Store } from "../src/core/ports.ts";
-import { createMetrics } from "../src/host/observability/metrics.ts";
-import { Admission } from "../src/membership/admission.ts";
-import { Node } from "../src/node.ts";
-import type { SaveDropped } from "../src/reconciliation/obsolete-entries.ts";
-import { Roster } from "../src/trust/roster.ts";
-import type { Grant } from "../src/trust/statement.ts";
-import { DiallingNet, type DiallingNetParts } from "./dialling-net.ts";
-import type { Prng } from "./prng.ts";
+import { toHex } from "../../src/core/hex.ts";
+import type { Identity } from "../../src/core/identity.ts";
+import type { Log, Metrics, PeerId, Store } from "../../src/core/ports.ts";
+import { createMetrics } from "../../src/host/observability/metrics.ts";
+import { Admission } from "../../src/membership/admission.ts";
+import { Node } from "../../src/node.ts";
+import type { SaveDropped } from "../../src/reconciliation/obsolete-entries.ts";
+import { Roster } from "../../src/trust/roster.ts";
+import type { Grant } from "../../src/trust/statement.ts";
+import { DiallingNet, type DiallingNetParts } from "../transport/dialling-net.ts";
+import type { Prng } from "../engine/prng.ts";
 import { type History, RecordedState, type Recorder } from "./recorded-state.ts";
 import { SimDisk, type SimStoreOptions } from "./sim-disk.ts";
-import type { Internet, SimNet } from "./sim-net.ts";
+import type { Internet, SimNet } from "../transport/sim-net.ts";
 import { SimScopeStores } from "./sim-scope-stores.ts";
-import { foundingGrant, network } from "./trust.ts";
-import { ProcessClock } from "./virtual-clock.ts";
+import { foundingGrant, network } from "../trust.ts";
+import { ProcessClock } from "../engine/virtual-clock.ts";
 
 /** Wall clock at the beginning of a run. */
 export const epochMs = 1_800_000_000_000;

@@ -1,16 +1,16 @@
 /** Owners and admins remove, promote, tag and readmit nodes, as the control API does it. */
-import { toCoterieError } from "../src/core/errors.ts";
+import { toCoterieError } from "../../src/core/errors.ts";
 import {
   promoteMember,
   readmitMember,
   removeMember,
   tagMember,
-} from "../src/features/members/ranks.ts";
-import { outsiders } from "./agreement.ts";
-import type { Model } from "./model.ts";
-import type { Decision } from "./plan.ts";
-import type { SimNode } from "./sim-node.ts";
-import { refusals } from "./workload.ts";
+} from "../../src/features/members/ranks.ts";
+import { outsiders } from "../checks/agreement.ts";
+import type { Model } from "../checks/model.ts";
+import type { Decision } from "../plan.ts";
+import type { SimNode } from "../machine/sim-node.ts";
+import { refusals } from "../workload.ts";
 
 /** For what the node may not do, and for what changes nothing. */
 const expectedErrors: ReadonlySet<string> = new Set([

@@ -1,9 +1,9 @@
 /** What was written and what of it was acknowledged, to hold the nodes to. */
-import { toHex } from "../src/core/hex.ts";
-import type { SignedHeader } from "../src/state/format/bundle.ts";
-import type { LocalBatch } from "../src/state/state.ts";
-import type { Operation } from "./plan.ts";
-import type { Recorder, Written } from "./recorded-state.ts";
+import { toHex } from "../../src/core/hex.ts";
+import type { SignedHeader } from "../../src/state/format/bundle.ts";
+import type { LocalBatch } from "../../src/state/state.ts";
+import type { Operation } from "../plan.ts";
+import type { Recorder, Written } from "../machine/recorded-state.ts";
 
 /** `acknowledged`: the promise of every request of it resolved. `unknown`: it may have happened or not. */
 export type Told = {

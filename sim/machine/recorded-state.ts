@@ -1,16 +1,21 @@
 /** The state of a node that tells what it writes, and looks at each of its writes right after. */
 import { equals } from "uint8arrays/equals";
-import { bytesKey } from "../src/core/codec.ts";
-import { toHex } from "../src/core/hex.ts";
-import { decodeBundle, type SignedHeader } from "../src/state/format/bundle.ts";
-import { mergeClasses, decodeEntry, encodeEntry, type Entry } from "../src/state/format/entry.ts";
-import { writerOf } from "../src/state/format/header.ts";
-import { timestampAt } from "../src/state/hybrid-clock.ts";
-import { type LocalBatch, State, type StateDeps } from "../src/state/state.ts";
-import type { WriteBatch } from "../src/state/write.ts";
-import { endBound, type KeyRef, startBound } from "../src/state/storage/tables.ts";
-import { type Move, moved, moveEntry } from "../src/state/writes/unshared-writes.ts";
-import { LocalReplica } from "../src/reconciliation/local-replica.ts";
+import { bytesKey } from "../../src/core/codec.ts";
+import { toHex } from "../../src/core/hex.ts";
+import { decodeBundle, type SignedHeader } from "../../src/state/format/bundle.ts";
+import {
+  mergeClasses,
+  decodeEntry,
+  encodeEntry,
+  type Entry,
+} from "../../src/state/format/entry.ts";
+import { writerOf } from "../../src/state/format/header.ts";
+import { timestampAt } from "../../src/state/hybrid-clock.ts";
+import { type LocalBatch, State, type StateDeps } from "../../src/state/state.ts";
+import type { WriteBatch } from "../../src/state/write.ts";
+import { endBound, type KeyRef, startBound } from "../../src/state/storage/tables.ts";
+import { type Move, moved, moveEntry } from "../../src/state/writes/unshared-writes.ts";
+import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 
 /** An entry as it was signed. */
 export type Written = {

@@ -1,8 +1,8 @@
 /** A stream of frames over a connection: ordered, and with a window, so that who sends waits for who reads. */
-import { CoterieError, toCoterieError } from "../src/core/errors.ts";
-import { limits } from "../src/core/limits.ts";
-import type { FrameChannel, PeerId } from "../src/core/ports.ts";
-import { netLimits } from "../src/host/net/limits.ts";
+import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
+import { limits } from "../../src/core/limits.ts";
+import type { FrameChannel, PeerId } from "../../src/core/ports.ts";
+import { netLimits } from "../../src/host/net/limits.ts";
 import type { Connection } from "./sim-connection.ts";
 
 /** Bytes on their way or unread after which a sender waits. */

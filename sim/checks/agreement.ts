@@ -1,6 +1,6 @@
-import { stateHash } from "../src/state/storage/fingerprints.ts";
-import type { Process, SimNode } from "./sim-node.ts";
-import { owners } from "./trust.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
+import type { Process, SimNode } from "../machine/sim-node.ts";
+import { owners } from "../trust.ts";
 
 function ownerOf(nodes: readonly SimNode[]): Process | undefined {
   return nodes.slice(0, owners).find(({ process }) => process !== undefined)?.process;

@@ -2,14 +2,14 @@
  * Somebody who follows the change feed of a node by its cursor, now and then and a few changes at a time, through crashes
  * and restarts; keeps what each key held when its last change was told.
  */
-import { toHex } from "../src/core/hex.ts";
-import { isCollectable } from "../src/state/storage/deletions.ts";
-import { decodeEntry } from "../src/state/format/entry.ts";
-import { liveEntries } from "../src/state/storage/live-entries.ts";
-import type { State } from "../src/state/state.ts";
-import type { Prng } from "./prng.ts";
-import { subjectName } from "./recorded-state.ts";
-import type { Process, SimNode } from "./sim-node.ts";
+import { toHex } from "../../src/core/hex.ts";
+import { isCollectable } from "../../src/state/storage/deletions.ts";
+import { decodeEntry } from "../../src/state/format/entry.ts";
+import { liveEntries } from "../../src/state/storage/live-entries.ts";
+import type { State } from "../../src/state/state.ts";
+import type { Prng } from "../engine/prng.ts";
+import { subjectName } from "../machine/recorded-state.ts";
+import type { Process, SimNode } from "../machine/sim-node.ts";
 
 const delayMsMax = 700;
 const changesPerPage = 7;

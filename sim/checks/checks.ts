@@ -1,20 +1,20 @@
 /** What must hold once everything healed. */
-import { decodeUtf8 } from "../src/core/codec.ts";
-import { toHex } from "../src/core/hex.ts";
-import { expiredDeletions, readHorizon } from "../src/state/storage/deletions.ts";
-import type { State } from "../src/state/state.ts";
-import { endBound, startBound } from "../src/state/storage/tables.ts";
-import { LocalReplica } from "../src/reconciliation/local-replica.ts";
-import { getCounter } from "../src/crdt/counter.ts";
-import { itemsOf, logKeyRef } from "../src/crdt/log.ts";
-import { getRecord } from "../src/crdt/record.ts";
-import { getRegister, registerKeyRef } from "../src/crdt/register.ts";
-import { getElement } from "../src/crdt/set.ts";
+import { decodeUtf8 } from "../../src/core/codec.ts";
+import { toHex } from "../../src/core/hex.ts";
+import { expiredDeletions, readHorizon } from "../../src/state/storage/deletions.ts";
+import type { State } from "../../src/state/state.ts";
+import { endBound, startBound } from "../../src/state/storage/tables.ts";
+import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
+import { getCounter } from "../../src/crdt/counter.ts";
+import { itemsOf, logKeyRef } from "../../src/crdt/log.ts";
+import { getRecord } from "../../src/crdt/record.ts";
+import { getRegister, registerKeyRef } from "../../src/crdt/register.ts";
+import { getElement } from "../../src/crdt/set.ts";
 import type { Model } from "./model.ts";
-import type { Operation, OperationKind } from "./plan.ts";
-import { entriesOf, subjectName, type Written } from "./recorded-state.ts";
+import type { Operation, OperationKind } from "../plan.ts";
+import { entriesOf, subjectName, type Written } from "../machine/recorded-state.ts";
 import { beats } from "./reference-order.ts";
-import type { Process, SimNode } from "./sim-node.ts";
+import type { Process, SimNode } from "../machine/sim-node.ts";
 import { liveHashes, type Watcher } from "./watcher.ts";
 import {
   amountOf,
@@ -26,7 +26,7 @@ import {
   setName,
   textOf,
   tokenOf,
-} from "./workload.ts";
+} from "../workload.ts";
 
 export type Checked = {
   readonly node: SimNode;

@@ -1,12 +1,12 @@
 /** What must hold although the clocks of some nodes are wrong for a while. */
-import { toHex } from "../src/core/hex.ts";
-import { authorBytes } from "../src/core/ids.ts";
-import { limits } from "../src/core/limits.ts";
-import type { State } from "../src/state/state.ts";
+import { toHex } from "../../src/core/hex.ts";
+import { authorBytes } from "../../src/core/ids.ts";
+import { limits } from "../../src/core/limits.ts";
+import type { State } from "../../src/state/state.ts";
 import type { Model } from "./model.ts";
-import type { Fault, Plan } from "./plan.ts";
-import { subjectName } from "./recorded-state.ts";
-import type { SimNode } from "./sim-node.ts";
+import type { Fault, Plan } from "../plan.ts";
+import { subjectName } from "../machine/recorded-state.ts";
+import type { SimNode } from "../machine/sim-node.ts";
 
 /** Faults that delay messages, which makes clocks look behind. */
 const delaying: ReadonlySet<Fault["kind"]> = new Set(["link", "pause", "attack"]);

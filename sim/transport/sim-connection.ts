@@ -1,11 +1,11 @@
 /** One end of a connection between two processes, as the one at this end has it. */
-import { CoterieError } from "../src/core/errors.ts";
-import type { PeerId } from "../src/core/ports.ts";
-import { netLimits } from "../src/host/net/limits.ts";
+import { CoterieError } from "../../src/core/errors.ts";
+import type { PeerId } from "../../src/core/ports.ts";
+import { netLimits } from "../../src/host/net/limits.ts";
 import { type ChannelKind, SimChannel } from "./sim-channel.ts";
 import type { SimNet } from "./sim-net.ts";
-import { checksum } from "./trace.ts";
-import type { ProcessClock } from "./virtual-clock.ts";
+import { checksum } from "../engine/trace.ts";
+import type { ProcessClock } from "../engine/virtual-clock.ts";
 import type { Direction, Pipe, Wires } from "./wires.ts";
 
 const streamsMax: Readonly<Record<ChannelKind, number>> = {
