@@ -114,7 +114,7 @@ await build({
   input: {
     cli: "src/cli/main.ts",
     "code-cache": "src/host/process/code-cache.ts",
-    features: "src/features/commands.ts",
+    features: "src/commands.ts",
     index: "src/index.ts",
     plugin: "src/plugin.ts",
     testnet: "testnet/index.ts",

@@ -154,7 +154,7 @@ const usesCompat = [
   "src/api/openapi.ts",
   "src/cli/main.ts",
   "src/config/",
-  "src/features/admin/stop-commands.ts",
+  "src/daemon/commands/stop-commands.ts",
   "src/features/backup/",
   "src/features/logs/commands.ts",
   "src/host/net/libp2p/encryption.ts",

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { referencePages } from "../scripts/reference.ts";
 import { createProgram } from "../src/cli/main.ts";
 import { processIo } from "../src/cli/output.ts";
-import { commands } from "../src/features/commands.ts";
+import { commands } from "../src/commands.ts";
 import { NodeClient } from "../src/client/node-client.ts";
 import { shellWords } from "../testnet/scenario/parse.ts";
 

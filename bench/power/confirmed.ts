@@ -5,7 +5,7 @@ import { Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runCommand } from "../../src/cli/main.ts";
 import { type Io, processIo } from "../../src/cli/output.ts";
-import { commands } from "../../src/features/commands.ts";
+import { commands } from "../../src/commands.ts";
 import { joinEach, openPrivateSpace } from "../../testnet/model/private-spaces.ts";
 import type { LiveTestnet } from "../../testnet/processes/nodes.ts";
 import { nodeDir, workloadDir } from "../../testnet/record/testnet.ts";

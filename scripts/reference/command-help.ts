@@ -2,7 +2,7 @@
 import type { Command } from "../../src/cli/command.ts";
 import { createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
-import { commands } from "../../src/features/commands.ts";
+import { commands } from "../../src/commands.ts";
 
 export type Parameter = { readonly description: string; readonly choices?: readonly string[] };
 

@@ -21,7 +21,7 @@ export type DaemonOptions = {
 export async function runDaemon(options: DaemonOptions): Promise<number> {
   const { dataDir, flags: settings, enableFaults, lifeline = false, joinTicket: ticket } = options;
   requireRecentNode("runDaemon", dataDir);
-  const { runUntilStopped } = await import("../features/admin/foreground.ts");
+  const { runUntilStopped } = await import("../daemon/commands/foreground.ts");
   const { refuseRestart: checkRestart } = await import("../daemon/daemon.ts");
   const node = { dataDir, settings, enableFaults, lifeline, checkRestart };
   const end = await runUntilStopped(ticket === undefined ? node : { ...node, ticket }, (info) =>

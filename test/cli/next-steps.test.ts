@@ -5,7 +5,7 @@ import type { Command } from "../../src/cli/command.ts";
 import { createProgram } from "../../src/cli/main.ts";
 import { runnableCommands } from "../../src/cli/next-steps.ts";
 import { type Io, processIo } from "../../src/cli/output.ts";
-import { commands } from "../../src/features/commands.ts";
+import { commands } from "../../src/commands.ts";
 import { isWindows } from "../../src/host/platform/os.ts";
 
 const io = (script: string, env: Io["env"] = {}): Io => ({ ...processIo(), script, env });

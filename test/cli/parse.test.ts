@@ -6,7 +6,7 @@ import type { Command } from "../../src/cli/command.ts";
 import { createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { commands } from "../../src/features/commands.ts";
+import { commands } from "../../src/commands.ts";
 import { runPiped } from "../support/cli-terminal.ts";
 
 async function accepted(...words: string[]) {
@@ -140,7 +140,7 @@ test("names of the language's own are unknown options like others", async () => 
 });
 
 test("the list of commands loads nothing but itself", () => {
-  const list = join(import.meta.dirname, "../../src/features/commands.ts");
+  const list = join(import.meta.dirname, "../../src/commands.ts");
   expect(readFileSync(list, "utf8")).not.toMatch(/^(?:import|export) (?!type\b).*\bfrom\b/m);
 });
 

@@ -4,7 +4,7 @@ import { createProgram } from "../../src/cli/main.ts";
 import { type Io, Output, processIo } from "../../src/cli/output.ts";
 import { paintFor } from "../../src/cli/table.ts";
 import { fitLine } from "../../src/cli/wrap.ts";
-import { commands } from "../../src/features/commands.ts";
+import { commands } from "../../src/commands.ts";
 import { tableText } from "../../testnet/partition-test/report.ts";
 import { runOnTerminal, runPiped } from "../support/cli-terminal.ts";
 

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { openNode } from "../../src/daemon/daemon.ts";
 import { nodeFiles } from "../../src/daemon/leave.ts";
 import { configSet } from "../../src/daemon/setup.ts";
-import { nodeTraps } from "../../src/features/admin/downgrade-traps.ts";
+import { nodeTraps } from "../../src/daemon/commands/downgrade-traps.ts";
 import { installHyperDht } from "../../src/features/public-dht/install.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { hyperDhtVersion, packageIn } from "../../src/host/net/public-dht/package.ts";

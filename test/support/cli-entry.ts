@@ -11,5 +11,5 @@ registerHooks({
 });
 
 const { main } = await import("../../src/cli/main.ts");
-const { commands } = await import("../../src/features/commands.ts");
+const { commands } = await import("../../src/commands.ts");
 process.exit(await main(process.argv.slice(2), commands));

@@ -3,7 +3,7 @@ import { Readable, Writable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
 import { main } from "../../src/cli/main.ts";
 import type { Io } from "../../src/cli/output.ts";
-import { commands } from "../../src/features/commands.ts";
+import { commands } from "../../src/commands.ts";
 
 class Screen extends Writable {
   readonly isTTY: boolean;

@@ -9,7 +9,7 @@ import { pipeline } from "node:stream";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { WebSocketServer } from "ws";
 import { createClient } from "../../../src/client/client.ts";
-import { startLogOf } from "../../../src/features/admin/start-log.ts";
+import { startLogOf } from "../../../src/daemon/commands/start-log.ts";
 import { controlSocketPath } from "../../../src/host/data-dir/data-dir.ts";
 import { hasModes } from "../../../src/host/platform/files/private-files.ts";
 import { certificate } from "../../support/certificate.ts";

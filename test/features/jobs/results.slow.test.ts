@@ -6,7 +6,7 @@ import { Writable } from "node:stream";
 import { expect, test } from "vitest";
 import { main } from "../../../src/cli/main.ts";
 import type { Io } from "../../../src/cli/output.ts";
-import { commands } from "../../../src/features/commands.ts";
+import { commands } from "../../../src/commands.ts";
 import type { Content } from "../../../src/features/content-store.ts";
 import type { JobView } from "../../../src/features/jobs/submitter/routes.ts";
 import { lendingRefusal } from "../../../src/host/platform/refusals.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { nodeTraps } from "../../../src/features/admin/downgrade-traps.ts";
+import { nodeTraps } from "../../../src/daemon/commands/downgrade-traps.ts";
 import { parseHealthCheck } from "../../../src/features/services/health-check.ts";
 import { readLocalServices } from "../../../src/features/services/local-services.ts";
 import { parseServiceRecord } from "../../../src/features/services/registry.ts";

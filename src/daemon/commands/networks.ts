@@ -6,16 +6,16 @@ import { escapeText } from "../../cli/format.ts";
 import { readSecret, readTicket } from "../../cli/input.ts";
 import { runnableCommands } from "../../cli/next-steps.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
-import type { Joined } from "../../daemon/switch-network.ts";
+import type { Joined } from "../switch-network.ts";
 import { isLocked } from "../../host/data-dir/lock.ts";
-import { warnOrAsk, yesHelp } from "../losses/farewell.ts";
-import type { Loss } from "../losses/loss-schema.ts";
-import { withLosses } from "../losses/losses.ts";
-import { dhtAdmissionMs } from "../public-dht/section.ts";
+import { warnOrAsk, yesHelp } from "../../features/losses/farewell.ts";
+import type { Loss } from "../../features/losses/loss-schema.ts";
+import { withLosses } from "../../features/losses/losses.ts";
+import { dhtAdmissionMs } from "../../features/public-dht/section.ts";
 import { joinRunning } from "./join-running.ts";
 import { joinMessages, printNode, printPrevious } from "./node-text.ts";
-import type { JoinRequest, KeysChoice } from "./join-schema.ts";
-import { adminLimits } from "./limits.ts";
+import type { JoinRequest, KeysChoice } from "../../features/admin/join-schema.ts";
+import { adminLimits } from "../../features/admin/limits.ts";
 import { isOtherNetwork, leavingWords, networkLosses } from "./network-losses.ts";
 import { unlockNode } from "./passphrase.ts";
 
@@ -65,7 +65,7 @@ async function init(
   { name, network }: { readonly name?: string; readonly network?: string },
 ): Promise<void> {
   await unlockNode(call);
-  const { initNode } = await import("../../daemon/setup.ts");
+  const { initNode } = await import("../setup.ts");
   const info = await initNode({
     dataDir: call.dataDir,
     ...(name === undefined ? {} : { name }),
@@ -92,7 +92,7 @@ async function join(
   const isRunning = isLocked(call.dataDir);
   if (!isRunning) await unlockNode(call);
   if (publicDht) {
-    await (await import("../../daemon/setup.ts")).enablePublicDht(call.dataDir);
+    await (await import("../setup.ts")).enablePublicDht(call.dataDir);
     if (isRunning) await call.client.request("POST /v1/config/reload");
   }
   const request: JoinRequest = {
@@ -134,10 +134,10 @@ async function askAboutKeys({ io, out }: CommandContext): Promise<KeysChoice> {
 
 async function joinDataDir(dataDir: string, request: JoinRequest): Promise<Joined> {
   if (request.keys === undefined) {
-    return (await import("../../daemon/setup.ts")).joinNode({ dataDir, ...request });
+    return (await import("../setup.ts")).joinNode({ dataDir, ...request });
   }
-  const { switchStoppedNode } = await import("../../daemon/switch-network.ts");
-  const { openNode } = await import("../../daemon/daemon.ts");
+  const { switchStoppedNode } = await import("../switch-network.ts");
+  const { openNode } = await import("../daemon.ts");
   return switchStoppedNode(dataDir, request, openNode);
 }
 
@@ -163,7 +163,7 @@ async function joinStopped(
 
 async function leave(call: CommandContext, { yes }: { readonly yes?: boolean }): Promise<void> {
   const { io, out } = call;
-  const { leaveNetwork } = await import("../../daemon/setup.ts");
+  const { leaveNetwork } = await import("../setup.ts");
   const isStopped = !isLocked(call.dataDir); // otherwise leaving is refused
   const losses = isStopped ? await networkLosses(call, false) : [];
   await warnOrAsk(call, { ...leavingWords(false), question: "Leave anyway?", losses, yes });

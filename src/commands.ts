@@ -1,10 +1,10 @@
-import type { CommandList } from "../cli/main.ts";
+import type { CommandList } from "./cli/main.ts";
 
 /** The first words of the command line. Their code is loaded when they are used. */
 export const commands: CommandList = {
-  plugins: async (dataDir) => (await import("./plugins.ts")).pluginCommands(dataDir),
+  plugins: async (dataDir) => (await import("./features/plugins.ts")).pluginCommands(dataDir),
   explainNotRunning: async (call, error) =>
-    (await import("./admin/job-problems.ts")).explainNotRunning(call, error),
+    (await import("./daemon/commands/job-problems.ts")).explainNotRunning(call, error),
   groups: [
     {
       title: "The daemon",
@@ -12,97 +12,98 @@ export const commands: CommandList = {
         {
           name: "init",
           summary: "create an identity and a private network",
-          load: async () => (await import("./admin/networks.ts")).initCommand,
+          load: async () => (await import("./daemon/commands/networks.ts")).initCommand,
         },
         {
           name: "up",
           summary: "start the daemon",
-          load: async () => (await import("./admin/lifecycle.ts")).upCommand,
+          load: async () => (await import("./daemon/commands/lifecycle.ts")).upCommand,
         },
         {
           name: "down",
           summary: "stop the daemon and wait until it has exited",
-          load: async () => (await import("./admin/stop-commands.ts")).downCommand,
+          load: async () => (await import("./daemon/commands/stop-commands.ts")).downCommand,
         },
         {
           name: "restart",
           summary: "restart the daemon, for example after an upgrade",
-          load: async () => (await import("./admin/stop-commands.ts")).restartCommand,
+          load: async () => (await import("./daemon/commands/stop-commands.ts")).restartCommand,
         },
         {
           name: "status",
           summary: "show the node's health, members and sync status",
-          load: async () => (await import("./health/status.ts")).statusCommand,
+          load: async () => (await import("./features/health/status.ts")).statusCommand,
         },
         {
           name: "dismiss",
           summary: "clear notices of what other members have removed",
-          load: async () => (await import("./notices/commands.ts")).dismissCommand,
+          load: async () => (await import("./features/notices/commands.ts")).dismissCommand,
         },
         {
           name: "top",
           summary: "watch the members and the node's load in the terminal",
-          load: async () => (await import("./top/commands.ts")).topCommand,
+          load: async () => (await import("./features/top/commands.ts")).topCommand,
         },
         {
           name: "ui",
           summary: "manage the network in the browser",
-          load: async () => (await import("./ui/commands.ts")).uiCommand,
+          load: async () => (await import("./features/ui/commands.ts")).uiCommand,
         },
         {
           name: "sync",
           summary: "wait until other members have this node's data",
-          load: async () => (await import("./sync/commands.ts")).syncCommand,
+          load: async () => (await import("./features/sync/commands.ts")).syncCommand,
         },
         {
           name: "usage",
           summary: "show what takes disk space, and how to free it",
-          load: async () => (await import("./usage/commands.ts")).usageCommand,
+          load: async () => (await import("./features/usage/commands.ts")).usageCommand,
         },
         {
           name: "doctor",
           summary: "diagnose problems and suggest fixes",
-          load: async () => (await import("./admin/commands.ts")).doctorCommand,
+          load: async () => (await import("./daemon/commands/commands.ts")).doctorCommand,
         },
         {
           name: "logs",
           summary: "read the daemon's log, or set its level",
-          load: async () => (await import("./admin/commands.ts")).logsCommand,
+          load: async () => (await import("./daemon/commands/commands.ts")).logsCommand,
         },
         {
           name: "autostart",
           summary: "start the daemon when you log in",
-          load: async () => (await import("./admin/autostart.ts")).autostartCommands,
+          load: async () => (await import("./daemon/commands/autostart.ts")).autostartCommands,
         },
         {
           name: "config",
           summary: "show and change settings",
-          load: async () => (await import("./admin/config.ts")).configCommands,
+          load: async () => (await import("./daemon/commands/config.ts")).configCommands,
         },
         {
           name: "passphrase",
           summary: "encrypt the node's keys with a passphrase",
-          load: async () => (await import("./admin/passphrase.ts")).passphraseCommands,
+          load: async () => (await import("./daemon/commands/passphrase.ts")).passphraseCommands,
         },
         {
           name: "repair",
           summary: "repair a damaged store",
-          load: async () => (await import("./admin/commands.ts")).repairCommand,
+          load: async () => (await import("./daemon/commands/commands.ts")).repairCommand,
         },
         {
           name: "downgrade",
           summary: "convert the stores for the previous release",
-          load: async () => (await import("./admin/downgrade-command.ts")).downgradeCommand,
+          load: async () =>
+            (await import("./daemon/commands/downgrade-command.ts")).downgradeCommand,
         },
         {
           name: "backup",
           summary: "back up the node's keys and state to a file",
-          load: async () => (await import("./backup/commands.ts")).backupCommand,
+          load: async () => (await import("./features/backup/commands.ts")).backupCommand,
         },
         {
           name: "restore",
           summary: "create a node from a backup",
-          load: async () => (await import("./backup/commands.ts")).restoreCommand,
+          load: async () => (await import("./features/backup/commands.ts")).restoreCommand,
         },
       ],
     },
@@ -112,47 +113,48 @@ export const commands: CommandList = {
         {
           name: "id",
           summary: "show this node's identity and addresses",
-          load: async () => (await import("./members/commands.ts")).idCommand,
+          load: async () => (await import("./features/members/commands.ts")).idCommand,
         },
         {
           name: "invite",
           summary: "print a ticket that lets another machine join",
-          load: async () => (await import("./members/invite-command.ts")).inviteCommand,
+          load: async () => (await import("./features/members/invite-command.ts")).inviteCommand,
         },
         {
           name: "join",
           summary: "join a network with a ticket",
-          load: async () => (await import("./admin/networks.ts")).joinCommand,
+          load: async () => (await import("./daemon/commands/networks.ts")).joinCommand,
         },
         {
           name: "leave",
           summary: "leave the network, and set its data aside",
-          load: async () => (await import("./admin/networks.ts")).leaveCommand,
+          load: async () => (await import("./daemon/commands/networks.ts")).leaveCommand,
         },
         {
           name: "members",
           summary: "list the members of the network; remove, promote and tag them",
-          load: async () => (await import("./members/commands.ts")).membersCommand,
+          load: async () => (await import("./features/members/commands.ts")).membersCommand,
         },
         {
           name: "network",
           summary: "export the root key, or recover ownership with it",
-          load: async () => (await import("./members/recovery-commands.ts")).networkCommands,
+          load: async () =>
+            (await import("./features/members/recovery-commands.ts")).networkCommands,
         },
         {
           name: "peers",
           summary: "list open connections",
-          load: async () => (await import("./members/commands.ts")).peersCommand,
+          load: async () => (await import("./features/members/commands.ts")).peersCommand,
         },
         {
           name: "public-dht",
           summary: "connect two homes without a server (experimental)",
-          load: async () => (await import("./public-dht/commands.ts")).publicDhtCommands,
+          load: async () => (await import("./features/public-dht/commands.ts")).publicDhtCommands,
         },
         {
           name: "ping",
           summary: "measure latency to a member, and show whether it is relayed",
-          load: async () => (await import("./members/ping-command.ts")).pingCommand,
+          load: async () => (await import("./features/members/ping-command.ts")).pingCommand,
         },
       ],
     },
@@ -162,12 +164,12 @@ export const commands: CommandList = {
         {
           name: "testnet",
           summary: "run a local test network and inject faults",
-          load: async () => (await import("../../testnet/main.ts")).testnetCommands,
+          load: async () => (await import("../testnet/main.ts")).testnetCommands,
         },
         {
           name: "maelstrom",
           summary: "test programs that were written for Maelstrom",
-          load: async () => (await import("../../testnet/main.ts")).maelstromCommands,
+          load: async () => (await import("../testnet/main.ts")).maelstromCommands,
         },
       ],
     },
@@ -177,57 +179,57 @@ export const commands: CommandList = {
         {
           name: "kv",
           summary: "read and write keys",
-          load: async () => (await import("./kv/commands.ts")).kvCommands,
+          load: async () => (await import("./features/kv/commands.ts")).kvCommands,
         },
         {
           name: "record",
           summary: "read and write records, which merge field by field",
-          load: async () => (await import("./records/commands.ts")).recordCommands,
+          load: async () => (await import("./features/records/commands.ts")).recordCommands,
         },
         {
           name: "counter",
           summary: "read and update replicated counters",
-          load: async () => (await import("./counters/commands.ts")).counterCommands,
+          load: async () => (await import("./features/counters/commands.ts")).counterCommands,
         },
         {
           name: "set",
           summary: "read and update replicated sets",
-          load: async () => (await import("./sets/commands.ts")).setCommands,
+          load: async () => (await import("./features/sets/commands.ts")).setCommands,
         },
         {
           name: "log",
           summary: "append to shared logs and read them",
-          load: async () => (await import("./logs/commands.ts")).logCommands,
+          load: async () => (await import("./features/logs/commands.ts")).logCommands,
         },
         {
           name: "doc",
           summary: "edit text documents together",
-          load: async () => (await import("./documents/commands.ts")).docCommands,
+          load: async () => (await import("./features/documents/commands.ts")).docCommands,
         },
         {
           name: "namespace",
           summary: "create private namespaces, and choose who reads and writes",
-          load: async () => (await import("./namespaces/commands.ts")).namespaceCommands,
+          load: async () => (await import("./features/namespaces/commands.ts")).namespaceCommands,
         },
         {
           name: "export",
           summary: "write all keys to a file, also from a backup",
-          load: async () => (await import("./export/export-command.ts")).exportCommand,
+          load: async () => (await import("./features/export/export-command.ts")).exportCommand,
         },
         {
           name: "import",
           summary: "read an export into this network",
-          load: async () => (await import("./export/import-command.ts")).importCommand,
+          load: async () => (await import("./features/export/import-command.ts")).importCommand,
         },
         {
           name: "explain",
           summary: "show why a key has its value",
-          load: async () => (await import("./kv/explain-command.ts")).explainCommand,
+          load: async () => (await import("./features/kv/explain-command.ts")).explainCommand,
         },
         {
           name: "trace",
           summary: "show when and how a write reached each member",
-          load: async () => (await import("./trace/commands.ts")).traceCommand,
+          load: async () => (await import("./features/trace/commands.ts")).traceCommand,
         },
       ],
     },
@@ -237,17 +239,17 @@ export const commands: CommandList = {
         {
           name: "council",
           summary: "manage councils, the voters behind cas and lease",
-          load: async () => (await import("./council/commands.ts")).councilCommands,
+          load: async () => (await import("./features/council/commands.ts")).councilCommands,
         },
         {
           name: "cas",
           summary: "read and compare-and-swap linearizable values",
-          load: async () => (await import("./council/commands.ts")).casCommands,
+          load: async () => (await import("./features/council/commands.ts")).casCommands,
         },
         {
           name: "lease",
           summary: "run a command on one machine at a time",
-          load: async () => (await import("./council/lease-commands.ts")).leaseCommands,
+          load: async () => (await import("./features/council/lease-commands.ts")).leaseCommands,
         },
       ],
     },
@@ -257,37 +259,38 @@ export const commands: CommandList = {
         {
           name: "service",
           summary: "expose local services to other members",
-          load: async () => (await import("./services/commands.ts")).serviceCommands,
+          load: async () => (await import("./features/services/commands.ts")).serviceCommands,
         },
         {
           name: "folder",
           summary: "keep a directory in sync across several machines",
-          load: async () => (await import("./folders/commands/commands.ts")).folderCommands,
+          load: async () =>
+            (await import("./features/folders/commands/commands.ts")).folderCommands,
         },
         {
           name: "share",
           summary: "share snapshots of files and directories",
-          load: async () => (await import("./files/commands.ts")).shareCommands,
+          load: async () => (await import("./features/files/commands.ts")).shareCommands,
         },
         {
           name: "event",
           summary: "publish and subscribe to ephemeral messages",
-          load: async () => (await import("./events/commands.ts")).eventCommands,
+          load: async () => (await import("./features/events/commands.ts")).eventCommands,
         },
         {
           name: "on",
           summary: "run a command when a key or a member changes",
-          load: async () => (await import("./hooks/commands.ts")).hookCommands,
+          load: async () => (await import("./features/hooks/commands.ts")).hookCommands,
         },
         {
           name: "schedule",
           summary: "run a command on a schedule",
-          load: async () => (await import("./schedules/commands.ts")).scheduleCommands,
+          load: async () => (await import("./features/schedules/commands.ts")).scheduleCommands,
         },
         {
           name: "token",
           summary: "manage access tokens for web applications",
-          load: async () => (await import("./web-apps/commands.ts")).tokenCommands,
+          load: async () => (await import("./features/web-apps/commands.ts")).tokenCommands,
         },
       ],
     },
@@ -297,17 +300,18 @@ export const commands: CommandList = {
         {
           name: "run",
           summary: "run a job on a member that accepts jobs",
-          load: async () => (await import("./jobs/commands/run-command.ts")).runCommand,
+          load: async () => (await import("./features/jobs/commands/run-command.ts")).runCommand,
         },
         {
           name: "jobs",
           summary: "list and inspect jobs",
-          load: async () => (await import("./jobs/commands/jobs-commands.ts")).jobsCommands,
+          load: async () =>
+            (await import("./features/jobs/commands/jobs-commands.ts")).jobsCommands,
         },
         {
           name: "lend",
           summary: "let members run jobs on this machine",
-          load: async () => (await import("./jobs/commands/lend-command.ts")).lendCommand,
+          load: async () => (await import("./features/jobs/commands/lend-command.ts")).lendCommand,
         },
       ],
     },
@@ -317,7 +321,7 @@ export const commands: CommandList = {
         {
           name: "version",
           summary: "print the version",
-          load: async () => (await import("./admin/commands.ts")).versionCommand,
+          load: async () => (await import("./daemon/commands/commands.ts")).versionCommand,
         },
       ],
     },

@@ -2,7 +2,7 @@ import { failureProblem, warnOf } from "./job-problems.ts";
 import { supervisedJob } from "./login-job.ts";
 import { unlockNode } from "./passphrase.ts";
 import { readLastLog } from "./start-log.ts";
-import type { Doctor, DoctorCheck } from "../health/schema.ts";
+import type { Doctor, DoctorCheck } from "../../features/health/schema.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanAgo, plural, withoutPeerIds } from "../../cli/format.ts";
@@ -64,7 +64,7 @@ export function versionCommand(command: Command): void {
 async function repair(call: CommandContext): Promise<void> {
   const { out } = call;
   await unlockNode(call);
-  const { repairNode } = await import("../../daemon/repair-state.ts");
+  const { repairNode } = await import("../repair-state.ts");
   const repaired = await repairNode(call.dataDir);
   if (out.json) return out.printJson(repaired ?? {});
   if (repaired === undefined) return out.printLine("the store is not damaged");
@@ -78,7 +78,7 @@ async function repair(call: CommandContext): Promise<void> {
 async function doctor(call: CommandContext): Promise<number> {
   const found = await requestDoctorReport(call);
   const { withAutostartChecks } = await import("./autostart.ts");
-  const { shellProxyChecks } = await import("../health/proxy-variables.ts");
+  const { shellProxyChecks } = await import("../../features/health/proxy-variables.ts");
   const checks = [...found.checks, ...shellProxyChecks(call.io.env, found)];
   const report: Doctor = {
     checks: (await withAutostartChecks(call, checks)).map((check) => ({
@@ -103,7 +103,7 @@ async function requestDoctorReport(call: CommandContext): Promise<Doctor> {
       if (!call.out.json) await warnOfFailedJob(call);
       throw refusal;
     });
-    const { offlineDoctor } = await import("../../daemon/start-checks.ts");
+    const { offlineDoctor } = await import("../start-checks.ts");
     const { checks } = await offlineDoctor(call.dataDir);
     if (error.code === "NOT_RUNNING") return { checks };
     const mayHang = error.code === "TIMEOUT" || error.hint === undefined;

@@ -10,8 +10,8 @@ import { decodeTextFile } from "../../core/text-file.ts";
 import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { ifPresent } from "../../host/files.ts";
 import { isWeb } from "../../host/net/addresses.ts";
-import { folderTraps } from "../folders/downgrade-traps.ts";
-import type { FolderSettings } from "../folders/schema.ts";
+import { folderTraps } from "../../features/folders/downgrade-traps.ts";
+import type { FolderSettings } from "../../features/folders/schema.ts";
 
 export function nodeTraps(paths: DataDirPaths, release: string): string[] {
   if (release === "0.6.0") return [];

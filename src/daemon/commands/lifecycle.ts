@@ -18,7 +18,7 @@ import type { ConfigFlags } from "../../config/config.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { unlock } from "../../host/data-dir/passphrase.ts";
 import { migrateNode, otherSchemaOf } from "../../migrations/index.ts";
-import type { ReadyInfo } from "../../daemon/node-options.ts";
+import type { ReadyInfo } from "../node-options.ts";
 import { isLocked } from "../../host/data-dir/lock.ts";
 import { packageProblem } from "../../host/net/public-dht/package.ts";
 import { version } from "../../host/system.ts";
@@ -34,8 +34,8 @@ import { askPassphrase, requirePassphraseFile, unlockNode } from "./passphrase.t
 import { checkRestart, releasedPorts, startAgain, watchServers } from "./start-again.ts";
 import { readStartError, type StartLog, startLogOf } from "./start-log.ts";
 import { firstTicket, laterTicket } from "./unattended.ts";
-import { clockProblem } from "../health/clock-problem.ts";
-import { dhtAdmissionMs, publicDhtIn } from "../public-dht/section.ts";
+import { clockProblem } from "../../features/health/clock-problem.ts";
+import { dhtAdmissionMs, publicDhtIn } from "../../features/public-dht/section.ts";
 import { anchorRelativePaths, leaveStartDirectory } from "../../host/process/start-directory.ts";
 
 export function upCommand(command: Command): void {
@@ -92,7 +92,7 @@ type UpOptions = {
 };
 
 async function savePublicDht({ dataDir }: CommandContext): Promise<void> {
-  await (await import("../../daemon/setup.ts")).enablePublicDht(dataDir);
+  await (await import("../setup.ts")).enablePublicDht(dataDir);
   if (!isLocked(dataDir)) return;
   throw new CoterieError(
     "ALREADY_RUNNING",
@@ -106,7 +106,7 @@ async function savePublicDht({ dataDir }: CommandContext): Promise<void> {
 async function check(call: CommandContext, options: UpOptions): Promise<void> {
   const { dataDir, out } = call;
   await unlockNode(call);
-  const { checkStart } = await import("../../daemon/start-checks.ts");
+  const { checkStart } = await import("../start-checks.ts");
   const checked = await checkStart(dataDir, settingsOf(options), releasedPorts());
   await (out.json ? out.printJson({ checked }) : out.printLine(`ok: ${checked.join(", ")}`));
 }
@@ -115,7 +115,7 @@ async function runInForeground(call: CommandContext, options: UpOptions): Promis
   const { enableFaults = false, lifeline = false } = options;
   const { dataDir, io } = call;
   anchorRelativePaths();
-  void import("../../daemon/daemon.ts"); // most of a start is loading, and the ticket may still be on its way
+  void import("../daemon.ts"); // most of a start is loading, and the ticket may still be on its way
   await requirePassphraseFile(call);
   await unlockNode(call);
   const ticket = (await ticketOf(call, options)) ?? (await laterTicket(call));
@@ -332,7 +332,7 @@ async function startByJob(call: CommandContext, job: SupervisedJob): Promise<num
   if (isNodeMissing(dataDir) && !job.text.includes("--no-create")) throw missingNodeError(dataDir);
   await supervisor.start(job.name);
   const status = await untilJobAnswers(call, job, async () =>
-    (await import("../../daemon/start-checks.ts")).checkStart(dataDir, {}, undefined),
+    (await import("../start-checks.ts")).checkStart(dataDir, {}, undefined),
   );
   await passVariables(call);
   const { peerId, name, network, addresses } = status;

@@ -2,7 +2,7 @@
 import { flushCompileCache } from "node:module";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import { alignedDelayMs } from "../../core/ticks.ts";
-import type { NodeOptions, OpenNode, ReadyInfo } from "../../daemon/node-options.ts";
+import type { NodeOptions, OpenNode, ReadyInfo } from "../node-options.ts";
 import { limitLogFile } from "../../host/observability/log-file.ts";
 import { canImproveCodeCache, saveCodeCache } from "../../host/process/code-cache.ts";
 import { collectBuffersEarly, withDefaultFlags } from "../../host/process/heap.ts";
@@ -14,7 +14,7 @@ import {
 import { watchParentProcess, watchSignals } from "../../host/process/signals.ts";
 import { SleepWatcher } from "../../host/platform/power/sleep-watcher.ts";
 import { systemClock } from "../../host/system.ts";
-import { adminLimits } from "./limits.ts";
+import { adminLimits } from "../../features/admin/limits.ts";
 import { startLogOf } from "./start-log.ts";
 
 type ProcessOptions = Omit<
@@ -93,7 +93,7 @@ class ForegroundProcess {
   }
 
   async #open(): Promise<OpenNode> {
-    const { openNode } = await import("../../daemon/daemon.ts");
+    const { openNode } = await import("../daemon.ts");
     const { ticket, lifeline: _lifeline, ...options } = this.#options;
     const interruption = Promise.withResolvers<Interruption>();
     this.#interruption = interruption;

@@ -12,8 +12,8 @@ import { hasAutostart } from "../../host/platform/autostart/index.ts";
 import type { Job } from "../../host/platform/autostart/manager.ts";
 import { lastingPath } from "../../host/platform/autostart/lasting-path.ts";
 import { isWindows } from "../../host/platform/os.ts";
-import { proxyVariables } from "../health/proxy-variables.ts";
-import type { DoctorCheck } from "../health/schema.ts";
+import { proxyVariables } from "../../features/health/proxy-variables.ts";
+import type { DoctorCheck } from "../../features/health/schema.ts";
 import { entryProblem, missingNodeError, runProblem, unreachableProblem } from "./job-problems.ts";
 import {
   cancelRetries,
@@ -24,7 +24,7 @@ import {
   supervisedJob,
 } from "./login-job.ts";
 import { untilJobAnswers } from "./supervised-start.ts";
-import { keptVariables } from "./kept-variables.ts";
+import { keptVariables } from "../../features/admin/kept-variables.ts";
 import { unlockNode } from "./passphrase.ts";
 
 export function autostartCommands(autostart: Command): void {
@@ -117,13 +117,13 @@ async function turnOn(call: CommandContext): Promise<void> {
 async function needsShellProxy({ dataDir, io }: CommandContext): Promise<boolean> {
   if (io.env["COTERIE_NETWORK_PROXY"]) return true;
   if (proxyVariables(io.env) === undefined) return false;
-  const { readConfig } = await import("../../daemon/setup.ts");
+  const { readConfig } = await import("../setup.ts");
   return (await readConfig(dataDir)).config.network.proxy === "auto";
 }
 
 async function createNode(call: CommandContext): Promise<void> {
   await unlockNode(call);
-  const { initNode } = await import("../../daemon/setup.ts");
+  const { initNode } = await import("../setup.ts");
   await initNode({ dataDir: call.dataDir });
 }
 

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { ConfigItemView, ConfigView } from "./schema.ts";
+import type { ConfigItemView, ConfigView } from "../../features/admin/schema.ts";
 import type { Command } from "../../cli/command.ts";
 import { readForNote } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
@@ -70,7 +70,7 @@ async function readConfigView(call: CommandContext): Promise<ConfigView> {
     return await call.client.request("GET /v1/config");
   } catch (error) {
     if (!(error instanceof CoterieError) || error.code !== "NOT_RUNNING") throw error;
-    const { configShow } = await import("../../daemon/setup.ts");
+    const { configShow } = await import("../setup.ts");
     return configShow(call.dataDir);
   }
 }
@@ -124,10 +124,10 @@ async function get(call: CommandContext, key: string): Promise<void> {
 async function set(call: CommandContext, given: string, text?: string): Promise<void> {
   const [key, value] = typeof text === "string" ? [given, text] : parseAssignment(given);
   if (key === "plugins") {
-    const { checkPlugins } = await import("../../daemon/start-checks.ts");
+    const { checkPlugins } = await import("../start-checks.ts");
     await checkPlugins(call.dataDir, value);
   }
-  const { configSet } = await import("../../daemon/setup.ts");
+  const { configSet } = await import("../setup.ts");
   await reportWritten(call, key, await configSet(call.dataDir, key, value));
 }
 
@@ -139,7 +139,7 @@ function parseAssignment(text: string): readonly [key: string, value: string] {
 }
 
 async function unset(call: CommandContext, key: string): Promise<void> {
-  const { configUnset } = await import("../../daemon/setup.ts");
+  const { configUnset } = await import("../setup.ts");
   const written = await configUnset(call.dataDir, key);
   if (written.wasSet || call.out.json) return reportWritten(call, key, written);
   call.out.noteOnTerminal(`${key} was not set in the configuration file`);

@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "n
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, test } from "vitest";
-import { checkRestart } from "../../../src/features/admin/start-again.ts";
+import { checkRestart } from "../../../src/daemon/commands/start-again.ts";
 import { waitForExit } from "../../../src/host/process/process-tree.ts";
 import { outcomeOf, run, start, temporaryFolder } from "../../support/cli-process.ts";
 import { startChild } from "../../support/child-process.ts";
