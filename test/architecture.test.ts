@@ -113,7 +113,7 @@ const belowFeatures = [
 ];
 /** The features that a feature may import besides. */
 const featureLinks: Readonly<Record<string, readonly string[]>> = {
-  admin: ["folders", "health", "losses", "public-dht"],
+  admin: ["health", "losses"],
   backup: ["losses", "sync"],
   export: ["backup", "documents", "logs"],
   files: ["notices"],
@@ -143,11 +143,8 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   ui: ["files", "folders", "health", "losses", "members", "namespaces", "services", "usage"],
   usage: ["files", "folders", "jobs"],
 };
-/** Commands that create a node or start its daemon may also import `src/daemon`. */
-const nodeCommands =
-  /^src\/features\/admin\/(?:autostart|commands|config|foreground|lifecycle|networks)\.ts$/;
 /** Files directly in these folders put the parts together, and may import them all. */
-const composition = /^src\/(?:(?:client|daemon|features)\/)?[^/]+$/;
+const composition = /^src\/(?:(?:client|daemon|daemon\/commands|features)\/)?[^/]+$/;
 
 /** Where old input enters or old output leaves. Nothing else knows of what is deprecated. */
 const usesCompat = [
@@ -184,7 +181,7 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
 
 /** Where clocks, timers and randomness may be touched: in the host, in programs of their own, and in the browser. */
 const impure =
-  /^(?:src\/host\/|src\/cli\/|src\/api\/client|src\/(?:client\/follow|yjs)\.ts|src\/(?:pages\/shared|features\/ui\/page)\/|testnet\/)|^src\/features\/[\w-]+\/(?:commands\/)?(?:[\w-]*commands?|lifecycle|status|doctor|waiter)\.ts$/;
+  /^(?:src\/host\/|src\/cli\/|src\/api\/client|src\/(?:client\/follow|yjs)\.ts|src\/(?:pages\/shared|features\/ui\/page)\/|testnet\/)|^src\/features\/[\w-]+\/(?:commands\/)?(?:[\w-]*commands?|status|doctor|waiter)\.ts$|^src\/daemon\/commands\/(?:commands|lifecycle|stop-commands)\.ts$/;
 const impurities =
   /\bDate\.now\b|\bnew Date\(\)|\bDate\(\)|\bset(?:Timeout|Interval|Immediate)\b|\bperformance\b|\bMath\.random\b|\brandom(?:Bytes|UUID|Int|Fill\w*)\b|\bgetRandomValues\b|\bgenerateKey\w*|\bAbortSignal\.timeout\b|\bhrtime\b|["']node:(?:timers|perf_hooks)\b/g;
 
@@ -200,7 +197,7 @@ function allowedImports(path: string): readonly string[] | undefined {
   const features = [feature, ...(featureLinks[feature] ?? [])].map(
     (name) => `src/features/${name}/`,
   );
-  return [...belowFeatures, ...features, ...(nodeCommands.test(path) ? ["src/daemon/"] : [])];
+  return [...belowFeatures, ...features];
 }
 
 /** The text without comments; strings, templates and regular expressions are stepped over. */

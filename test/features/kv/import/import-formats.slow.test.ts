@@ -35,7 +35,7 @@ const utf16 = (text: string): Buffer => Buffer.from(text, "utf16le");
 
 test("the output of etcdctl imports byte for byte from stdin", async () => {
   // from `etcdctl get --prefix app/ -w json` of etcd 3.4.23, after putting these values
-  const input = readFileSync(join(import.meta.dirname, "import/fixtures/etcdctl-get.json"), "utf8");
+  const input = readFileSync(join(import.meta.dirname, "fixtures/etcdctl-get.json"), "utf8");
   const values = {
     "app/binary": Uint8Array.from({ length: 256 }, (_, byte) => byte),
     "app/empty": "",
