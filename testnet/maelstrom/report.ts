@@ -47,7 +47,10 @@ export async function maelstromReport(
   const sinceStart = (message: JournalEntry): JournalEntry => {
     return { ...message, sentMs: message.sentMs - zeroMs, endMs: message.endMs - zeroMs };
   };
-  const first = await firstMessages(readJournal(dir), testnetLimits.diagramMessagesMax);
+  // After Ctrl-C the journal is kept, but drawing it would delay the exit.
+  const first = signal.aborted
+    ? []
+    : await firstMessages(readJournal(dir), testnetLimits.diagramMessagesMax);
   const relevant = failure ? await relevantMessages(readJournal(dir, signal), cited) : [];
   return {
     ...(operations.length > 0 && { gossip: gossipFigures(history, operations, status, wasPolled) }),

@@ -12,7 +12,7 @@ export class CheckThread {
   readonly #thread = new WorkerThread({
     entry: entryUrl("check-worker", import.meta.url),
     heapMiBMax: Math.floor(getHeapStatistics().heap_size_limit / 2 ** 20),
-    youngMiBMax: 96,
+    youngMiBMax: 24,
     requestMsMax: 86_400_000,
     waitingMax: 1_000,
   });

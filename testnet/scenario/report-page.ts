@@ -69,16 +69,20 @@ export function reportPage(report: ScenarioReport, folder = "."): string {
 
 export function messagesPage({ title, messages, faults }: ScenarioReport): string {
   const first = messages?.first ?? [];
-  const shown =
-    first.length < testnetLimits.diagramMessagesMax
-      ? `The run had ${plural(first.length, "message")}.`
-      : `Only the first ${first.length} messages are drawn; messages.jsonl has the later ones too.`;
   const pictures = Map.groupBy(first, (_, at) => Math.floor(at / messagesPerPicture));
   return page(`Messages of ${title}`, [
     element("h1", {}, escapeXml(`Messages of ${title}`)),
-    facts(`${shown} Time runs downwards. Hover over a message to read it.`),
+    facts(`${drawnText(first.length)} Time runs downwards. Hover over a message to read it.`),
     ...Array.from(pictures.values(), (part) => messagesSvg(part, faults)),
   ]);
+}
+
+function drawnText(count: number): string {
+  if (count === 0)
+    return "No messages are drawn; those of an interrupted run are in messages.jsonl.";
+  return count < testnetLimits.diagramMessagesMax
+    ? `The run had ${plural(count, "message")}.`
+    : `Only the first ${count} messages are drawn; messages.jsonl has the later ones too.`;
 }
 
 function page(title: string, body: readonly string[]): string {
