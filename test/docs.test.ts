@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { referencePages } from "../scripts/reference.ts";
@@ -24,6 +24,28 @@ test.each(pages)("the files that %s names exist", (page) => {
   );
   const tests = [...text.matchAll(/`(test\/[\w./-]+\.ts)`/g)].map(([, path = ""]) => path);
   expect([...links, ...tests].filter((path) => !existsSync(join(root, path)))).toEqual([]);
+});
+
+test("the source files that pages and comments name exist", () => {
+  const sources = globSync(
+    ["*.ts", "{bench,examples,scripts,sim,src,test,testnet}/**/*.{ts,tsx}"],
+    {
+      cwd: root,
+    },
+  )
+    .map((path) => path.replaceAll("\\", "/"))
+    .filter((path) => !path.startsWith("test/releases/fixtures/"));
+  // A path may begin at any folder.
+  const known = new Set(
+    sources.flatMap((path) => path.split("/").map((_, at, parts) => parts.slice(at).join("/"))),
+  );
+  const missing = [...pages, ...sources].flatMap((file) => {
+    const text = readFileSync(join(root, file), "utf8");
+    const prose = file.endsWith(".md") ? text : text.match(/^\s*(?:\/?\*|\/\/).*/gm)?.join("\n");
+    const paths = prose?.match(/(?<=[\s`(])[a-z][\w/-]+(?:\.\w+)*\.tsx?\b/g) ?? [];
+    return paths.filter((path) => !known.has(path)).map((path) => `${file}: ${path}`);
+  });
+  expect(missing).toEqual([]);
 });
 
 /** The anchors that GitHub gives to the headings of a page. */

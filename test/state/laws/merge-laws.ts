@@ -1,6 +1,6 @@
 /**
  * Whole states under the laws of a join: batches of hostile writers arrive in any order, twice, in parts by path and
- * with restarts in between, and what lives, its bytes and its digest are those of the model in law.ts.
+ * with restarts in between, and what lives, its bytes and its digest are those of the model in reference-merge.ts.
  */
 import assert from "node:assert/strict";
 import fc from "fast-check";

@@ -1,4 +1,4 @@
-/** Values follow from the live set alone: equal ones have equal values, read in whatever order, and as in law-values.ts. */
+/** Values follow from the live set alone: equal ones have equal values, read in whatever order, and as in reference-values.ts. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { BinaryWriter, encodeUtf8 } from "../../../src/core/codec.ts";

@@ -1,6 +1,6 @@
 /**
  * The vectors of IPIP-499 for `unixfs-v1-2025`, made by kubo: test/cli/cid_profiles_test.go of ipfs/kubo and
- * packages/ipfs-unixfs-importer/test/ipip-499-profiles.spec.ts of ipfs/js-ipfs-unixfs. Their bytes are the ChaCha20 key
+ * ipfs/js-ipfs-unixfs:packages/ipfs-unixfs-importer/test/ipip-499-profiles.spec.ts. Their bytes are the ChaCha20 key
  * stream under SHA-256 of a seed and a nonce of zeros; names are letters drawn by such bytes.
  */
 import { createCipheriv, createHash } from "node:crypto";
