@@ -29,7 +29,7 @@ import { syncProtocol, syncVersionOf } from "./protocol-ids.ts";
 import { mostSpecificError } from "./connections/dialer.ts";
 import { ticketAddresses } from "./discovery/known-addresses.ts";
 import { publishedAddresses } from "./discovery/lasting-addresses.ts";
-import { dhtEntries } from "./discovery/routing-table.ts";
+import { dhtEntries } from "./kademlia/routing-table.ts";
 import { netLimits } from "./limits.ts";
 import type { Presence } from "./neighbours/member-ring.ts";
 import { tcpHeadStartMs } from "./paths/race.ts";

@@ -5,7 +5,7 @@
 import type { Clock, PeerId } from "../../../core/ports.ts";
 import { TokenBucket, TokenBuckets } from "../../../core/token-bucket.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
-import type { AddressSearch } from "../discovery/address-search.ts";
+import type { AddressSearch } from "../kademlia/peer-lookup.ts";
 import type { KnownAddresses } from "../discovery/known-addresses.ts";
 import { netLimits } from "../limits.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";

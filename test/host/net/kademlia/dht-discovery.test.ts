@@ -2,7 +2,7 @@ import { generateKeyPair } from "@libp2p/crypto/keys";
 import type { PeerId } from "@libp2p/interface";
 import { peerIdFromPrivateKey } from "@libp2p/peer-id";
 import { expect, onTestFinished, test } from "vitest";
-import { DhtDiscovery } from "../../../../src/host/net/discovery/discovery.ts";
+import { DhtDiscovery } from "../../../../src/host/net/kademlia/dht-discovery.ts";
 import { systemClock, systemRandom } from "../../../../src/host/system.ts";
 import { Roster } from "../../../../src/trust/roster.ts";
 import { silentLog } from "../../../support/silent-log.ts";

@@ -18,7 +18,7 @@ import type { Dialer, DialLimiter } from "../connections/dialer.ts";
 import { netLimits } from "../limits.ts";
 import type { Capacity } from "../neighbours/capacity.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
-import { dhtKeyOf } from "./address-search.ts";
+import { dhtKeyOf } from "./peer-lookup.ts";
 import type { Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 

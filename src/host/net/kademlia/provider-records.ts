@@ -8,7 +8,7 @@ import { CoterieError } from "../../../core/errors.ts";
 import { sha256 } from "../../../core/identity.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { netLimits } from "../limits.ts";
-import type { Libp2pNode } from "./libp2p.ts";
+import type { Libp2pNode } from "../libp2p/libp2p.ts";
 
 /** Returns the few peers closest to a hash by kad-dht's distance, where its lookups converge. */
 export function closestTo(hash: Uint8Array, peers: Iterable<PeerId>): PeerId[] {

@@ -19,7 +19,7 @@ import type {
 import type { ConnectedPeers } from "../connections/connections.ts";
 import type { DialLimiter } from "../connections/dialer.ts";
 import { netLimits } from "../limits.ts";
-import type { Libp2pNode } from "./libp2p.ts";
+import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { addProvider, closestTo, getProviders } from "./provider-records.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
