@@ -7,7 +7,7 @@ import { listenIps } from "./addresses.ts";
 import { BulkTransport } from "./channels/bulk-transport.ts";
 import { connectionGater, DenyList } from "./connections/connection-gater.ts";
 import { ContentRouting } from "./kademlia/content-routing.ts";
-import { MdnsDiscovery } from "./kademlia/dht-discovery.ts";
+import { MdnsDiscovery } from "./discovery/mdns-discovery.ts";
 import { InjectedFaults, TrafficShaper } from "./faults/fault-injection.ts";
 import { Handshakes } from "./connections/handshakes.ts";
 import { InterruptionMonitor } from "./connections/interruption-monitor.ts";

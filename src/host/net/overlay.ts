@@ -11,7 +11,7 @@ import type { Handshakes } from "./connections/handshakes.ts";
 import { ConnectionMonitor } from "./connections/keep-alive.ts";
 import { ReconnectQueue } from "./connections/reconnect.ts";
 import type { AddressBook } from "./discovery/address-book.ts";
-import { AddressSearch } from "./kademlia/peer-lookup.ts";
+import { PeerLookup } from "./kademlia/peer-lookup.ts";
 import { AddressVerifier } from "./discovery/address-verifier.ts";
 import { DhtDiscovery } from "./kademlia/dht-discovery.ts";
 import { KnownAddresses, type Rendezvous } from "./discovery/known-addresses.ts";
@@ -106,7 +106,7 @@ export class Overlay<Connection extends PeerConnection> {
     peers.onPathChange((peer) => {
       if (peers.isAnswering(peer)) failures.forget(peer);
     });
-    const search = new AddressSearch({ ...base, dialer });
+    const search = new PeerLookup({ ...base, dialer });
     const calls = deps.publicDht && this.#createCalls(deps.publicDht);
     this.calls = calls;
     const finder = new PathFinder({ ...base, routes, search, dialer, budget, failures, calls });

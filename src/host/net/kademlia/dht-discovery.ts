@@ -1,23 +1,18 @@
 /**
- * Finds other members through the DHT (Kademlia, Maymounkov and Mazieres 2002) and mDNS. While the node has fewer
- * connections than it wants, it asks one connected peer after the other for the peers closest to its own id or to a
- * random one, and dials those it does not know.
+ * Finds other members through the DHT. While the node has fewer connections than it wants, it asks one connected peer
+ * after the other for the peers closest to its own id or to a random one, and dials those it does not know.
  *
  * One answer names up to 20 peers. A whole lookup would ask all of these too, which in a small network is everyone: 20
  * nodes that started together spent half of their time on that. The pause after an answer without new peers grows up to
  * two minutes. When a peer connects or disconnects, the next request comes sooner.
  */
-import type { PeerInfo } from "@libp2p/interface";
 import QuickLRU from "quick-lru";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";
 import { randomSample } from "../../../core/random-sample.ts";
-import { bareAddress } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
-import type { Dialer, DialLimiter } from "../connections/dialer.ts";
 import { netLimits } from "../limits.ts";
 import type { Capacity } from "../neighbours/capacity.ts";
-import type { MemberRing } from "../neighbours/member-ring.ts";
 import { dhtKeyOf } from "./peer-lookup.ts";
 import type { Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
@@ -172,56 +167,5 @@ export class DhtDiscovery {
     } finally {
       this.#dialing--;
     }
-  }
-}
-
-type MdnsDiscoveryDeps = {
-  readonly peers: ConnectedPeers;
-  readonly dialer: Dialer;
-  readonly budget: DialLimiter;
-  readonly log: Log;
-  readonly self: PeerId;
-  readonly capacity: Capacity;
-  readonly members: MemberRing;
-  isInTicket(peer: PeerId): boolean;
-  isBlocked(peer: PeerId): boolean;
-};
-
-/** Dials peers from mDNS, with a rate limit, since a member can name any address in its answers. */
-export class MdnsDiscovery {
-  readonly #deps: MdnsDiscoveryDeps;
-  #dialing = 0;
-
-  constructor(deps: MdnsDiscoveryDeps) {
-    this.#deps = deps;
-  }
-
-  found(peer: PeerInfo): void {
-    const { dialer, log, peers } = this.#deps;
-    const name = peer.id.toString();
-    if (!this.#isWanted(name)) return;
-    const bare = peer.multiaddrs.flatMap((address) => bareAddress(address) ?? []);
-    const allowed = bare
-      .slice(0, netLimits.dialAddressesMax)
-      .filter((address) => this.#deps.budget.permitMdns(address));
-    if (allowed.length === 0) return;
-    this.#dialing++;
-    dialer
-      .dialPeer(name, allowed, { force: peers.isUp(name) })
-      .finally(() => this.#dialing--)
-      .catch((error: unknown) => {
-        const reason = toCoterieError(error).message;
-        log.debug("cannot reach a peer from mDNS", { peer: name, reason });
-      });
-  }
-
-  #isWanted(peer: PeerId): boolean {
-    const { peers, self, capacity, members } = this.#deps;
-    if (peer === self || this.#deps.isBlocked(peer)) return false;
-    if (peers.isUp(peer)) return !peers.hasTcpPath(peer);
-    if (capacity.isJoining) return this.#deps.isInTicket(peer);
-    // a member that answers and is not live here is across a partition
-    const connected = members.presenceOf(peer) === "live" ? peers.size : 0;
-    return connected + this.#dialing < capacity.sought;
   }
 }

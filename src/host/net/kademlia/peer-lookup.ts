@@ -13,7 +13,7 @@ import type { Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
 import type { SearchObserver } from "../types.ts";
 
-type AddressSearchDeps = {
+type PeerLookupDeps = {
   readonly swarm: Swarm;
   readonly peers: ConnectedPeers;
   readonly self: PeerId;
@@ -28,13 +28,13 @@ class SearchBudget {
   readonly hops = new TokenBucket(netLimits.searchHops);
 }
 
-export class AddressSearch {
-  readonly #deps: AddressSearchDeps;
+export class PeerLookup {
+  readonly #deps: PeerLookupDeps;
   readonly #backgroundBudget = new SearchBudget();
   readonly #userBudget = new SearchBudget();
   readonly #prioritized = new Set<PeerId>();
 
-  constructor(deps: AddressSearchDeps) {
+  constructor(deps: PeerLookupDeps) {
     this.#deps = deps;
   }
 

@@ -17,26 +17,22 @@ import {
   type Transport,
   type Upgrader,
 } from "@libp2p/interface";
-import { kadDHT, type QueryEvent, type SingleKadDHT } from "@libp2p/kad-dht";
 import { tcp } from "@libp2p/tcp";
 import { loopbackAddressLast, publicAddressesFirst } from "@libp2p/utils";
 import type { Multiaddr } from "@multiformats/multiaddr";
-import { MemoryDatastore } from "datastore-core";
-import type { Key } from "interface-datastore";
 import { createLibp2p } from "libp2p";
-import type { CID } from "multiformats/cid";
 import { concatBytes } from "../../../core/codec.ts";
 import { toHex } from "../../../core/hex.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Identity } from "../../../core/identity.ts";
-import { limits } from "../../../core/limits.ts";
 import type { Clock, Gate, Log, Metrics, NetworkKeys, Random } from "../../../core/ports.ts";
 import { bareAddress, relayIn } from "../addresses.ts";
 import { addressRanking } from "../interfaces.ts";
+import { BoundedDatastore } from "../kademlia/bounded-datastore.ts";
+import { type Dht, kademlia } from "../kademlia/kademlia.ts";
 import { netLimits } from "../limits.ts";
 import type { HandshakeMode } from "../types.ts";
 import { networkEncrypters } from "./encryption.ts";
-import { peerRecordLimits } from "./limits.ts";
 import { keepPeersAsObjects } from "./patches/peer-records.ts";
 import { skipPeerTagger } from "./patches/peer-tagger.ts";
 import { skipTableRefresh } from "./patches/table-refresh.ts";
@@ -101,29 +97,6 @@ export type Libp2pComponents = {
   readonly transportManager: { getTransports(): Transport[]; getAddrs(): Multiaddr[] };
 };
 
-type Dht = SingleKadDHT & {
-  readonly network: {
-    /** Sends one request. Errors are among the events. */
-    sendRequest(
-      to: PeerId,
-      request: { readonly type: "FIND_NODE" | "GET_PROVIDERS"; readonly key: Uint8Array },
-      options: AbortOptions,
-    ): AsyncIterable<QueryEvent>;
-    /** As `sendRequest`, for a message without a response. */
-    sendMessage(
-      to: PeerId,
-      message: { readonly type: "ADD_PROVIDER"; readonly key: Uint8Array },
-      options: AbortOptions,
-    ): AsyncIterable<QueryEvent>;
-  };
-  /** `kb` exists while the node runs. */
-  readonly routingTable: {
-    readonly kb?: { toIterable(): Iterable<{ peerId: PeerId; kadId: Uint8Array }> };
-  };
-  /** The records that this node serves. */
-  readonly providers: { addProvider(key: CID, provider: PeerId): Promise<void> };
-};
-
 export type Libp2pNode = Libp2p<{
   identify: Identify;
   identifyPush: IdentifyPush;
@@ -173,10 +146,6 @@ class MuxerPing {
       throw new CoterieError("UNREACHABLE", "this contact is not connected");
     return (connection as PingableConnection).muxer.ping(options);
   }
-}
-
-function dhtProtocol(network: NetworkKeys): string {
-  return `/coterie/${toHex(network.id)}/kad/1.0.0`;
 }
 
 export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode> {
@@ -230,7 +199,7 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
       ),
       ping: (components: { readonly connectionManager: OpenConnections }) =>
         new MuxerPing(components.connectionManager),
-      dht: streams.limit(dhtRate, dht(deps.network)),
+      dht: streams.limit(dhtRate, kademlia(deps.network)),
       gossip: streams.limit(gossipRate, createGossipRouter),
       ...mdns(deps),
       inner: (components: Libp2pComponents): Libp2pComponents => ({
@@ -297,27 +266,6 @@ function connectionManager(connectionsMax: number) {
   };
 }
 
-function dht(network: NetworkKeys) {
-  return kadDHT({
-    protocol: dhtProtocol(network),
-    clientMode: false,
-    // keeps private and loopback addresses, unlike the default
-    peerInfoMapper: (peer) => ({
-      ...peer,
-      multiaddrs: peer.multiaddrs.slice(0, netLimits.addressesPerPeerMax),
-    }),
-    // the value of the Kademlia paper; each parallel query may dial
-    alpha: 3,
-    initialQuerySelfInterval: 100,
-    // the longest timer: only peers that connect enter the routing table, so asking again adds none
-    querySelfInterval: 2 ** 31 - 1,
-    maxInboundStreams: netLimits.dhtStreamsInboundMax,
-    networkDialTimeout: { minTimeout: netLimits.dialConnectMs, maxTimeout: netLimits.dialMs },
-    routingTableUpdateQueueConcurrency: 8,
-    routingTableUpdateMaxQueueSize: 512,
-  });
-}
-
 /** The service that looks for peers on the local network, unless it is turned off. */
 function mdns({ onMdnsPeer, identity, ...deps }: Libp2pNodeDeps) {
   if (onMdnsPeer === undefined) return {};
@@ -340,53 +288,6 @@ function announcedAddresses(addresses: Multiaddr[], configured: readonly string[
     return bare === undefined || configured.includes(bare) ? -2 : rankOwn(bare);
   };
   return addresses.toSorted((a, b) => rank(a) - rank(b)).slice(0, netLimits.addressesPerPeerMax);
-}
-
-/** The records of the DHT, in memory. They are limited, since peers can send any number. The least recently used is removed first. */
-class BoundedDatastore extends MemoryDatastore {
-  readonly #metrics: Metrics;
-  /** Least recently used first. */
-  readonly #recent = new Map<string, Key>();
-
-  constructor(metrics: Metrics) {
-    super();
-    this.#metrics = metrics;
-  }
-
-  override put(key: Key, value: Uint8Array): Key {
-    if (value.length > peerRecordLimits.bytesMax) {
-      this.#metrics.count("net.peer_records_dropped");
-      return key;
-    }
-    this.#touch(key);
-    void super.put(key, value);
-    this.#evict();
-    return key;
-  }
-
-  override get(key: Key): Uint8Array {
-    const value = super.get(key) as Uint8Array;
-    this.#touch(key);
-    return value;
-  }
-
-  override delete(key: Key): void {
-    this.#recent.delete(key.toString());
-    void super.delete(key);
-  }
-
-  #touch(key: Key): void {
-    const name = key.toString();
-    this.#recent.delete(name);
-    this.#recent.set(name, key);
-  }
-
-  #evict(): void {
-    if (this.#recent.size <= limits.peersKnownMax) return;
-    const oldest = this.#recent.values().next().value;
-    if (oldest !== undefined) this.delete(oldest);
-    this.#metrics.count("net.peer_records_dropped");
-  }
 }
 
 /** A connection with members that its interface does not declare; a test checks them. */

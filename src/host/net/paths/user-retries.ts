@@ -5,7 +5,7 @@
 import type { Clock, PeerId } from "../../../core/ports.ts";
 import { TokenBucket, TokenBuckets } from "../../../core/token-bucket.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
-import type { AddressSearch } from "../kademlia/peer-lookup.ts";
+import type { PeerLookup } from "../kademlia/peer-lookup.ts";
 import type { KnownAddresses } from "../discovery/known-addresses.ts";
 import { netLimits } from "../limits.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
@@ -19,7 +19,7 @@ type UserRetriesDeps = {
   readonly members: MemberRing;
   readonly peers: ConnectedPeers;
   readonly routes: KnownAddresses;
-  readonly search: AddressSearch;
+  readonly search: PeerLookup;
   readonly calls: DhtCalls | undefined;
   readonly paths: PathKeeper;
   readonly neighbours: Neighbours;
