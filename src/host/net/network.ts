@@ -64,7 +64,7 @@ class Libp2pNet implements RunningNet {
   constructor(deps: NetComponents) {
     this.#deps = deps;
     this.#overlay = deps.overlay;
-    this.self = deps.self;
+    this.self = deps.base.self;
     this.pubsub = deps.gossip;
     this.bulk = deps.bulk;
     this.providers = deps.providers;
@@ -124,7 +124,7 @@ class Libp2pNet implements RunningNet {
   }
 
   async #stop(): Promise<void> {
-    const { upkeep, file, rendezvous, bulk } = this.#deps;
+    const { upkeep, books, rendezvous, bulk } = this.#deps;
     const { clock, log } = this.#deps.options;
     this.#deps.interruptions.stop();
     this.#deps.gossipRepair.stop();
@@ -133,8 +133,8 @@ class Libp2pNet implements RunningNet {
     await this.#overlay.stop();
     const closing = Promise.allSettled([
       this.#deps.mapping.stop(),
-      file.close(),
-      this.#deps.advertised.close(),
+      books.verified.close(),
+      books.advertised.close(),
       rendezvous?.stop(),
       bulk.stop(),
       this.libp2p.stop(),
@@ -209,15 +209,15 @@ class Libp2pNet implements RunningNet {
   }
 
   onFlood(handler: (peer: PeerId) => void): void {
-    this.#deps.onFlood.report = handler;
+    this.#deps.events.on("flood", handler);
   }
 
   onInterrupted(handler: (hasSlept: boolean) => void): void {
-    this.#deps.onInterrupted.report = handler;
+    this.#deps.events.on("interrupted", handler);
   }
 
   isBanned(peer: PeerId): boolean {
-    return this.#deps.bans.has(peer);
+    return this.#deps.guards.bans.has(peer);
   }
 
   keepConnected(peers: readonly PeerId[], list?: string): void {
@@ -237,7 +237,7 @@ class Libp2pNet implements RunningNet {
   }
 
   onOwnAddresses(handler: () => void): void {
-    this.#deps.onOwnAddresses.report = handler;
+    this.#deps.events.on("ownAddresses", handler);
   }
 
   hangUp(peer: PeerId, reason: string): void {
@@ -250,7 +250,7 @@ class Libp2pNet implements RunningNet {
   }
 
   ban(peer: PeerId, forMs: number): void {
-    this.#deps.bans.add(peer, forMs);
+    this.#deps.guards.bans.add(peer, forMs);
     this.hangUp(peer, "violated the protocol");
   }
 
@@ -260,10 +260,10 @@ class Libp2pNet implements RunningNet {
   }
 
   ticketAddresses(): string[] {
-    const { mapping, options, file, rendezvous, self } = this.#deps;
+    const { mapping, options, books, rendezvous } = this.#deps;
     const { members, peers, prover } = this.#overlay;
     const others = prover.verifiedPeers().flatMap((peer) => {
-      const [address] = file.book.addressesOf(peer);
+      const [address] = books.verified.book.addressesOf(peer);
       return address === undefined ? [] : [`${address}/p2p/${peer}`];
     });
     const othersWeb = [...this.webAddresses()]
@@ -273,15 +273,15 @@ class Libp2pNet implements RunningNet {
       outside: [...(options.announce ?? []), ...mapping.addresses],
       listening: this.#ownAddresses(),
       rendezvous: rendezvous?.addresses() ?? [],
-      self,
+      self: this.self,
       others,
       othersWeb,
     });
   }
 
   webAddresses(): Map<PeerId, string[]> {
-    const { options, self } = this.#deps;
-    const isOther = (peer: PeerId): boolean => peer !== self && !options.gate?.isStranger?.(peer);
+    const { gate } = this.#deps.options;
+    const isOther = (peer: PeerId): boolean => peer !== this.self && !gate?.isStranger?.(peer);
     return new Map([...this.#overlay.routes.webAddresses()].filter(([peer]) => isOther(peer)));
   }
 
@@ -327,8 +327,8 @@ class Libp2pNet implements RunningNet {
   }
 
   hasMet(peer: PeerId): boolean {
-    const { advertised, file } = this.#deps;
-    return [advertised, file].some(({ book }) => book.addressesOf(peer).length > 0);
+    const { advertised, verified } = this.#deps.books;
+    return [advertised, verified].some(({ book }) => book.addressesOf(peer).length > 0);
   }
 
   failedPaths(peer: PeerId): FailedPath[] {
@@ -409,7 +409,7 @@ class Libp2pNet implements RunningNet {
   }
 
   async setBlocked(peers: readonly PeerId[]): Promise<void> {
-    const { cut, healed } = this.#deps.faults.block(peers);
+    const { cut, healed } = this.#deps.guards.faults.block(peers);
     const isCut = new Set(cut);
     for (const peer of cut) this.#deps.bulk.abortPeer(peer, "blocked by an injected fault");
     const connections = this.libp2p.getConnections();
@@ -421,18 +421,18 @@ class Libp2pNet implements RunningNet {
   }
 
   blocked(): readonly PeerId[] {
-    return this.#deps.faults.blocked();
+    return this.#deps.guards.faults.blocked();
   }
 
   setShapes(shapes: ReadonlyMap<PeerId, LinkShape>): void {
-    const { faults, shaper } = this.#deps;
+    const { faults, shaper } = this.#deps.guards;
     const resumed = faults.shape(shapes);
     shaper?.setShapes(faults.shapes());
     this.#overlay.redial.resetBackOff(resumed);
   }
 
   shapes(): ReadonlyMap<PeerId, LinkShape> {
-    return this.#deps.faults.shapes();
+    return this.#deps.guards.faults.shapes();
   }
 
   #ownAddresses(): string[] {
