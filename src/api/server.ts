@@ -111,7 +111,7 @@ export function createHttpServer(
   const server = createServer({
     keepAliveTimeout: apiLimits.controlKeepAliveMs,
     headersTimeout: apiLimits.controlHeadersMs,
-    // of the whole request: `request-body.ts` has deadlines by route, since uploads may last
+    // of the whole request: `request.ts` has deadlines by route, since uploads may last
     requestTimeout: 0,
     connectionsCheckingInterval: apiLimits.controlHeadersMs / 4,
     requireHostHeader: false, // the guard refuses with a readable error
