@@ -10,6 +10,8 @@ import type { MemberStatus } from "./effects.ts";
 import { membershipLimits } from "./limits.ts";
 import { LiveMembers } from "./live-members.ts";
 import { encodeMemberUpdate, type MemberRecord, type MemberUpdate } from "./messages.ts";
+import { Refutations } from "./refutations.ts";
+import { deadlineOf, type Load, type Suspicion, unheardSince } from "./suspicion.ts";
 import { TableDigests } from "./table-digests.ts";
 
 export type MemberState = {
@@ -20,14 +22,9 @@ export type MemberState = {
   /** When that record arrived, or else when the member was listed. */
   learnedMs: number;
   status: MemberStatus;
-  /** For a suspect: when the suspicion began. */
-  suspectedMs: number;
-  /** When it last refuted a suspicion, or returned from a crash. */
-  refutedMs?: number;
-  /** No suspicion of it ends before this time. */
-  busyUntilMs?: number;
-  /** When the suspicion turns into `failed`. */
-  suspicionEndMs: number | undefined;
+  suspicion: Suspicion | undefined;
+  /** Undefined until a record of it is replaced. */
+  refutations?: Refutations;
   /** For a failed member: when to ask others about it again, and the last interval between two such questions. */
   recheckMs: number;
   recheckIntervalMs: number;
@@ -41,7 +38,7 @@ export class MemberTable {
   /** Of all updates. The detector adds that of this node. */
   readonly digests: TableDigests = new TableDigests();
   readonly #states = new Map<PeerId, MemberState>();
-  /** Those with a `suspicionEndMs`. */
+  /** Those with a `suspicion`. */
   readonly #suspects = new Set<MemberState>();
   /** No suspicion ends before this time. */
   #expiryMs = Number.POSITIVE_INFINITY;
@@ -107,9 +104,8 @@ export class MemberTable {
         publicKey: publicKeyOf(peer),
         record: undefined,
         learnedMs: nowMs,
-        suspectedMs: nowMs,
         status: "suspect",
-        suspicionEndMs: nowMs + membershipLimits.unheardMs,
+        suspicion: unheardSince(nowMs),
         ...noRecheck,
       });
     }
@@ -117,12 +113,12 @@ export class MemberTable {
   }
 
   /**
-   * Stores a verified record that is newer than the known one. `suspicionEndMs` is set if the member is already suspected
+   * Stores a verified record that is newer than the known one. `suspicion` is set if the member is already suspected
    * under it: stored in one step, such a member is never shown as alive in between.
    */
-  put(record: MemberRecord, suspicionEndMs: number | undefined, nowMs: number): void {
+  put(record: MemberRecord, suspicion: Suspicion | undefined, nowMs: number): void {
     const { peer, publicKey, offline } = record;
-    const status = offline ? "offline" : suspicionEndMs === undefined ? "alive" : "suspect";
+    const status = offline ? "offline" : suspicion === undefined ? "alive" : "suspect";
     const state = this.#states.get(peer);
     if (state === undefined) {
       const added: MemberState = {
@@ -130,9 +126,8 @@ export class MemberTable {
         publicKey,
         record,
         learnedMs: nowMs,
-        suspectedMs: nowMs,
         status,
-        suspicionEndMs,
+        suspicion,
         ...noRecheck,
       };
       this.#unlisted.add(added);
@@ -140,16 +135,18 @@ export class MemberTable {
       this.#evictNonMembers();
       return;
     }
-    if (state.record?.offline === false && !offline) noteRefutation(state, nowMs);
+    if (state.record !== undefined) {
+      state.refutations ??= new Refutations();
+      if (!state.record.offline && !offline) state.refutations.onRenewed(nowMs);
+      if (state.status === "suspect" && suspicion === undefined) state.refutations.onCleared(nowMs);
+    }
     state.record = record;
     state.learnedMs = nowMs;
-    state.suspectedMs = nowMs;
-    this.#setStatus(state, status, suspicionEndMs);
+    this.#setStatus(state, status, suspicion);
   }
 
-  suspect(state: MemberState, untilMs: number, nowMs: number): void {
-    state.suspectedMs = nowMs;
-    this.#setStatus(state, "suspect", untilMs);
+  suspect(state: MemberState, suspicion: Suspicion): void {
+    this.#setStatus(state, "suspect", suspicion);
   }
 
   /** Treats the members that are alive as not heard from yet. Without their records, this suspicion cannot spread. */
@@ -157,21 +154,20 @@ export class MemberTable {
     for (const state of this.live.successors()) {
       if (state.status !== "alive") continue;
       state.record = undefined;
-      this.suspect(state, nowMs + membershipLimits.unheardMs, nowMs);
+      this.suspect(state, unheardSince(nowMs));
     }
   }
 
-  /**
-   * Marks members as failed whose suspicion was not refuted in time, and has lasted for `durationMsMin`. Returns true if there were any.
-   * That minimum follows the node's present load, so that a burst of work that has passed does not delay the verdict.
-   */
-  expire(nowMs: number, durationMsMin = 0): boolean {
+  /** Marks members as failed whose suspicion was not refuted in time. Returns true if there were any. */
+  expire(nowMs: number, load: Load): boolean {
     if (nowMs < this.#expiryMs) return false;
     const failedBefore = this.#failed.size;
     this.#expiryMs = Number.POSITIVE_INFINITY;
     for (const state of this.#suspects) {
-      const endMs = Math.max(state.suspicionEndMs!, state.busyUntilMs ?? 0);
-      if (nowMs < Math.max(endMs, state.suspectedMs + durationMsMin)) {
+      const busyUntilMs = state.refutations?.busyUntilMs;
+      if (nowMs < deadlineOf(state.suspicion!, busyUntilMs, load)) {
+        // The load may pass at any time, so the next check does not count on it.
+        const endMs = deadlineOf(state.suspicion!, busyUntilMs);
         const checkMs = nowMs < endMs ? endMs : nowMs + membershipLimits.graceCheckMs;
         this.#expiryMs = Math.min(this.#expiryMs, checkMs);
         continue;
@@ -190,18 +186,14 @@ export class MemberTable {
 
   /** Extends all suspicions after this process was paused: no refutation could arrive meanwhile. */
   extendSuspicions(byMs: number): void {
-    for (const state of this.#suspects) {
-      if (state.suspicionEndMs !== undefined) state.suspicionEndMs += byMs;
-    }
+    for (const { suspicion } of this.#suspects)
+      suspicion!.heldUntilMs = deadlineOf(suspicion!) + byMs;
   }
 
   /** Lets no suspicion end before `untilMs`. */
   holdSuspicions(untilMs: number): void {
-    for (const state of this.#suspects) {
-      if (state.suspicionEndMs !== undefined && state.suspicionEndMs < untilMs) {
-        state.suspicionEndMs = untilMs;
-      }
-    }
+    for (const { suspicion } of this.#suspects)
+      suspicion!.heldUntilMs = Math.max(suspicion!.heldUntilMs, untilMs);
   }
 
   #add(state: MemberState): void {
@@ -210,8 +202,8 @@ export class MemberTable {
     this.#onStatus(state);
   }
 
-  #setStatus(state: MemberState, status: MemberStatus, suspicionEndMs: number | undefined): void {
-    state.suspicionEndMs = suspicionEndMs;
+  #setStatus(state: MemberState, status: MemberStatus, suspicion: Suspicion | undefined): void {
+    state.suspicion = suspicion;
     const isChanged = state.status !== status;
     state.status = status;
     this.#index(state);
@@ -220,10 +212,10 @@ export class MemberTable {
 
   /** Call this after each change to a state. */
   #index(state: MemberState): void {
-    const { status, suspicionEndMs } = state;
-    if (suspicionEndMs === undefined) this.#suspects.delete(state);
+    const { status, suspicion } = state;
+    if (suspicion === undefined) this.#suspects.delete(state);
     else this.#suspects.add(state);
-    this.#expiryMs = Math.min(this.#expiryMs, suspicionEndMs ?? Number.POSITIVE_INFINITY);
+    if (suspicion !== undefined) this.#expiryMs = Math.min(this.#expiryMs, deadlineOf(suspicion));
     if (status === "failed") this.#failed.add(state);
     else this.#failed.delete(state);
     const isLive = status === "alive" || status === "suspect";
@@ -241,13 +233,4 @@ export class MemberTable {
       for (const set of [this.#unlisted, this.#suspects, this.#failed]) set.delete(state);
     }
   }
-}
-
-/** A slow member that has moved works off its handshakes for a while, and would be listed as failed again and again. */
-function noteRefutation(state: MemberState, nowMs: number): void {
-  const { busyMemberMs, suspicionMs } = membershipLimits;
-  const gapMs = nowMs - (state.refutedMs ?? -Infinity);
-  // One that keeps up with a stream of accusations is not slow.
-  if (gapMs >= suspicionMs && gapMs < busyMemberMs) state.busyUntilMs = nowMs + busyMemberMs;
-  state.refutedMs = nowMs;
 }

@@ -1,45 +1,38 @@
-/**
- * Neighbours that have refuted a suspicion lately. The next suspicion of them is not believed but checked by a probe. Otherwise a
- * hostile member could keep others suspected. It is relayed all the same, so that the neighbour can refute it.
- */
-import QuickLRU from "quick-lru";
+/** When one member has refuted suspicions, and what follows from that for the next one. */
 import { limits } from "../core/limits.ts";
-import type { PeerId } from "../core/ports.ts";
 import { membershipLimits } from "./limits.ts";
-import type { MemberRecord } from "./messages.ts";
-import type { Prober } from "./probe.ts";
-import type { PushPull } from "./push-pull.ts";
-
-type Refutation = { readonly atMs: number; probedMs: number };
 
 export class Refutations {
-  readonly #pushPull: PushPull;
-  readonly #prober: Prober;
-  readonly #latest = new QuickLRU<PeerId, Refutation>({
-    maxSize: membershipLimits.unlistedMembersMax,
-  });
+  /** No suspicion of the member ends before this time. */
+  busyUntilMs = 0;
+  /** When it last refuted anybody's suspicion, or returned from a crash. */
+  #renewedMs = Number.NEGATIVE_INFINITY;
+  /** When it last refuted a suspicion that this node believed. */
+  #clearedMs = Number.NEGATIVE_INFINITY;
+  #probedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(pushPull: PushPull, prober: Prober) {
-    this.#pushPull = pushPull;
-    this.#prober = prober;
+  /** A slow member that has moved works off its handshakes for a while, and would be listed as failed again and again. */
+  onRenewed(nowMs: number): void {
+    const { busyMemberMs, suspicionMs } = membershipLimits;
+    const gapMs = nowMs - this.#renewedMs;
+    // One that keeps up with a stream of accusations is not slow.
+    if (gapMs >= suspicionMs && gapMs < busyMemberMs) this.busyUntilMs = nowMs + busyMemberMs;
+    this.#renewedMs = nowMs;
   }
 
-  add(peer: PeerId, nowMs: number): void {
-    this.#latest.set(peer, { atMs: nowMs, probedMs: Number.NEGATIVE_INFINITY });
+  onCleared(nowMs: number): void {
+    this.#clearedMs = nowMs;
+    this.#probedMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Returns true if a new suspicion of the member is not to be believed. Then the member is probed, and told, since others may believe it. */
-  checks(record: MemberRecord, nowMs: number): boolean {
-    const { peer } = record;
-    const refutation = this.#latest.get(peer);
-    if (refutation === undefined || nowMs - refutation.atMs > membershipLimits.refutedMs)
-      return false;
-    if (!this.#pushPull.isConnected(peer)) return false;
-    if (nowMs - refutation.probedMs > limits.probeIntervalMs) {
-      refutation.probedMs = nowMs;
-      this.#prober.probeSoon(peer, nowMs);
-      this.#pushPull.sendUpdates(peer, [{ record, suspected: true }]);
-    }
+  wasClearedLately(nowMs: number): boolean {
+    return nowMs - this.#clearedMs <= membershipLimits.refutedMs;
+  }
+
+  /** Returns true if a new suspicion may cause a probe, which it may once per probe interval. */
+  takeProbe(nowMs: number): boolean {
+    if (nowMs - this.#probedMs <= limits.probeIntervalMs) return false;
+    this.#probedMs = nowMs;
     return true;
   }
 }
