@@ -362,6 +362,8 @@ export class State {
     const diskFull = this.#store.spaceProblem?.();
     const quota = this.quota.budget(this.#own.author);
     const budget = diskFull ? onlyRemovals(quota, diskFull) : quota;
+    // Copying deleted values into the history would use up the last of the disk.
+    const options = diskFull && { ...freeingSpace, keepsHistory: false };
     const { written, signed, outcomes } = this.#transact((tx, live) => {
       let stamp = this.clock.last;
       const parts = batches.map((batch) => {
@@ -376,7 +378,7 @@ export class State {
         signed: made.map((one) => one.signed),
         outcomes: made.map(({ applied }) => applied),
       };
-    }, diskFull && freeingSpace);
+    }, options);
     this.#signings.committed++;
     this.#afterCommit(signed, outcomes);
     return written;
@@ -581,13 +583,12 @@ export class State {
 
   #transact<T extends { readonly outcomes: readonly ApplyResult[] }>(
     work: (tx: StoreWriter, live: LiveEntriesWriter) => T,
-    options?: TransactionOptions,
+    options?: TransactionOptions & { readonly keepsHistory?: boolean },
   ): T {
     let index = this.#index;
     const committed = this.#store.transaction((tx) => {
       if (index?.writesTo(tx) !== true) index = new RangeIndexWriter(tx, this.#boundaries);
-      // Copying deleted values into the history would use up the last of the disk.
-      const live = this.#openWriter(tx, index, options !== freeingSpace);
+      const live = this.#openWriter(tx, index, options?.keepsHistory);
       const result = work(tx, live);
       live.finish();
       const forks = result.outcomes.filter(({ forked }) => forked).length;
