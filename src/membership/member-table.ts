@@ -30,7 +30,18 @@ export type MemberState = {
   recheckIntervalMs: number;
 };
 
-const noRecheck = { recheckMs: Number.POSITIVE_INFINITY, recheckIntervalMs: 0 } as const;
+function newState(peer: PeerId, publicKey: Uint8Array, nowMs: number): MemberState {
+  return {
+    peer,
+    publicKey,
+    record: undefined,
+    learnedMs: nowMs,
+    status: "suspect",
+    suspicion: unheardSince(nowMs),
+    recheckMs: Number.POSITIVE_INFINITY,
+    recheckIntervalMs: 0,
+  };
+}
 
 export class MemberTable {
   /** Members that are alive or suspected: they probe and are probed. */
@@ -95,19 +106,8 @@ export class MemberTable {
     }
     for (const peer of present) {
       const state = this.#states.get(peer);
-      if (state !== undefined) {
-        if (this.#unlisted.delete(state)) this.#index(state);
-        continue;
-      }
-      this.#add({
-        peer,
-        publicKey: publicKeyOf(peer),
-        record: undefined,
-        learnedMs: nowMs,
-        status: "suspect",
-        suspicion: unheardSince(nowMs),
-        ...noRecheck,
-      });
+      if (state === undefined) this.#add(newState(peer, publicKeyOf(peer), nowMs));
+      else if (this.#unlisted.delete(state)) this.#index(state);
     }
     this.#evictNonMembers();
   }
@@ -121,15 +121,7 @@ export class MemberTable {
     const status = offline ? "offline" : suspicion === undefined ? "alive" : "suspect";
     const state = this.#states.get(peer);
     if (state === undefined) {
-      const added: MemberState = {
-        peer,
-        publicKey,
-        record,
-        learnedMs: nowMs,
-        status,
-        suspicion,
-        ...noRecheck,
-      };
+      const added: MemberState = { ...newState(peer, publicKey, nowMs), record, status, suspicion };
       this.#unlisted.add(added);
       this.#add(added);
       this.#evictNonMembers();
