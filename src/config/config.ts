@@ -28,7 +28,7 @@ import {
 } from "./schema.ts";
 import { canonicalValue } from "./spellings.ts";
 
-export { defaultConfigText, describeKeys, type Config, type KeyHelp } from "./schema.ts";
+export { defaultConfigText, type Config } from "./schema.ts";
 
 const allKeys = [...configKeys, ...deprecatedKeys];
 const byName = new Map(allKeys.map((key) => [key.key, key]));

@@ -102,7 +102,7 @@ export function managersText(context: NodeContext, policy: Policy): string {
   return new Intl.ListFormat("en", { type: "disjunction" }).format(names) || "an admin";
 }
 
-export function quotaHint(context: NodeContext, policy: Policy): string {
+function quotaHint(context: NodeContext, policy: Policy): string {
   const name = quote(`@${policy.genesis.name}`);
   return `ask ${managersText(context, policy)} to run: coterie namespace quota ${name} SIZE`;
 }

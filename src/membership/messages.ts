@@ -42,7 +42,7 @@ export function verifyRecord(record: MemberRecord, network: Uint8Array): boolean
   return verifySignature(record.publicKey, signedBytes(record, network), record.signature);
 }
 
-export function writeRecord(out: BinaryWriter, record: MemberRecord): void {
+function writeRecord(out: BinaryWriter, record: MemberRecord): void {
   writeUnsignedRecord(out, record);
   out.bytes(record.signature);
 }

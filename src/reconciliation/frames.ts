@@ -25,7 +25,7 @@ import { syncLimits } from "./limits.ts";
 import { fingerprintBytes } from "./negentropy.ts";
 import type { StateRecency } from "./recency.ts";
 
-export const sessionVersion = 1;
+const sessionVersion = 1;
 export const saltBytes = 16;
 export const rangeHashBytes = 16;
 /** Timestamps have 48 bits of milliseconds. */

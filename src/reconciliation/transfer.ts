@@ -153,7 +153,7 @@ export type IngestCounts = { applied: number; known: number; quarantined: number
 
 /** About 15 ms of verifying and writing, whether the bundles are small, have many entries, or are large. */
 /** Verifying a signature takes about 0.2 ms. */
-export const ingestSliceBundles = 32;
+const ingestSliceBundles = 32;
 const ingestSliceEntries = 1_024;
 const ingestSliceBytes = 256 * 1024;
 

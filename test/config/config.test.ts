@@ -3,7 +3,6 @@ import { parse } from "smol-toml";
 import { describe, expect, test } from "vitest";
 import {
   defaultConfigText,
-  describeKeys,
   diffConfig,
   loadConfig,
   type LoadedConfig,
@@ -11,6 +10,7 @@ import {
   unsetConfigValue,
 } from "../../src/config/config.ts";
 import { setTomlValue, unsetTomlValue } from "../../src/config/file.ts";
+import { describeKeys } from "../../src/config/schema.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { codedError } from "../support/coded-error.ts";
 

@@ -8,7 +8,7 @@ import {
   encodeProbeFrame,
   signRecord,
 } from "../../src/membership/messages.ts";
-import { probeTargetsOf } from "../../src/membership/probe.ts";
+import { probeTargetsOf } from "./probe-targets.ts";
 import { network, sees, sparse, suspicions, Cluster, type ClusterNode } from "./memory-cluster.ts";
 
 const suspicionOf = (who: ClusterNode): Uint8Array =>

@@ -42,7 +42,7 @@ function queryString(query: QueryValues = {}): string {
  * Percent-encodes a path parameter, so that keys may hold anything; `.` and `..` too, which would otherwise be taken for
  * directories. Throws `BAD_KEY` for text that UTF-8 cannot carry.
  */
-export function encodeSegment(segment: string): string {
+function encodeSegment(segment: string): string {
   return segment === "." || segment === ".." ? segment.replaceAll(".", "%2E") : encode(segment);
 }
 

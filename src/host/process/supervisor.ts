@@ -14,8 +14,6 @@ import { waitUntil } from "../wait.ts";
 import { entryUrl } from "./entry-url.ts";
 import { hasMembers, membersOf, type ProcessIdentity } from "./process-tree.ts";
 
-export type { TreeOptions };
-
 export type SupervisedTree = StartedTree & {
   /** Dismisses the watchdog. Whatever still runs may outlive this process. */
   release(): void;

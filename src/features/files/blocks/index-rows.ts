@@ -89,7 +89,7 @@ export function decodeU48(value: Uint8Array): number {
  * Why a root is on this node: `shared` or `pinned` by this member, `kept` as a replica, `used` by another feature, or `cached` until the
  * space is needed. There may be several reasons.
  */
-export const retentionReasons = { pinned: 1, kept: 2, cached: 4, shared: 8, used: 16 } as const;
+const retentionReasons = { pinned: 1, kept: 2, cached: 4, shared: 8, used: 16 } as const;
 export type RetentionReason = keyof typeof retentionReasons;
 
 export type RootRow = {

@@ -271,7 +271,7 @@ export function encodeRecordHeader(key: Uint8Array, bytes: Uint8Array): Buffer {
 }
 
 /** Undefined if there is no complete and valid header at this offset. */
-export function decodeRecordHeader(bytes: Buffer, at: number): RecordHeader | undefined {
+function decodeRecordHeader(bytes: Buffer, at: number): RecordHeader | undefined {
   if (at + recordHeaderBytes > bytes.length) return undefined;
   const head = bytes.subarray(at, at + recordHeaderBytes);
   if (!head.subarray(0, recordMagic.length).equals(recordMagic)) return undefined;

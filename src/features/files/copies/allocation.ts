@@ -116,7 +116,7 @@ export function presentMembers(candidates: AllocationCandidates): ReadonlySet<Pe
   return new Set(present.map(({ peer }) => peer));
 }
 
-export function isAliveOrSuspect(status: MemberStatus | undefined): boolean {
+function isAliveOrSuspect(status: MemberStatus | undefined): boolean {
   return status === "alive" || status === "suspect";
 }
 

@@ -11,7 +11,8 @@ import {
   stopProcess,
   waitForExit,
 } from "../../../host/process/process-tree.ts";
-import { supervise, type TreeOptions } from "../../../host/process/supervisor.ts";
+import type { TreeOptions } from "../../../host/platform/processes/processes.ts";
+import { supervise } from "../../../host/process/supervisor.ts";
 import { waitUntil } from "../../../host/wait.ts";
 import type { JobToRun } from "./executor.ts";
 import { outputScript, scriptWords } from "./output-files.ts";

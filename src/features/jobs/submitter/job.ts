@@ -33,7 +33,7 @@ export const Retries = Type.Integer({
   description: "retries of a failed job, each on another member",
 });
 
-export const resultParts = ["files", "stdout", "stderr"] as const;
+const resultParts = ["files", "stdout", "stderr"] as const;
 export type ResultPart = (typeof resultParts)[number];
 export const ResultParts = Type.Array(Type.Enum(resultParts), { maxItems: resultParts.length });
 
