@@ -48,7 +48,8 @@ const nodeOptions: Readonly<Record<string, readonly string[]>> = {
   scale: ["--max-old-space-size=12288"],
 };
 
-const words = process.argv.slice(2);
+const given = process.argv.slice(2);
+const words = given[0] === "--help" || given[0] === "-h" ? ["list"] : given;
 const [name = "compare", ...options] = words[0]?.startsWith("-") ? ["speed", ...words] : words;
 if (Object.hasOwn(measurements, name)) {
   const script = join(

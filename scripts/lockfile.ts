@@ -3,9 +3,11 @@
  * bundler's binary. Run it after adding or updating a package.
  */
 import { readFileSync, writeFileSync } from "node:fs";
+import { parseFlags } from "./flags.ts";
 
 type Lockfile = { packages: Record<string, { dev?: true; engines?: unknown; libc?: string[] }> };
 
+parseFlags({});
 const file = new URL("../package-lock.json", import.meta.url);
 const lockfile = JSON.parse(readFileSync(file, "utf8")) as Lockfile;
 for (const entry of Object.values(lockfile.packages)) {

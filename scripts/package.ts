@@ -9,14 +9,15 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
-import { parseArgs } from "node:util";
 import { archiveFolder, checksumLine, zipFolder } from "./package/archive.ts";
 import { buildDebianPackage } from "./package/debian.ts";
 import { type Platform, platforms } from "./package/platforms.ts";
 import { assembleStandalone } from "./package/standalone.ts";
+import { parseFlags, refuse } from "./flags.ts";
 
 const root = join(import.meta.dirname, "..");
-const { values, positionals } = parseArgs({
+const { values, positionals } = parseFlags({
+  help: `usage: npm run package -- [--out FOLDER] [${platforms.map(({ name }) => name).join(" | ")}]...`,
   options: { out: { type: "string", default: join(root, "release") } },
   allowPositionals: true,
 });
@@ -31,7 +32,7 @@ function chosenPlatforms(): readonly Platform[] {
     const platform = platforms.find((each) => each.name === name);
     if (platform !== undefined) return platform;
     const known = platforms.map((each) => each.name).join(", ");
-    throw new Error(`no platform ${name}; there are ${known}`);
+    return refuse(`no platform ${name}; there are ${known}`);
   });
 }
 

@@ -7,6 +7,7 @@ import { apiPage, type OpenApi } from "./reference/api.ts";
 import { commandPages } from "./reference/commands.ts";
 import { problemsPage } from "./reference/problems.ts";
 import { settingsPage } from "./reference/settings.ts";
+import { parseFlags } from "./flags.ts";
 
 /** The pages by their paths in docs/reference. */
 export async function referencePages(): Promise<Readonly<Record<string, string>>> {
@@ -36,6 +37,7 @@ export async function openApiDocument(): Promise<OpenApi> {
 }
 
 if (import.meta.main) {
+  parseFlags({});
   const folder = join(import.meta.dirname, "..", "docs", "reference");
   const pages = await referencePages();
   rmSync(join(folder, "commands"), { recursive: true, force: true });

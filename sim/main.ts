@@ -1,46 +1,10 @@
-/**
- * `npm run sim -- [--seeds 1000] [--from 1] [--nodes 10] [--jobs 2] [--twice 0.01] [--plant NAME] [--json]`: runs seeds of
- * the simulator and says how many an hour; `--seed S [--trace]`: runs one. With `--absence`, nodes are away in every seed for
- * longer than deletions are kept, otherwise in every tenth. `--private` runs a private namespace instead, `--sharded` a sharded one, `--removals` removes and recreates both (scopes/), and `--folders` a synchronized folder (folders/). `--sync` checks `coterie sync`, alone (sync/) or with `--folders`, `--copies` checks `kv put --copies`, `--lifetimes` `kv put --ttl`, and `--years` lets laptops live for two years (years/), also with `--private`. `--network` lets them roam behind routers (network/). A seed that breaks something is printed with its
- * faults, and cut down. `--story FILE` plays such a story of `--years` again. `--minutes M` ends a search after that time. Exit code 1 when something broke.
- */
+/** `npm run sim` runs seeds of the simulator in worker processes, and shrinks the first that fails. flags.ts has its usage. */
 import { fork } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { parseArgs } from "node:util";
+import { chosenModes, readStory, values } from "./flags.ts";
 import type { Plan } from "./plan.ts";
 import { regressions } from "./years/regressions.ts";
-import type { Story } from "./years/story.ts";
 import { plantNames, plantSource } from "./planted-bugs.ts";
 import { percentile } from "../src/core/percentile.ts";
-
-const { values } = parseArgs({
-  options: {
-    seeds: { type: "string" },
-    from: { type: "string", default: "1" },
-    nodes: { type: "string", default: "10" },
-    jobs: { type: "string", default: "2" },
-    twice: { type: "string", default: "0.01" },
-    seed: { type: "string" },
-    story: { type: "string" },
-    minutes: { type: "string" },
-    trace: { type: "boolean", default: false },
-    plant: { type: "string" },
-    private: { type: "boolean", default: false },
-    sharded: { type: "boolean", default: false },
-    removals: { type: "boolean", default: false },
-    folders: { type: "boolean", default: false },
-    sync: { type: "boolean", default: false },
-    copies: { type: "boolean", default: false },
-    lifetimes: { type: "boolean", default: false },
-    network: { type: "boolean", default: false },
-    years: { type: "boolean", default: false },
-    absence: { type: "boolean", default: false },
-    "stop-at-first": { type: "boolean", default: false },
-    json: { type: "boolean", default: false },
-    /** Set for a worker: its place among the jobs. */
-    worker: { type: "string" },
-  },
-});
 
 type Broken = { readonly seed: number; readonly violations: readonly string[] };
 type Report = {
@@ -56,6 +20,7 @@ type Report = {
   readonly broken: readonly Broken[];
 };
 
+const story = values.story === undefined ? undefined : readStory(values.story);
 const { plant } = values;
 if (plant !== undefined) {
   const known = [...plantNames, ...Object.keys(regressions)];
@@ -79,17 +44,7 @@ const { longSearchSeeds, missedCases } = await import("./years/verdict-cases.ts"
 const nodesMax = Number(values.nodes);
 const planOptions = { nodesMax, absence: values.absence };
 const flushesEarly = plant === "early-flush";
-const hasPlans =
-  !values.private &&
-  !values.folders &&
-  !values.sharded &&
-  !values.removals &&
-  !values.sync &&
-  !values.copies &&
-  !values.lifetimes &&
-  !values.network &&
-  !values.years &&
-  values.story === undefined;
+const hasPlans = chosenModes.every((mode) => mode === "absence") && values.story === undefined;
 const from = Number(values.from);
 const seeds = Number(values.seeds ?? (values.minutes === undefined ? 1_000 : Infinity));
 const searchMs = Number(values.minutes ?? Infinity) * 60_000;
@@ -135,7 +90,7 @@ function addCounts(sums: Record<string, number>, counts: Readonly<Record<string,
 }
 
 async function runAll(): Promise<Report> {
-  const jobs = Math.max(1, Number(values.jobs));
+  const jobs = Number(values.jobs);
   const sum = { seeds: 0, events: 0, virtualMs: 0, acknowledged: 0, syncs: 0 };
   const removals: Record<string, number> = {};
   const happened: Record<string, number> = {};
@@ -169,7 +124,8 @@ async function runAll(): Promise<Report> {
       return new Promise((resolve) => worker.on("exit", resolve));
     }),
   );
-  const hasUsedTime = performance.now() >= searchMs && exitCodes.every((code) => code === 0);
+  const hasUsedTime =
+    sum.seeds > 0 && performance.now() >= searchMs && exitCodes.every((code) => code === 0);
   if (sum.seeds < seeds && !hasUsedTime && !(values["stop-at-first"] && broken.length > 0)) {
     broken.push({ seed: 0, violations: [`only ${sum.seeds} of ${seeds} seeds were run`] });
   }
@@ -214,15 +170,14 @@ async function explain(seed: number): Promise<void> {
 /** The story keeps the kind of its last violation, which is the harm that the earlier ones led to. */
 async function explainStory({ seed, violations }: Broken): Promise<void> {
   const [kind = ""] = violations.at(-1)!.split(":");
-  const small = await shrinkStory(drawStory(seed, values.private), async (story) =>
-    (await playStory(story)).violations.some((violation) => violation.startsWith(kind)),
+  const small = await shrinkStory(drawStory(seed, values.private), async (shorter) =>
+    (await playStory(shorter)).violations.some((violation) => violation.startsWith(kind)),
   );
   console.log(`seed ${seed}, cut down for test/sim/stories (${kind}): ${JSON.stringify(small)}`);
 }
 
 async function runOne(): Promise<boolean> {
   const seed = Number(values.seed);
-  const story = values.story && (JSON.parse(readFileSync(values.story, "utf8")) as Story);
   const print = values.trace ? (line: string): void => console.log(line) : undefined;
   const { violations, ...facts } = await (story
     ? playStory(story, { print })
@@ -235,7 +190,7 @@ async function runOne(): Promise<boolean> {
 }
 
 if (values.worker !== undefined) {
-  await work(Number(values.worker), Math.max(1, Number(values.jobs)));
+  await work(Number(values.worker), Number(values.jobs));
 } else if (values.seed !== undefined || values.story !== undefined) {
   process.exitCode = (await runOne()) ? 0 : 1;
 } else {

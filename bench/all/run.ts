@@ -5,10 +5,10 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { appendFileSync, closeSync, existsSync, mkdirSync, openSync, renameSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { parseArgs } from "node:util";
 import { watchSteal } from "./steal.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values, positionals } = parseArgs({
+const { values, positionals } = parseFlags({
   allowPositionals: true,
   options: {
     inputs: { type: "string", default: "bench-inputs" },

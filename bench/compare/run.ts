@@ -1,6 +1,5 @@
 /** `npm run bench -- compare [NAME...] [--runs 5] [--release COMMIT]`: Coterie beside real peers, as medians of alternating runs. Needs Linux. */
 import { spawnSync } from "node:child_process";
-import { parseArgs } from "node:util";
 import { median } from "../../src/core/percentile.ts";
 import { buildRelease, recordedReleases } from "../../test/releases/build.ts";
 import { printLoad, withTemporaryFolder } from "../measurement.ts";
@@ -21,8 +20,9 @@ import { serve } from "./serve.ts";
 import { status } from "./status.ts";
 import { compareTree, treeOptions } from "./tree/run.ts";
 import { copies, slowFlushes, writes } from "./writes.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values, positionals } = parseArgs({
+const { values, positionals } = parseFlags({
   allowPositionals: true,
   options: {
     runs: { type: "string", default: "5" },

@@ -2,7 +2,6 @@
  * `npm run bench -- power [NAME...] [--from SEED] [--seeds N] [--for TIME]` tests what survives power
  * failures. It needs Linux, ext4, and Debian's redis-server, etcd-server, postgresql and eatmydata.
  */
-import { parseArgs } from "node:util";
 import { countTo } from "../../src/cli/options.ts";
 import { parseDuration } from "../../src/core/units.ts";
 import { seedMax } from "../../testnet/faults/random-faults.ts";
@@ -10,6 +9,7 @@ import { countsText } from "../../testnet/model/load.ts";
 import { type Measurement, report } from "../measurement.ts";
 import { type SeedOptions, type SeedResult, testDaemons } from "./daemons.ts";
 import { testDatabase } from "./databases.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
 type Subject = {
   readonly test: (options: SeedOptions) => Promise<SeedResult>;
@@ -31,7 +31,7 @@ const subjects: Readonly<Record<string, Subject>> = {
   postgres: { test: database("postgres"), seeds: 5, must: "pass" },
 };
 
-const { values, positionals } = parseArgs({
+const { values, positionals } = parseFlags({
   allowPositionals: true,
   options: {
     from: { type: "string", default: "1" },

@@ -7,14 +7,14 @@
  *
  * Parts that do not run keep their figures in scale.json. `--write` updates that file, the pages and the plot.
  */
-import { parseArgs } from "node:util";
 import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
 import { measureDaemons } from "./daemons.ts";
 import { measureFootprint } from "./footprint/footprint.ts";
 import { type Figures, readFigures, tablesOf, writeReport } from "./report.ts";
 import { runSize } from "./runs.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     nodes: { type: "string", default: "10,100,1000" },
     seed: { type: "string", default: "1" },

@@ -6,13 +6,14 @@
 import { execFile, spawn } from "node:child_process";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseArgs, promisify } from "node:util";
+import { promisify } from "node:util";
 import { launchPair } from "../../test/support/daemon-pair.ts";
 import { program, until } from "../../test/support/daemon-process.ts";
 import { sshd } from "../../testnet/roaming/tunnel.ts";
 import { printLoad, requireThat, withTemporaryFolder } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({ options: { jobs: { type: "string", default: "100,1000" } } });
+const { values } = parseFlags({ options: { jobs: { type: "string", default: "100,1000" } } });
 const run = promisify(execFile);
 const sshPort = 17_222;
 const script = "gzip -c {} > {}.gz";

@@ -4,7 +4,6 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { median } from "../../src/core/percentile.ts";
 import { coterieJson } from "../../test/support/coterie-command.ts";
 import { type DaemonProcess, launchDaemon, until } from "../../test/support/daemon-process.ts";
@@ -12,8 +11,9 @@ import { call } from "../compare/http.ts";
 import { type Measurement, report, requireThat, withTemporaryFolder } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { times } from "../speed/runs.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: { only: { type: "string", multiple: true }, json: { type: "boolean", default: false } },
 });
 

@@ -1,8 +1,8 @@
 /** Checks whole lives of councils in virtual time: `npm run bench -- council-lives [--lives 1000] [--first 1]`. The exit code is 1 if one is wrong. */
-import { parseArgs } from "node:util";
 import { runLife } from "../../test/features/council/lives.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: { lives: { type: "string", default: "1000" }, first: { type: "string", default: "1" } },
 });
 const events: Record<string, number> = {};

@@ -6,7 +6,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { loadavg } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { waitUntil } from "../../src/host/wait.ts";
 import { percentile } from "../../src/core/percentile.ts";
 import { createCouncil } from "../../test/support/council.ts";
@@ -15,8 +14,9 @@ import { connected, joining } from "../../test/support/daemon-pair.ts";
 import { base64, etcdAt, etcdLeader, etcdMembers, etcdWords } from "../compare/etcd.ts";
 import { call } from "../compare/http.ts";
 import { requireThat, withTemporaryFolder } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     etcd: { type: "string", default: "etcd" },
     swaps: { type: "string", default: "1000" },

@@ -3,12 +3,12 @@
  * `npm run bench -- council [--histories 1000] [--operations 200] [--voters 5] [--first 1]`. The exit code is 1 if a history is wrong, or if
  * a bug is not found.
  */
-import { parseArgs } from "node:util";
 import { runHistory } from "../../test/features/council/histories.ts";
 import { runLeaseHistory } from "../../test/features/council/leases/lease-histories.ts";
 import { type PlantedBug, plantedBugs } from "../../test/features/council/machines.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     histories: { type: "string", default: "1000" },
     operations: { type: "string", default: "200" },

@@ -3,12 +3,12 @@
  * With `--blocks` it does the same to a process that only has a block store. The exit code is 0 only if nothing
  * acknowledged was lost.
  */
-import { parseArgs } from "node:util";
 import { type CrashRound, type CrashReport, crashRounds } from "../../test/daemon/crash-rounds.ts";
 import { crashRounds as blockStoreCrashRounds } from "../../test/features/files/blocks/crash-rounds.ts";
 import { withTemporaryFolder } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     blocks: { type: "boolean", default: false },
     rounds: { type: "string", default: "50" },

@@ -1,6 +1,5 @@
 /** `npm run bench -- expiry [--keys 100000] [--lead 120] [--kill-author]`: many keys expire at one moment among five daemons. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { median } from "../../src/core/percentile.ts";
 import type { DaemonProcess } from "../../test/support/daemon-process.ts";
 import { call } from "../compare/http.ts";
@@ -14,8 +13,9 @@ import {
 } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { timed } from "../speed/runs.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     keys: { type: "string", default: "100000" },
     /** The seconds that the keys have to reach all members. */

@@ -8,13 +8,13 @@ import { createWriteStream, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { parseArgs } from "node:util";
 import { endLine, headerLine, type Item, itemLine } from "../../src/features/export/format.ts";
 import { coterieJson } from "../../test/support/coterie-command.ts";
 import { launchDaemon, program } from "../../test/support/daemon-process.ts";
 import { type Measurement, report, requireThat, withTemporaryFolder } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     entries: { type: "string", default: "1000000" },
     json: { type: "boolean", default: false },

@@ -6,7 +6,6 @@
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { resultOf } from "../../test/daemon/shared-files.ts";
 import { bytesOf, KiB } from "../../test/features/files/fixture.ts";
 import { connected, joining } from "../../test/support/daemon-pair.ts";
@@ -14,8 +13,9 @@ import { type DaemonProcess, launchDaemon } from "../../test/support/daemon-proc
 import { seededRandom } from "../../test/support/seeded-random.ts";
 import { percentile } from "../../src/core/percentile.ts";
 import { type Measurement, report, rounded, withTemporaryFolder } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     kills: { type: "string", default: "50" },
     seed: { type: "string", default: String(Date.now() % 2 ** 31) },

@@ -4,14 +4,14 @@
  * all ended within a second.
  */
 import { execFileSync } from "node:child_process";
-import { parseArgs } from "node:util";
 import { parseByteSize } from "../../src/core/units.ts";
 import { openFolders } from "../../src/features/jobs/executors/job-folder.ts";
 import { hostilePrograms, runHostile } from "../../test/features/jobs/hostile-programs.ts";
 import { JobRunner } from "../../test/features/jobs/run-job.ts";
 import { printLoad, withTemporaryFolder } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     memory: { type: "string", default: "1GiB" },
     disk: { type: "string", default: "1GiB" },

@@ -7,11 +7,11 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { getRegister } from "../../src/crdt/register.ts";
 import { honestNodes, siege, type SiegeReport } from "../../test/hostile/hostile-majority.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     seconds: { type: "string", default: "60" },
     each: { type: "string", default: "3" },

@@ -4,7 +4,6 @@
  */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { buildRelease } from "../../test/releases/build.ts";
 import { joining } from "../../test/support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, root } from "../../test/support/daemon-process.ts";
@@ -14,8 +13,9 @@ import { type Measurement, report, wholeNumber, withTemporaryFolder } from "../m
 import { enter, startNamespace } from "../namespaces.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { loopbackBytesOf } from "../process-usage.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: { json: { type: "boolean", default: false }, size: { type: "string", default: "2" } },
 });
 const release = "db03673";

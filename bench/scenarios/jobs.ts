@@ -4,15 +4,15 @@
  * another result than its own.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import type { JobView } from "../../src/features/jobs/submitter/routes.ts";
 import { Prng } from "../../sim/engine/prng.ts";
 import { formatNodeSet } from "../../testnet/record/node-set.ts";
 import type { TemporaryTestnet } from "../../testnet/commands/temporary-testnet.ts";
 import type { LiveNode } from "../../testnet/processes/nodes.ts";
 import { createTestnet, type Measurement, report, rounded } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     jobs: { type: "string", default: "1000" },
     nodes: { type: "string", default: "6" },

@@ -4,7 +4,6 @@
  * checkout, or `serf`. Both options take lists.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { median } from "../../src/core/percentile.ts";
 import { checkoutOf } from "../../test/testnet/roaming/builds.ts";
 import { connectionsOf, formGroup, untilListed, untilWritten, writeOn } from "../daemon-group.ts";
@@ -17,8 +16,10 @@ import { countFalse } from "../healing/statuses.ts";
 import { printLoad, requireThat, rounded, withTemporaryFolder } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { timed } from "../speed/runs.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
+  lists: ["nodes"],
   options: {
     nodes: { type: "string", default: "120" },
     builds: { type: "string", default: "current,serf" },

@@ -2,11 +2,11 @@
  * `npm run bench -- laws [--cases 100000] [--seed N] [--only TEXT] [--path P]`: the laws of the state by property test, so
  * many cases of each law and class. Exit code 1 if one has a counterexample, which is printed with its seed and path.
  */
-import { parseArgs } from "node:util";
 import fc from "fast-check";
 import { allLaws, type Law } from "../../test/state/laws/laws.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     cases: { type: "string", default: "100000" },
     seed: { type: "string", default: String(Date.now() % 2 ** 31) },

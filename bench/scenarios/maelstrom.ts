@@ -7,7 +7,6 @@ import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { errnoOf } from "../../src/host/files.ts";
 import { buildRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";
@@ -15,8 +14,9 @@ import type { ScenarioReport } from "../../testnet/scenario/recorder.ts";
 import { type Measurement, report, withTemporaryFolder } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { pssMiBOf, usedCpuSeconds } from "../process-usage.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values, positionals } = parseArgs({
+const { values, positionals } = parseFlags({
   allowPositionals: true,
   options: { json: { type: "boolean", default: false } },
 });

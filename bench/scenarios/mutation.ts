@@ -7,7 +7,6 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { parseArgs } from "node:util";
 import { buildRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";
 import { bugs, type Exercise } from "../../test/testnet/maelstrom/solutions/bugs.ts";
@@ -21,6 +20,7 @@ import {
   wholeNumber,
   withTemporaryFolder,
 } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
 const busy = "--concurrency 2n --time-limit 20 --rate 1000";
 const total = "--availability total --nemesis partition";
@@ -45,7 +45,7 @@ const commands: Readonly<Record<Exercise, string>> = {
     "lin-kv --node-count 3 --concurrency 4n --rate 30 --time-limit 60 --nemesis partition --nemesis-interval 10",
 };
 
-const { values, positionals } = parseArgs({
+const { values, positionals } = parseFlags({
   allowPositionals: true,
   options: {
     json: { type: "boolean", default: false },

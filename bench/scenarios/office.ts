@@ -1,5 +1,4 @@
 /** Runs a day in the office through each pair of proxy and reverse proxy. */
-import { parseArgs } from "node:util";
 import { CoterieError } from "../../src/core/errors.ts";
 import { parseDuration } from "../../src/core/units.ts";
 import { launchersOf } from "../../test/testnet/roaming/builds.ts";
@@ -10,6 +9,7 @@ import {
 } from "../../test/testnet/roaming/office-day.ts";
 import { RoamingNet } from "../../testnet/roaming/roaming-net.ts";
 import { type Measurement, report } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
 /** Each program is tried with a port forward and with `ssh -R`. */
 const setups: Readonly<Record<string, OfficeSetup>> = {
@@ -19,7 +19,7 @@ const setups: Readonly<Record<string, OfficeSetup>> = {
   "dante-caddy": { proxy: "dante", server: "caddy", role: "forwarded", hasPeerPort: false },
 };
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     only: { type: "string" },
     idle: { type: "string", default: "3m" },

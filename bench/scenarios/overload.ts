@@ -3,7 +3,6 @@
  * two, and heal. Each build's group is formed once. The groups run at the same time on a core each, and change cores between runs.
  */
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { checkoutOf } from "../../test/testnet/roaming/builds.ts";
 import { formIsolated } from "../healing/daemons.ts";
 import { falseFailures, toHeal } from "../healing/faults.ts";
@@ -12,9 +11,10 @@ import { byRun, printWork, Results, saveLogs } from "../healing/results.ts";
 import type { SplitGroup } from "../healing/split-group.ts";
 import { type Measurement, report, wholeNumber, withTemporaryFolder } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
 const release = "db03673";
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     nodes: { type: "string", default: "60" },
     runs: { type: "string", default: "3" },

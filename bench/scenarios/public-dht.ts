@@ -3,7 +3,6 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { countTo } from "../../src/cli/options.ts";
 import { publicKeyOf } from "../../src/core/ids.ts";
 import { percentile } from "../../src/core/percentile.ts";
@@ -25,6 +24,7 @@ import {
   rounded,
   withTemporaryFolder,
 } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
 type Results = AsyncGenerator<Measurement>;
 
@@ -40,7 +40,7 @@ const cases: Readonly<Record<string, (installation: Installation) => Results>> =
   absent: (installation) => idle(installation, "absent"),
 };
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     only: { type: "string", default: Object.keys(cases).join() },
     runs: { type: "string", default: "10" },

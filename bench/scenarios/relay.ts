@@ -3,7 +3,6 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { parseArgs } from "node:util";
 import { countTo } from "../../src/cli/options.ts";
 import { waitUntil } from "../../src/host/wait.ts";
 import { launchersOf } from "../../test/testnet/roaming/builds.ts";
@@ -12,8 +11,9 @@ import { workloadDir } from "../../testnet/record/testnet.ts";
 import { RoamingNet } from "../../testnet/roaming/roaming-net.ts";
 import { indirectPaths, verify } from "../../testnet/roaming/verify.ts";
 import { type Measurement, report, requireThat, rounded } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     mib: { type: "string", default: "64" },
     builds: { type: "string", default: "current" },

@@ -4,13 +4,13 @@
  * replayed with one agent a daemon. The exit code is 1 when a daemon does not end with exactly the recorded text.
  */
 import { readFileSync } from "node:fs";
-import { parseArgs } from "node:util";
 import { gunzipSync } from "node:zlib";
 import { replayAgents } from "./replay/agents.ts";
 import type { Trace } from "./replay/trace.ts";
 import { replayTyping } from "./replay/typing.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values, positionals } = parseArgs({
+const { values, positionals } = parseFlags({
   allowPositionals: true,
   options: { json: { type: "boolean", default: false }, page: { type: "string", default: "1000" } },
 });

@@ -1,5 +1,4 @@
 /** Runs seeds of the roaming test, and measures how long it takes until all traffic is back after a step. */
-import { parseArgs } from "node:util";
 import { countTo } from "../../src/cli/options.ts";
 import { percentile } from "../../src/core/percentile.ts";
 import { parseDuration } from "../../src/core/units.ts";
@@ -8,8 +7,9 @@ import { randomSeed, seedMax } from "../../testnet/faults/random-faults.ts";
 import { planOf, stepsMax } from "../../testnet/roaming/plan.ts";
 import { type PlanResult, runPlan } from "../../testnet/roaming/run-plan.ts";
 import { type Measurement, report } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     from: { type: "string", default: String(randomSeed(1_000_000)) },
     seeds: { type: "string", default: "40" },

@@ -2,9 +2,12 @@
  * Counts how often `30 2 * * *` runs around both changes of daylight saving time, on three machines that sleep, restart, lose each other
  * and have wrong clocks: `npm run bench -- schedules [SEEDS]`. The exit code is 1 if a council lets a tick run twice.
  */
+import { parseFlags, refuse } from "../../scripts/flags.ts";
 import { runMachines } from "../../test/features/schedules/machines-of-test.ts";
 
-const seeds = Number(process.argv[2] ?? 100);
+const help = "usage: npm run bench -- schedules [SEEDS]";
+const seeds = Number(parseFlags({ help, allowPositionals: true }).positionals[0] ?? 100);
+if (!Number.isInteger(seeds) || seeds < 1) refuse("SEEDS must be a positive whole number");
 const when = { cron: "30 2 * * *", timeZone: "Europe/Berlin" };
 const nights = [
   { from: "2026-03-28T20:00Z", to: "2026-03-30T08:00Z" },

@@ -2,11 +2,11 @@
  * Transfers over a slow link, shaped by the kernel, between nodes whose firewalls admit only the main port. Needs Linux, tc and nft.
  * `npm run bench -- slow-link [--kbit 256] [--mb 4] [--work file|import|folder] [--open-ports] [--json]`
  */
-import { parseArgs } from "node:util";
 import { transferOverSlowLink } from "../../test/host/net/slow-link.ts";
 import { type Measurement, report, withTemporaryFolder } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     kbit: { type: "string", multiple: true, default: ["1000", "256"] },
     mb: { type: "string", default: "4" },

@@ -4,7 +4,6 @@
  * for 5 s. Then one member freezes. A build is `current`, a commit, the path of a built checkout, or `serf`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { median } from "../../src/core/percentile.ts";
 import { checkoutOf } from "../../test/testnet/roaming/builds.ts";
 import { formAcrossLink } from "../healing/daemons.ts";
@@ -28,6 +27,7 @@ import {
   withTemporaryFolder,
 } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
 const release = "db03673";
 const allParts = ["split", "outage", "frozen"];
@@ -35,7 +35,7 @@ const outageMs = 5_000;
 const outageFailures = "false failures of the own half in an outage";
 const toDetectFrozen = "seconds to detect a frozen member";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     nodes: { type: "string", default: "30" },
     runs: { type: "string", default: "3" },

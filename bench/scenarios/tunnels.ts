@@ -7,7 +7,6 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { countTo } from "../../src/cli/options.ts";
 import { median } from "../../src/core/percentile.ts";
 import { initialWindowBytes } from "../../src/host/net/connections/receive-window.ts";
@@ -34,8 +33,9 @@ import {
   megabytesPerSecond,
   queuedBytes,
 } from "./tunnels/traffic.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     only: { type: "string" },
     runs: { type: "string", default: "3" },

@@ -9,7 +9,6 @@ import { type AddressInfo, createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { stringify } from "smol-toml";
 import { countTo } from "../../src/cli/options.ts";
 import { median } from "../../src/core/percentile.ts";
@@ -30,8 +29,9 @@ import {
 import { rssMiBOf } from "../process-usage.ts";
 import { timed } from "../speed/runs.ts";
 import { takeTurns } from "../taking-turns.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     mib: { type: "string", default: "256" },
     runs: { type: "string", default: "3" },

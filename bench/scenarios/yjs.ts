@@ -7,7 +7,6 @@ import { spawn } from "node:child_process";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import * as Y from "yjs";
 import { percentile } from "../../src/core/percentile.ts";
 import { DocProvider } from "../../src/yjs.ts";
@@ -21,8 +20,9 @@ import {
   rounded,
   withTemporaryFolder,
 } from "../measurement.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({ options: { peer: { type: "string" } } });
+const { values } = parseFlags({ options: { peer: { type: "string" } } });
 const keystrokes = 60;
 /** Slow typing, in which each key is an item, and fast typing, in which keys wait for each other. */
 const pausesMs = [300, 100];

@@ -4,15 +4,15 @@
  * namespace of its own, so that bytes on the loopback interface are ours alone.
  */
 import { availableParallelism, loadavg } from "node:os";
-import { parseArgs } from "node:util";
 import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
 import { differences } from "./differences.ts";
 import { largeInputs } from "./large-inputs.ts";
 import { type Benchmark, type Figure, lineOf, verdict } from "./report.ts";
 import { median } from "../../src/core/percentile.ts";
 import { transfer } from "./transfer.ts";
+import { parseFlags } from "../../scripts/flags.ts";
 
-const { values } = parseArgs({
+const { values } = parseFlags({
   options: {
     json: { type: "boolean", default: false },
     only: { type: "string", multiple: true, default: [] },
