@@ -20,14 +20,14 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { ticketPeers } from "../core/ticket.ts";
 import { parseByteSize } from "../core/units.ts";
-import type { Clock, Log } from "../core/ports.ts";
+import type { Clock, Log, Machine, Store } from "../core/ports.ts";
 import { KeyBringer } from "./bring-keys.ts";
 import { dhtPartners } from "./dht-partners.ts";
 import { LiveJoin } from "./live-join.ts";
 import { NetworkRecordWriter } from "./network-record.ts";
 import { Drain } from "./drain.ts";
 import { underWay } from "../features/reporting.ts";
-import { startFeatures } from "./start-features.ts";
+import { type StartContext, startFeatures } from "./start-features.ts";
 import { DroppedValues } from "../features/export/dropped-values.ts";
 import { publishFirstFreeSpace, readFreeSpace } from "../features/files/copies/free-space.ts";
 import { recordHeldVersions } from "../features/files/copies/held-versions.ts";
@@ -55,7 +55,6 @@ import type { CheckedStore } from "../host/store/store-folder.ts";
 import type { StoreOptions } from "../host/store/store.ts";
 import { systemClock, systemRandom, version } from "../host/system.ts";
 import { Admission } from "../membership/admission.ts";
-import type { Membership } from "../membership/membership.ts";
 import { migrateNode } from "../migrations/index.ts";
 import { NodeClient } from "../client/node-client.ts";
 import { Node } from "../node.ts";
@@ -64,6 +63,7 @@ import { openRepairedState, removeSeals, repairScopes } from "./repair-state.ts"
 import { ensureNode, joinNode, type LoadedNode, readConfig } from "./setup.ts";
 import { injectStartFaults } from "./start-faults.ts";
 import { reportPresence } from "./report-presence.ts";
+import type { State } from "../state/state.ts";
 import { Scrubber } from "../state/storage/scrubber.ts";
 import { Roster } from "../trust/roster.ts";
 import { checkClaim } from "../host/data-dir/claim.ts";
@@ -117,17 +117,20 @@ async function startNode(
   }
 }
 
+type ReplicaParts = Pick<StartContext, "store" | "state" | "admission" | "machine" | "net">;
+
 class RunningNode {
   readonly #options: NodeOptions;
   readonly #node: LoadedNode;
   readonly #lock: DataDirLock;
   /** What has been started, in order; stopped in reverse. */
   readonly #started: { readonly name: string; stop(): void | Promise<void> }[] = [];
+  readonly #metrics = createMetrics();
   #settings: LoadedConfig | undefined;
   #logs: DaemonLog | undefined;
   #net: RunningNet | undefined;
   #replica: Node | undefined;
-  #membership: Membership | undefined;
+  #losses: Loss[] | undefined;
   #control: ApiServer | undefined;
   #socketPath = "";
   #starting: Promise<void> = Promise.resolve();
@@ -167,7 +170,7 @@ class RunningNode {
     this.#node = node;
     this.#lock = lock;
     lock.claim.onLoss = (error) => this.#fail(error);
-    this.#started.push({ name: "lock", stop: () => lock.release() });
+    this.#onStop("lock", () => lock.release());
   }
 
   get isDamaged(): boolean {
@@ -194,39 +197,60 @@ class RunningNode {
   }
 
   async #startAll(): Promise<void> {
-    const { dataDir, settings, enableFaults = false, log } = this.#options;
-    this.#settings = await readConfig(dataDir, settings);
+    this.#settings = await readConfig(this.#options.dataDir, this.#options.settings);
+    using _ = this.#startLog(this.#settings);
+    const { store, state, roster } = await this.#startStorage();
+    const admission = this.#startAdmission(roster);
+    const machine = this.#startMachineMonitor();
+    const net = await this.#startNetwork(admission, machine);
+    const parts = { store, state, admission, machine, net };
+    const node = this.#startReplica(parts);
+    await this.#goOnline(node, state, roster, net);
+    const joins = this.#startJoins(node, state);
+    const routes = await this.#startFeatures(parts, node, joins);
+    await this.#startControl(routes, node);
+    this.#throwDamage();
+    const { identity, network } = this.#node;
+    const addresses = net.addresses().join(" ");
+    this.log.info("ready", { version, peer: identity.peer, network: network.name, addresses });
+    this.#hasStarted = true;
+  }
+
+  /** Opens the log, and reports long steps of the start until the result is disposed. */
+  #startLog({ config, items, warnings }: LoadedConfig): Disposable {
+    const { dataDir, log } = this.#options;
     // On a terminal, routine records of the start would bury the summary. `coterie logs` has them.
-    const level = this.#settings.items.find(({ key }) => key === "log.level");
-    let isQuiet = log?.isTTY === true && level?.origin === "default";
-    this.#logs = openLog(this.#settings.config.log, log, () => isQuiet);
-    for (const warning of this.#settings.warnings) this.log.warn(warning);
+    const level = items.find(({ key }) => key === "log.level");
+    const isQuiet = log?.isTTY === true && level?.origin === "default";
+    this.#logs = openLog(config.log, log, () => isQuiet && !this.#hasStarted);
+    for (const warning of warnings) this.log.warn(warning);
     if (isNetworkMount(dataDir)) this.log.warn(networkMountWarning);
-    using _ = recordProgress(dataDir, (text, silentMs) => {
+    return recordProgress(dataDir, (text, silentMs) => {
       // On a terminal, only warnings are shown this early.
       this.log[isQuiet ? "warn" : "info"]("still starting", { step: text });
       this.#options.onProgress?.(silentMs);
     });
-    this.#started.push({
-      name: "seals",
-      stop: () => {
-        // A lost row can fail a start with any error.
-        if (!this.#hasStarted) removeSeals(this.#node);
-      },
+  }
+
+  async #startStorage(): Promise<{ store: Store; state: State; roster: Roster }> {
+    const { network, paths, grant } = this.#node;
+    this.#onStop("seals", () => {
+      // A lost row can fail a start with any error.
+      if (!this.#hasStarted) removeSeals(this.#node);
     });
-    const metrics = createMetrics();
-    const { identity, network, bootstrap, paths, grant, invitation } = this.#node;
     const roster = new Roster(network.id);
     if (grant !== undefined) roster.add([grant]);
-    let losses: Loss[] | undefined;
-    this.#started.push({ name: "saved losses", stop: () => losses && saveLosses(paths, losses) });
-    const { store, state } = await this.#openState(roster);
-    this.#started.push({
-      name: "store",
-      stop: () => {
-        this.#isStoreClosed = true;
-        return store.close();
-      },
+    this.#onStop("saved losses", () => this.#losses && saveLosses(paths, this.#losses));
+    await finishPurges(paths);
+    for (const repair of await repairScopes(this.#node, this.#checkedStores)) {
+      this.log.warn("a private namespace was repaired; it will be restored from a writer", repair);
+    }
+    const quotaBytes = (): number => parseByteSize(this.#config.config.state.quota) ?? 0;
+    const options = { ...this.#storeOptions(), roster, quotaBytes };
+    const { store, state } = await openRepairedState(this.#node, options, this.log);
+    this.#onStop("store", () => {
+      this.#isStoreClosed = true;
+      return store.close();
     });
     this.#throwDamage();
     checkClaim(paths.losses);
@@ -234,14 +258,18 @@ class RunningNode {
     recordHeldVersions({ store, clock: this.#clock, log: this.log }, state);
     const scrubber = new Scrubber({ store, clock: this.#clock, log: this.log });
     scrubber.start();
-    this.#started.push({ name: "scrubber", stop: () => scrubber.stop() });
-    const { config } = this.#settings;
+    this.#onStop("scrubber", () => scrubber.stop());
+    return { store, state, roster };
+  }
+
+  #startAdmission(roster: Roster): Admission {
+    const { identity, bootstrap, invitation } = this.#node;
     const record = new NetworkRecordWriter(this.#node, this.log);
-    this.#started.push({ name: "network record", stop: () => record.stop() });
-    const admission = new Admission({
+    this.#onStop("network record", () => record.stop());
+    return new Admission({
       clock: this.#clock,
       log: this.log.child("admission"),
-      metrics,
+      metrics: this.#metrics,
       identity,
       roster,
       invitation: invitation && {
@@ -253,13 +281,23 @@ class RunningNode {
       saveGrant: ({ encoded }, isVoid) =>
         void record.update({ grant: isVoid ? undefined : encoded }),
     });
+  }
+
+  #startMachineMonitor(): Machine {
     const machine = new MachineMonitor({
       clock: this.#clock,
       log: this.log.child("machine"),
       cost: () => this.#config.config.network.cost,
     });
     void machine.start();
-    this.#started.push({ name: "machine", stop: () => machine.stop() });
+    this.#onStop("machine", () => machine.stop());
+    return machine;
+  }
+
+  async #startNetwork(admission: Admission, machine: Machine): Promise<RunningNet> {
+    const { identity, network, bootstrap, paths, invitation } = this.#node;
+    const { config } = this.#config;
+    const { roster } = admission;
     const ticket = invitation && { secret: invitation, peers: ticketPeers(bootstrap) };
     const publicDht = config.network.publicDht
       ? {
@@ -287,15 +325,21 @@ class RunningNode {
       addressBookFile: paths.addresses,
       advertisedFile: paths.advertised,
       relayRates: () => relayRates(this.#config.config.network.relayRate, machine.isMetered),
-      faults: enableFaults,
+      faults: this.#options.enableFaults ?? false,
       clock: this.#clock,
       random: systemRandom,
       log: this.log.child("net"),
-      metrics,
+      metrics: this.#metrics,
     });
     this.#net = net;
-    this.#started.push({ name: "network", stop: () => net.stop() });
-    if (enableFaults) await injectStartFaults(net, paths.startFaults);
+    this.#onStop("network", () => net.stop());
+    if (this.#options.enableFaults) await injectStartFaults(net, paths.startFaults);
+    return net;
+  }
+
+  #startReplica({ store, state, admission, machine, net }: ReplicaParts): Node {
+    const { identity, network, paths } = this.#node;
+    const { config } = this.#config;
     const dropped = new DroppedValues({
       folder: paths.dropped,
       clock: this.#clock,
@@ -305,7 +349,7 @@ class RunningNode {
       clock: this.#clock,
       random: systemRandom,
       log: this.log.child("node"),
-      metrics,
+      metrics: this.#metrics,
       store,
       net,
       pubsub: net.pubsub,
@@ -328,116 +372,116 @@ class RunningNode {
     net.onFlood((peer) =>
       node.penalize(peer, { code: "OVERLOADED", reason: "it far exceeded the request rate limit" }),
     );
-    this.#started.push({ name: "private namespaces", stop: () => node.scopes.close() });
-    this.#started.push({ name: "node", stop: () => node.stop() });
+    this.#onStop("private namespaces", () => node.scopes.close());
+    this.#onStop("node", () => node.stop());
     node.scopes.needs.setKnown(false);
     node.start();
     this.#checkedStores.clear();
     this.#replica = node;
+    return node;
+  }
+
+  async #goOnline(node: Node, state: State, roster: Roster, net: RunningNet): Promise<void> {
+    const { identity, paths } = this.#node;
+    const { config } = this.#config;
     const { members, membership } = node;
     reportPresence(members, roster, net);
+    const publisher = { clock: this.#clock, log: this.log, identity, node, state };
     // writes of one turn share a batch, and every member has to receive and verify each batch
     await Promise.all([
       membership.join(config.node.name, version, config.labels, net.addressesToPublish()),
-      publishFirstFreeSpace(
-        { clock: this.#clock, log: this.log, identity, node, state },
-        paths.blocks,
-        parseByteSize(config.files.quota) ?? 0,
-      ),
+      publishFirstFreeSpace(publisher, paths.blocks, parseByteSize(config.files.quota) ?? 0),
     ]);
     net.onOwnAddresses(() => void membership.setAddresses(net.addressesToPublish()));
-    this.#membership = membership;
-    this.#started.push({
-      name: "membership",
-      stop: () => membership.goOffline(),
-    });
+    this.#onStop("membership", () => membership.goOffline());
+  }
+
+  #startJoins(node: Node, state: State): LiveJoin | undefined {
+    const { paths } = this.#node;
     const keys = new KeyBringer({ paths, node, state, clock: this.#clock, log: this.log });
-    this.#started.push({ name: "keys of the previous network", stop: () => keys.stop() });
+    this.#onStop("keys of the previous network", () => keys.stop());
     keys.start();
     const { onJoin } = this.#options;
-    const joins =
-      onJoin &&
-      new LiveJoin({
-        paths,
-        state,
-        keys,
-        openNode,
-        onJoin,
-        config: () => this.#config.config,
-        stopped: this.stopped,
-      });
-    const plugins = await loadPlugins(config.plugins, dataDir);
-    const features = await startFeatures(
-      builtInFeatures,
-      {
-        clock: this.#clock,
-        random: systemRandom,
-        log: this.log,
-        metrics,
-        store,
-        identity,
-        network,
-        net,
-        node,
-        state,
-        members,
-        membership,
-        admission,
-        machine,
-        paths,
-        config: () => this.#config.config,
-        daemon: {
-          logs: this.#logs,
-          processStats: readProcessStats,
-          faultsEnabled: enableFaults,
-          bootstrap,
-          settings: () => this.#config,
-          reloadConfig: () => this.#reload(),
-          shutdown:
-            this.#options.onShutdown ?? ((ms) => void this.drain.run(ms).then(() => this.stop())),
-          restart: this.#options.onRestart ?? refuseRestart,
-          ...(joins && { joins }),
-          waitingFor: () => this.drain.waitingFor,
-        },
+    if (onJoin === undefined) return undefined;
+    const config = (): Config => this.#config.config;
+    return new LiveJoin({ paths, state, keys, openNode, onJoin, config, stopped: this.stopped });
+  }
+
+  async #startFeatures(parts: ReplicaParts, node: Node, joins?: LiveJoin): Promise<Route[]> {
+    const { identity, network, bootstrap, paths } = this.#node;
+    const { admission, state } = parts;
+    const plugins = await loadPlugins(this.#config.config.plugins, this.#options.dataDir);
+    const context: StartContext = {
+      ...parts,
+      clock: this.#clock,
+      random: systemRandom,
+      log: this.log,
+      metrics: this.#metrics,
+      identity,
+      network,
+      node,
+      members: node.members,
+      membership: node.membership,
+      paths,
+      config: () => this.#config.config,
+      daemon: {
+        logs: this.#logs!,
+        processStats: readProcessStats,
+        faultsEnabled: this.#options.enableFaults ?? false,
+        bootstrap,
+        settings: () => this.#config,
+        reloadConfig: () => this.#reload(),
+        shutdown:
+          this.#options.onShutdown ?? ((ms) => void this.drain.run(ms).then(() => this.stop())),
+        restart: this.#options.onRestart ?? refuseRestart,
+        ...(joins && { joins }),
+        waitingFor: () => this.drain.waitingFor,
       },
-      plugins,
-    );
-    this.#started.push({ name: "features", stop: () => features.stop() });
+    };
+    const features = await startFeatures(builtInFeatures, context, plugins);
+    this.#onStop("features", () => features.stop());
     node.scopes.needs.setKnown(true);
-    this.#started.push({
-      name: "check for losses",
-      stop: async () => {
-        const daemon = { features: () => features.running };
-        if (this.#failure === undefined)
-          losses = await lossesAtStop({ admission, clock: this.#clock, daemon, node, state });
-      },
+    this.#onStop("check for losses", async () => {
+      const daemon = { features: () => features.running };
+      if (this.#failure === undefined)
+        this.#losses = await lossesAtStop({ admission, clock: this.#clock, daemon, node, state });
     });
     this.#refuseWork.push(() => features.drain());
-    const routes = withDeprecated(features.routes, {
-      state,
-      freeSpaceOf: (peer) => readFreeSpace(state, peer),
+    const freeSpaceOf = readFreeSpace.bind(undefined, state);
+    return withDeprecated(features.routes, { state, freeSpaceOf });
+  }
+
+  async #startControl(routes: readonly Route[], { clocks }: Node): Promise<void> {
+    const { dataDir } = this.#options;
+    checkClaim(this.#node.paths.lock);
+    this.#socketPath = prepareControlSocket(dataDir);
+    const ownsPath = (): boolean => this.#lock.claim.loss() === undefined;
+    this.#onStop("socket", () => {
+      if (ownsPath()) removeControlSocket(dataDir);
     });
-    const control = await this.#startControl(routes, metrics, () => {
-      const problem = clockProblem(node.clocks.offsetMs(), node.clocks.neighbours);
-      return problem && `${problem.difference}; ${problem.remedy}`;
+    const control = await startApiServer({
+      routes,
+      ownsPath,
+      socketPath: this.#socketPath,
+      log: this.log.child("control"),
+      metrics: this.#metrics,
+      clock: this.#clock,
+      version,
+      warning: () => {
+        const problem = clockProblem(clocks.offsetMs(), clocks.neighbours);
+        return problem && `${problem.difference}; ${problem.remedy}`;
+      },
     });
     this.#control = control;
-    this.#started.push({ name: "control", stop: () => control.stop() });
+    this.#onStop("control", () => control.stop());
     const watched = { dataDir, socketPath: this.#socketPath, lock: this.#lock, control };
-    this.#started.push({
-      name: "watch of the data directory",
-      stop: watchDataDir({ ...watched, clock: this.#clock, log: this.log }),
-    });
+    const stopWatching = watchDataDir({ ...watched, clock: this.#clock, log: this.log });
+    this.#onStop("watch of the data directory", stopWatching);
     this.#refuseWork.push(() => underWay(control.drain(), "request"));
-    this.#throwDamage();
-    this.#hasStarted = true;
-    this.log.info("ready", {
-      version,
-      peer: identity.peer,
-      network: network.name,
-      addresses: net.addresses().join(" "),
-    });
-    isQuiet = false;
+  }
+
+  #onStop(name: string, stop: () => void | Promise<void>): void {
+    this.#started.push({ name, stop });
   }
 
   #throwDamage(): void {
@@ -447,15 +491,6 @@ class RunningNode {
   /** See `OpenNode`. */
   async untilInSync(withinMs: number): Promise<void> {
     await this.#replica?.untilInSync(withinMs);
-  }
-
-  async #openState(roster: Roster): ReturnType<typeof openRepairedState> {
-    await finishPurges(this.#node.paths);
-    for (const repair of await repairScopes(this.#node, this.#checkedStores)) {
-      this.log.warn("a private namespace was repaired; it will be restored from a writer", repair);
-    }
-    const quotaBytes = (): number => parseByteSize(this.#config.config.state.quota) ?? 0;
-    return openRepairedState(this.#node, { ...this.#storeOptions(), roster, quotaBytes }, this.log);
   }
 
   #storeOptions(): StoreOptions {
@@ -515,33 +550,6 @@ class RunningNode {
     }
   }
 
-  async #startControl(
-    routes: readonly Route[],
-    metrics: ReturnType<typeof createMetrics>,
-    warning: () => string | undefined,
-  ): Promise<ApiServer> {
-    const { dataDir } = this.#options;
-    checkClaim(this.#node.paths.lock);
-    this.#socketPath = prepareControlSocket(dataDir);
-    const ownsPath = (): boolean => this.#lock.claim.loss() === undefined;
-    this.#started.push({
-      name: "socket",
-      stop: () => {
-        if (ownsPath()) removeControlSocket(dataDir);
-      },
-    });
-    return startApiServer({
-      routes,
-      ownsPath,
-      socketPath: this.#socketPath,
-      log: this.log.child("control"),
-      metrics,
-      clock: this.#clock,
-      version,
-      warning,
-    });
-  }
-
   async #reload(): Promise<ConfigReload> {
     const next = await readConfig(this.#options.dataDir, this.#options.settings);
     const diff = diffConfig(this.#config, next);
@@ -550,7 +558,7 @@ class RunningNode {
       this.#logs?.setLevel(next.config.log.level);
     }
     if (diff.changed.some(({ key }) => key === "labels")) {
-      await this.#membership?.setLabels(next.config.labels);
+      await this.#replica?.membership.setLabels(next.config.labels);
     }
     for (const { key, from, to } of diff.changed) {
       this.log.info("setting changed", {

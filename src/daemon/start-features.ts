@@ -9,6 +9,10 @@ import {
 } from "../features/feature.ts";
 import { PluginGuard } from "./plugin-guard.ts";
 
+export type StartContext = Omit<FeatureContext, "daemon"> & {
+  readonly daemon: Omit<DaemonControl, "features">;
+};
+
 const withNeeded = (feature: Feature): Feature[] => [
   ...(feature.needs ?? []).flatMap(withNeeded),
   feature,
@@ -26,7 +30,7 @@ function withRoutes(feature: RunningFeature, wrap: (route: Route) => Route): Run
 /** Starts features in order, each after those that it needs. `stop` stops them in reverse; one that fails to stop does not keep the others from it. */
 export async function startFeatures(
   features: readonly Feature[],
-  context: Omit<FeatureContext, "daemon"> & { readonly daemon: Omit<DaemonControl, "features"> },
+  context: StartContext,
   plugins: readonly { readonly feature: Feature; readonly path: string }[] = [],
 ): Promise<{
   readonly running: ReadonlyMap<string, RunningFeature>;
