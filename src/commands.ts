@@ -2,7 +2,8 @@ import type { CommandList } from "./cli/main.ts";
 
 /** The first words of the command line. Their code is loaded when they are used. */
 export const commands: CommandList = {
-  plugins: async (dataDir) => (await import("./features/plugins.ts")).pluginCommands(dataDir),
+  plugins: async (dataDir) =>
+    (await import("./daemon/commands/plugin-commands.ts")).pluginCommands(dataDir),
   explainNotRunning: async (call, error) =>
     (await import("./daemon/commands/job-problems.ts")).explainNotRunning(call, error),
   groups: [

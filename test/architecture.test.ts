@@ -223,6 +223,9 @@ function importFaults(path: string, code: string): string[] {
     }
     if (!name.startsWith(".")) return [];
     const target = posix.join(posix.dirname(path), name);
+    if (path.startsWith("src/features/") && target.startsWith("src/daemon/")) {
+      return [`imports ${target}`];
+    }
     const isAllowed = allowed.some((prefix) => target.startsWith(prefix));
     const isException =
       target.startsWith("src/compat/") && usesCompat.some((from) => path.startsWith(from));

@@ -3,7 +3,6 @@ import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { CommandGroup } from "../cli/main.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
-import { readConfig } from "../daemon/setup.ts";
 import { keepStartDirectory } from "../host/process/start-directory.ts";
 import type { Feature } from "./feature.ts";
 
@@ -33,11 +32,4 @@ export function loadPlugins(
       }
     }),
   );
-}
-
-/** The commands of the plugins of a node. */
-export async function pluginCommands(dataDir: string): Promise<CommandGroup> {
-  const { config } = await readConfig(dataDir);
-  const plugins = await loadPlugins(config.plugins, dataDir);
-  return { title: "Plugins", commands: plugins.flatMap(({ commands = [] }) => commands) };
 }
