@@ -4,9 +4,9 @@
  *
  * What is only presumed deleted is saved first. If anything fails, the entries stay where they are, and the next session finds them again.
  */
+import { BackgroundTask } from "../core/background-task.ts";
 import { bytesKey } from "../core/codec.ts";
 import type { SlicedWork } from "../core/concurrency.ts";
-import { toCoterieError } from "../core/errors.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { Clock, Log, PeerId, Store, SyncItem } from "../core/ports.ts";
 import type { Sieve } from "../state/acceptance.ts";
@@ -80,14 +80,18 @@ export class ObsoleteEntries {
   /** Received entries that wait for their deletions, by hash. */
   readonly #refused = new Map<string, Refused>();
   #refusedBytes = 0;
-  #status: "idle" | "working" | "stopped" = "idle";
+  readonly #task: BackgroundTask;
 
   constructor(deps: ObsoleteDeps) {
     this.#deps = deps;
+    this.#task = new BackgroundTask(deps, {
+      failure: "could not remove values that were deleted",
+      work: () => this.#work(),
+    });
   }
 
   stop(): void {
-    this.#status = "stopped";
+    void this.#task.stop();
   }
 
   /** As the holder: returns those of the items that are presumed deleted. The peer lacks all of them. */
@@ -120,7 +124,7 @@ export class ObsoleteEntries {
   drop(shard: string, items: readonly SyncItem[], peer: PeerId): void {
     if (items.length === 0) return;
     this.#held.set(shard, { items, peer });
-    this.#workSoon();
+    this.#task.within(0);
   }
 
   /** As the witness: returns what lets only those entries of a peer through that are neither deleted nor collected. */
@@ -190,28 +194,14 @@ export class ObsoleteEntries {
     if (this.#refused.has(name) || this.#refusedBytes >= syncLimits.obsoleteBytesMax) return;
     this.#refused.set(name, refused);
     this.#refusedBytes += entryBytesUpperBound(refused.entry);
-    this.#workSoon();
-  }
-
-  #workSoon(): void {
-    if (this.#status !== "idle") return;
-    this.#status = "working";
-    this.#deps.clock.after(0, () => void this.#work());
+    this.#task.within(0);
   }
 
   async #work(): Promise<void> {
-    while (this.#status === "working") {
-      const [shard] = this.#held.keys();
-      try {
-        if (shard !== undefined) await this.#dropShard(shard);
-        else if (this.#refused.size > 0) await this.#deleteRefused();
-        else this.#status = "idle";
-      } catch (error) {
-        const { code, message: reason } = toCoterieError(error);
-        if (this.#status === "working")
-          this.#deps.log.warn("could not remove values that were deleted", { code, reason });
-      }
-    }
+    const [shard] = this.#held.keys();
+    if (shard === undefined && this.#refused.size === 0) return;
+    void this.#task.run(); // The next run does the rest, even if this one fails.
+    await (shard === undefined ? this.#deleteRefused() : this.#dropShard(shard));
   }
 
   async #dropShard(shard: string): Promise<void> {
@@ -222,7 +212,7 @@ export class ObsoleteEntries {
       await this.#save(part);
       for (let from = 0; from < part.length; from += entriesPerSlice) {
         await clock.sleep(0);
-        if (this.#status === "stopped") return;
+        if (this.#task.signal.aborted) return;
         const locators = part.slice(from, from + entriesPerSlice).map(({ locator }) => locator);
         state.remove(locators, true);
       }

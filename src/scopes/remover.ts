@@ -5,7 +5,7 @@
  *  2. The removal and the values that its manager may not have seen are on disk before a store goes.
  *  3. A copy stays for its user to export if it has what a file of dropped values cannot hold, or stores that were set aside.
  */
-import { Alarm } from "../core/alarm.ts";
+import { BackgroundTask } from "../core/background-task.ts";
 import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
 import { multiValueType } from "../crdt/multi-value.ts";
@@ -47,18 +47,19 @@ const fetchAgainMs = 500;
 
 export class Remover {
   readonly #deps: RemoverDeps;
-  readonly #alarm: Alarm;
+  readonly #task: BackgroundTask;
   readonly #progress = new Map<ScopeId, Progress>();
-  #status: "idle" | "working" | "outdated" | "stopped" = "idle";
 
   constructor(deps: RemoverDeps) {
     this.#deps = deps;
-    this.#alarm = new Alarm(deps.clock, () => void this.#work());
+    this.#task = new BackgroundTask(deps, {
+      failure: "could not delete removed namespaces",
+      work: () => this.#work(),
+    });
   }
 
   stop(): void {
-    this.#status = "stopped";
-    this.#alarm.stop();
+    void this.#task.stop();
   }
 
   /** Why the copy of a removed scope is still here. Undefined while it is being deleted. */
@@ -70,15 +71,15 @@ export class Remover {
 
   /** Call this when the policies have changed. */
   update(): void {
-    if (this.#status === "stopped") return;
-    if (this.#progress.size > 0 || this.#unfinished().length > 0) this.#alarm.after(0);
+    if (this.#task.signal.aborted) return;
+    if (this.#progress.size > 0 || this.#unfinished().length > 0) this.#task.within(0);
   }
 
   onRosterFetched(): void {
     for (const [id, { step }] of this.#progress) {
       if (step !== "unchecked") continue;
       this.#progress.set(id, { step: "due" });
-      this.#alarm.after(0);
+      this.#task.within(0);
     }
   }
 
@@ -91,19 +92,10 @@ export class Remover {
   }
 
   async #work(): Promise<void> {
-    if (this.#status === "working") this.#status = "outdated";
-    if (this.#status !== "idle") return;
-    this.#status = "working";
     const unfinished = this.#unfinished();
     for (const id of this.#progress.keys())
       if (!unfinished.some((policy) => policy.id === id)) this.#progress.delete(id);
     for (const policy of unfinished) await this.#advance(policy);
-    this.#endWork();
-  }
-
-  #endWork(): void {
-    if (this.#status === "outdated") this.update();
-    if (this.#status !== "stopped") this.#status = "idle";
   }
 
   async #advance(policy: Policy): Promise<void> {
@@ -118,12 +110,12 @@ export class Remover {
     if (progress.step === "kept") return;
     if (progress.step === "unchecked") {
       fetchRoster();
-      return this.#alarm.after(
+      return this.#task.within(
         Math.min(nowMs - progress.sinceMs + fetchAgainMs, scopeLimits.removal.retryMs),
       );
     }
     if (progress.step === "failed" && nowMs < progress.retryAtMs)
-      return this.#alarm.at(progress.retryAtMs);
+      return this.#task.within(progress.retryAtMs - nowMs);
     try {
       await this.#follow(policy);
     } catch (error) {
@@ -133,12 +125,12 @@ export class Remover {
       if (progress.step === "due")
         log.warn("could not delete a removed namespace; will retry", { id, reason });
       this.#progress.set(id, { step: "failed", reason, retryAtMs });
-      this.#alarm.at(retryAtMs);
+      this.#task.within(scopeLimits.removal.retryMs);
     }
   }
 
   #isRemoved(id: ScopeId): boolean {
-    return this.#status !== "stopped" && this.#deps.policies.get(id)?.removal !== undefined;
+    return !this.#task.signal.aborted && this.#deps.policies.get(id)?.removal !== undefined;
   }
 
   async #follow(policy: Policy): Promise<void> {
@@ -146,7 +138,7 @@ export class Remover {
     const { id, genesis, removal } = policy;
     await flushed();
     const copy = held.get(id);
-    if (copy?.isWriting) return this.#alarm.after(writingPollMs);
+    if (copy?.isWriting) return this.#task.within(writingPollMs);
     const reason = copy && (await this.#save(copy, policy));
     if (!this.#isRemoved(id)) return;
     if (reason === undefined && held.has(id)) {

@@ -2,6 +2,7 @@
  * Scopes, which users know as private namespaces: replicated states of their own, each with a policy that says who reads and writes.
  * Design and invariants: docs/internals/private-namespaces.md.
  */
+import { BackgroundTask } from "../core/background-task.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { toHex } from "../core/hex.ts";
 import type { Net, PeerId, Store } from "../core/ports.ts";
@@ -61,14 +62,16 @@ export class Scopes {
   readonly #announcer: CopyAnnouncer;
   readonly #held = new Map<ScopeId, HeldScope>();
   readonly #purging = new Set<ScopeId>();
+  readonly #updates: BackgroundTask;
   #stops: (() => void)[] = [];
-  #cancelUpdate: (() => void) | undefined;
-  #isUpdating = false;
-  #isOutdated = false;
   #ring = "";
 
   constructor(deps: ScopesDeps) {
     this.#deps = deps;
+    this.#updates = new BackgroundTask(deps, {
+      failure: "could not update a private namespace; will retry",
+      work: () => this.#update(),
+    });
     const onChange = (): void => this.#updateSoon();
     const self = (this.self = deps.net.self);
     const policies = (this.policies = new Policies({ ...deps, self, onChange }));
@@ -124,7 +127,7 @@ export class Scopes {
 
   stop(): void {
     for (const stop of this.#stops.splice(0)) stop();
-    this.#cancelUpdate?.();
+    void this.#updates.stop();
     this.remover.stop();
     this.#announcer.stop();
     this.placer.stop();
@@ -293,31 +296,23 @@ export class Scopes {
     return held;
   }
 
-  #updateSoon(delayMs = 0): void {
+  #updateSoon(): void {
     if (this.#stops.length === 0) return;
     this.placer.updateSoon();
     if (this.#held.size === 0) this.remover.update();
     if (this.#held.size === 0 && this.#ring === "") return void this.#announcer.update();
-    this.#isOutdated = true;
-    if (this.#isUpdating) return;
-    this.#isUpdating = true;
-    this.#cancelUpdate = this.#deps.clock.after(delayMs, () => void this.#update());
+    this.#updates.within(0);
   }
 
   async #update(): Promise<void> {
-    this.#isOutdated = false;
     const results = await Promise.allSettled(this.held().map((held) => held.update()));
     this.remover.update();
     this.#keepRing();
     void this.#announcer.update();
     const failure = results.find((result) => result.status === "rejected");
-    if (failure !== undefined) {
-      const { message: reason } = toCoterieError(failure.reason);
-      this.#deps.log.warn("could not update a private namespace; will retry", { reason });
-    }
-    this.#isUpdating = false;
-    if (failure !== undefined) this.#updateSoon(retryMs);
-    else if (this.#isOutdated) this.#updateSoon();
+    if (failure === undefined) return;
+    this.#updates.backOff(retryMs);
+    throw failure.reason;
   }
 
   #keepRing(): void {

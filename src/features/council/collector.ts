@@ -1,8 +1,8 @@
 /** Where this node is a voter, it ends the leases that have expired, and lets the voters forget deleted registers. */
+import { BackgroundTask } from "../../core/background-task.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
 import type { Acceptor } from "./voting/acceptor.ts";
-import { Alarm } from "./alarm.ts";
 import type { Council } from "./council.ts";
 import type { Councils } from "./councils.ts";
 import { endIfExpired, leasePrefix, leftMsOf } from "./leases/leases.ts";
@@ -19,15 +19,21 @@ type CollectorDeps = Pick<FeatureContext, "clock" | "log" | "random"> & {
 
 export class Collector {
   readonly #deps: CollectorDeps;
-  readonly #expiry: Alarm;
-  readonly #collection: Alarm;
+  readonly #expiry: BackgroundTask;
+  readonly #collection: BackgroundTask;
   /** Accepted since the last collection began. */
   #deletions = 0;
 
   constructor(deps: CollectorDeps) {
     this.#deps = deps;
-    this.#expiry = new Alarm(deps.clock, () => this.#endLeases());
-    this.#collection = new Alarm(deps.clock, () => this.#collect());
+    this.#expiry = new BackgroundTask(deps, {
+      failure: "could not end expired leases",
+      work: () => this.#endLeases(),
+    });
+    this.#collection = new BackgroundTask(deps, {
+      failure: "could not collect deleted registers",
+      work: () => this.#collect(),
+    });
     deps.localVoters.onAccept = (key, register) => this.#onAccept(key, register);
     this.#collection.within(this.#collectMs());
   }
@@ -40,8 +46,8 @@ export class Collector {
   }
 
   stop(): void {
-    this.#expiry.stop();
-    this.#collection.stop();
+    void this.#expiry.stop();
+    void this.#collection.stop();
     for (const { acceptor } of this.#voters()) acceptor.saveAges(leasePrefix);
   }
 

@@ -1,4 +1,5 @@
 /** What `status` and `doctor` say about councils. A connection is no vote, so each voter is asked when it connects. */
+import { BackgroundTask } from "../../core/background-task.ts";
 import { plural } from "../../cli/format.ts";
 import { backoffDelayMs } from "../../core/backoff.ts";
 import type { PeerId } from "../../core/ports.ts";
@@ -6,26 +7,31 @@ import { quote } from "../../host/platform/shell.ts";
 import type { DoctorCheckResult } from "../feature.ts";
 import { failure, type Problem, published, warning } from "../problem.ts";
 import { checksOf } from "../reporting.ts";
-import { Alarm } from "./alarm.ts";
 import type { Council } from "./council.ts";
 import type { Councils, CouncilsDeps } from "./councils.ts";
 import { councilLimits } from "./limits.ts";
 import { fullAdvice } from "./register.ts";
 import { isMajority, type Voter, voterId, votersOf } from "./voters.ts";
 
-type HealthDeps = Pick<CouncilsDeps, "clock" | "links" | "localVoters" | "nameOf" | "net"> & {
+type HealthDeps = Pick<
+  CouncilsDeps,
+  "clock" | "links" | "localVoters" | "log" | "nameOf" | "net"
+> & {
   readonly councils: Councils;
   isRemoved(peer: PeerId): boolean;
 };
 
 export class CouncilHealth {
   readonly #deps: HealthDeps;
-  readonly #probe: Alarm;
+  readonly #probe: BackgroundTask;
   #tries = 0;
 
   constructor(deps: HealthDeps) {
     this.#deps = deps;
-    this.#probe = new Alarm(deps.clock, () => this.#askDoubtful());
+    this.#probe = new BackgroundTask(deps, {
+      failure: "could not probe the voters",
+      work: () => this.#askDoubtful(),
+    });
   }
 
   /** Call it when the voters may have changed. A member that has connected may have been restored, so its last answer counts no more. */
@@ -39,7 +45,7 @@ export class CouncilHealth {
   }
 
   stop(): void {
-    this.#probe.stop();
+    void this.#probe.stop();
   }
 
   /** As far as is known without asking. A live voter that nothing has needed to dial is taken on trust. */

@@ -4,7 +4,7 @@
  */
 import { mkdir } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
-import { toCoterieError } from "../../core/errors.ts";
+import { BackgroundTask } from "../../core/background-task.ts";
 import { onTick } from "../../core/ticks.ts";
 import { feature as council } from "../council/index.ts";
 import {
@@ -133,22 +133,16 @@ const quietTicks = 60;
 
 /** Ticks every second while there is work, and once more to close its connections. */
 function tickWhileBusy(
-  { clock, log }: FeatureContext,
+  context: FeatureContext,
   isBusy: () => boolean,
   tick: () => Promise<void>,
 ): () => void {
   let ticksToSkip = 0;
-  let isRunning = false;
-  return onTick(clock, () => {
-    if (isRunning || (!isBusy() && ticksToSkip-- > 0)) return;
+  const task = new BackgroundTask(context, { failure: "could not update the jobs", work: tick });
+  return onTick(context.clock, () => {
+    if (task.isBusy || (!isBusy() && ticksToSkip-- > 0)) return;
     ticksToSkip = isBusy() ? 0 : quietTicks;
-    isRunning = true;
-    void tick()
-      .catch((error: unknown) => {
-        const { code, message: reason } = toCoterieError(error);
-        log.warn("could not update the jobs", { code, reason });
-      })
-      .finally(() => (isRunning = false));
+    void task.run();
   });
 }
 

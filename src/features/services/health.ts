@@ -1,4 +1,5 @@
 /** Repeats the health check of an exposed service, and decides from its findings whether the service is up. */
+import { BackgroundTask } from "../../core/background-task.ts";
 import type { Clock, Log } from "../../core/ports.ts";
 import { type HealthCheck, passes, probe } from "./health-check.ts";
 import { type Finding, findingText } from "./health-finding.ts";
@@ -18,15 +19,19 @@ export class HealthChecker {
   readonly checked: Promise<void>;
   readonly #health = new HealthState();
   readonly #deps: CheckerDeps;
-  readonly #stopped = new AbortController();
-  #cancel: (() => void) | undefined;
+  readonly #task: BackgroundTask;
   #last: Finding | undefined;
   #failure: Finding | undefined;
 
   constructor(service: ExposedService, deps: CheckerDeps) {
     this.service = service;
     this.#deps = deps;
-    this.checked = service.health === undefined ? Promise.resolve() : this.#check(service.health);
+    this.#task = new BackgroundTask(deps, {
+      failure: "could not check a service",
+      repeatMs: serviceLimits.healthIntervalMs,
+      work: (signal) => this.#check(service.health!, signal),
+    });
+    this.checked = service.health === undefined ? Promise.resolve() : this.#task.run();
   }
 
   /** A service without a health check always counts as up. */
@@ -53,16 +58,12 @@ export class HealthChecker {
   }
 
   stop(): void {
-    this.#stopped.abort();
-    this.#cancel?.();
+    void this.#task.stop();
   }
 
-  async #check(check: HealthCheck): Promise<void> {
-    const { clock } = this.#deps;
-    const found = await probe(this.service, check, clock, this.#stopped.signal);
-    if (this.#stopped.signal.aborted) return;
-    this.#record(found, passes(check, found));
-    this.#cancel = clock.after(serviceLimits.healthIntervalMs, () => void this.#check(check));
+  async #check(check: HealthCheck, signal: AbortSignal): Promise<void> {
+    const found = await probe(this.service, check, this.#deps.clock, signal);
+    if (!signal.aborted) this.#record(found, passes(check, found));
   }
 
   #record(found: Finding, hasPassed: boolean): void {

@@ -1,5 +1,6 @@
 /** Keeps receipts across restarts. Without the file, data only counts as unconfirmed until the next audit. */
 import { Type } from "typebox";
+import { BackgroundTask } from "../../core/background-task.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { Receipt } from "../../durability/receipts.ts";
 import { writeFileAtomic } from "../../host/files.ts";
@@ -31,13 +32,16 @@ type FileContext = Pick<FeatureContext, "clock" | "log" | "paths">;
 export class ReceiptsFile {
   readonly #context: FileContext;
   readonly #receipts: () => Receipt[];
-  #cancelSave: (() => void) | undefined;
-  #saved: Promise<void> = Promise.resolve();
-  #isClosed = false;
+  readonly #task: BackgroundTask;
+  #isOutdated = false;
 
   constructor(context: FileContext, receipts: () => Receipt[]) {
     this.#context = context;
     this.#receipts = receipts;
+    this.#task = new BackgroundTask(context, {
+      failure: "could not save the receipts",
+      work: () => this.#save(),
+    });
   }
 
   async read(): Promise<Receipt[]> {
@@ -52,29 +56,22 @@ export class ReceiptsFile {
   }
 
   saveSoon(): void {
-    if (!this.#isClosed)
-      this.#cancelSave ??= this.#context.clock.after(saveDelayMs, () => this.#save());
+    this.#isOutdated = true;
+    this.#task.within(saveDelayMs);
   }
 
-  close(): Promise<void> {
-    this.#isClosed = true;
-    if (this.#cancelSave !== undefined) this.#save();
-    return this.#saved;
+  async close(): Promise<void> {
+    if (this.#isOutdated) await this.#task.run();
+    await this.#task.stop();
   }
 
-  #save(): void {
-    const { log, paths } = this.#context;
-    this.#cancelSave?.();
-    this.#cancelSave = undefined;
-    const write = (): Promise<void> => {
-      const receipts = this.#receipts()
-        .toSorted((a, b) => b.at - a.at)
-        .slice(0, savedMax)
-        .map((receipt) => ({ ...receipt, lack: lackView(receipt.lack) }));
-      return writeFileAtomic(paths.receipts, JSON.stringify({ version: 1, receipts }));
-    };
-    this.#saved = this.#saved.then(write).catch((error: unknown) => {
-      log.warn("could not save the receipts", { reason: toCoterieError(error).message });
-    });
+  #save(): Promise<void> {
+    const { paths } = this.#context;
+    this.#isOutdated = false;
+    const receipts = this.#receipts()
+      .toSorted((a, b) => b.at - a.at)
+      .slice(0, savedMax)
+      .map((receipt) => ({ ...receipt, lack: lackView(receipt.lack) }));
+    return writeFileAtomic(paths.receipts, JSON.stringify({ version: 1, receipts }));
   }
 }

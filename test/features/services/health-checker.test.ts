@@ -20,6 +20,7 @@ async function check(...answers: (number | "late")[]) {
   });
   const clock: Clock = {
     ...systemClock,
+    monotonicMs: () => 0,
     after(delayMs, run) {
       if (delayMs !== serviceLimits.healthIntervalMs) timeOut = run;
       else if (answers.length > 0) queueMicrotask(run);

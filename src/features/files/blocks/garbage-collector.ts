@@ -6,6 +6,7 @@
  * writers seldom wait for space; a writer that does collects without pauses.
  */
 import PQueue from "p-queue";
+import { BackgroundTask } from "../../../core/background-task.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log } from "../../../core/ports.ts";
@@ -48,9 +49,7 @@ type CollectStep = { readonly removed: number; readonly next: Uint8Array | undef
 export class GarbageCollector {
   readonly #deps: GarbageCollectorDeps;
   readonly #steps = new PQueue({ concurrency: 1 });
-  readonly #stopped = new AbortController();
-  #running: Promise<void> | undefined;
-  #isRequested = false;
+  readonly #task: BackgroundTask;
   /** Packs with blocks that could not be copied. */
   readonly #stuck = new Set<number>();
   /** Only one pack is rewritten at a time: a writer that waits for space continues what the background has begun. */
@@ -58,13 +57,15 @@ export class GarbageCollector {
 
   constructor(deps: GarbageCollectorDeps) {
     this.#deps = deps;
+    this.#task = new BackgroundTask(deps, {
+      failure: "garbage collection failed",
+      work: (signal) => this.#run(signal),
+    });
   }
 
   /** Starts a collection in the background. */
   wake(): void {
-    if (this.#stopped.signal.aborted) return;
-    this.#isRequested = true;
-    this.#running ??= this.#run();
+    void this.#task.run();
   }
 
   /** Called after each write: starts a collection before writers would have to wait for one. */
@@ -72,9 +73,8 @@ export class GarbageCollector {
     if (this.#isSpaceShort()) this.wake();
   }
 
-  async stop(): Promise<void> {
-    this.#stopped.abort();
-    await this.#running;
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
   /** Collects all garbage and returns the bytes freed on disk. */
@@ -161,8 +161,7 @@ export class GarbageCollector {
     return true;
   }
 
-  async #run(): Promise<void> {
-    const { signal } = this.#stopped;
+  async #run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     let sinceMs = clock.monotonicMs();
     const pause = async (): Promise<void> => {
@@ -170,24 +169,10 @@ export class GarbageCollector {
       await clock.sleep(Math.max(1, factor * (clock.monotonicMs() - sinceMs)), signal);
       sinceMs = clock.monotonicMs();
     };
-    try {
-      while (this.#isRequested) {
-        this.#isRequested = false;
-        await this.#sweep(pause);
-        while (
-          await this.#compact(
-            this.#isSpaceShort() ? garbageShareMinWhenShort : garbageShareMin,
-            pause,
-          )
-        );
-      }
-    } catch (error) {
-      if (signal.aborted) return;
-      const { code, message } = toCoterieError(error);
-      this.#deps.log.warn("garbage collection failed", { code, reason: message });
-    } finally {
-      this.#running = undefined;
-    }
+    await this.#sweep(pause);
+    while (
+      await this.#compact(this.#isSpaceShort() ? garbageShareMinWhenShort : garbageShareMin, pause)
+    );
   }
 
   /** Removes all blocks that nothing needs, including those that become candidates meanwhile. */

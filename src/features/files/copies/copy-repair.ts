@@ -4,6 +4,7 @@
  * so that its other files stay readable and are not collected: they may exist nowhere else.
  */
 import type { CID } from "multiformats/cid";
+import { BackgroundTask } from "../../../core/background-task.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
@@ -27,17 +28,20 @@ export type DamagedCopy = { readonly name: string; readonly repair: "pending" | 
 
 export class CopyRepair {
   readonly #deps: CopyRepairDeps;
-  readonly #stopped = new AbortController();
+  readonly #task: BackgroundTask;
   readonly #damaged = new Map<string, DamagedCopy["repair"]>();
   /** The block store's count of damaged blocks when the last search began. */
   #searchedAt: number | undefined;
   /** When all copies were last walked, in Unix ms. */
   #walkedAt: number | undefined;
-  #cancelRound: (() => void) | undefined;
-  #round: Promise<void> | undefined;
 
   constructor(deps: CopyRepairDeps) {
     this.#deps = deps;
+    this.#task = new BackgroundTask(deps, {
+      failure: "could not look for damaged shares",
+      repeatMs: fileLimits.replicatorIntervalMs,
+      work: (signal) => this.#run(signal),
+    });
     this.#walkedAt = deps.sealedWholeAt;
   }
 
@@ -46,7 +50,7 @@ export class CopyRepair {
     blocks.onRootChange((cid) => {
       if (blocks.root(cid)?.complete === false && this.#shouldBeWhole(cid)) this.add(cid);
     });
-    this.#runAfter(fileLimits.replicatorIntervalMs);
+    this.#task.within(fileLimits.replicatorIntervalMs);
   }
 
   get damaged(): DamagedCopy[] {
@@ -76,36 +80,16 @@ export class CopyRepair {
   add(cid: CID): void {
     if (this.#damaged.has(cid.toString())) return;
     this.#damaged.set(cid.toString(), "pending");
-    if (this.#round === undefined) this.#runAfter(fileLimits.replicatorDelayMs);
+    if (!this.#task.isBusy) this.#task.within(fileLimits.replicatorDelayMs);
   }
 
-  async stop(): Promise<void> {
-    this.#stopped.abort();
-    this.#cancelRound?.();
-    await this.#round;
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
-  #runAfter(delayMs: number): void {
-    if (this.#stopped.signal.aborted) return;
-    this.#cancelRound?.();
-    this.#cancelRound = this.#deps.clock.after(delayMs, () => {
-      this.#round = this.#run().finally(() => {
-        this.#round = undefined;
-        this.#runAfter(fileLimits.replicatorIntervalMs);
-      });
-    });
-  }
-
-  async #run(): Promise<void> {
-    const { log } = this.#deps;
-    const { signal } = this.#stopped;
-    try {
-      if (this.isSearchDue) await this.#search(signal);
-      for (const root of Array.from(this.#damaged.keys())) await this.#repair(root, signal);
-    } catch (error) {
-      const { code, message: reason } = toCoterieError(error);
-      if (!signal.aborted) log.warn("could not look for damaged shares", { code, reason });
-    }
+  async #run(signal: AbortSignal): Promise<void> {
+    if (this.isSearchDue) await this.#search(signal);
+    for (const root of Array.from(this.#damaged.keys())) await this.#repair(root, signal);
   }
 
   async #search(signal: AbortSignal): Promise<void> {

@@ -3,6 +3,7 @@
  * which no other member can change.
  */
 import { existsSync } from "node:fs";
+import { BackgroundTask } from "../../../core/background-task.ts";
 import { encodeUtf8 } from "../../../core/codec.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
@@ -35,9 +36,8 @@ export async function publishFreeSpace(
   const { clock, identity, state } = deps;
   let published = readFreeSpace(state, identity.peer);
   let publishedMs = Number.NEGATIVE_INFINITY;
-  let isStopped = false;
-  let cancel = (): void => undefined;
   const check = async (): Promise<void> => {
+    task.within(alignedDelayMs(clock, checkMs));
     const next = current();
     const isDue = clock.monotonicMs() - publishedMs >= fileLimits.freeSpaceIntervalMs;
     const isNews = isLargeChange(published, next) || (isDue && !isSame(published, next));
@@ -45,13 +45,10 @@ export async function publishFreeSpace(
       published = next;
       publishedMs = clock.monotonicMs();
     }
-    if (!isStopped) cancel = clock.after(alignedDelayMs(clock, checkMs), () => void check());
   };
-  await check();
-  return () => {
-    isStopped = true;
-    cancel();
-  };
+  const task = new BackgroundTask(deps, { failure: "could not check the free space", work: check });
+  await task.run();
+  return () => void task.stop();
 }
 
 /** A new node has no blocks, so it can publish its free space before the feature starts. */

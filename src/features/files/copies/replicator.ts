@@ -9,6 +9,7 @@
  *
  * A copy whose share was replaced stays for as long as `succession.ts` decides.
  */
+import { BackgroundTask } from "../../../core/background-task.ts";
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import { type ErrorCode, toCoterieError } from "../../../core/errors.ts";
 import { createYielder } from "../../../core/concurrency.ts";
@@ -75,7 +76,7 @@ export class Replicator {
   readonly #deps: ReplicatorDeps;
   readonly #copies: CopyChecks;
   readonly #succession: Succession;
-  readonly #stopped = new AbortController();
+  readonly #scans: BackgroundTask;
   readonly #unsubscribe: (() => void)[] = [];
   readonly #fetching = new Map<string, Promise<void>>();
   /** Shares to fetch as soon as another fetch ends. */
@@ -97,9 +98,6 @@ export class Replicator {
   readonly #missingSinceMs = new Map<string, number>();
   /** Since when shares are short, in Unix ms. */
   readonly #shortSince = new Map<string, number>();
-  #nextScanAtMs = Number.POSITIVE_INFINITY;
-  #cancelScan: (() => void) | undefined;
-  #scanning: Promise<void> | undefined;
   /** Duration of the last scan. */
   #scanMs = 0;
   #shortShares: readonly ShortShare[] = [];
@@ -108,6 +106,11 @@ export class Replicator {
 
   constructor(deps: ReplicatorDeps) {
     this.#deps = deps;
+    this.#scans = new BackgroundTask(deps, {
+      failure: "could not check the shares",
+      repeatMs: fileLimits.replicatorIntervalMs,
+      work: (signal) => this.#scan(signal),
+    });
     this.#copies = new CopyChecks({ ...deps, onResult: () => this.#scanSoon() });
     this.#succession = new Succession(deps, () => this.#scanSoon());
   }
@@ -159,26 +162,18 @@ export class Replicator {
     const { proof } = this.#deps;
     this.#copies.hurry();
     proof.hurry();
-    await this.#scanNow();
+    await this.#scans.run();
     await this.#copies.settled();
-    await this.#scanNow();
+    await this.#scans.run();
     await proof.settled();
-    await this.#scanNow();
+    await this.#scans.run();
   }
 
   async stop(): Promise<void> {
-    this.#stopped.abort();
-    this.#cancelScan?.();
     for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe();
-    await this.#scanning;
+    await this.#scans.stop();
     await this.#copies.stop();
     await Promise.allSettled(this.#fetching.values());
-  }
-
-  /** Resolves at the end of a scan that began after this call. */
-  async #scanNow(): Promise<void> {
-    await this.#scanning;
-    if (!this.#stopped.signal.aborted) await (this.#scanning ?? this.#startScan());
   }
 
   #obstacleTo(root: string): string | undefined {
@@ -190,44 +185,17 @@ export class Replicator {
 
   /** With a random delay: one scan covers many changes, and members do not all react at the same moment. */
   #scanSoon(): void {
-    if (this.#stopped.signal.aborted) return;
-    const { clock, random } = this.#deps;
     const pauseMs = Math.max(fileLimits.replicatorDelayMs, scanPauseFactor * this.#scanMs);
-    const delayMs = pauseMs * (0.5 + random.float());
-    if (this.#nextScanAtMs > clock.monotonicMs() + delayMs) this.#scanAfter(delayMs);
+    this.#scans.within(pauseMs * (0.5 + this.#deps.random.float()));
   }
 
-  #scanAfter(delayMs: number): void {
-    const { clock } = this.#deps;
-    this.#cancelScan?.();
-    this.#nextScanAtMs = clock.monotonicMs() + delayMs;
-    this.#cancelScan = clock.after(delayMs, () => {
-      this.#nextScanAtMs = Number.POSITIVE_INFINITY;
-      if (this.#scanning === undefined) void this.#startScan();
-      else this.#scanAfter(fileLimits.replicatorDelayMs);
-    });
-  }
-
-  #startScan(): Promise<void> {
-    this.#scanning = this.#scan().finally(() => {
-      this.#scanning = undefined;
-      if (this.#stopped.signal.aborted) return;
-      // A change during the scan has scheduled an earlier one.
-      const isScheduled = this.#nextScanAtMs < Number.POSITIVE_INFINITY;
-      if (!isScheduled) this.#scanAfter(fileLimits.replicatorIntervalMs);
-      this.#deps.onScanned?.();
-    });
-    return this.#scanning;
-  }
-
-  async #scan(): Promise<void> {
-    const { shares, candidates, clock, log } = this.#deps;
+  async #scan(signal: AbortSignal): Promise<void> {
+    const { shares, candidates, clock } = this.#deps;
     const startedMs = clock.monotonicMs();
     const settledMs = clock.wallMs() - fileLimits.shareSettleMs; // now, since the scan misses what is shared during it
     const members = new Map(candidates.list().map((member) => [member.peer, member]));
     const shared = new Map<string, NamedRoot>();
     const shortShares: ShortShare[] = [];
-    const { signal } = this.#stopped;
     const breathe = createYielder(clock);
     const isVerifyingAll = startedMs >= this.#verifyAtMs;
     if (isVerifyingAll) this.#verifyAtMs = startedMs + fileLimits.copyChecksIntervalMs;
@@ -266,11 +234,10 @@ export class Replicator {
       await this.#releaseUnshared(shared, settledMs);
       this.#deps.announcer.update(shared);
       await this.#succession.report();
-    } catch (error) {
-      const { code, message } = toCoterieError(error);
-      if (!signal.aborted) log.warn("could not check the shares", { code, reason: message });
+    } finally {
+      this.#scanMs = clock.monotonicMs() - startedMs;
+      if (!signal.aborted) this.#deps.onScanned?.();
     }
-    this.#scanMs = clock.monotonicMs() - startedMs;
   }
 
   /** Returns the number of copies that are not known to be lost. Members that are offline, such as laptops at night, still have theirs. */
@@ -390,7 +357,7 @@ export class Replicator {
 
   #startFetch(share: NamedRoot): void {
     const { concurrent } = this.#deps;
-    if (this.#fetching.has(share.root) || this.#stopped.signal.aborted) return;
+    if (this.#fetching.has(share.root) || this.#scans.signal.aborted) return;
     if (this.#isBackingOff(share.root)) return;
     if (this.#fetching.size >= concurrent()) return void this.#waiting.set(share.root, share);
     this.#waiting.delete(share.root);
@@ -411,7 +378,7 @@ export class Replicator {
     const { free } = freeSpaceOf(blocks.usage());
     const session = blocks.session();
     const paused = new AbortController();
-    const signal = AbortSignal.any([this.#stopped.signal, paused.signal]);
+    const signal = AbortSignal.any([this.#scans.signal, paused.signal]);
     const earlierBytes = this.#fetchedBytes.get(share.root) ?? 0;
     const onProgress = ({ bytes }: { readonly bytes: number }): void => {
       this.#fetchedBytes.set(share.root, earlierBytes + bytes);

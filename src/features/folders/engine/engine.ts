@@ -3,6 +3,8 @@
  * the user's files; only hashing, verifying and downloading run beside it. This file connects
  * that loop to the lifecycle, and to events and requests. Design: docs/internals/folders.md.
  */
+import { BackgroundTask } from "../../../core/background-task.ts";
+import { toCoterieError } from "../../../core/errors.ts";
 import { isIgnoreFile } from "../model/ignore-rules.ts";
 import { ignoreFile } from "../model/paths.ts";
 import { isOpen, type Phase } from "../model/phase.ts";
@@ -11,7 +13,6 @@ import type { BaseChange } from "../store/folder-index.ts";
 import { assemble, type Parts } from "./assemble.ts";
 import type { Wait } from "./awaited.ts";
 import { Lifecycle } from "./lifecycle.ts";
-import { Loop } from "./loop.ts";
 import type { EngineDeps } from "./parts.ts";
 import { postponeChecks } from "./postponed-checks.ts";
 import { confirm, keep, rescan } from "./requests.ts";
@@ -23,24 +24,33 @@ const tickMs = 60_000;
 export class Engine extends EngineStatus {
   readonly restores: Restores;
   readonly #parts: Parts;
-  readonly #loop: Loop;
+  readonly #passes: BackgroundTask;
+  readonly #requests: (() => Promise<void>)[] = [];
   readonly #lifecycle: Lifecycle;
   readonly #opened = Promise.withResolvers<void>();
-  readonly #running: Promise<void>;
+  readonly #subscriptions: (() => void)[];
+  #closed: Promise<void> | undefined;
   #cancelTick: (() => void) | undefined;
 
   /** With `joins`, it starts over with whatever the directory has. */
   constructor(deps: EngineDeps, joins = false) {
-    const loop = new Loop(deps.clock);
-    const parts = assemble(deps, () => loop.wake(), loop.stopped);
+    const passes = new BackgroundTask(deps, {
+      failure: "could not update a folder",
+      work: () => this.#runPass(),
+    });
+    const parts = assemble(deps, () => passes.within(0), passes.signal);
     const first: Phase = joins ? { name: "joining", cause: "joined" } : { name: "opening" };
     super(parts);
     this.restores = parts.restores;
     this.#parts = parts;
-    this.#loop = loop;
+    this.#passes = passes;
     this.#lifecycle = new Lifecycle(parts, first);
     this.#tick();
-    this.#running = this.#run();
+    this.#subscriptions = [
+      parts.node.onChange(parts.wake),
+      parts.index.onBase((change) => this.#onBase(change)),
+    ];
+    void passes.run();
   }
 
   get phase(): Phase {
@@ -48,10 +58,10 @@ export class Engine extends EngineStatus {
   }
 
   get isBusy(): boolean {
-    return this.#loop.isBusy;
+    return this.#passes.isBusy;
   }
 
-  /** Resolves after the first pass, even one that fails. */
+  /** Resolves after the first pass, even one that fails, or when the engine stops. */
   get opened(): Promise<void> {
     return this.#opened.promise;
   }
@@ -75,12 +85,12 @@ export class Engine extends EngineStatus {
   retryNow(): void {
     this.#parts.downloads.retryAll();
     this.#parts.backlog.retryErrors();
-    if (this.failure !== undefined) this.#loop.wakeNow();
+    if (this.failure !== undefined) void this.#passes.run();
   }
 
   rescan(): void {
     rescan(this.#parts);
-    this.#loop.wakeNow();
+    void this.#passes.run();
   }
 
   /** Starts to look for edits that changed no stat data. */
@@ -89,45 +99,61 @@ export class Engine extends EngineStatus {
   }
 
   confirm(answers: ConfirmQuery = {}): Promise<void> {
-    return this.#loop.request(() => confirm(this.#parts, this.#lifecycle, answers));
+    return this.#request(() => confirm(this.#parts, this.#lifecycle, answers));
   }
 
   keep(path: string): Promise<void> {
-    return this.#loop.request(async () => keep(this.#parts, path));
+    return this.#request(async () => keep(this.#parts, path));
   }
 
   /** Resolves after a pass that began after the call, or when the engine stops. */
   async afterPass(): Promise<void> {
     // a request runs just before a pass
     for (let left = 2; left > 0; left--)
-      await Promise.allSettled([this.#loop.request(() => Promise.resolve())]);
+      await Promise.allSettled([this.#request(() => Promise.resolve())]);
   }
 
   /** See `Journal.saveAll`. */
   saveJournal(): Promise<void> {
-    return this.#loop.request(() => this.#parts.journal.saveAll());
+    return this.#request(() => this.#parts.journal.saveAll());
   }
 
   async stop(): Promise<void> {
     const { backlog, deletions, downloads, history, scanner } = this.#parts;
-    this.#loop.stop();
+    this.#closed ??= this.#close();
     this.#cancelTick?.();
-    await Promise.all([this.#running, downloads.stop()]);
+    await Promise.all([this.#closed, downloads.stop()]);
     for (const part of [backlog, deletions, history, scanner]) part.stop();
   }
 
-  async #run(): Promise<void> {
-    const { index, journal, node, wake } = this.#parts;
-    const subscriptions = [node.onChange(wake), index.onBase((change) => this.#onBase(change))];
-    await this.#loop.run(async () => {
-      const retryMs = await this.#lifecycle.advance();
-      this.#opened.resolve();
-      this.#parts.onPass?.();
-      return retryMs;
-    });
+  /** Runs the work just before the next pass. Rejects if the engine stops first. */
+  #request(work: () => Promise<void>): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const { signal } = this.#passes;
+    if (signal.aborted) return Promise.reject(signal.reason);
+    this.#requests.push(() =>
+      (signal.aborted ? Promise.reject(signal.reason) : work()).then(resolve, reject),
+    );
+    void this.#passes.run();
+    return promise;
+  }
+
+  async #runPass(): Promise<void> {
+    for (const request of this.#requests.splice(0)) await request();
+    const retryMs = await this.#lifecycle.advance();
+    if (retryMs !== undefined) this.#passes.backOff(retryMs);
+    this.#opened.resolve();
+    this.#parts.onPass?.();
+    await this.#parts.clock.sleep(0);
+  }
+
+  async #close(): Promise<void> {
+    await this.#passes.stop(toCoterieError(new Error("the folder has stopped")));
+    this.#opened.resolve();
+    for (const request of this.#requests.splice(0)) await request();
     if (isOpen(this.phase)) postponeChecks(this.#parts);
-    await journal.stop(isOpen(this.phase));
-    for (const unsubscribe of subscriptions) unsubscribe();
+    await this.#parts.journal.stop(isOpen(this.phase));
+    for (const unsubscribe of this.#subscriptions) unsubscribe();
   }
 
   #onBase(change: BaseChange): void {
@@ -146,7 +172,7 @@ export class Engine extends EngineStatus {
       const { scanner } = this.#parts;
       if (Math.abs(clock.wallMs() - clock.monotonicMs() - epochMs) > tickMs) scanner.scanAll();
       scanner.tick();
-      if (this.#parts.history.isDue) this.#loop.wake();
+      if (this.#parts.history.isDue) this.#passes.within(0);
       this.#tick();
     });
   }
