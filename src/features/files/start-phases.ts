@@ -1,4 +1,5 @@
 /** The phases in which `startFiles` builds the parts of shared files, in the order that they run. */
+import { BackgroundTask } from "../../core/background-task.ts";
 import { parseByteSize } from "../../core/units.ts";
 import { runsVersionBefore } from "../../membership/versions.ts";
 import type { FeatureContext } from "../feature.ts";
@@ -16,7 +17,6 @@ import { PinNames } from "./pins/pin-names.ts";
 import { Pins } from "./pins/pins.ts";
 import { ReadRequests } from "./copies/read-requests.ts";
 import { Replicator, type ReplicatorDeps } from "./copies/replicator.ts";
-import { Rounds } from "./rounds.ts";
 import type { AllocationCandidates } from "./copies/allocation.ts";
 import type { RemoteCopiesDeps } from "./copies/remote-copies.ts";
 import { ShareCatalog } from "./share-catalog.ts";
@@ -85,26 +85,32 @@ function allocationCandidates(context: FeatureContext, blocks: BlockStore): Allo
 }
 
 export async function openPins(copies: Copies, protection: ShareProtection, pinFile: PinFile) {
-  const { log } = copies;
   const pins = new Pins(copies, pinFile);
   await pins.adopt(() => protection.knownNames());
   const pinFetcher = new PinFetcher({ ...copies, pins });
-  const pinFetches = new Rounds(log, "could not update pins", (signal) => pinFetcher.round(signal));
+  const pinFetches = new BackgroundTask(copies, {
+    failure: "could not update pins",
+    work: (signal) => pinFetcher.round(signal),
+  });
   const pinNames = new PinNames({ ...copies, pins, protection });
-  const namings = new Rounds(log, "could not name pins", (signal) => pinNames.round(signal));
+  const namings = new BackgroundTask(copies, {
+    failure: "could not name pins",
+    work: (signal) => pinNames.round(signal),
+  });
   return { pins, pinFetcher, pinNames, rounds: [pinFetches, namings] };
 }
 
 export function startReplication(
-  { log, node, store }: FeatureContext,
+  { node, store }: FeatureContext,
   copies: Copies,
-  afterScan: readonly Rounds[],
+  afterScan: readonly BackgroundTask[],
   sealedWholeAt: number | undefined,
 ) {
   const handover = new Handover(copies);
-  const handovers = new Rounds(log, "could not hand over replicas", (signal) =>
-    handover.round(signal),
-  );
+  const handovers = new BackgroundTask(copies, {
+    failure: "could not hand over replicas",
+    work: (signal) => handover.round(signal),
+  });
   const rounds = [handovers, ...afterScan];
   const onScanned = (): void => void Promise.all(rounds.map((each) => each.run()));
   const replicator = new Replicator({ ...copies, onScanned });
