@@ -18,7 +18,7 @@ import { isCid, parseRootCid } from "./blocks/cid.ts";
 import { readCar, writeCar } from "./dag/car.ts";
 import { OfflineDag } from "./dag/dag.ts";
 import { diagnose } from "./diagnose.ts";
-import type { DropProof } from "./copies/drop-proof.ts";
+import type { DropProof } from "./copies/drop-copy.ts";
 import { earlierVersionsOf, isReadable, withEarlierVersion } from "./copies/earlier-versions.ts";
 import { checkPathFree, extract } from "./dag/extract.ts";
 import { type HeldVersions, isRetained } from "./copies/held-versions.ts";

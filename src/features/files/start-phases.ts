@@ -6,7 +6,7 @@ import type { FeatureContext } from "../feature.ts";
 import { Announcer } from "./copies/announcer.ts";
 import { BlockStore } from "./blocks/block-store.ts";
 import { CopyRepair } from "./copies/copy-repair.ts";
-import { DropProof } from "./copies/drop-proof.ts";
+import { DropProof } from "./copies/drop-copy.ts";
 import { FreeSpaceCache, freeSpaceOf } from "./copies/free-space.ts";
 import { Handover } from "./copies/handover.ts";
 import { HeldVersions } from "./copies/held-versions.ts";

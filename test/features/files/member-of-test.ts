@@ -5,7 +5,7 @@ import { onTestFinished, vi } from "vitest";
 import type { Clock } from "../../../src/core/ports.ts";
 import { Announcer } from "../../../src/features/files/copies/announcer.ts";
 import { createContentStore } from "../../../src/features/files/content.ts";
-import { DropProof } from "../../../src/features/files/copies/drop-proof.ts";
+import { DropProof } from "../../../src/features/files/copies/drop-copy.ts";
 import { Files } from "../../../src/features/files/files.ts";
 import { HeldVersions } from "../../../src/features/files/copies/held-versions.ts";
 import { LocalCopies } from "../../../src/features/files/copies/local-copies.ts";

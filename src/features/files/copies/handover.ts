@@ -3,7 +3,7 @@
  *
  * 1. It reports a replica as *leaving*. It still serves the copy, but members stop counting it and
  *    fetch a replacement (`allocation.ts`).
- * 2. It drops the copy once other members have proved theirs (`drop-proof.ts`).
+ * 2. It drops the copy once other members have proved theirs (`drop-copy.ts`).
  */
 import { createYielder } from "../../../core/concurrency.ts";
 import type { PeerId } from "../../../core/ports.ts";

@@ -1,5 +1,5 @@
 /**
- * Reads a copy from the disk for a member that wants to drop its own (`drop-proof.ts`). That may take
+ * Reads a copy from the disk for a member that wants to drop its own (`drop-copy.ts`). That may take
  * hours, so the member repeats its question with the same token. A new token gets a new read.
  */
 import PQueue from "p-queue";

@@ -1,4 +1,4 @@
-/** The checks of other members' copies that `drop-proof.ts` combines. A member that does not answer fails them. */
+/** The checks of other members' copies that `drop-copy.ts` combines. A member that does not answer fails them. */
 import { withDeadline } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId, Random } from "../../../core/ports.ts";

@@ -5,7 +5,7 @@
  * A copy that another member reports counts once that member has shown that it has it (`copy-checks.ts`). It is checked only by
  * members that would fetch or drop a copy otherwise.
  *
- * A member reports a copy only when all of it is on its disk. It drops a surplus one through `drop-proof.ts`.
+ * A member reports a copy only when all of it is on its disk. It drops a surplus one through `drop-copy.ts`.
  *
  * A copy whose share was replaced stays for as long as `succession.ts` decides.
  */

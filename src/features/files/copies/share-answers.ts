@@ -7,7 +7,7 @@ import { encodeLack } from "../../../durability/messages.ts";
 import type { AllocationCandidates } from "./allocation.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
 import { parseRootCid } from "../blocks/cid.ts";
-import type { DropProof } from "./drop-proof.ts";
+import type { DropProof } from "./drop-copy.ts";
 import { type HeldVersions, isHeld } from "./held-versions.ts";
 import type { LocalCopies } from "./local-copies.ts";
 import type { Replicator } from "./replicator.ts";

@@ -2,7 +2,7 @@
  * Decides when a name stops needing an *earlier version*: a copy that this node had complete, and
  * that the name no longer refers to. That is so in these cases:
  *
- * 1. Each current version is proved to be intact, here or on other members (`drop-proof.ts`).
+ * 1. Each current version is proved to be intact, here or on other members (`drop-copy.ts`).
  * 2. This node has fetched the version that replaced it and found it intact, even if that is outdated
  *    by now. So versions do not pile up while updates come faster than their transfers.
  * 3. The share was removed.
@@ -14,7 +14,7 @@ import type { Clock } from "../../../core/ports.ts";
 import type { AllocationCandidates } from "./allocation.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
 import { parseRootCid } from "../blocks/cid.ts";
-import type { DropProof } from "./drop-proof.ts";
+import type { DropProof } from "./drop-copy.ts";
 import { type HeldVersions, isHeld, isRetained } from "./held-versions.ts";
 import type { LocalCopies } from "./local-copies.ts";
 import type { Share } from "../schemas.ts";
