@@ -22,8 +22,8 @@ export class CheckThread {
   }
 
   /** Starts the thread early, which takes seconds on a busy machine. If that fails, the first check reports it. */
-  prepare(): void {
-    this.#thread.ask({ name: "nothing", args: [] }).catch(() => undefined);
+  async prepare(): Promise<void> {
+    await this.#thread.ask({ name: "nothing", args: [] }).catch(() => undefined);
   }
 
   async run<Name extends keyof Checks>(

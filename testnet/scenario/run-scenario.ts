@@ -104,7 +104,10 @@ export async function runInTestnet(
     late.abort(new CoterieError("TIMEOUT", message));
   }, timeoutMs);
   const context = new ScenarioContext(call, dir, scenario);
-  if (maelstrom !== undefined) context.evidence.checks.prepare();
+  // A repeated check that had to wait for its thread would miss the first faults.
+  if (maelstrom !== undefined) void context.evidence.checks.prepare();
+  else if (steps.some(({ action }) => action.kind === "model"))
+    await context.evidence.checks.prepare();
   const startedAt = performance.now();
   const recorder = new Recorder(dir, startedAt, () => context.killsUnderWay > 0);
   const done = new AbortController();
