@@ -119,11 +119,17 @@ export function unsupervised(reason = "it was started by hand", remedy = handOve
   };
 }
 
+/** True if the job keeps failing because a daemon that was started by hand has the lock. */
+export function isLockedOut(dataDir: string, { phase, pid }: LoginJob): boolean {
+  const isMidRetry = phase === "starting" || phase === "stopping";
+  const hasOtherHolder = isMidRetry && pid !== (lockHolder(dataDir) ?? pid);
+  return (phase === "retrying" || hasOtherHolder) && isLocked(dataDir);
+}
+
 /** Compares the job with what runs in the data directory. */
 export function runProblem(dataDir: string, job: LoginJob): JobProblem | undefined {
   if (!isLocked(dataDir)) return failureProblem(dataDir, job);
-  const isLockedOut = job.phase === "starting" && job.pid !== (lockHolder(dataDir) ?? job.pid);
-  if (job.phase === "retrying" || isLockedOut) {
+  if (isLockedOut(dataDir, job)) {
     return {
       detail:
         "the daemon is not supervised: it was started by hand, and the service keeps retrying beside it",

@@ -7,7 +7,7 @@ import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.
 import { isLocked, lockHolder, unknownHolderError } from "../../host/data-dir/lock.ts";
 import { StartDeadline } from "../../host/data-dir/start-progress.ts";
 import { waitForExit } from "../../host/process/process-tree.ts";
-import { runProblem, unreachableProblem, warnOf } from "./job-problems.ts";
+import { isLockedOut, runProblem, unreachableProblem, warnOf } from "./job-problems.ts";
 import { cancelRetries, supervisedJob } from "./login-job.ts";
 import { keptVariables } from "../../features/admin/kept-variables.ts";
 import { adminLimits } from "../../features/admin/limits.ts";
@@ -211,6 +211,9 @@ async function restart(
 ): Promise<void> {
   const { out } = call;
   const timeoutMs = call.timeoutMs(restartTimeoutMs);
+  const rival = await supervisedJob(call);
+  // A retry could take the lock during the restart, and the daemon's options would be lost.
+  if (rival !== undefined && isLockedOut(call.dataDir, rival)) await cancelRetries(rival);
   const log = startLogOf(call.dataDir);
   const startedMs = performance.now();
   const drainMs = drainMsOf(options, timeoutMs / 2 + exitMs);

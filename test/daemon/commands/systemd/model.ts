@@ -77,7 +77,10 @@ const rules = {
     succeeds: (model) => model.byHand !== "nowhere" || model.wantsUnit,
     changes: () => ({ byHand: "nowhere", wantsUnit: false }),
   },
-  "coterie restart": { succeeds: runs, changes: () => ({}) },
+  "coterie restart": {
+    succeeds: runs,
+    changes: (model) => (model.byHand === "nowhere" ? {} : { wantsUnit: false }),
+  },
   "coterie autostart on": {
     applies: createsNoNode,
     succeeds: hasFiles,

@@ -21,6 +21,13 @@ test("down also stops a unit that waits for the daemon's lock", async () => {
   });
 });
 
+test("restart cancels the retries that could take its daemon's lock", async () => {
+  await play({
+    setup: { ...plain, hasPackage: true },
+    steps: ["coterie up -d", "systemctl start", "coterie restart"],
+  });
+});
+
 test("autostart off does not leave its retries to the packaged unit", async () => {
   await play({
     setup: { ...plain, hasPackage: true },
