@@ -124,7 +124,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   /** With `--folders`: a machine that was rolled back vouches for the files that it has forgotten. */
   "folder-rollback-vouched": {
     ...regressions["vouches-across-rollback"]!,
-    found: { mode: ["--folders"], seed: 108, seedsMax: 200, violation: lostContent },
+    found: { mode: ["--folders"], seed: 149, seedsMax: 200, violation: lostContent },
   },
   /** A suspected member does not contradict. */
   "no-refutation": {

@@ -84,7 +84,11 @@ async function checkWithProgress(
 ): Promise<HistoryVerdict> {
   if (history.length <= shortHistoryCharsMax) return checkHistory(history, model, options);
   const thread = new CheckThread((text) => out.noteUnlessJson(text));
-  return thread.run("checkHistory", history, model, options).finally(() => thread.stop());
+  try {
+    return await thread.run("checkHistory", history, model, options);
+  } finally {
+    await thread.stop();
+  }
 }
 
 async function check(

@@ -48,7 +48,7 @@ export function nemesisFaults({
     const command = isOutage(kind) ? drawn.outage("random") : drawn.next();
     faults.push({ atMs, command: kind === "partition" && nodes > 2 ? vary(command) : command });
     atMs += pauseMs();
-    if (atMs < forMs) for (const command of drawn.endAll()) faults.push({ atMs, command });
+    if (atMs < forMs) for (const end of drawn.endAll()) faults.push({ atMs, command: end });
   }
   return faults;
 }
