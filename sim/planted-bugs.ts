@@ -217,7 +217,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/model/planner.ts",
     from: "hasLost && mayWrite ?",
     to: "false ?",
-    found: { mode: ["--folders"], seed: 3, seedsMax: 20, violation: lostContent },
+    found: { mode: ["--folders"], seed: 5, seedsMax: 20, violation: lostContent },
   },
   /** With `--folders`: downloads are put in place without a flush. */
   "download-unflushed": {
@@ -269,7 +269,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/engine/shelf.ts",
     from: "index.shelf.set(path, undefined);",
     to: "",
-    found: { mode: ["--folders"], seed: 7, seedsMax: 40, violation: /^6: .* a shelved base$/ },
+    found: { mode: ["--folders"], seed: 9, seedsMax: 40, violation: /^6: .* a shelved base$/ },
   },
   /** With `--sync`: a member confirms entries before it has flushed them. */
   "unflushed-audits": {
@@ -283,7 +283,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/durability/copy-wait.ts",
     from: 'rest.length === 0 ? "confirmed" : "asking"',
     to: '"confirmed"',
-    found: { mode: ["--copies"], seed: 27, seedsMax: 40, violation: /^lost with/ },
+    found: { mode: ["--copies"], seed: 34, seedsMax: 40, violation: /^lost with/ },
   },
   /** An expiry is an ordinary deletion, as a user's sweeper would write it. */
   "expiry-beats-refresh": {
@@ -311,7 +311,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: {
       mode: ["--sync"],
-      seed: 78,
+      seed: 87,
       seedsMax: 60,
       violation: /^sync of .* could lose entries/,
     },
