@@ -21,7 +21,14 @@ test("old names of schemas lead to current ones, and old queries are answered", 
   const document: any = await client.request("GET /v1/openapi.json");
   const aliases = Object.values<any>(document.components.schemas).filter((each) => each.deprecated);
   expect(aliases).toHaveLength(15);
-  for (const { $ref } of aliases) expect({ "#": document }).toHaveProperty($ref.split("/"));
+  for (const { $ref } of aliases.filter((each) => each.$ref))
+    expect({ "#": document }).toHaveProperty($ref.split("/"));
+  // An alias for a part of a schema is a copy of that part.
+  const current = Object.values<any>(document.components.schemas).filter(
+    (each) => !each.deprecated,
+  );
+  for (const copy of aliases.filter((each) => !each.$ref))
+    expect(JSON.stringify(current)).toContain(JSON.stringify({ ...copy, deprecated: undefined }));
   expect(await client.request("GET /v1/members", { query: { status: "left" as never } })).toEqual({
     members: [],
   });
