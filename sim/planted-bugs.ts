@@ -233,8 +233,8 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "index.intents.set(path, undefined);",
     found: {
       mode: ["--folders"],
-      seed: 1271,
-      seedsMax: 600,
+      seed: 1,
+      seedsMax: 20,
       violation: /^3: .* was replaced or deleted/,
     },
   },

@@ -17,9 +17,12 @@ const rounds = 3;
 const directories = ["", "one", "one/a", "one/a/b", "two", "two/a"];
 const commonContents = ["", "licence", "licence", "x".repeat(3 * chunkBytes)];
 
-type Result = { readonly violations: string[]; readonly happened: Record<string, number> };
+export type StoryResult = {
+  readonly violations: string[];
+  readonly happened: Record<string, number>;
+};
 
-export function simulateRestores(seed: number): Promise<Result> {
+export function simulateRestores(seed: number): Promise<StoryResult> {
   return new RestoreStory(seed).run();
 }
 
@@ -58,7 +61,7 @@ class RestoreStory {
     }
   }
 
-  async run(): Promise<Result> {
+  async run(): Promise<StoryResult> {
     for (let round = 0; round < rounds; round++) {
       this.#grow(this.#prng.pick(this.#world.machines));
       await this.#world.run(settleMs);

@@ -11,6 +11,7 @@ import { Trace } from "../engine/trace.ts";
 import { planAbsence } from "./absences.ts";
 import { compactDuringAbsence } from "./compaction.ts";
 import { copiesOfWinner } from "./copies.ts";
+import { simulateInterruptions } from "./interruptions.ts";
 import { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import { MappedWrites } from "./mapped-writes.ts";
@@ -40,10 +41,11 @@ export async function simulateFolder(
   const outcome = await new FolderSimulation(seed, options).run();
   if (options.sync) return outcome;
   const restores = await simulateRestores(seed);
+  const interruptions = await simulateInterruptions(seed);
   return {
     ...outcome,
-    violations: [...outcome.violations, ...restores.violations],
-    happened: { ...outcome.happened, ...restores.happened },
+    violations: [...outcome.violations, ...restores.violations, ...interruptions.violations],
+    happened: { ...outcome.happened, ...restores.happened, ...interruptions.happened },
   };
 }
 
