@@ -209,7 +209,7 @@ export const commands: CommandList = {
         },
         {
           name: "namespace",
-          summary: "create private namespaces, and choose who reads and writes",
+          summary: "list namespaces; create private ones and control access",
           load: async () => (await import("./features/namespaces/commands.ts")).namespaceCommands,
         },
         {
@@ -347,6 +347,7 @@ export const commands: CommandList = {
     identity: "id",
     info: "status",
     inspect: "explain",
+    ip: "id",
     kick: "members remove",
     revoke: "invite revoke",
     kill: "down",

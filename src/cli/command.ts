@@ -9,6 +9,7 @@ import { CoterieError } from "../core/errors.ts";
 import { suggest } from "../core/suggest.ts";
 import { expandHome } from "../host/data-dir/data-dir.ts";
 import type { CommandContext } from "./context.ts";
+import { addVerbAliases, findSubcommand, spellingsOf } from "./verbs.ts";
 
 /** Gets the arguments and then the options, as `Command` declares them. Resolves with the exit code if it is not 0. */
 type Handler<Given extends readonly unknown[]> = (
@@ -23,14 +24,11 @@ export type Invocation = {
 
 const messageCharactersMax = 200;
 
-/** Names that mean the same everywhere. A group of commands has some of them. */
-const sameWords = [
-  ["ls", "list", "status", "show"],
-  ["rm", "del", "delete", "remove"],
-] as const;
-
-/** What other tools call these subcommands. */
-const aliases: Readonly<Record<string, string>> = { ls: "list", put: "set", del: "delete" };
+/** Verbs that are close enough to suggest for each other, but not to run. */
+const relatedVerbs: readonly (readonly string[])[] = [
+  [...spellingsOf("ls"), "status", "show"],
+  [...spellingsOf("rm"), "revoke"],
+];
 
 const takesPath = /<(?:file|dir|folder|path)\b/;
 
@@ -41,6 +39,8 @@ export class Command extends Commander {
   ignoresClosedOutput = false;
   /** @internal What to tell users who give an option of another command or tool. */
   readonly unknownOptionHints: Map<string, string> = new Map();
+  /** @internal Set on the root on a terminal, where the start of a long help would scroll away. */
+  prefersBriefHelp = false;
   /** What the last parse found; set on the root. */
   invocation: Invocation | undefined;
   #declare: (() => Promise<(command: Command) => void>) | undefined;
@@ -49,7 +49,6 @@ export class Command extends Commander {
 
   constructor(name?: string) {
     super(name);
-    if (name !== undefined && Object.hasOwn(aliases, name)) this.alias(aliases[name]!);
     this.helpCommand(false);
     this.on("command:*", ([word]: string[]) => this.#refuseCommand(word ?? ""));
   }
@@ -84,7 +83,9 @@ export class Command extends Commander {
   async load(): Promise<void> {
     const declare = this.#declare;
     this.#declare = undefined;
-    if (declare !== undefined) (await declare())(this);
+    if (declare === undefined) return;
+    (await declare())(this);
+    addVerbAliases(this);
   }
 
   examples(...examples: readonly string[]): this {
@@ -100,10 +101,12 @@ export class Command extends Commander {
 
   /** The subcommand that a word names or stands for. */
   topicOf(word: string): string {
-    const isKnown = this.commands.some((command) =>
-      [command.name(), ...command.aliases()].includes(word),
-    );
-    return isKnown ? word : (this.#synonyms.get(word)?.split(" ")[0] ?? word);
+    if (findSubcommand(this, word)) return word;
+    return this.#synonymOf(word)?.split(" ")[0] ?? word;
+  }
+
+  #synonymOf(word: string): string | undefined {
+    return spellingsOf(word).flatMap((each) => this.#synonyms.get(each) ?? [])[0];
   }
 
   run<Given extends readonly unknown[]>(handler: Handler<Given>): this {
@@ -145,9 +148,9 @@ export class Command extends Commander {
   }
 
   #refuseCommand(word: string, names = this.commands.map((command) => command.name())): never {
-    const same = sameWords.find((words) => words.some((one) => one === word));
-    const known = same?.find((one) => names.includes(one));
-    const meant = this.#synonyms.get(word) ?? known ?? suggest(word, names);
+    const related = relatedVerbs.find((words) => words.includes(word));
+    const known = related?.find((one) => names.includes(one));
+    const meant = this.#synonymOf(word) ?? known ?? suggest(word, names);
     const hint = meant && `did you mean "${[this.path, meant].join(" ").trimStart()}"?`;
     return this.#refuse(`unknown command "${[this.path, word].join(" ").trimStart()}"`, hint);
   }
@@ -193,9 +196,22 @@ export class Command extends Commander {
     if (this.parent === null && examples.length > 0) {
       // the list of all commands is long, so a newcomer's come before it, and the details after
       const [usage, summary, details, ...lists] = text.trimEnd().split("\n\n");
-      return `${[usage, summary, `Start here:\n${examples.join("").trimEnd()}`, ...lists, details].join("\n\n")}\n`;
+      const start = `Start here:\n${examples.join("").trimEnd()}`;
+      const isBrief = this.prefersBriefHelp && !this.args.includes("--all");
+      const rest = isBrief ? this.#commandIndex() : [...lists, details];
+      return `${[usage, summary, start, ...rest].join("\n\n")}\n`;
     }
     return examples.length === 0 ? text : `${text}\nExamples:\n${examples.join("")}`;
+  }
+
+  /** Returns paragraphs that name all subcommands, and say how to learn more. */
+  #commandIndex(): string[] {
+    const help = this.createHelp();
+    const names = help.visibleCommands(this).map((command) => command.name());
+    return [
+      help.boxWrap(`Commands: ${names.join(", ")}`, 78).replaceAll("\n", "\n  "),
+      'Run "coterie help COMMAND" for one of them, or "coterie help --all" for all.',
+    ];
   }
 
   #describe(): object {

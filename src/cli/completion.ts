@@ -2,6 +2,7 @@
 import { Argument, type Option } from "commander";
 import type { Command } from "./command.ts";
 import type { CommandContext } from "./context.ts";
+import { findSubcommand } from "./verbs.ts";
 
 /** Declares `completion`, for people, and `complete`, for the scripts. */
 export function completionCommands(root: Command): void {
@@ -61,7 +62,7 @@ export async function complete(root: Command, words: readonly string[]): Promise
         (option) => [option.long, option.short].includes(word) && option.required,
       );
     } else {
-      const next = command.commands.find((each) => each.name() === word) as Command | undefined;
+      const next = findSubcommand(command, word) as Command | undefined;
       if (next === undefined) count++;
       else {
         await next.load();
@@ -70,13 +71,19 @@ export async function complete(root: Command, words: readonly string[]): Promise
       }
     }
   }
-  const names = command.commands.map((each) => each.name());
   const argument = command.registeredArguments[count];
   const candidates =
     awaited !== undefined
       ? awaited.argChoices
       : last.startsWith("-")
         ? options.flatMap(({ long, short }) => [long ?? "", short ?? ""])
-        : (argument?.argChoices ?? names);
+        : (argument?.argChoices ?? subcommandWords(command, last));
   return (candidates ?? []).filter((word) => word !== "" && word.startsWith(last));
+}
+
+/** Returns at most one word for each subcommand, so that its aliases do not crowd the list. */
+function subcommandWords({ commands }: Command, start: string): string[] {
+  return commands.flatMap(
+    (each) => [each.name(), ...each.aliases()].find((word) => word.startsWith(start)) ?? [],
+  );
 }

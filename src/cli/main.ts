@@ -11,6 +11,7 @@ import { completionCommands } from "./completion.ts";
 import { CommandContext } from "./context.ts";
 import { parseDurationOption } from "./options.ts";
 import { type Io, printError, processIo } from "./output.ts";
+import { addVerbAliases } from "./verbs.ts";
 import { avoidExitDeadlock } from "../host/platform/garbage-collector.ts";
 
 export type CommandGroup = {
@@ -69,19 +70,19 @@ export function createProgram({ groups, synonyms }: CommandList, io: Io): Comman
       "Exit codes: 0 ok, 1 error, 2 usage, 3 daemon not running, 4 timed out, 5 partly done, 6 refused, 7 no majority, 130 after Ctrl-C.",
     )
     .examples(
-      "coterie up",
-      "coterie invite",
-      "coterie join",
-      "coterie kv put hello world",
-      "coterie folder add ~/notes",
-      "coterie testnet up",
-      "coterie status",
-      "coterie testnet partition-test",
-      "coterie help kv put",
+      "coterie up --detach             # start this machine's node",
+      "coterie invite                  # print a ticket for another machine",
+      "coterie up --detach --join      # on that machine: join with the ticket",
+      "coterie status                  # see who is connected and in sync",
+      "coterie kv put hello world      # write a key; kv get reads it anywhere",
+      "coterie folder add ~/notes      # keep a directory in sync",
+      "coterie testnet up              # try five nodes on this machine",
+      "coterie testnet partition-test  # watch a network split and heal",
     )
     .synonyms(synonyms)
     .configureOutput({ writeOut: (text) => io.stdout.write(text) })
     .hook("preSubcommand", (_root, command) => (command as Command).load());
+  root.prefersBriefHelp = io.stdout.isTTY === true;
   for (const group of groups) addCommands(root, group);
   completionCommands(root);
   return root;
@@ -105,6 +106,7 @@ async function addPluginCommands(
   if (operands.length === 0 || isKnown || plugins === undefined) return;
   try {
     addCommands(root, await plugins(resolveDataDir(root.opts()["dataDir"], io.env)));
+    addVerbAliases(root);
   } catch (error) {
     if (name !== undefined) throw error;
     io.stderr.write("warning: the commands of plugins are not listed; run: coterie doctor\n");

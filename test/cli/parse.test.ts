@@ -7,7 +7,7 @@ import { createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { commands } from "../../src/commands.ts";
-import { runPiped } from "../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../support/cli-terminal.ts";
 
 async function accepted(...words: string[]) {
   const root = createProgram(commands, processIo());
@@ -40,7 +40,10 @@ describe("words that are not understood say what was probably meant", () => {
     [["stop"], 'did you mean "down"?'],
     [["put", "k", "v"], 'did you mean "kv put"?'],
     [["kv", "ptu"], 'unknown command "kv ptu"; did you mean "kv put"?'],
-    [["kv", "rm", "k"], 'did you mean "kv del"?'],
+    [["rm", "k"], 'did you mean "kv del"?'],
+    [["ip"], 'did you mean "id"?'],
+    [["set", "del", "fruits"], "missing required argument 'element'"],
+    [["record", "del", "task", "field"], "too many arguments"],
     [
       ["kv"],
       '"kv" needs a command: get, put, del, ls, history, undo, watch, import, export; see: coterie help kv',
@@ -60,9 +63,9 @@ describe("words that are not understood say what was probably meant", () => {
     [["logs", "--level", "deubg"], "Allowed choices are error, warn, info, debug, trace"],
     [["kv", "get", "k", "-n", "--json"], "option '-n, --namespace <name>' argument missing"],
     [["completion", "bsh"], 'unknown command "completion bsh"; did you mean "completion bash"?'],
-    [["members", "rm", "x"], 'unknown command "members rm"; did you mean "members remove"?'],
+    [["invite", "rm", "x"], 'unknown command "invite rm"; did you mean "invite revoke"?'],
     [["schedule", "status"], 'unknown command "schedule status"; did you mean "schedule ls"?'],
-    [["token", "remove", "x"], 'unknown command "token remove"; did you mean "token rm"?'],
+    [["autostart", "del"], 'unknown command "autostart del"; did you mean "autostart off"?'],
     [["status", "--timeout", "soon"], "It must be a time such as"],
     [["kv", "nope"], 'unknown command "kv nope"'],
   ])("%j", async (words, message) => {
@@ -229,6 +232,26 @@ test("the root help begins with a newcomer's commands and ends with the exit cod
   expect((await runPiped(["help"], "/d")).out).toMatch(
     /^(?:.+\n\n){2}Start here:\n[^]*\n\nExit codes: .*\n.*\n$/,
   );
+});
+
+test.each([[[]], [["help"]], [["--help"]]])(
+  "on a terminal, %j fits one screen with the prompt, and names every command",
+  async (words: string[]) => {
+    const { out } = await runOnTerminal(words, "/d");
+    const lines = out.split("\n");
+    expect(lines.length).toBeLessThanOrEqual(24);
+    expect(lines.filter((line) => line.length > 80)).toEqual([]);
+    const names = commands.groups.flatMap((group) => group.commands.map(({ name }) => name));
+    expect(out.split(/[\s,]+/)).toEqual(expect.arrayContaining(names));
+    const steps = out.match(/(?<=^ {2}coterie ).*?(?= +#)/gm) ?? [];
+    expect(steps.length).toBeGreaterThan(4);
+    for (const step of steps) await accepted(...step.split(" "));
+    expect(out).toContain("coterie help --all");
+  },
+);
+
+test("help --all shows a terminal what a pipe gets", async () => {
+  expect(await runOnTerminal(["help", "--all"], "/d")).toEqual(await runPiped(["help"], "/d"));
 });
 
 test.each([
