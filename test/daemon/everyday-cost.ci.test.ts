@@ -125,6 +125,7 @@ const keyLines = [
   "status",
   "usage",
   "namespace ls",
+  "namespace ls --public",
   "namespace show @own",
   "kv put lease v --ttl 1h; sync",
   ...["default", "@own"].flatMap((namespace) => [

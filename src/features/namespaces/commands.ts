@@ -11,13 +11,13 @@ import {
   parseLifetimeOption,
   splitList,
 } from "../../cli/options.ts";
-import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { parseByteSize } from "../../core/units.ts";
 import { scopeLimits } from "../../scopes/limits.ts";
 import { findLosses, revoke, warnOrAsk, yesHelp } from "../losses/farewell.ts";
 import { withLosses } from "../losses/losses.ts";
 import { drain } from "./drain-command.ts";
+import { ls } from "./list-command.ts";
 import { remove } from "./remove-command.ts";
 import type { Placement, PolicyChange, PrivateNamespace } from "./schema.ts";
 
@@ -57,8 +57,12 @@ export function namespaceCommands(namespace: Command): void {
     .run(join);
   namespace
     .command("ls")
-    .summary("list the private namespaces of the network")
-    .examples("coterie namespace ls")
+    .summary("list the namespaces of the network")
+    .description(
+      "A terminal shows public and private namespaces. In a pipe or with --json, only the private ones are listed, unless --public is given. A public namespace exists as long as it has keys.",
+    )
+    .option("--public", "list only the public namespaces")
+    .examples("coterie namespace ls", "coterie namespace ls --public")
     .run(ls);
   about("show", "show who has access, and who holds a copy")
     .examples("coterie namespace show @pay")
@@ -293,24 +297,6 @@ function purgedText(ns: string, before: readonly PrivateNamespaceSummary[]): str
   return found?.copies && found.access === "write"
     ? `${deleted}; it is sharded, so this node may be given a new one`
     : deleted;
-}
-
-const columns: readonly Column<PrivateNamespaceSummary>[] = [
-  { title: "NAME", plain: ({ name }) => name },
-  { title: "ID", plain: ({ id }) => id, human: ({ id }) => id.slice(0, 8) },
-  { title: "CREATOR", plain: ({ creator }) => creator },
-  { title: "ACCESS", plain: ({ access }) => access },
-  { title: "HERE", plain: ({ copy, copies }) => copy ?? (copies ? "no copy" : "not joined") },
-  {
-    title: "READY COPIES",
-    plain: ({ readyCopies }) => String(readyCopies),
-    human: ({ readyCopies, copies }) => `${readyCopies}${copies ? ` of ${copies}` : ""}`,
-  },
-];
-
-async function ls({ client, out }: CommandContext): Promise<void> {
-  const answer = await client.request("GET /v1/namespaces");
-  return out.json ? out.printJson(answer) : out.printTable(columns, answer.namespaces);
 }
 
 function holderText({ name, access, ready }: PrivateNamespace["holders"][number]): string {

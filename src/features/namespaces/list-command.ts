@@ -1,0 +1,63 @@
+import type { PrivateNamespaceSummary } from "../../api/schema.ts";
+import type { CommandContext } from "../../cli/context.ts";
+import { escapeText, humanCount } from "../../cli/format.ts";
+import type { Column } from "../../cli/table.ts";
+import { systemNamespaces } from "../../core/ids.ts";
+import { limits } from "../../core/limits.ts";
+
+const columns: readonly Column<PrivateNamespaceSummary>[] = [
+  { title: "NAME", plain: ({ name }) => name },
+  { title: "ID", plain: ({ id }) => id, human: ({ id }) => id.slice(0, 8) },
+  { title: "CREATOR", plain: ({ creator }) => creator },
+  { title: "ACCESS", plain: ({ access }) => access },
+  { title: "HERE", plain: ({ copy, copies }) => copy ?? (copies ? "no copy" : "not joined") },
+  {
+    title: "READY COPIES",
+    plain: ({ readyCopies }) => String(readyCopies),
+    human: ({ readyCopies, copies }) => `${readyCopies}${copies ? ` of ${copies}` : ""}`,
+  },
+];
+
+/** A terminal shows both kinds. Scripts get one, since they pass the names on to commands for that kind. */
+export async function ls(
+  call: CommandContext,
+  options: { readonly public?: boolean },
+): Promise<void> {
+  if (options.public) return printPublic(call);
+  const { client, out } = call;
+  const answer = await client.request("GET /v1/namespaces");
+  if (out.json) return out.printJson(answer);
+  if (out.tty) {
+    const { namespaces, truncated } = await requestPublic(call);
+    const names = namespaces.map(({ name }) => name).join(", ") || "none";
+    await out.printWrapped(escapeText(`Public: ${names}${truncated ? ", and perhaps more" : ""}`));
+    if (answer.namespaces.length === 0) return out.printLine("Private: none");
+    await out.printLine("\nPrivate:");
+  }
+  return out.printTable(columns, answer.namespaces);
+}
+
+async function printPublic(call: CommandContext): Promise<void> {
+  const { out } = call;
+  const answer = await requestPublic(call);
+  if (out.json) return out.printJson(answer);
+  for (const { name } of answer.namespaces) await out.printLine(escapeText(name));
+  if (answer.truncated)
+    out.note(
+      `warning: there may be more; a node lists at most ${humanCount(limits.namespacesMax)}`,
+    );
+}
+
+type PublicNamespaces = {
+  readonly namespaces: readonly { readonly name: string }[];
+  readonly truncated: boolean;
+};
+
+/** Uses the status, in which daemons of every release list them without reading all keys. */
+async function requestPublic({ client }: CommandContext): Promise<PublicNamespaces> {
+  const { namespaces } = (await client.request("GET /v1/status")).state;
+  return {
+    namespaces: namespaces.flatMap(({ name }) => (systemNamespaces.includes(name) ? [] : { name })),
+    truncated: namespaces.length >= limits.namespacesMax,
+  };
+}
