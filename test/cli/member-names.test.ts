@@ -24,6 +24,7 @@ test("commands tell members with equal names apart", async () => {
   const self = fixture.context.identity.peer;
   const members = [self, "another"].map((peerId) => ({ peerId, name: "laptop", status: "alive" }));
   fixture.handlers.set("GET /v1/members", () => jsonReply({ members }));
+  fixture.handlers.set("GET /v1/members/names", () => jsonReply({ members }));
   const versions = [{ stamp: "1", writtenAt: 0, author: self, value: "v" }];
   fixture.handlers.set("GET /v1/history/{ns}/{key}", () => jsonReply({ versions }));
   const member = { ...members[0], reason: "busy", isDone: true, lacks: { items: 0, bytes: 0 } };

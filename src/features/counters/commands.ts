@@ -1,8 +1,9 @@
+import { authorColumn, authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import { deleteAndReport } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { shortPeerId } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
+import type { NameOf } from "../../cli/member-names.ts";
 import {
   limitOption,
   type ListingOptions,
@@ -99,11 +100,11 @@ async function del(call: CommandContext, key: string, options: NamespaceOptions)
   );
 }
 
-const counterColumns: readonly Column<CounterItem>[] = [
+const counterColumns = (nameOf: NameOf): readonly Column<CounterItem>[] => [
   { title: "KEY", plain: (item) => item.key, widthMax: 48 },
   { title: "VALUE", plain: (item) => item.value, right: true },
   timeColumn("COUNTED", (item) => item.writtenAt),
-  { title: "BY", plain: (item) => item.author, human: (item) => shortPeerId(item.author) },
+  authorColumn("BY", nameOf),
 ];
 
 async function ls(call: CommandContext, options: ListingOptions): Promise<void> {
@@ -112,6 +113,6 @@ async function ls(call: CommandContext, options: ListingOptions): Promise<void> 
   const listing = listPages(options, (query) =>
     client.request("GET /v1/counter/{ns}", { ns, query }),
   );
-  const columns = options.long ? counterColumns : undefined;
+  const columns = options.long ? counterColumns(await authorNames(call)) : undefined;
   await printListing(call, listing, ({ key }) => key, columns);
 }

@@ -1,7 +1,8 @@
+import { liveAuthorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import { deleteAndReport } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { escapeBlock, escapeText, humanBytes, isoTime, shortPeerId } from "../../cli/format.ts";
+import { escapeBlock, escapeText, humanBytes, isoTime } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
 import {
   limitOption,
@@ -129,7 +130,9 @@ type WatchOptions = NamespaceOptions & {
 };
 
 /** Prints the name of the changed document and the author; `doc get` has the text. */
-async function watch({ client, out }: CommandContext, options: WatchOptions): Promise<void> {
+async function watch(call: CommandContext, options: WatchOptions): Promise<void> {
+  const { client, out } = call;
+  const nameOf = liveAuthorNames(call);
   const { namespace: ns, prefix } = options;
   const cursor = startCursor(options);
   const query = {
@@ -140,7 +143,7 @@ async function watch({ client, out }: CommandContext, options: WatchOptions): Pr
   for await (const event of client.stream("GET /v1/watch/{ns}", { ns, query })) {
     const what = event.deleted ? "del" : "edit";
     const at = isoTime(Number(BigInt(`0x${event.stamp}`) >> 16n));
-    const author = out.tty ? shortPeerId(event.author) : event.author;
+    const author = out.tty ? await nameOf(event.author) : event.author;
     if (out.json) await out.printJsonLine(event);
     else await out.printLine([event.cursor, what, escapeText(event.key), author, at].join("\t"));
   }

@@ -1,13 +1,7 @@
+import { liveAuthorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import {
-  bytesAsText,
-  clockTime,
-  escapeText,
-  isoTime,
-  plural,
-  shortPeerId,
-} from "../../cli/format.ts";
+import { bytesAsText, clockTime, escapeText, isoTime, plural } from "../../cli/format.ts";
 import { readChunks, readInput } from "../../cli/input.ts";
 import type { Output } from "../../cli/output.ts";
 import { eventLimits } from "./limits.ts";
@@ -58,14 +52,21 @@ async function publish(
   else out.noteOnTerminal(`sent to ${plural(result.peers, "peer")}`);
 }
 
-async function subscribe({ client, out }: CommandContext, topic: string): Promise<void> {
+async function subscribe(call: CommandContext, topic: string): Promise<void> {
+  const { client, out } = call;
+  const nameOf = liveAuthorNames(call);
   for await (const message of client.stream("GET /v1/events/{topic}", { topic })) {
-    await (out.json ? out.printJsonLine(message) : out.printLine(messageLine(message, out)));
+    if (out.json) await out.printJsonLine(message);
+    else await out.printLine(messageLine(message, await nameOf(message.author), out));
   }
 }
 
-function messageLine({ author, sentAt, data, dataBase64 }: EventMessage, out: Output): string {
+function messageLine(
+  { author, sentAt, data, dataBase64 }: EventMessage,
+  name: string,
+  out: Output,
+): string {
   const text = escapeText(data ?? bytesAsText(Buffer.from(dataBase64 ?? "", "base64")));
   if (!out.tty) return [isoTime(sentAt), author, text].join("\t");
-  return `${out.paint("dim", `${clockTime(sentAt)} ${shortPeerId(author)}`)}  ${text}`;
+  return `${out.paint("dim", `${clockTime(sentAt)} ${name}`)}  ${text}`;
 }

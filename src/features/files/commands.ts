@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import type { Option } from "commander";
+import { authorNames, replacePeerIds } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import {
@@ -11,7 +12,7 @@ import {
   shortPeerId,
 } from "../../cli/format.ts";
 import { readChunks } from "../../cli/input.ts";
-import { memberNames } from "../../cli/member-names.ts";
+import { memberNames, type NameOf } from "../../cli/member-names.ts";
 import { choiceOption } from "../../cli/options.ts";
 import { writeChunksToFile } from "../../cli/output-file.ts";
 import { ProgressLine } from "../../cli/output.ts";
@@ -253,7 +254,7 @@ function hereText({ isHere, isDamaged }: ShareView, ifWhole: string): string {
   return isHere ? ifWhole : "no";
 }
 
-const shareColumns: readonly Column<ShareView>[] = [
+const shareColumns = (nameOf: NameOf): readonly Column<ShareView>[] => [
   { title: "NAME", plain: ({ name }) => name, widthMax: 40 },
   { title: "SIZE", plain: ({ bytes }) => String(bytes), human: ({ bytes }) => humanBytes(bytes) },
   { title: "KIND", plain: ({ kind }) => kind },
@@ -266,24 +267,22 @@ const shareColumns: readonly Column<ShareView>[] = [
     plain: ({ isHere }) => (isHere ? "yes" : "no"),
     human: (share) => hereText(share, "yes"),
   },
-  { title: "OWNER", plain: ({ owner }) => owner, human: ({ owner }) => shortPeerId(owner) },
+  { title: "OWNER", plain: ({ owner }) => owner, human: ({ owner }) => nameOf(owner) },
   {
     title: "ROOT",
     plain: ({ root, isContested }) => (isContested ? `${root} (name taken twice)` : root),
   },
 ];
 
-async function ls(
-  { client, out }: CommandContext,
-  options: { readonly pins?: boolean },
-): Promise<void> {
+async function ls(call: CommandContext, options: { readonly pins?: boolean }): Promise<void> {
+  const { client, out } = call;
   const answer = await client.request("GET /v1/shares");
   if (options.pins && answer.pins === undefined)
     throw new CoterieError("NO_ROUTE", "it does not list its pins");
   const { shares, pins = [] } = answer;
   if (out.json) return out.printJson(options.pins ? { pins } : answer);
   if (options.pins) return out.printTable(pinColumns, pins);
-  await out.printTable(shareColumns, shares);
+  await out.printTable(shareColumns(await authorNames(call)), shares);
   // Scripts expect only shares on stdout.
   for (const each of pins) out.note(`pinned: ${each.name ?? "-"} ${pinText(each)}`);
 }
@@ -320,14 +319,16 @@ function earlierLines(share: ShareStatus, nameOf: (peer: string) => string): str
   ];
 }
 
-async function status({ client, out }: CommandContext, name: string): Promise<void> {
+async function status(call: CommandContext, name: string): Promise<void> {
+  const { client, out } = call;
   const answer = await client.request("GET /v1/shares/{name}", { name });
   if (out.json) return out.printJson(answer);
   const { members } = await client.request("GET /v1/members");
+  const formerName = await authorNames(call);
   const distinctName = memberNames(members, Infinity);
   const nameOf = (peer: string): string => {
     const member = members.find(({ peerId }) => peerId === peer);
-    if (member === undefined) return `${shortPeerId(peer)} (removed)`;
+    if (member === undefined) return formerName(peer, `${shortPeerId(peer)} (removed)`);
     const state = member.status === "alive" ? "" : ` (${member.status})`;
     return `${distinctName(peer)}${state}`;
   };
@@ -394,10 +395,12 @@ async function verify(call: CommandContext): Promise<number> {
   return found.damaged.length + found.incomplete.length > 0 ? exitCodes.error : exitCodes.ok;
 }
 
-async function diag({ client, out }: CommandContext, what: string): Promise<number> {
+async function diag(call: CommandContext, what: string): Promise<number> {
+  const { client, out } = call;
   let isFailing = false;
   for await (const finding of client.stream("GET /v1/files/{what}/diag", { what })) {
-    const { verdict, step, detail } = finding;
+    const { verdict, step } = finding;
+    const detail = await replacePeerIds(call, finding.detail);
     isFailing = verdict === "fail";
     if (out.json) await out.printJsonLine(finding);
     else await out.printWrapped(`${verdict.padEnd(4)}  ${step.padEnd(9)}  ${escapeText(detail)}`);

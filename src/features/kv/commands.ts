@@ -1,20 +1,15 @@
 import { writeFile } from "node:fs/promises";
 import { valueBody } from "../../api/client/client.ts";
 import { sendWrite } from "../../api/client/write-options.ts";
+import { authorColumn, authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import { deleteAndReport } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import {
-  bytesAsText,
-  escapeBlock,
-  escapeText,
-  plural,
-  shortPeerId,
-  valueText,
-} from "../../cli/format.ts";
+import { warnOfFileSyntax } from "../../cli/file-syntax.ts";
+import { bytesAsText, escapeBlock, escapeText, plural, valueText } from "../../cli/format.ts";
 import { inputFileError, readValue, type ValueOptions } from "../../cli/input.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
-import { memberNames, type NameOf } from "../../cli/member-names.ts";
+import type { NameOf } from "../../cli/member-names.ts";
 import {
   limitOption,
   type ListingOptions,
@@ -30,6 +25,7 @@ import { type DeleteOptions, deletePrefix } from "./delete-prefix.ts";
 import { expiryPrefix } from "./expiry/expiry-text.ts";
 import { historyCommands } from "./history-commands.ts";
 import { transferCommands } from "./transfer-commands.ts";
+import { typeWords } from "./type-words.ts";
 import { watchCommand } from "./watch-command.ts";
 import {
   copiesNote,
@@ -152,10 +148,11 @@ async function withOtherType(
   const { types } = await client.request("GET /v1/explain/{ns}/{key}", target);
   const other = types.find(({ entries }) => entries.some(({ deletes }) => !deletes));
   if (other === undefined) return error;
-  const noun = other.type === "multi" ? "multi-value key" : other.type;
+  const { noun, readCommand } = typeWords(other.type);
+  const advice = readCommand === undefined ? "" : `; read it with "${readCommand}"`;
   const hasExpired = other.type === "register" && !isMulti;
   return new CoterieError(error.code, error.message, {
-    hint: hasExpired ? "its lifetime has ended" : `there is a ${noun} of this name`,
+    hint: hasExpired ? "its lifetime has ended" : `there is a ${noun} of this name${advice}`,
     cause: error,
   });
 }
@@ -187,21 +184,18 @@ async function printValue(call: CommandContext, key: string, options: GetOptions
 
 /** All values of a key written with `--multi`, the latest first. */
 async function getConcurrentValues(
-  { client, out }: CommandContext,
+  call: CommandContext,
   key: string,
   { namespace: ns }: NamespaceOptions,
 ): Promise<void> {
+  const { client, out } = call;
   const item = await client.request("GET /v1/multi/{ns}/{key}", { ns, key });
   if (out.json) return out.printJson(item);
   return out.printTable<(typeof item.values)[number]>(
     [
       { title: "VALUE", plain: valueText },
       timeColumn("WRITTEN", (value) => value.writtenAt),
-      {
-        title: "AUTHOR",
-        plain: (value) => value.author,
-        human: (value) => shortPeerId(value.author),
-      },
+      authorColumn("AUTHOR", await authorNames(call)),
     ],
     item.values,
   );
@@ -218,6 +212,7 @@ async function put(
     const hint = "leave out --multi or --ttl";
     throw new CoterieError("USAGE", "only a key with a single value can expire", { hint });
   }
+  warnOfFileSyntax(out, given);
   const value = await readValue(given, options, io.stdin);
   const route = options.multi ? "PUT /v1/multi/{ns}/{key}" : "PUT /v1/kv/{ns}/{key}";
   const result = await sendWrite(writeOptionsOf(call, options), (input) =>
@@ -256,9 +251,8 @@ async function ls(call: CommandContext, options: ListingOptions & MultiOptions):
     return printListing(call, items, ({ key }) => key, long ? multiColumns : undefined);
   }
   const items = listPages(options, (query) => client.request("GET /v1/kv/{ns}", { ns, query }));
-  const members = long && call.out.tty ? (await client.request("GET /v1/members")).members : [];
-  const columns = kvColumns(Date.now(), memberNames(members));
-  return printListing(call, items, ({ key }) => key, long ? columns : undefined);
+  const columns = long ? kvColumns(Date.now(), await authorNames(call)) : undefined;
+  return printListing(call, items, ({ key }) => key, columns);
 }
 
 const keyColumns = 48;
@@ -268,7 +262,7 @@ function kvColumns(now: number, nameOf: NameOf): readonly Column<KvItem>[] {
   return [
     { title: "KEY", plain: (item) => item.key, widthMax: keyColumns },
     timeColumn("WRITTEN", (item) => item.writtenAt),
-    { title: "AUTHOR", plain: (item) => item.author, human: (item) => nameOf(item.author) },
+    authorColumn("AUTHOR", nameOf),
     {
       title: "VALUE",
       plain: valueText,

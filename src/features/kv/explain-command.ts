@@ -1,11 +1,13 @@
+import { authorColumn, authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanBytes, humanDuration, isoTime, plural } from "../../cli/format.ts";
-import { memberNames, type NameOf } from "../../cli/member-names.ts";
+import type { NameOf } from "../../cli/member-names.ts";
 import { namespaceOption, type NamespaceOptions } from "../../cli/options.ts";
 import type { Output } from "../../cli/output.ts";
 import type { Column } from "../../cli/table.ts";
 import type { ExplainedEntry, ExplainedType, QuarantinedEntry } from "./explain.ts";
+import { typeWords } from "./type-words.ts";
 
 export function explainCommand(command: Command): void {
   command
@@ -33,10 +35,18 @@ function entryDetails({ epoch, contextWriters, range }: ExplainedEntry): string 
   ].join(", ");
 }
 
+/** Spells out the one-word descriptions, which scripts rely on. */
+function changeText(type: string, says: string): string {
+  if (says === "deletes") return "deleted it";
+  if (says === "value") return type === "set" ? "added it" : "wrote a value";
+  if (says === "item") return type === "doc" ? "edited it" : "appended an item";
+  return says;
+}
+
 type WrittenEntry = Pick<ExplainedEntry, "author" | "writtenAt" | "counter" | "ageMs" | "bytes">;
 
 const writtenColumns = (nameOf: NameOf): readonly Column<WrittenEntry>[] => [
-  { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => nameOf(author) },
+  authorColumn("AUTHOR", nameOf),
   { title: "STAMP", plain: writtenAtText },
   { title: "AGE", plain: ({ ageMs }) => String(ageMs), human: ({ ageMs }) => humanDuration(ageMs) },
   { title: "SIZE", plain: ({ bytes }) => String(bytes), human: ({ bytes }) => humanBytes(bytes) },
@@ -52,13 +62,17 @@ function entryColumns(
   return [
     ...(out.tty ? [] : [typed]),
     ...writtenColumns(nameOf),
-    { title: "SAYS", plain: ({ says }) => says },
+    { title: "CHANGE", plain: ({ says }) => says, human: ({ says }) => changeText(type, says) },
     { title: "", plain: entryDetails },
   ];
 }
 
 const quarantineColumns = (nameOf: NameOf): readonly Column<QuarantinedEntry>[] => [
-  { title: "HELD BACK", plain: ({ type }) => `held ${type}`, human: ({ type }) => type },
+  {
+    title: "HELD BACK",
+    plain: ({ type }) => `held ${type}`,
+    human: ({ type }) => typeWords(type).noun,
+  },
   ...writtenColumns(nameOf),
   {
     title: "DUE IN",
@@ -69,22 +83,23 @@ const quarantineColumns = (nameOf: NameOf): readonly Column<QuarantinedEntry>[] 
 ];
 
 async function printType(explained: ExplainedType, out: Output, nameOf: NameOf): Promise<void> {
-  const { type, class: entryClass, why, count, entries } = explained;
-  if (out.tty) await out.printWrapped(escapeText(`${type} (class ${entryClass}): ${why}`));
+  const { type, why, count, entries } = explained;
+  if (out.tty) await out.printWrapped(escapeText(`${typeWords(type).noun}: ${why}`));
   await out.printTable(entryColumns(type, out, nameOf), entries);
   if (count > entries.length) out.note(`${plural(count, "live entry", "live entries")} in total`);
   if (out.tty) await out.printLine("");
 }
 
 async function explain(
-  { client, out }: CommandContext,
+  call: CommandContext,
   key: string,
   { namespace: ns, element }: NamespaceOptions & { readonly element?: string },
 ): Promise<void> {
+  const { client, out } = call;
   const query = element === undefined ? {} : { element };
   const found = await client.request("GET /v1/explain/{ns}/{key}", { ns, key, query });
   if (out.json) return out.printJson(found);
-  const nameOf = memberNames(out.tty ? (await client.request("GET /v1/members")).members : []);
+  const nameOf = await authorNames(call);
   for (const type of found.types) await printType(type, out, nameOf);
   if (found.quarantined.length > 0)
     await out.printTable(quarantineColumns(nameOf), found.quarantined);

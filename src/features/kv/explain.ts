@@ -245,14 +245,14 @@ function describeDocEntry(row: LiveEntry): string {
 }
 
 const mergeRules: Readonly<Record<MergeClass, string>> = {
-  [mergeClasses.lastWriterWins]: "the latest write wins: the largest (stamp, hash)",
+  [mergeClasses.lastWriterWins]: "the latest write wins",
   [mergeClasses.multiValue]: "a write replaces the entries that its writer had received",
-  [mergeClasses.perWriter]: "the latest sums of each writer count, in the latest epoch",
-  [mergeClasses.appendOnly]: "all items of the latest epoch count, in the order of their stamps",
+  [mergeClasses.perWriter]: "the value is the sum of what each writer added and subtracted",
+  [mergeClasses.appendOnly]: "all additions are kept, in the order of their timestamps",
 };
 
 const recordRule =
-  "the latest write of each field counts, in the latest epoch; an entry has the fields that its writer set or removed";
+  "the latest write of each field wins; an entry has the fields that its writer set or removed";
 
 /** Explains why the key has its value. */
 function explainResult(

@@ -1,10 +1,10 @@
 /** `kv history` and `kv undo`. */
 import { InvalidArgumentError } from "commander";
+import { authorColumn, authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanCount, plural, valueText } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
-import { memberNames } from "../../cli/member-names.ts";
 import {
   namespaceOption,
   type NamespaceOptions,
@@ -66,11 +66,11 @@ async function history(call: CommandContext, key: string, options: NamespaceOpti
   const { client, out } = call;
   const found = await client.request("GET /v1/history/{ns}/{key}", { ns: options.namespace, key });
   if (out.json) return out.printJson(found);
-  const nameOf = memberNames(out.tty ? (await client.request("GET /v1/members")).members : []);
+  const nameOf = await authorNames(call);
   const columns: Column<KeyVersion>[] = [
     { title: "STAMP", plain: (version) => (isExpiry(version) ? "-" : version.stamp) },
     timeColumn("WRITTEN", ({ undated, writtenAt }) => (undated ? null : writtenAt), "unknown"),
-    { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => nameOf(author) },
+    authorColumn("AUTHOR", nameOf),
     {
       title: "VALUE",
       plain: shownValue,

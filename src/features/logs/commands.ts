@@ -1,16 +1,11 @@
 import { valueBody } from "../../api/client/client.ts";
 import type { WriteResult } from "../../api/schema.ts";
+import { liveAuthorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import { deleteAndReport } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import {
-  clockTime,
-  escapeText,
-  isoTime,
-  plural,
-  shortPeerId,
-  valueText,
-} from "../../cli/format.ts";
+import { warnOfFileSyntax } from "../../cli/file-syntax.ts";
+import { clockTime, escapeText, isoTime, plural, valueText } from "../../cli/format.ts";
 import {
   readChunks,
   readValue,
@@ -111,6 +106,7 @@ async function append(
 ): Promise<void> {
   if (options.lines) return appendLines(call, key, given, options);
   const { client, out, io } = call;
+  warnOfFileSyntax(out, given);
   const value = await readValue(given, options, io.stdin);
   const result = await client.request("POST /v1/log/{ns}/{key}", {
     ns: options.namespace,
@@ -198,30 +194,32 @@ type TailOptions = NamespaceOptions & {
 };
 
 async function tail(
-  { client, out }: CommandContext,
+  call: CommandContext,
   key: string,
   { namespace: ns, tail: limit = 10, follow, before }: TailOptions,
 ): Promise<void> {
+  const { client, out } = call;
+  const nameOf = liveAuthorNames(call);
   if (follow) {
     const items = client.stream("GET /v1/log/{ns}/{key}/follow", {
       ns,
       key,
       query: { tail: limit },
     });
-    for await (const item of items) await printItem(item, out);
+    for await (const item of items) await printItem(item, await nameOf(item.author), out);
     return;
   }
   const query = { limit, ...(before === undefined ? {} : { before }) };
   const page = await client.request("GET /v1/log/{ns}/{key}", { ns, key, query });
   if (out.json) await out.printJson(page);
-  else for (const item of page.items) await printItem(item, out);
+  else for (const item of page.items) await printItem(item, await nameOf(item.author), out);
 }
 
-async function printItem(item: LogItemView, out: Output): Promise<void> {
+async function printItem(item: LogItemView, name: string, out: Output): Promise<void> {
   const text = escapeText(valueText(item));
   if (out.json) await out.printJsonLine(item);
   else if (out.tty) {
-    const head = `${clockTime(item.writtenAt)} ${shortPeerId(item.author)}`;
+    const head = `${clockTime(item.writtenAt)} ${name}`;
     await out.printLine(`${out.paint("dim", head)}  ${text}`);
   } else await out.printLine([isoTime(item.writtenAt), item.author, text].join("\t"));
 }

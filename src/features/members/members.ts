@@ -4,7 +4,7 @@ import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { MemberView } from "../../membership/members.ts";
 import type { FeatureContext } from "../feature.ts";
-import type { Member } from "./routes.ts";
+import type { Member, MemberNames } from "./routes.ts";
 
 type MembersContext = Pick<FeatureContext, "admission" | "members" | "clock" | "net">;
 
@@ -15,6 +15,15 @@ export function listMembers(context: MembersContext): Member[] {
   const known = new Set(listed.map(({ peerId }) => peerId));
   const waiting = [...admission.waiting.keys()].filter((peer) => !known.has(peer));
   return [...listed, ...waiting.map(waitingMember)];
+}
+
+export function listMemberNames({ admission, members }: MembersContext): MemberNames {
+  const named = members.all().flatMap((peerId) => {
+    const name = members.name(peerId);
+    const standing = admission.roster.standingOf(peerId);
+    return name && standing ? { peerId, name, removed: standing.kind === "removed" } : [];
+  });
+  return { members: named };
 }
 
 /** One that nothing is known about except that it tried to connect with a void grant. */

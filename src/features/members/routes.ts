@@ -10,7 +10,7 @@ import { hasTag } from "../../core/tags.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { ConnectedPeer } from "../../host/net/types.ts";
 import type { FeatureContext } from "../feature.ts";
-import { forgetMember, listMembers, watchMembers } from "./members.ts";
+import { forgetMember, listMemberNames, listMembers, watchMembers } from "./members.ts";
 import { pingAt, withMemberNames } from "./ping-at.ts";
 import { findPeer } from "./ranks.ts";
 import { parseTags } from "./tags.ts";
@@ -131,6 +131,16 @@ export const Member = Type.Object(
 export type Member = Static<typeof Member>;
 export const Members = Type.Object({ members: Type.Array(Member) }, { title: "Members" });
 export type Members = Static<typeof Members>;
+
+const MemberNames = Type.Object(
+  {
+    members: Type.Array(
+      Type.Object({ peerId: Type.String(), name: Type.String(), removed: Type.Boolean() }),
+    ),
+  },
+  { title: "MemberNames" },
+);
+export type MemberNames = Static<typeof MemberNames>;
 
 /** A member must match all given conditions. */
 const MembersQuery = Type.Object({
@@ -263,6 +273,11 @@ export function memberRoutes(context: FeatureContext) {
       response: { as: "json", schema: Members },
       handle: ({ query }) =>
         jsonReply({ members: listMembers(context).filter(memberFilter(query)) }),
+    }),
+    defineRoute("GET /v1/members/names", {
+      summary: "List the names of all members, including removed and hidden ones",
+      response: { as: "json", schema: MemberNames },
+      handle: () => jsonReply(listMemberNames(context)),
     }),
     defineRoute("GET /v1/members/watch", {
       summary: "Stream all members, then each one whose metadata, status or connection changes",

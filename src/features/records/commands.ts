@@ -1,3 +1,4 @@
+import { authorColumn, authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import {
   deleteAndReport,
@@ -6,15 +7,9 @@ import {
   readForNote,
 } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import {
-  escapeBlock,
-  escapeText,
-  fieldsText,
-  plural,
-  shortPeerId,
-  valueText,
-} from "../../cli/format.ts";
+import { escapeBlock, escapeText, fieldsText, plural, valueText } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
+import type { NameOf } from "../../cli/member-names.ts";
 import {
   limitOption,
   type ListingOptions,
@@ -142,15 +137,17 @@ async function unset(
 
 type NamedValue = WrittenValue & { readonly name: string };
 
-const writtenColumns: readonly Column<Pick<NamedValue, "author" | "writtenAt">>[] = [
+const writtenColumns = (
+  nameOf: NameOf,
+): readonly Column<Pick<NamedValue, "author" | "writtenAt">>[] => [
   timeColumn("WRITTEN", ({ writtenAt }) => writtenAt),
-  { title: "AUTHOR", plain: ({ author }) => author, human: ({ author }) => shortPeerId(author) },
+  authorColumn("AUTHOR", nameOf),
 ];
 
-const fieldColumns: readonly Column<NamedValue>[] = [
+const fieldColumns = (nameOf: NameOf): readonly Column<NamedValue>[] => [
   { title: "FIELD", plain: ({ name }) => name, widthMax: 48 },
   { title: "VALUE", plain: valueText },
-  ...writtenColumns,
+  ...writtenColumns(nameOf),
 ];
 
 async function get(
@@ -164,7 +161,7 @@ async function get(
   if (field !== undefined) return printField(call, record, field);
   if (out.json) return out.printJson(record);
   const fields = Object.entries(record.fields).map(([name, value]) => ({ ...value, name }));
-  return out.printTable(fieldColumns, fields);
+  return out.printTable(fieldColumns(await authorNames(call)), fields);
 }
 
 /** Prints the value as `coterie kv get` does. */
@@ -197,7 +194,7 @@ async function ls(call: CommandContext, options: ListingOptions): Promise<void> 
   );
   const columns: readonly Column<RecordItem>[] = [
     { title: "KEY", plain: (item) => item.key, widthMax: 48 },
-    ...writtenColumns,
+    ...writtenColumns(await authorNames(call)),
     { title: "FIELDS", plain: (item) => fieldsText(item.fields), widthMax: 60 },
   ];
   return printListing(call, records, ({ key }) => key, options.long ? columns : undefined);

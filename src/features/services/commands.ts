@@ -1,7 +1,9 @@
 import type { ForwardView, ServiceListItem, ServiceProvider, ServiceStatus } from "./routes.ts";
+import { authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { humanBytes, humanDuration, plural, shortPeerId } from "../../cli/format.ts";
+import type { NameOf } from "../../cli/member-names.ts";
 import {
   choiceOption,
   parseCountOption,
@@ -209,7 +211,7 @@ async function status(call: CommandContext, name: string): Promise<void> {
   const answer = await client.request("GET /v1/services/{name}", { name });
   if (out.json) return out.printJson(answer);
   await out.printTable(providerColumns, answer.providers);
-  for (const line of localUseTexts(answer)) out.noteOnTerminal(line);
+  for (const line of localUseTexts(answer, await authorNames(call))) out.noteOnTerminal(line);
   for (const { name: member, peerId, self, found } of answer.providers) {
     if (!self && found !== undefined) out.note(`health check on ${member ?? peerId}: ${found}`);
   }
@@ -217,7 +219,7 @@ async function status(call: CommandContext, name: string): Promise<void> {
 }
 
 /** What this node does with the service, beside using it. */
-function localUseTexts({ url, exposed, forwards, name }: ServiceStatus): string[] {
+function localUseTexts({ url, exposed, forwards, name }: ServiceStatus, nameOf: NameOf): string[] {
   const lines = url === null ? [] : [`gateway: ${url}`];
   if (exposed !== null) {
     const { open, tunnels, refused, bytesIn, bytesOut, up } = exposed;
@@ -229,13 +231,16 @@ function localUseTexts({ url, exposed, forwards, name }: ServiceStatus): string[
         `${humanBytes(bytesIn)} in, ${humanBytes(bytesOut)} out`,
     );
   }
-  return [...lines, ...forwards.map((forward) => `forward: ${forwardText(forward)}`)];
+  return [...lines, ...forwards.map((forward) => `forward: ${forwardText(forward, nameOf)}`)];
 }
 
-function forwardText({ listen, peerId, policy, open, problem }: ForwardView): string {
+function forwardText(
+  { listen, peerId, policy, open, problem }: ForwardView,
+  nameOf: NameOf,
+): string {
   return (
     problem ??
-    `${listen} (${peerId === undefined ? policy : `only ${shortPeerId(peerId)}`}), ${open} open`
+    `${listen} (${peerId === undefined ? policy : `only ${nameOf(peerId)}`}), ${open} open`
   );
 }
 

@@ -1,8 +1,10 @@
+import { authorColumn, authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import { ifFound, type KeyTarget, noteRemovedParts, readForNote } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { escapeText, plural, shortPeerId } from "../../cli/format.ts";
+import { escapeText, plural } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
+import type { NameOf } from "../../cli/member-names.ts";
 import {
   limitOption,
   type ListingOptions,
@@ -128,10 +130,10 @@ async function has(
   }
 }
 
-const elementColumns: readonly Column<SetElementView>[] = [
+const elementColumns = (nameOf: NameOf): readonly Column<SetElementView>[] => [
   { title: "ELEMENT", plain: (item) => item.element, widthMax: 60 },
   timeColumn("ADDED", (item) => item.writtenAt),
-  { title: "BY", plain: (item) => item.author, human: (item) => shortPeerId(item.author) },
+  authorColumn("BY", nameOf),
 ];
 
 async function ls(
@@ -148,6 +150,6 @@ async function ls(
   const elements = listPages(options, (query) =>
     client.request("GET /v1/set/{ns}/{key}", { ns, key, query }),
   );
-  const columns = options.long ? elementColumns : undefined;
+  const columns = options.long ? elementColumns(await authorNames(call)) : undefined;
   return printListing(call, elements, ({ element }) => element, columns);
 }

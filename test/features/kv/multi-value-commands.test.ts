@@ -61,7 +61,17 @@ test("explain lists each live entry with its type when piped, and why on a termi
   expect(rows[1]?.[2]).toMatch(/^\d{4}-\d\d-\d\dT\S+Z\+\d+$/);
   expect(rows[1]?.[5]).toBe("+3 -0");
   const shown = (await terminal("explain", "e")).out;
-  expect(shown).toContain("counter (class perWriter): the latest sums of each writer count");
+  expect(shown).toContain("counter: the value is the sum of what each writer added");
+  expect(shown).toMatch(/^multi-value key: [^]*CHANGE[^]*wrote a value/);
   const nothing = await here("explain", "no such key");
   expect(nothing).toMatchObject({ code: 0, out: "", err: "this key has no entries\n" });
+});
+
+test("a read of the wrong type names the command for the right one", async () => {
+  await outOf("kv", "put", "many", "x", "--multi");
+  await outOf("kv", "put", "one", "x");
+  expect((await here("kv", "get", "many")).err).toContain(
+    'a multi-value key of this name; read it with "kv get --all"',
+  );
+  expect((await here("kv", "get", "one", "--all")).err).toContain("a plain key of this name");
 });

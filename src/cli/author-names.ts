@@ -1,0 +1,58 @@
+/** Names the authors of data on a terminal. Scripts get peer ids, which never change. */
+import type { Client } from "../client/client.ts";
+import { toCoterieError } from "../core/errors.ts";
+import { readForNote } from "./confirmations.ts";
+import type { CommandContext } from "./context.ts";
+import { memberNames, type NameOf } from "./member-names.ts";
+import type { Column } from "./table.ts";
+
+const namesAgeMsMax = 5_000;
+
+/** Includes removed members, whose data stays. If the daemon cannot tell the names, the data is still shown, with short ids. */
+export async function authorNames(
+  call: CommandContext,
+  client: Client = call.client,
+): Promise<NameOf> {
+  return memberNames((await readForNote(call, () => requestAuthors(client))) ?? []);
+}
+
+async function requestAuthors(client: Client): Promise<{ peerId: string; name: string }[]> {
+  try {
+    const { members } = await client.request("GET /v1/members/names");
+    return members.map(({ peerId, name, removed }) => ({
+      peerId,
+      name: removed ? `${name} (removed)` : name,
+    }));
+  } catch (error) {
+    if (toCoterieError(error).code !== "NO_ROUTE") throw error;
+    // Daemons before 0.7.0 name only current members.
+    return (await client.request("GET /v1/members")).members;
+  }
+}
+
+/** As `authorNames`, for a stream, during which members may join or be renamed. */
+export function liveAuthorNames(call: CommandContext): (peerId: string) => Promise<string> {
+  const { client } = call; // Each new client would keep a connection open.
+  const seen = new Set<string>();
+  let nameOf = memberNames([]);
+  let askedAt = -Infinity;
+  return async (peerId) => {
+    if (!seen.has(peerId) || performance.now() - askedAt > namesAgeMsMax) {
+      nameOf = await authorNames(call, client);
+      askedAt = performance.now();
+      seen.add(peerId);
+    }
+    return nameOf(peerId);
+  };
+}
+
+export function authorColumn(title: string, nameOf: NameOf): Column<{ readonly author: string }> {
+  return { title, plain: ({ author }) => author, human: ({ author }) => nameOf(author) };
+}
+
+/** On a terminal, replaces the peer ids in a daemon's message, except those in addresses. */
+export async function replacePeerIds(call: CommandContext, message: string): Promise<string> {
+  if (!call.out.tty || call.out.json) return message;
+  const nameOf = await authorNames(call);
+  return message.replaceAll(/(?<!\/)12D3KooW\w+/g, (peerId) => nameOf(peerId));
+}

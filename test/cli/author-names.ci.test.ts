@@ -1,0 +1,16 @@
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { runOnTerminal } from "../support/cli-terminal.ts";
+import { namedDaemons } from "../support/named-daemons.ts";
+
+test("an author keeps its name after its removal and a restart", async () => {
+  const { folder, run, untilPrints, start, stop } = await namedDaemons(["ann", "bob"]);
+  const tail = async () => (await runOnTerminal(["log", "tail", "diary"], join(folder, "ann"))).out;
+  await run("bob", "log append diary rain");
+  await untilPrints("ann", "log tail diary", "rain");
+  expect(await tail()).toMatch(/ bob\S* {2}rain/);
+  await run("ann", "members rm bob --yes");
+  await stop("ann");
+  await start("ann");
+  expect(await tail()).toContain("bob (removed)");
+});
