@@ -5,10 +5,9 @@
 import { InvalidArgumentError } from "commander";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
-import { plural } from "../../src/cli/format.ts";
+import { humanCount, plural } from "../../src/cli/format.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
-import { countsText } from "../checkers/inconclusive.ts";
 import { checkDaemons } from "../processes/crashes.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { nodesMax } from "../processes/launch.ts";
@@ -17,6 +16,7 @@ import type { DataKind } from "../model/load.ts";
 import { dataOption, openSpaces } from "../model/spaces.ts";
 import { randomSeed, seededRandom, seedMax } from "../faults/random-faults.ts";
 import { type TemporaryTestnet, withTemporaryTestnet } from "../commands/temporary-testnet.ts";
+import { checkRounds, interruptedText, passedText, stoppedError } from "./conclusion.ts";
 import { evidenceOf } from "./evidence.ts";
 import { checkGossip, requireGossip } from "./gossip.ts";
 import {
@@ -87,17 +87,21 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
   }
   return runInterruptibly(async (signal) => {
     out.noteUnlessJson(`seed ${seed}, ${nodes} nodes`);
-    const { dir, rounds, later, gossipFailures } = await withTemporaryTestnet(
+    const rounds: Round[] = [];
+    const { dir, later, gossipFailures } = await withTemporaryTestnet(
       call,
       nodes,
       signal,
       async (testnet) => {
         try {
-          const all = await runRounds(call, testnet, { ...options, seed });
+          for await (const round of runRounds(testnet, { ...options, seed })) {
+            signal.throwIfAborted(); // Stopping the nodes may have spoiled this round.
+            rounds.push(round);
+            if (!out.json) await out.printWrapped(roundText(rounds.length - 1, round));
+          }
           return {
             dir: testnet.dir,
-            rounds: all,
-            later: await checkAgain(all),
+            later: await checkAgain(rounds),
             gossipFailures: await checkGossip(testnet.live()),
           };
         } finally {
@@ -105,8 +109,11 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
         }
       },
       { keep },
-    );
-    const rows = summarize(rounds);
+    ).catch((error: unknown) => {
+      if (!signal.aborted) throw stoppedError(rounds, error);
+      out.noteUnlessJson(interruptedText(rounds));
+      throw error;
+    });
     const evidence = evidenceOf(rounds, nodes);
     if (out.json) {
       const results = rounds.map(({ plan, check: _check, ...round }) => ({
@@ -120,14 +127,18 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
         ...(keep && { dir }),
         acknowledged: evidence.counts.ok,
         ...evidence,
-        rows,
+        rows: summarize(rounds, "equalMs"),
         rounds: results,
         later,
         gossipFailures,
       });
     } else {
+      const rows = summarize(rounds, "allEqualMs");
+      const { ok, unknown } = evidence.counts;
       await out.printWrapped(`\n${tableText(rows, out.tty ? out.columns : Infinity)}`);
-      await out.printLine(`${plural(rounds.length, "round")}, ${countsText(evidence.counts)}`);
+      await out.printLine(
+        `${plural(rounds.length, "round")}, ${plural(ok, "write")} acknowledged, ${humanCount(unknown)} unanswered`,
+      );
       await out.printWrapped(`faults not tried: ${evidence.untried.join(", ")}`);
       for (const finding of later)
         await out.printWrapped(`after all rounds: ${findingText(finding)}`);
@@ -136,7 +147,9 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
     checkRounds(rounds, later, seed);
     requireGossip(gossipFailures);
     const verdict =
-      evidence.inconclusive === null ? "passed" : `inconclusive: ${evidence.inconclusive}`;
+      evidence.inconclusive === null
+        ? passedText(rounds, nodes)
+        : `inconclusive: ${evidence.inconclusive}`;
     if (evidence.inconclusive !== null && !options.allowInconclusive) {
       throw new CoterieError("INCONCLUSIVE", verdict, {
         hint: "raise --writes or --for; to accept such a run, add --allow-inconclusive",
@@ -147,11 +160,10 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
   });
 }
 
-async function runRounds(
-  { out }: CommandContext,
+async function* runRounds(
   testnet: TemporaryTestnet,
   options: PartitionTestOptions & { readonly seed: number },
-): Promise<Round[]> {
+): AsyncGenerator<Round> {
   const { rounds = 20, kinds = partitionKinds, split, plain = false, seed } = options;
   const { for: forMs = 4_000, writes = 150 } = options;
   const count = testnet.record().nodes.length;
@@ -159,14 +171,13 @@ async function runRounds(
   const [random, writesRandom] = [seededRandom(seed), seededRandom(seed + 1)];
   const { data = plain ? (["public"] as const) : undefined } = options;
   const spaces = await openSpaces(testnet, "partition", data);
-  const done: Round[] = [];
   for (let at = 0; at < rounds; at++) {
     const plan =
       split === undefined
         ? randomPartition(kinds[at % kinds.length] ?? "full", count, random)
         : splitBySizes(split, count);
     const hasOutage = split === undefined && random() < outageShare;
-    const round = await runRound({
+    yield await runRound({
       testnet,
       spaces,
       prefix: `r${at}/`,
@@ -179,10 +190,7 @@ async function runRounds(
       // with --split the time of the whole command is measured, as a person would run it
       heal: () => (split === undefined ? testnet.run("heal") : testnet.runProcess("heal")),
     });
-    if (!out.json) await out.printWrapped(roundText(at, round));
-    done.push(round);
   }
-  return done;
 }
 
 function splitBySizes(sizes: readonly number[], count: number): PartitionPlan {
@@ -196,27 +204,6 @@ async function checkAgain(rounds: readonly Round[]): Promise<Finding[]> {
   const findings: Finding[] = [];
   for (const round of rounds) findings.push(...(await round.check()));
   return findings;
-}
-
-/** Throws `PARTIAL` (exit code 5) for what is wrong, `TIMEOUT` (4) when the nodes did not become equal. */
-function checkRounds(rounds: readonly Round[], later: readonly Finding[], seed: number): void {
-  const findings = [...rounds.flatMap((round) => round.findings), ...later];
-  const [first] = findings;
-  if (first !== undefined) {
-    const example = findingText(first);
-    throw new CoterieError(
-      "PARTIAL",
-      `failed: ${plural(findings.length, "violation")}, such as ${example}`,
-    );
-  }
-  const unequal = rounds.flatMap(({ difference }) => difference ?? []);
-  if (unequal.length > 0) {
-    throw new CoterieError(
-      "TIMEOUT",
-      `failed: the nodes did not converge after ${plural(unequal.length, "round")} (${unequal[0]})`,
-      { hint: `to repeat these partitions and inspect the nodes, add: --seed ${seed} --keep` },
-    );
-  }
 }
 
 function parseKinds(text: string): PartitionKind[] {

@@ -24,9 +24,10 @@ function countOf(findings: readonly Finding[], kind: Finding["kind"]): number {
   return findings.filter((finding) => finding.kind === kind).length;
 }
 
-export function summarize(rounds: readonly Round[]): SummaryRow[] {
+/** The table shows `allEqualMs`, whereas the `rows` of the JSON output have always had `equalMs`. */
+export function summarize(rounds: readonly Round[], time: "equalMs" | "allEqualMs"): SummaryRow[] {
   return [...Map.groupBy(rounds, ({ plan }) => plan.kind)].map(([kind, some]) => {
-    const times = some.flatMap(({ equalMs }) => equalMs ?? []);
+    const times = some.flatMap((round) => round[time] ?? []);
     const all = times.length === some.length;
     const findings = some.flatMap((round) => round.findings);
     const outages = Object.groupBy(some, ({ outage }) => outage ?? "none");
@@ -70,20 +71,16 @@ export function tableText(rows: readonly SummaryRow[], columns: number): string 
 }
 
 export function roundText(at: number, round: Round): string {
-  const { plan, outage, equalMs, healMs, digestsMs, acknowledged, unanswered, subjects } = round;
+  const { plan, outage, allEqualMs, acknowledged, unanswered, subjects } = round;
   const inside = outage === undefined ? "" : ` with ${outage}`;
   const took =
-    equalMs === null
+    allEqualMs === null
       ? `never equal (${round.difference})`
-      : `equal after ${ms(equalMs)} (command ${ms(healMs)}, digests ${ms(digestsMs)}, all data ${ms(round.allEqualMs!)})`;
+      : `all data equal after ${Math.round(allEqualMs)} ms`;
   const sides = plan.words.filter((word) => word !== "--silent").join(" | ");
   const silent = plan.words.includes("--silent") ? ", silent" : "";
   const head = `${at}  ${plan.kind} partition (nodes ${sides})${silent}${inside}: ${took}; `;
-  const counts = `${acknowledged} writes (${countsText(round.data)}), ${unanswered} unanswered, ${subjects} items checked`;
+  const counts = `${acknowledged} writes acknowledged (${countsText(round.data)}), ${unanswered} unanswered, ${subjects} items checked`;
   const findings = round.findings.slice(0, 10).map((finding) => `\n   ${findingText(finding)}`);
   return `${head}${counts}${findings.join("")}`;
-}
-
-function ms(time: number): string {
-  return `${Math.round(time)} ms`;
 }
