@@ -35,6 +35,8 @@ export const runsMax = 10_000;
 type SeedsOptions = Pick<ProgramTestOptions, "forMs" | "repeat" | "jobs"> & {
   readonly program: ProgramTest;
   readonly faultsOf: (seed: number) => ScheduledFault[];
+  /** A user who asked for no faults needs no list of those that were not tried. */
+  readonly wantsFaults: boolean;
   /** The first seed; random if undefined. */
   readonly seed: number | undefined;
   readonly runs: number;
@@ -70,7 +72,7 @@ export async function testSeeds(call: CommandContext, options: SeedsOptions): Pr
     return reportResult(
       call,
       tested.toSorted((a, b) => a.seed - b.seed),
-      report,
+      options,
       signal,
     );
   });
@@ -150,13 +152,13 @@ async function testSeed(
 async function reportResult(
   call: CommandContext,
   tested: readonly TestedSeed[],
-  folder: string,
+  { report: folder, wantsFaults }: SeedsOptions,
   signal: AbortSignal,
 ): Promise<number> {
   const untried = (tested[0]?.untried ?? []).filter((kind) =>
     tested.every((each) => each.untried.includes(kind)),
   );
-  await printUntried(call, untried);
+  if (wantsFaults) await printUntried(call, untried);
   const steps = tested.flatMap((each) => each.steps);
   await printIdleFaults(call, steps);
   const runs = tested.map(({ seed, ok, page, gossip, activity, files }) => {

@@ -186,6 +186,7 @@ async function test(call: CommandContext, options: TestOptions): Promise<number>
   return testSeeds(call, {
     program,
     faultsOf,
+    wantsFaults: kinds.length > 0,
     forMs,
     seed: options.seed,
     runs,

@@ -61,6 +61,7 @@ test.each(["-n 1", "--faults none", "--rate 0"])(
     const words = `test --maelstrom echo --for 1s ${flag}`.split(" ");
     const { code, said } = await start([...words, "--program", program]).ended;
     expect([code, said]).toEqual([0, expect.stringMatching(/0 faults.*all checks held/s)]);
+    expect(said).not.toContain("faults not tried");
     expect(said.includes("--rate is faults per minute")).toBe(flag === "--rate 0");
   },
 );
