@@ -7,7 +7,6 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { daemonClient } from "../src/cli/daemon-client.ts";
 import { NodeClient } from "../src/client/node-client.ts";
-import { CoterieError } from "../src/core/errors.ts";
 import { parseDuration } from "../src/core/units.ts";
 import type { HistoryVerdict, ModelName } from "./checkers/check.ts";
 import { CrashWatch } from "./library/crash-watch.ts";
@@ -22,9 +21,9 @@ import type {
 import { addressOf } from "./netns/namespaces.ts";
 import type { NatKind } from "./netns/nat.ts";
 import { logPath } from "./processes/launch.ts";
+import { selectedNode } from "./processes/nodes.ts";
 import { checkHasDaemons, peersOf } from "./processes/program.ts";
 import type { CommandResult } from "./processes/run-command.ts";
-import { formatNodeSet } from "./record/node-set.ts";
 import type { NodeRecord, TestnetRecord } from "./record/schema.ts";
 import { readRecord } from "./record/testnet.ts";
 
@@ -73,22 +72,22 @@ export class Testnet {
   }
 
   /** `HOST:PORT` of all programs, as the program or an `exec` of this node reaches them. */
-  peers(node: number): string[] {
+  peers(node: number | string): string[] {
     return peersOf(this.#record(), this.#node(node).index);
   }
 
   /** The data directory of a node, for `connect({ dataDir })` in the test itself. */
-  dataDir(node: number): string {
+  dataDir(node: number | string): string {
     return this.#node(node).dataDir;
   }
 
   /** A client of a node's daemon. It keeps working after the node restarts, and its `follow` loops end with the testnet. */
-  client(node: number): NodeClient {
+  client(node: number | string): NodeClient {
     checkHasDaemons(this.#record(), "client", "start it with the option daemon: true");
+    const { index, dataDir } = this.#node(node);
     const client =
-      this.#clients.get(node) ??
-      new NodeClient(daemonClient(this.dataDir(node)), this.#stopped.signal);
-    this.#clients.set(node, client);
+      this.#clients.get(index) ?? new NodeClient(daemonClient(dataDir), this.#stopped.signal);
+    this.#clients.set(index, client);
     return client;
   }
 
@@ -169,14 +168,14 @@ export class Testnet {
   }
 
   /** Runs a shell command in the network of a node, for 30 s at most. Resolves with its whole output, whatever its exit code is. */
-  exec(node: number, command: string, { timeout = "30s" } = {}): Promise<CommandResult> {
+  exec(node: number | string, command: string, { timeout = "30s" } = {}): Promise<CommandResult> {
     const { index } = this.#node(node);
     const timeoutMs = parseDuration(timeout, "timeout");
     return this.#driver.call("exec", index, command, timeoutMs);
   }
 
   /** What the node's program, and its daemon, have printed. */
-  log(node: number): string {
+  log(node: number | string): string {
     return readFileSync(logPath(this.#node(node).dataDir), "utf8");
   }
 
@@ -218,10 +217,8 @@ export class Testnet {
     return readRecord(this.#dir).record;
   }
 
-  #node(index: number): NodeRecord {
-    const node = this.#record().nodes[index];
-    if (node !== undefined) return node;
-    throw new CoterieError("USAGE", `there is no node ${index}`);
+  #node(node: number | string): NodeRecord {
+    return selectedNode(String(node), this.#record());
   }
 }
 
@@ -235,6 +232,5 @@ function flagsOf(
 }
 
 function setText(nodes: Nodes): string {
-  if (typeof nodes === "string") return nodes;
-  return formatNodeSet([nodes].flat().toSorted((a, b) => a - b));
+  return [nodes].flat().join(",");
 }

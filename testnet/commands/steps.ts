@@ -142,7 +142,7 @@ export function stepCommands(testnet: Command): void {
     .run(converge);
 }
 
-const setHelp = "nodes, such as 3, 0-4 or 0,2,4";
+export const setHelp = "nodes, such as 3, node-3, 0-4, 0,2,4 or all";
 
 /** Parses the words after `coterie testnet`. Throws `USAGE`. */
 export function parseStep(words: readonly string[], declare = stepCommands): Invocation {

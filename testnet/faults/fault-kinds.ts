@@ -2,7 +2,7 @@
 import { Option } from "commander";
 import { CoterieError } from "../../src/core/errors.ts";
 import { hasSignals } from "../../src/host/process/process-tree.ts";
-import { parseNodeSet } from "../record/node-set.ts";
+import { isNodeSet, parseNodeSet } from "../record/node-set.ts";
 import { checkPower, tmpdirForPower } from "./power.ts";
 import { powerObstacle } from "./unflushed.ts";
 
@@ -111,8 +111,7 @@ export function untriedKinds(commands: readonly Words[], nodes: number): SingleF
   const down = new Set<number>();
   for (const words of commands) {
     const [verb = "", ...args] = words;
-    const sets = (): number[][] =>
-      args.filter((arg) => /^\d[\d,-]*$/.test(arg)).map((set) => parseNodeSet(set, nodes));
+    const sets = (): number[][] => args.filter(isNodeSet).map((set) => parseNodeSet(set, nodes));
     if (verb === "partition") tried.add(partitionKind(sets()));
     else if (!args.includes("--clear")) tried.add(verb === "sleep" ? "pause" : verb);
     if (verb === "partition" && args.some((arg) => arg.includes(">"))) tried.add("one-way");

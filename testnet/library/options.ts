@@ -22,8 +22,8 @@ export type TestnetOptions = {
   readonly allowInconclusive?: boolean;
 };
 
-/** A node, several, or a set such as `"0-2,4"`. */
-export type Nodes = number | readonly number[] | string;
+/** A node's number or name, a list of these, or a set such as `"0-2,node-4"` or `"all"`. */
+export type Nodes = number | readonly (number | string)[] | string;
 
 /** As on the command line: times such as `"50ms"`, probabilities such as `0.1` or `"10%"`, and a rate such as `"1mbit"`. */
 export type LinkOptions = {

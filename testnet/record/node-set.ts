@@ -1,10 +1,18 @@
-/** Sets of nodes as people write them: `3`, `0-4`, `0,2,4`. */
+/** Sets of nodes as people write them: `3`, `node-3`, `0-4`, `0,node-2,4`, `all`. */
 import { CoterieError } from "../../src/core/errors.ts";
+
+/** A daemon is named `node-3`, and a Maelstrom program `n3`. */
+const rangePattern = /^(?:node-|n)?(\d{1,6})(?:-(?:node-|n)?(\d{1,6}))?$/;
 
 export function nodeSetUsageError(message: string): never {
   throw new CoterieError("USAGE", message, {
-    hint: "a set of nodes is written 3, 0-4, 0,2,4 or 0-2,7",
+    hint: "a set of nodes is written 3, node-3, 0-4, 0-2,node-7 or all",
   });
+}
+
+/** Checks only the spelling, not whether the nodes exist. */
+export function isNodeSet(text: string): boolean {
+  return text.split(",").every((part) => part === "all" || rangePattern.test(part));
 }
 
 /** Ascending, each once. Throws `USAGE` for what is no set, and for nodes that a testnet of `count` has not. */
@@ -14,7 +22,8 @@ export function parseNodeSet(text: string, count: number): number[] {
 }
 
 function parseRange(part: string, text: string, count: number): number[] {
-  const match = /^(\d{1,6})(?:-(\d{1,6}))?$/.exec(part);
+  if (part === "all") return Array.from({ length: count }, (_, index) => index);
+  const match = rangePattern.exec(part);
   if (match === null) return nodeSetUsageError(`"${text}" is not a set of nodes`);
   const first = Number(match[1]);
   const last = Number(match[2] ?? match[1]);

@@ -137,12 +137,13 @@ export function readDuration(table: TomlTable, key: string): number | undefined 
   });
 }
 
-/** Of `"0-2,4"`, or of the number of one node, in a testnet of `count`. */
+/** Reads `3`, `"0-2,node-4"` or a list of these, for a testnet of `count` nodes. */
 export function readNodes(table: TomlTable, key: string, count: number): number[] | undefined {
   return table.take(key, (value) => {
     if (value === undefined) return undefined;
-    if (typeof value === "number" || typeof value === "string") {
-      return parseNodeSet(String(value), count);
+    const parts: unknown[] = [value].flat();
+    if (parts.every((part) => typeof part === "number" || typeof part === "string")) {
+      return parseNodeSet(parts.join(","), count);
     }
     return table.fail(`${key} must be a set of nodes such as "0-2,4"`, key);
   });
