@@ -28,6 +28,8 @@ const common = {
     PROPERTY_SEED: process.env["PROPERTY_SEED"] ?? seedOfCommit(),
     // for threads and processes that run the sources: stripping types is most of their start
     NODE_COMPILE_CACHE: `${import.meta.dirname}/node_modules/.cache/coterie-tests`,
+    // Testnets must not register in the real home directory.
+    XDG_STATE_HOME: `${import.meta.dirname}/node_modules/.cache/coterie-state`,
   },
   setupFiles: ["test/support/property-seed.ts"],
   pool: "forks",

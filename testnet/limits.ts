@@ -13,6 +13,8 @@ export const testnetLimits = {
   scenarioBytesMax: 16 * 1024 * 1024,
   /** What `exec` of the library returns, for each of stdout and stderr. */
   execCharsMax: 32_000_000,
+  /** `exec` on several nodes holds back this much of an unfinished line. */
+  labelledLineCharsMax: 64 * 1024 * 1024,
   /** A daemon that takes longer cannot agree. */
   answerMsMax: 5_000,
   /** Differences in a text; JSON has all. */

@@ -4,7 +4,9 @@ import { choiceOption, countTo } from "../src/cli/options.ts";
 import { CoterieError } from "../src/core/errors.ts";
 import { chaosCommand } from "./commands/chaos.ts";
 import { checkCommand } from "./commands/check.ts";
-import { exec, logs } from "./commands/inspect.ts";
+import { exec } from "./commands/exec.ts";
+import { list } from "./commands/list.ts";
+import { logs } from "./commands/logs.ts";
 import { run } from "./commands/run.ts";
 import { allowInconclusiveHelp } from "./scenario/summary.ts";
 import { strictHelp } from "./scenario/warnings.ts";
@@ -21,7 +23,7 @@ import { netKinds } from "./netns/namespaces.ts";
 import { runSwitch } from "./netns/switch.ts";
 import { partitionTestCommand } from "./partition-test/command.ts";
 import { soakCommand } from "./soak/command.ts";
-import { stepCommands } from "./commands/steps.ts";
+import { setHelp, stepCommands } from "./commands/steps.ts";
 import { ui } from "./ui/command.ts";
 
 export { maelstromCommands } from "./maelstrom/command.ts";
@@ -29,7 +31,9 @@ export { maelstromCommands } from "./maelstrom/command.ts";
 export function testnetCommands(testnet: Command): void {
   testnet.ignoresClosedOutput = true; // what was started must be stopped or recorded
   testnet
-    .description("Each node first knows only node 0. A set of nodes is written 3, 0-4 or 0,2,4.")
+    .description(
+      "Each node first knows only node 0. A set of nodes is written 3, node-3, 0-4, 0,2,4 or all.",
+    )
     .examples(
       "coterie testnet up -n 10",
       "coterie testnet exec 0 -- kv put hello world",
@@ -73,6 +77,11 @@ export function testnetCommands(testnet: Command): void {
       "coterie testnet up -n 3 --no-daemon --program 'node server.js {port} {peers}'",
     )
     .run(up);
+  testnet
+    .command("ls")
+    .summary("list your testnets, wherever they were started")
+    .option("--prune", "forget those whose directory was deleted or moved")
+    .run(list);
   stepCommands(testnet);
   testnet
     .command("ui")
@@ -87,20 +96,25 @@ export function testnetCommands(testnet: Command): void {
   checkCommand(testnet);
   testnet
     .command("exec")
-    .summary("run a command on a node")
-    .argument("<node>", "number of the node")
+    .summary("run a command on one or more nodes")
+    .description(
+      "Several nodes run it at the same time, and each line begins with its node's name. The exit code is 5 if it failed on only some of them.",
+    )
+    .argument("<node>", setHelp)
     .argument("<command...>", "the command and its arguments, after --")
     .option("--program", "run any program in the node's network, instead of a coterie command")
     .examples(
       "coterie testnet exec 0 -- kv put hello world",
+      "coterie testnet exec all -- kv get hello",
       "coterie testnet exec 0 --program -- curl http://10.77.0.2:8080",
     )
     .run(exec);
   testnet
     .command("logs")
-    .summary("print a node's daemon and program logs")
-    .argument("<node>", "number of the node")
+    .summary("print the daemon and program logs of one or more nodes")
+    .argument("<node...>", setHelp)
     .option("-f, --follow", "keep printing new records")
+    .examples("coterie testnet logs node-1", "coterie testnet logs all -f")
     .run(logs);
   testnet
     .command("run")

@@ -68,7 +68,8 @@ export class Testnet {
   }
 
   spawn(verb: string, ...words: readonly string[]): ChildProcessWithoutNullStreams {
-    const env = { PATH: process.env["PATH"], HOME: tmpdir(), ...this.#env };
+    const { PATH, XDG_STATE_HOME } = process.env;
+    const env = { PATH, XDG_STATE_HOME, HOME: tmpdir(), ...this.#env };
     const line = [launcher, "testnet", verb, "--dir", this.dir, ...words];
     const command = spawn(process.execPath, line, { env });
     this.#commands.push(command);

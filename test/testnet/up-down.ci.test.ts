@@ -82,6 +82,7 @@ test(
     const left = (): boolean =>
       testnet.processes().some(isRunning) || lockHolders(testnet.dir).length > 0;
     expect(await waitUntil(() => !left(), { timeoutMs: 15_000 })).toBe(true);
+    expect((await testnet.run("ls")).out).toContain(`incomplete\t0/4\t${testnet.dir}\n`);
     expect((await testnet.run("down")).code).toBe(0);
     expect(existsSync(testnet.dir)).toBe(false);
   },
@@ -99,6 +100,7 @@ test("an up that is interrupted takes everything with it", patient, async () => 
   expect(await outcome).toMatchObject({ code: 130 });
   expect(processes.filter(isRunning)).toEqual([]);
   expect(existsSync(testnet.dir)).toBe(false);
+  expect((await testnet.run("ls")).out).not.toContain(testnet.dir);
 });
 
 test("a command that is killed while it changes the record has made no other file", () => {

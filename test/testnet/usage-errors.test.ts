@@ -5,15 +5,10 @@ import { changeRecord, createRecord } from "../../testnet/record/testnet.ts";
 import { codedError } from "../support/coded-error.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { runMain } from "./run-command.ts";
+import { stoppedTestnet } from "./stopped-testnet.ts";
 import { needsUnix } from "../support/skipping.ts";
 
 const listen = Array.from({ length: 4 }, () => "/ip4/127.0.0.1/tcp/0");
-
-function stoppedTestnet(): string {
-  const dir = createRecord(join(temporaryFolder(), "net"), listen);
-  changeRecord(dir, (record) => ({ ...record, phase: "up" }));
-  return dir;
-}
 
 async function usageError(...words: string[]): Promise<string> {
   if (words[0] === "pause") needsUnix("signals");
@@ -76,7 +71,8 @@ describe("wrong usage is named, with what was meant:", () => {
     ["partition", "0-1", "2-4"],
     ["kill", "4"],
     ["start", "0-4"],
-    ["exec", "0-1", "--", "status"],
+    ["exec", "0-node-4", "--", "status"],
+    ["exec", "node-0", "node-1", "--", "status"],
     ["logs", "a"],
   ])("%s %s %s", async (...words) => {
     const dir = stoppedTestnet();
@@ -161,9 +157,9 @@ test("without daemons, commands that need them say what to do instead", async ()
 test("help names every verb there is, and no other", async () => {
   const { out } = await runMain(["--help"]);
   const [, list = ""] = out.split("Commands:");
-  const verbs = [...list.matchAll(/^ {2}([\w-]+)(?= |$)/gm)].map(([, verb]) => verb);
+  const verbs = [...list.matchAll(/^ {2}([\w-]+)(?=[ |]|$)/gm)].map(([, verb]) => verb);
   expect(verbs.filter((verb) => verb !== "coterie")).toEqual(
-    "up status partition heal link clock kill start pause resume sleep wake roam converge ui test chaos partition-test soak check exec logs run down".split(
+    "up ls status partition heal link clock kill start pause resume sleep wake roam converge ui test chaos partition-test soak check exec logs run down".split(
       " ",
     ),
   );

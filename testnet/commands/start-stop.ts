@@ -10,6 +10,7 @@ import { checkPower, dropUnflushed, lossLines, mapFiles } from "../faults/power.
 import { recordKilledPids, waitUntilReaped } from "../faults/zombies.ts";
 import { disownTestnet } from "../processes/owned-testnets.ts";
 import { formatNodeSet } from "../record/node-set.ts";
+import { forgetIfGone } from "../record/registry.ts";
 import { keepHistory } from "../record/history-file.ts";
 import { DaemonLauncher } from "../processes/launch.ts";
 import { setCables } from "../netns/mobility.ts";
@@ -111,6 +112,7 @@ export async function down(call: CommandContext, options: DownOptions): Promise<
   options.onStopped?.();
   const history = options.keepsHistory ? keepHistory(dir) : undefined;
   removeFiles(dir, record);
+  forgetIfGone(call.io.env, dir);
   disownTestnet(dir);
   if (call.out.json) {
     await call.out.printJson({ dir, stopped: running.length, history: history ?? null });

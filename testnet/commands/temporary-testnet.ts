@@ -12,6 +12,7 @@ import { runStep } from "./steps.ts";
 import { LiveTestnet } from "../processes/nodes.ts";
 import { checkPower, tmpdirForPower } from "../faults/power.ts";
 import { disownTestnet } from "../processes/owned-testnets.ts";
+import { registerTestnet } from "../record/registry.ts";
 import { commandFor } from "../record/testnet.ts";
 
 /** Makes an empty folder. With `power`, it is one where power failures work, or it throws `REFUSED`. */
@@ -35,6 +36,7 @@ export async function withTemporaryTestnet<T>(
     return await raceSignal(work(testnet), signal);
   } finally {
     if (keep && !signal.aborted) {
+      await registerTestnet(call, testnet.dir);
       disownTestnet(testnet.dir);
       // After an error, no JSON result names the directory.
       if (call.out.json) call.out.note(`the testnet keeps running in ${testnet.dir}`);

@@ -12,6 +12,7 @@ import {
 } from "../checkers/convergence.ts";
 import { disownTestnet, ownTestnet } from "../processes/owned-testnets.ts";
 import { formatNodeSet } from "../record/node-set.ts";
+import { forgetIfGone, registerTestnet } from "../record/registry.ts";
 import type { BackgroundProcess } from "../processes/background-process.ts";
 import {
   DaemonLauncher,
@@ -62,7 +63,7 @@ export type UpOptions = {
   readonly daemon?: boolean;
   /** Whether `testnet clock` works. */
   readonly clocks?: boolean;
-  /** The testnet ends with this process at the latest. */
+  /** The testnet ends with this process at the latest, and `testnet ls` omits it. */
   readonly isTemporary?: boolean;
   readonly wait: boolean;
   readonly timeout?: number;
@@ -95,6 +96,7 @@ export async function up(call: CommandContext, options: UpOptions): Promise<numb
       });
     };
     try {
+      if (!options.isTemporary) await registerTestnet(call, dir);
       if (options.maelstrom !== undefined) await startRouter(call, dir, options.maelstrom);
       await ensureReaper(call, dir);
       const found = options.daemon === false ? undefined : await startDaemons();
@@ -109,6 +111,7 @@ export async function up(call: CommandContext, options: UpOptions): Promise<numb
     } catch (error) {
       progress.clear();
       await cleanUpFailedStart(call, dir, launches, signal);
+      forgetIfGone(env, dir);
       await holder?.stop();
       disownTestnet(dir); // its logs explain the failure
       throw error;
