@@ -27,25 +27,28 @@ async function writeAllTypes({ daemon: { client, info } }: Laptop, ns: string): 
   await coterie(["record", "set", info.name, "title=paint", "-n", ns], info);
 }
 
-test("a pair that is upgraded from 0.5.0 one at a time exports the same at each step", async (context) => {
-  const pair = await foundGroup(context, ["ann", "bob"], {
-    firstPort: 17_871,
-    build: buildRelease("db03673"),
-  });
-  await createNamespace("@p", "--write all", ...pair);
-  for (const laptop of pair) for (const ns of ["default", "@p"]) await writeAllTypes(laptop, ns);
-  const exports = async (): Promise<string[][]> => {
-    await inSync(...pair);
-    await untilCopiesEqual("@p", ...pair);
-    return Promise.all(pair.map(exportOf));
-  };
-  const [before, other] = await exports();
-  expect(JSON.parse(before!.at(-1)!)).toMatchObject({ entries: 28 });
-  expect(other).toEqual(before);
-  for (const laptop of pair) {
-    await laptop.stop();
-    laptop.build = root;
-    await laptop.start(0);
-    expect(await exports()).toEqual([before, before]);
-  }
-});
+test.for(["db03673", "65b09879"])(
+  "a pair that is upgraded from %s one at a time exports the same at each step",
+  async (release, context) => {
+    const pair = await foundGroup(context, ["ann", "bob"], {
+      firstPort: 17_871,
+      build: buildRelease(release),
+    });
+    await createNamespace("@p", "--write all", ...pair);
+    for (const laptop of pair) for (const ns of ["default", "@p"]) await writeAllTypes(laptop, ns);
+    const exports = async (): Promise<string[][]> => {
+      await inSync(...pair);
+      await untilCopiesEqual("@p", ...pair);
+      return Promise.all(pair.map(exportOf));
+    };
+    const [before, other] = await exports();
+    expect(JSON.parse(before!.at(-1)!)).toMatchObject({ entries: 28 });
+    expect(other).toEqual(before);
+    for (const laptop of pair) {
+      await laptop.stop();
+      laptop.build = root;
+      await laptop.start(0);
+      expect(await exports()).toEqual([before, before]);
+    }
+  },
+);
