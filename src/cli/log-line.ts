@@ -18,11 +18,18 @@ export function parseLogLine(line: string): ParsedLine {
   if (!line.startsWith('{"')) return {};
   try {
     const found = JSON.parse(line) as Partial<LogRecord> & ParsedLine;
-    if (Number.isFinite(found.time)) return { record: found as LogRecord };
+    if (isLogRecord(found)) return { record: found };
     return typeof found.error?.message === "string" ? { error: found.error } : {};
   } catch {
     return {}; // cut short by a kill, or written by another program
   }
+}
+
+/** Programs in a testnet write to the same file, and their JSON logs often have a `time` too. */
+function isLogRecord(found: Partial<LogRecord>): found is LogRecord {
+  const { time, level, component, message, fields } = found;
+  const hasTexts = [level, component, message].every((text) => typeof text === "string");
+  return Number.isFinite(time) && hasTexts && fields instanceof Object;
 }
 
 /** A record of a daemon's log as one line: for people on a terminal, else with fields separated by tabs. */

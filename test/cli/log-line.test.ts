@@ -39,9 +39,12 @@ test("the error with which a daemon gave up is shown as a command would", () => 
   );
 });
 
-test.each(['{"time":1,"lev', "{}", "Segmentation fault", '{"error":{"code":"BAD_CONFIG"}}'])(
-  "a line that is no record stays as it is: %s",
-  (line) => {
-    expect(logText(line, piped)).toBe(line);
-  },
-);
+test.each([
+  '{"time":1,"lev',
+  "{}",
+  '{"level":30,"time":5,"msg":"listening"}',
+  "Segmentation fault",
+  '{"error":{"code":"BAD_CONFIG"}}',
+])("a line that is no record stays as it is: %s", (line) => {
+  expect(logText(line, piped)).toBe(line);
+});
