@@ -1,12 +1,13 @@
 /** Names the authors of data on a terminal. Scripts get peer ids, which never change. */
 import type { Client } from "../client/client.ts";
-import { toCoterieError } from "../core/errors.ts";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { readForNote } from "./confirmations.ts";
 import type { CommandContext } from "./context.ts";
 import { memberNames, type NameOf } from "./member-names.ts";
 import type { Column } from "./table.ts";
 
 const namesAgeMsMax = 5_000;
+const peerIds = /(?<!\/)12D3KooW\w+/g;
 
 /** Includes removed members, whose data stays. If the daemon cannot tell the names, the data is still shown, with short ids. */
 export async function authorNames(
@@ -52,7 +53,13 @@ export function authorColumn(title: string, nameOf: NameOf): Column<{ readonly a
 
 /** On a terminal, replaces the peer ids in a daemon's message, except those in addresses. */
 export async function replacePeerIds(call: CommandContext, message: string): Promise<string> {
-  if (!call.out.tty || call.out.json) return message;
+  if (!call.out.tty || call.out.json || message.search(peerIds) === -1) return message;
   const nameOf = await authorNames(call);
-  return message.replaceAll(/(?<!\/)12D3KooW\w+/g, (peerId) => nameOf(peerId));
+  return message.replaceAll(peerIds, (peerId) => nameOf(peerId));
+}
+
+/** Applies `replacePeerIds` to the message of an error, and returns that error. */
+export async function withMemberNames(call: CommandContext, error: unknown): Promise<unknown> {
+  if (error instanceof CoterieError) error.message = await replacePeerIds(call, error.message);
+  return error;
 }

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import type { Option } from "commander";
-import { authorNames, replacePeerIds } from "../../cli/author-names.ts";
+import { authorNames, replacePeerIds, withMemberNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import {
@@ -231,7 +231,8 @@ function defaultOutput(what: string): string {
   });
 }
 
-async function cat({ client, out }: CommandContext, what: string): Promise<void> {
+async function cat(call: CommandContext, what: string): Promise<void> {
+  const { client, out } = call;
   if (out.json) throw new CoterieError("USAGE", "the bytes of a file cannot be printed as JSON");
   let bytes = 0;
   try {
@@ -240,7 +241,7 @@ async function cat({ client, out }: CommandContext, what: string): Promise<void>
       await out.write(chunk);
     }
   } catch (cause) {
-    if (bytes === 0) throw cause;
+    if (bytes === 0) throw await withMemberNames(call, cause);
     // a stream of bytes cannot carry the daemon's reason
     throw new CoterieError("UNREACHABLE", `the file is incomplete after ${humanBytes(bytes)}`, {
       cause,
@@ -445,6 +446,8 @@ async function showProgress<Result>(
       if (result !== undefined) return result;
       line.show(() => progressText(bytes, total, performance.now() - startedAt));
     }
+  } catch (cause) {
+    throw await withMemberNames(call, cause);
   } finally {
     line.clear();
   }
