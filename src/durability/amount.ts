@@ -14,6 +14,8 @@ export type Amount = {
 export type Lack = Amount & {
   /** Those of `items` that it will never take, such as paths that it ignores. */
   readonly declined?: number | undefined;
+  /** @internal Those of a folder's `items` that do not count as files, such as directories and deletions. */
+  readonly nonFiles?: number | undefined;
   /** Why waiting may not help, such as `the folder is paused`. */
   readonly reason?: string | undefined;
   /** @internal The code of `reason`. */
@@ -48,6 +50,7 @@ export function sumOf(parts: Iterable<Lack>): Lack {
       oldestAt: times.length === 0 ? undefined : Math.min(...times),
       isAtLeast: sum.isAtLeast || part.isAtLeast,
       declined: (sum.declined ?? 0) + (part.declined ?? 0) || undefined,
+      nonFiles: (sum.nonFiles ?? 0) + (part.nonFiles ?? 0) || undefined,
       reason: sum.reason ?? part.reason,
       code: sum.reason === undefined ? part.code : sum.code,
       examples: sum.examples ?? part.examples,

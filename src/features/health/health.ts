@@ -99,7 +99,7 @@ export const isError = ({ severity }: Problem): boolean => severity === "error";
 
 /** What keeps this node from doing its work, the most severe problem first. */
 function ownProblems(facts: NodeFacts): Problem[] {
-  const { refusal, writable, others, stalledForMs, unsyncedForMs } = facts;
+  const { refusal, writable, others, offline, stalledForMs, unsyncedForMs } = facts;
   const found: Problem[] = [];
   if (refusal !== undefined) found.push(failure("NOT_ADMITTED", refusal.message, refusal.hint));
   if (!writable) {
@@ -115,8 +115,8 @@ function ownProblems(facts: NodeFacts): Problem[] {
   if (isAlone(others) && incompatible !== undefined) {
     found.push({ ...incompatible, severity: "error" });
   } else if (isAlone(others)) {
-    const nobody =
-      others.length === 1 ? "the other member is not" : `none of the ${others.length} others is`;
+    const absent = others.length + offline;
+    const nobody = absent === 1 ? "the other member is not" : `none of the ${absent} others is`;
     found.push(
       failure(
         "NODE_ALONE",

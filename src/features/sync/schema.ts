@@ -8,6 +8,9 @@ export const Lack = Type.Object(
     oldestAt: Type.Optional(Type.Number({ description: "when the oldest was written, Unix ms" })),
     isAtLeast: Type.Optional(Type.Boolean({ description: "true if counting stopped early" })),
     declined: Type.Optional(Type.Integer({ description: "items that the member will never take" })),
+    nonFiles: Type.Optional(
+      Type.Integer({ description: "items of a folder such as directories and deletions" }),
+    ),
     reason: Type.Optional(Type.String({ description: "why waiting may not help" })),
     examples: Type.Optional(Type.Array(Type.String(), { description: "a few of the paths" })),
   },

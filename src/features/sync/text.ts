@@ -1,5 +1,5 @@
 /** Words for who lacks what. The results are not escaped. */
-import { humanBytes, humanCount } from "../../cli/format.ts";
+import { humanBytes, humanCount, plural } from "../../cli/format.ts";
 import type { Lack } from "../../durability/amount.ts";
 
 type Named = { readonly kind: string; readonly name: string };
@@ -18,12 +18,15 @@ export function dataTitle({ kind, name }: Named): string {
 /** Such as `3 changes` or `1 file (40 MiB)`; of a share, only the size. */
 export function amountText(
   { kind }: Pick<Named, "kind">,
-  { items, bytes, isAtLeast }: Lack,
+  { items, bytes, isAtLeast, nonFiles = 0 }: Lack,
 ): string {
   if (kind === "share") return humanBytes(bytes);
-  const hasFiles = kind === "folder" && bytes > 0;
-  const noun = `${hasFiles ? "file" : "change"}${items === 1 && !isAtLeast ? "" : "s"}`;
-  return `${humanCount(items)}${isAtLeast ? "+" : ""} ${noun}${hasFiles ? ` (${humanBytes(bytes)})` : ""}`;
+  const changes = isAtLeast ? `${humanCount(items)}+ changes` : plural(items, "change");
+  if (kind !== "folder" || bytes === 0) return changes;
+  // A count that stopped early cannot tell files from other paths.
+  if (isAtLeast) return `${changes} (${humanBytes(bytes)})`;
+  const files = `${plural(items - nonFiles, "file")} (${humanBytes(bytes)})`;
+  return nonFiles === 0 ? files : `${files} and ${plural(nonFiles, "other change")}`;
 }
 
 /** As `amountText`, with the examples. */

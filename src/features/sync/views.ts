@@ -14,8 +14,8 @@ type ViewContext = Pick<FeatureContext, "node">;
 
 /** Without the fields that say nothing. */
 export function lackView(lack: Lack): schema.Lack {
-  const { items, bytes, oldestAt, isAtLeast, declined, reason, examples } = lack;
-  const rest = { oldestAt, isAtLeast, declined, reason, examples };
+  const { items, bytes, oldestAt, isAtLeast, declined, nonFiles, reason, examples } = lack;
+  const rest = { oldestAt, isAtLeast, declined, nonFiles, reason, examples };
   return { items, bytes, ...Object.fromEntries(Object.entries(rest).filter(([, value]) => value)) };
 }
 

@@ -98,6 +98,11 @@ describe("a node is not healthy", () => {
     ],
     ["This node is alone: the other member is not connected.", [{ ...lena, ...failed }], {}],
     [
+      "This node is alone: none of the 2 others is connected.",
+      [{ ...lena, ...failed }],
+      { offline: 1 },
+    ],
+    [
       "Lena runs a version that cannot work with this node's.",
       [{ ...lena, ...failed, isIncompatible: true }],
       {},

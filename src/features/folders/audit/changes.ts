@@ -6,7 +6,7 @@ import { changesSince, revisionIn, versionOf } from "../../../durability/state-c
 import { folderLimits } from "../limits.ts";
 import { absent, hasSameBytes } from "../model/content.ts";
 import { isPathKey, versionOf as versionIn } from "../store/versions.ts";
-import { type AuditDeps, sizeOf } from "./parts.ts";
+import { amountOf, type AuditDeps } from "./parts.ts";
 
 type Counted = Lack & { readonly author: PeerId; readonly path?: string };
 
@@ -78,13 +78,14 @@ export class Changes {
     const changes = state.changesAfter(after, limit).filter(({ revision }) => revision <= last);
     const counted = changes.flatMap((change): Counted[] => {
       const { author, content, atMs: oldestAt } = versionIn(change);
-      if (!isPathKey(change.keyRef)) return [{ ...nothing, items: 1, author, oldestAt }];
+      if (!isPathKey(change.keyRef))
+        return [{ ...nothing, items: 1, nonFiles: 1, author, oldestAt }];
       const path = change.keyRef.key;
       const base = index.base(path);
       const isHere = hasSameBytes(base?.content ?? absent, content) && (base?.id ?? 0) >= sinceMs;
       if (!isHere || seen.has(path)) return [];
       seen.add(path);
-      return [{ items: 1, bytes: sizeOf(content), author, oldestAt, path }];
+      return [{ ...amountOf(content), author, oldestAt, path }];
     });
     if (changes.length < limit) return counted;
     const reached = versionOf(state).replace(/\d+$/, String(changes.at(-1)!.revision));

@@ -8,11 +8,11 @@ import { absent, stateId } from "../model/content.ts";
 import { contendersOf, vectorOf } from "../model/planner.ts";
 import type { NewBase } from "../store/folder-index.ts";
 import { isPathKey, liveVersions, revisionsOf } from "../store/versions.ts";
-import { type AuditDeps, lackOf, sizeOf } from "./parts.ts";
+import { amountOf, type AuditDeps, lackOf } from "./parts.ts";
 import type { PastBases } from "./past-bases.ts";
 import { type AskFolder, askGaps, askPaths, type Verdict, type Wanted } from "./questions.ts";
 
-type Item = Wanted & { readonly bytes: number; readonly oldestAt: number };
+type Item = Wanted & Lack;
 export type Moment = { readonly bases: PastBases; readonly revision: bigint };
 
 /** Missing entries are looked for in this many of the latest batches, to give them names and sizes. */
@@ -68,7 +68,10 @@ export class FolderAudit {
     const paths = new Set([...latest.map(({ keyRef }) => keyRef.key), ...bases.replacedPaths]);
     await this.#compare([...paths].slice(0, folderLimits.batchPaths));
     const unnamed = Math.max(0, items - this.#count("unheard"));
-    this.#rest = sumOf([this.#rest, { items: unnamed, bytes: 0, oldestAt, isAtLeast }]);
+    this.#rest = sumOf([
+      this.#rest,
+      { items: unnamed, nonFiles: unnamed, bytes: 0, oldestAt, isAtLeast },
+    ]);
   }
 
   compareHeirs(): Promise<void> {
@@ -97,7 +100,7 @@ export class FolderAudit {
         path,
         id: stateId(absent),
         vector: vectorOf(absent, live),
-        bytes: 0,
+        ...amountOf(absent),
         oldestAt: live[0]!.atMs,
       },
     ];
@@ -106,12 +109,13 @@ export class FolderAudit {
   async #find(items: readonly Item[]): Promise<void> {
     for (const [at, { verdict, doneBytes }] of (await askPaths(this.#ask, items)).entries()) {
       if (verdict === "has") continue;
-      const { path, bytes, oldestAt } = items[at]!;
+      const { path, bytes, nonFiles, oldestAt } = items[at]!;
       const left = Math.max(Math.sign(bytes), bytes - doneBytes);
       this.#missing.set(path, {
         verdict,
         items: 1,
         bytes: left,
+        nonFiles,
         oldestAt,
         declined: Number(verdict === "declined"),
       });
@@ -125,5 +129,5 @@ export class FolderAudit {
 
 /** Without `stat`, the disk has something that derives from the base, such as a merge. */
 function itemOf(path: string, { content, vector, stat, atMs }: NewBase): Item {
-  return { path, id: stat ? stateId(content) : "", vector, bytes: sizeOf(content), oldestAt: atMs };
+  return { path, id: stat ? stateId(content) : "", vector, ...amountOf(content), oldestAt: atMs };
 }

@@ -32,9 +32,15 @@ export type AuditDeps = Pick<
 export const sizeOf = (content: Content | undefined): number =>
   content?.kind === "file" ? content.size : 0;
 
-/** Of paths with their bytes. */
+/** The amount of one path with this content. */
+export function amountOf(content: Content): Lack {
+  return { items: 1, bytes: sizeOf(content), nonFiles: Number(content.kind !== "file") };
+}
+
+/** Of paths with their bytes. A path without bytes is not known to be a file. */
 export function lackOf(paths: ReadonlyMap<string, Pick<Amount, "bytes">>): Lack {
   const bytes = paths.values().reduce((sum, each) => sum + each.bytes, 0);
   const examples = [...paths.keys().take(durabilityLimits.examplesMax)];
-  return { items: paths.size, bytes, ...(paths.size > 0 && { examples }) };
+  const nonFiles = paths.values().reduce((sum, each) => sum + Number(each.bytes === 0), 0);
+  return { items: paths.size, bytes, nonFiles, ...(paths.size > 0 && { examples }) };
 }
