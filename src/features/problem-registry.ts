@@ -67,9 +67,15 @@ export const problemRegistry = {
     meaning: "Some entries have repeatedly failed to sync.",
     fix: "Look for errors in `coterie logs --level warn`.",
   },
+  FAULTS_ACTIVE: {
+    severity: "warning",
+    meaning: "Injected faults block or impair connections of this node.",
+    fix: "In a testnet, run `coterie testnet heal`. Otherwise, restart the daemon.",
+  },
   FAULTS_ENABLED: {
     severity: "warning",
-    meaning: "The daemon accepts requests to inject faults, as in a testnet.",
+    meaning:
+      "The daemon accepts requests to inject faults, as in a testnet. Only JSON and the metrics list this as a problem.",
     fix: "Unless this is a test, start it without `--enable-faults`.",
   },
   FILES_OVER_QUOTA: {

@@ -6,6 +6,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, sentence } from "../../cli/format.ts";
 import { exitCodes, toCoterieError } from "../../core/errors.ts";
 import { copyLines } from "./copies-text.ts";
+import { withoutFaultMode } from "./fault-mode.ts";
 import type { Health } from "./schema.ts";
 
 export async function checkHealth(call: CommandContext): Promise<number> {
@@ -14,7 +15,7 @@ export async function checkHealth(call: CommandContext): Promise<number> {
   if (out.json) await out.printJson(health);
   else {
     await out.printWrapped(escapeText(health.summary));
-    for (const { message, hint } of health.problems) {
+    for (const { message, hint } of withoutFaultMode(health.problems)) {
       const lead = sentence(message) === health.summary ? "" : `${message}; `;
       await out.printWrapped(`- ${escapeText(lead + call.runnable(hint))}`);
     }

@@ -18,6 +18,7 @@ import { errnoOf, fileError, reportedFreeBytesOn, writeFileAtomic } from "../../
 import { isWeb } from "../../host/net/addresses.ts";
 import { poolFullPrefix } from "../../host/net/channels/fair-pool.ts";
 import { localNetworkAdvice } from "../../host/platform/network/local-network.ts";
+import { faultModeText } from "./fault-mode.ts";
 import { healthLimits } from "./limits.ts";
 import type { HealthProblem, Status } from "./schema.ts";
 import type { DoctorCheckResult } from "../feature.ts";
@@ -59,6 +60,8 @@ export type DaemonDiagnostics = {
   readonly hasNeedlessFallback?: boolean;
   /** True if another process has written with this node's identity since the daemon started. */
   readonly hasCopy: boolean;
+  /** True if the daemon accepts injected faults, as in a testnet. */
+  readonly faultsEnabled?: boolean;
   /** Counters by name. */
   readonly counters: Readonly<Record<string, number>>;
 };
@@ -99,6 +102,7 @@ export const checkedCodes: ReadonlySet<string> = new Set([
   "STATE_QUOTA",
   "MEMBER_INCOMPATIBLE",
   "TIMESTAMPS_AHEAD",
+  "FAULTS_ENABLED",
 ]);
 
 /** Never rejects: a check that cannot be made has failed. */
@@ -129,6 +133,7 @@ export function runDoctor(facts: DoctorInput): Promise<DoctorCheckResult[]> {
     runCheck("state", () => live(checkState)),
     runCheck("damage", () => checkDamage(dataDir)),
     runCheck("disk", async () => checkFreeSpace(await (facts.freeBytes ?? freeBytesOf)(dataDir))),
+    ...(daemon?.faultsEnabled ? [runCheck("testing", () => ok(faultModeText))] : []),
   ]);
 }
 
@@ -243,7 +248,7 @@ function socketProblem(path: string): Promise<string | undefined> {
   });
 }
 
-function checkAddresses({ addresses }: DaemonDiagnostics): CheckResult {
+function checkAddresses({ addresses, faultsEnabled }: DaemonDiagnostics): CheckResult {
   if (addresses.length === 0) {
     return fail(
       "nobody can dial this node",
@@ -252,7 +257,8 @@ function checkAddresses({ addresses }: DaemonDiagnostics): CheckResult {
   }
   const shown = addresses.slice(0, 3).join(", ");
   const loopback = addresses.every((address) => /^\/ip4\/127\.|^\/ip6\/::1\//.test(address));
-  return loopback
+  // The nodes of a testnet listen on loopback on purpose.
+  return loopback && !faultsEnabled
     ? warn(
         `only this machine can dial it: ${shown}`,
         "connect the machine, or check network.listen",

@@ -1,9 +1,10 @@
 /** The output of `coterie status --all` and `coterie status MEMBER`. All text in it comes from other members. */
-import { escapeText, humanBytes, humanDuration } from "../../cli/format.ts";
+import { escapeText, humanBytes, humanDuration, sentence } from "../../cli/format.ts";
 import { memberNames, type NameOf } from "../../cli/member-names.ts";
 import { type Column, tableLines } from "../../cli/table.ts";
 import { wrap } from "../../cli/wrap.ts";
 import { namesText } from "../sync/text.ts";
+import { faultModeText, isFaultMode, withoutFaultMode } from "./fault-mode.ts";
 import {
   conditionText,
   dataTexts,
@@ -22,7 +23,9 @@ const membersMin = 5;
 export function groupProblemLines({ members }: GroupHealth): string[] {
   const nameOf = memberNames(members);
   const all = members
-    .flatMap(({ peerId, report }) => (report?.problems ?? []).map((each) => ({ ...each, peerId })))
+    .flatMap(({ peerId, report }) =>
+      withoutFaultMode(report?.problems).map((each) => ({ ...each, peerId })),
+    )
     .toSorted((a, b) => Number(b.severity === "error") - Number(a.severity === "error"));
   return Array.from(
     Map.groupBy(all, ({ message }) => message),
@@ -33,6 +36,14 @@ export function groupProblemLines({ members }: GroupHealth): string[] {
   );
 }
 
+function faultModeLines({ members }: GroupHealth): string[] {
+  const nameOf = memberNames(members);
+  const names = members
+    .filter(({ report }) => report?.problems.some(isFaultMode))
+    .map(({ peerId }) => nameOf(peerId));
+  return names.length === 0 ? [] : [sentence(`${faultModeText} on ${namesText(names.toSorted())}`)];
+}
+
 /** Piped: the verdict, a line with tabs for each member, and the problems. */
 export function plainGroupLines(group: GroupHealth, { now, paint }: PageLayout): string[] {
   const table = memberColumns(memberNames(group.members), now);
@@ -40,6 +51,7 @@ export function plainGroupLines(group: GroupHealth, { now, paint }: PageLayout):
     escapeText(group.summary),
     ...tableLines(table, inOrder(group.members), { tty: false, paint }),
     ...groupProblemLines(group).map((line) => `- ${line}`),
+    ...faultModeLines(group),
   ];
 }
 
@@ -55,6 +67,8 @@ export function groupLines(group: GroupHealth, look: PageLayout): string[] {
     const about = `Up ${humanDuration(report.uptimeMs)}. It reports: ${escapeText(report.summary)}`;
     for (const line of wrap(about, columns)) head.push(paint("dim", line));
   }
+  for (const line of faultModeLines(group).flatMap((text) => wrap(text, columns)))
+    head.push(paint("dim", line));
   const tail = problemLines(group, look);
   // an empty line, the heading and the prompt
   const left = rows - head.length - tail.length - 3;

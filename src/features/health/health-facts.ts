@@ -13,6 +13,7 @@ import type { Problem } from "../problem.ts";
 import { absenceProblems } from "./absence-problems.ts";
 import { type ComparedMember, summarizeCopies } from "./copies.ts";
 import { diskProblems, lostFileProblems } from "./disk-problems.ts";
+import { faultProblems } from "./fault-problems.ts";
 import { forkProblems } from "./fork-problems.ts";
 import {
   allProblems,
@@ -42,6 +43,7 @@ export function nodeProblems(context: FeatureContext): Problem[] {
   return allProblems(
     nodeFacts(context, [
       ...stateWarnings(context),
+      ...faultProblems(context),
       ...forkProblems(context),
       ...absenceProblems(context),
     ]),
@@ -54,6 +56,7 @@ export function healthFacts(context: FeatureContext, reports: readonly DataRepor
       ...lostFileProblems(context.paths),
       ...featureProblems(context),
       ...stateWarnings(context),
+      ...faultProblems(context),
       ...forkProblems(context),
       ...diskProblems(context.paths),
       ...absenceProblems(context),

@@ -193,6 +193,7 @@ async function runChecks(context: FeatureContext, startedMs: number): Promise<Do
       incompatible: incompatibleMembers(memberFacts(context).others).map(problemView),
       hasNeedlessFallback: hasNeedlessFallback(context),
       hasCopy: hasCopy(context, startedMs),
+      faultsEnabled: daemon.faultsEnabled,
       counters: metrics.read(),
     },
   });

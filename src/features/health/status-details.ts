@@ -13,6 +13,7 @@ import { wrap } from "../../cli/wrap.ts";
 import { summaryText } from "../folders/summary-text.ts";
 import { namesText } from "../sync/text.ts";
 import { copyLines } from "./copies-text.ts";
+import { faultModeText } from "./fault-mode.ts";
 import { problemsOf } from "./status-problems.ts";
 import { summaryStyle } from "./summary-style.ts";
 
@@ -153,6 +154,7 @@ function statusRows(status: Status, lastEqual: string): StatusRow[] {
     { title: "files", text: filesText(status) },
     { title: "services", text: servicesText(status) },
     ...jobsRows(status),
+    ...(status.faultsEnabled ? [{ title: "testing", text: faultModeText }] : []),
     { title: "clock", text: clockText(status) },
     {
       title: "process",

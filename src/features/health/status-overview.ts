@@ -7,6 +7,7 @@ import type { Member, Peer } from "../../client/client.ts";
 import { statusText } from "../../core/status-text.ts";
 import { summaryText } from "../folders/summary-text.ts";
 import { ownCopyLines, standingText } from "./copies-text.ts";
+import { withFaultNote } from "./fault-mode.ts";
 import type { Health, MemberStanding, Status } from "./schema.ts";
 import type { PageLayout } from "./status-details.ts";
 import { problemsOf } from "./status-problems.ts";
@@ -35,7 +36,9 @@ export function overviewLines(overview: Overview, look: Layout): string[] {
   const about = `${name} in network ${network.name}, up ${humanDuration(uptimeMs)}, coterie ${version}`;
   const head = [
     ...wrap(escapeText(health.summary), columns).map((line) => paint(summaryStyle(health), line)),
-    ...wrap(escapeText(about), columns).map((line) => paint("dim", line)),
+    ...wrap(escapeText(withFaultNote(about, status.faultsEnabled)), columns).map((line) =>
+      paint("dim", line),
+    ),
   ];
   const copies = ownCopyLines(health.copies)
     .flatMap((text) => wrap(escapeText(text), columns))

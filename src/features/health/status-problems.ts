@@ -2,6 +2,7 @@
 import { humanDuration, plural } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
 import { type Problem, published, warning, type WarningCode } from "../problem.ts";
+import { faultModeText, withoutFaultMode } from "./fault-mode.ts";
 import type { Health, HealthProblem, Status } from "./schema.ts";
 
 /** A warning is shown when no more namespaces than this can be created. */
@@ -22,12 +23,12 @@ export function problemView({ code, severity, message, fix }: Problem): HealthPr
 
 /** The most severe first. A verdict without `copies` is that of a daemon before 0.3.0, and lacks most problems. */
 export function problemsOf({ problems, copies }: Health, status: Status): HealthProblem[] {
-  if (copies !== undefined) return problems;
+  if (copies !== undefined) return withoutFaultMode(problems);
   const { files, services, hooks, schedules, council, namespaces, folders } = status;
   const ofFeatures = [files, services, hooks, schedules, council, namespaces, folders]
     .flatMap((part) => part?.problems ?? [])
     .map((message) => ({ message, hint: "for the fix, run: coterie doctor" }));
-  const ofState = stateProblems(status);
+  const ofState = withoutFaultMode(stateProblems(status));
   if (status.state.forks > 0) ofState.push(forkWarning([]));
   return [...problems, ...ofState.map(problemView), ...ofFeatures];
 }
@@ -79,7 +80,7 @@ export function stateProblems({ state, sync, clock, faultsEnabled }: Figures): P
   }
   if (faultsEnabled) {
     const hint = "unless this is a test, start the daemon without --enable-faults";
-    add("FAULTS_ENABLED", "fault injection is enabled", hint);
+    add("FAULTS_ENABLED", faultModeText, hint);
   }
   return list;
 }

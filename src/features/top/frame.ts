@@ -4,6 +4,7 @@ import { memberNames } from "../../cli/member-names.ts";
 import { type Column, type Paint, type Style, tableLines, truncate } from "../../cli/table.ts";
 import type { Member, Peer, Status } from "../../client/client.ts";
 import { ownCopyLines, standingText } from "../health/copies-text.ts";
+import { withFaultNote } from "../health/fault-mode.ts";
 import type { Health } from "../health/schema.ts";
 
 /** What the daemon says at one moment. */
@@ -75,7 +76,10 @@ function figures({ health, status }: Sample, rate: Rate): string[] {
   const [memory, delay] = [humanBytes(process.rssBytes), humanDuration(process.loopDelayMaxMs)];
   return [
     copies === undefined
-      ? `${name}, coterie ${version}, up ${humanDuration(uptimeMs)}`
+      ? withFaultNote(
+          `${name}, coterie ${version}, up ${humanDuration(uptimeMs)}`,
+          status.faultsEnabled,
+        )
       : `${name}. ${copies}`,
     `CPU ${cpu} %  memory ${memory}  delay ${delay}  ${writes} writes/s`,
   ];

@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { clockTime, humanBytes } from "../../../cli/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
+import { faultModeText, isFaultMode } from "../../health/fault-mode.ts";
 import { dataTexts, inOrder, verdictStyle, verdictText } from "../../health/member-condition.ts";
 import type { MemberHealth } from "../../health/schema.ts";
 import type { ViewProps } from "./address.ts";
@@ -56,6 +57,7 @@ function detailOf({ self, version, report }: MemberHealth): JSX.Element {
     version && `version ${version}`,
     report?.system,
     typeof report?.freeBytes === "number" && `${humanBytes(report.freeBytes)} free`,
+    report?.problems.some(isFaultMode) && faultModeText,
   ];
   return (
     <>

@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { plural } from "../../../cli/format.ts";
 import { Headline } from "../../../pages/shared/headline.tsx";
 import type { Connection } from "../../../pages/shared/use-updates.ts";
+import { isFaultMode, withFaultNote, withoutFaultMode } from "../../health/fault-mode.ts";
 import type { HealthView, NodeView } from "../messages.ts";
 
 type Props = {
@@ -16,9 +17,10 @@ const problemsShownMax = 3;
 
 /** The state of the network in one sentence, and what to do about its problems. */
 export function Verdict({ node, health, connection }: Props): JSX.Element {
+  const place = node === undefined ? "Coterie" : `Network ${node.network}, as seen by ${node.name}`;
   return (
     <Headline
-      place={node === undefined ? "Coterie" : `Network ${node.network}, as seen by ${node.name}`}
+      place={withFaultNote(place, health?.problems.some(isFaultMode) === true)}
       tone={toneOf(health)}
       text={health?.summary ?? ""}
       connection={connection}
@@ -37,12 +39,12 @@ export function Verdict({ node, health, connection }: Props): JSX.Element {
 function toneOf(health: HealthView | undefined): "good" | "warn" | "bad" | "unknown" {
   if (health === undefined) return "unknown";
   if (!health.healthy) return "bad";
-  return health.problems.length + health.copyLines.length === 0 ? "good" : "warn";
+  return withoutFaultMode(health.problems).length + health.copyLines.length === 0 ? "good" : "warn";
 }
 
 /** Each problem with its fix. Those beyond the first few are folded away. */
 export function Problems({ problems }: { readonly problems: readonly Problem[] }): JSX.Element {
-  const items = problems.map(({ code, severity = "warning", message, fix }) => (
+  const items = withoutFaultMode(problems).map(({ code, severity = "warning", message, fix }) => (
     <li key={`${code} ${message}`}>
       <span class={severity} title={code}>
         {severity}:
