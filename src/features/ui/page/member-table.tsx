@@ -11,11 +11,11 @@ const order: readonly MemberView["status"][] = ["failed", "suspect", "alive", "o
 
 /** All members, those with problems first. */
 export function MemberTable({ members, standings }: Props): JSX.Element {
-  const dataCell = ({ peerId }: MemberView): JSX.Element => {
+  const dataCell = ({ peerId, self }: MemberView): JSX.Element => {
     const standing = standings.get(peerId);
     return (
       <td class="data" title={standing && partsText(standing.lacks)}>
-        {standing && standingText(standing)}
+        {self ? "this node" : standing && standingText(standing)}
       </td>
     );
   };
@@ -48,7 +48,7 @@ export function MemberTable({ members, standings }: Props): JSX.Element {
                 <span class={`status ${member.status}`}>{member.status}</span>
               </td>
               {dataCell(member)}
-              <td class="number">{latencyText(member)}</td>
+              <td class="number">{member.self ? "-" : latencyText(member)}</td>
             </tr>
           ))}
         </tbody>
