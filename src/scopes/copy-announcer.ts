@@ -2,6 +2,7 @@
 import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
 import type { CopyNeeds } from "./copy-needs.ts";
+import type { ScopeId } from "./genesis.ts";
 import type { HeldScope } from "./held-scope.ts";
 import type { Policies, PolicyWrite } from "./policies.ts";
 import type { ScopeCopy } from "./scope-copy.ts";
@@ -25,6 +26,8 @@ export function copyFields({ record }: ScopeCopy): PolicyWrite["fields"] {
 
 export class CopyAnnouncer {
   readonly #deps: CopyAnnouncerDeps;
+  /** A scope without an entry keeps what was announced, as it must until the folders have started. */
+  readonly #listOnly = new Map<ScopeId, boolean>();
   #isBusy = false;
   #isStopped = false;
   #cancelPause: (() => void) | undefined;
@@ -36,6 +39,11 @@ export class CopyAnnouncer {
   stop(): void {
     this.#isStopped = true;
     this.#cancelPause?.();
+  }
+
+  setListOnly(scope: ScopeId, isListOnly: boolean): void {
+    this.#listOnly.set(scope, isListOnly);
+    void this.update();
   }
 
   /** Retries until it succeeds. */
@@ -64,7 +72,12 @@ export class CopyAnnouncer {
     for (const { id: scope, sync } of held()) {
       const policy = policies.get(scope);
       const needed = policy !== undefined && needs.has(policy);
-      wanted.set(scope, { ...copyFields(sync.copy), ...(needed && { needed }) });
+      const listOnly = this.#listOnly.get(scope) ?? policy?.listOnly.has(self);
+      wanted.set(scope, {
+        ...copyFields(sync.copy),
+        ...(needed && { needed }),
+        ...(listOnly && { listOnly }),
+      });
       const genesis = policy?.genesis;
       // missing after a crash while the scope was created, or after a repair
       if (genesis?.creator === self) geneses.push({ scope, name: "genesis", fields: genesis });

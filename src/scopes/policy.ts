@@ -64,6 +64,10 @@ export class Policy {
    * @internal
    */
   readonly neededOn = new Set<PeerId>();
+  /** @internal The nodes that have or once had a copy. */
+  readonly everHolders = new Set<PeerId>();
+  /** @internal The holders of a folder that keep its list of files, but no directory. */
+  readonly listOnly = new Set<PeerId>();
   /** The rules and settings that are in force, by name. */
   readonly inForce = new Map<string, PolicyRegister>();
   /** @internal The earliest removal by a manager. */
@@ -255,7 +259,10 @@ export class Policy {
     if (rule !== undefined) this.rules.set(text, { rule, access });
   }
 
-  #setCopy(holder: PeerId, { state, store, collects, needed }: PolicyRegister["fields"]): void {
+  #setCopy(holder: PeerId, fields: PolicyRegister["fields"]): void {
+    const { state, store, collects, needed, listOnly } = fields;
+    this.everHolders.add(holder);
+    if (listOnly === true) this.listOnly.add(holder);
     if (needed === true) this.neededOn.add(holder);
     if (collects === true) this.#collecting.add(holder);
     if (typeof store === "string") this.copies.set(holder, { isReady: state === "ready", store });

@@ -161,6 +161,11 @@ export class Scopes {
     return this.policies.write([{ scope: id, name: "joined", fields: { on: false } }]);
   }
 
+  /** @internal Tells the members whether this node's copy of a folder has no directory. */
+  setListOnly(id: ScopeId, isListOnly: boolean): void {
+    this.#announcer.setListOnly(id, isListOnly);
+  }
+
   onPeer(peer: PeerId, up: boolean): void {
     this.#updateSoon();
     if (up) return;

@@ -23,7 +23,8 @@ import { Journal, journalFailure } from "./engine/journal.ts";
 import { folderLimits } from "./limits.ts";
 import { Patterns } from "./model/ignore-rules.ts";
 import { ownDirectory } from "./model/paths.ts";
-import type { FolderSettings } from "./schema.ts";
+import { otherMembersOf } from "./participants.ts";
+import type { FolderSettings, OtherMembers } from "./schema.ts";
 import { type ConflictKind, FolderIndex } from "./store/folder-index.ts";
 import { blockSource, serveBlocks, sourcesOf, type TransferContext } from "./transfer.ts";
 
@@ -84,6 +85,11 @@ export class Folder {
 
   get policy(): Policy | undefined {
     return this.#context.node.scopes.policies.get(this.settings.id);
+  }
+
+  /** @internal */
+  get otherMembers(): OtherMembers | undefined {
+    return this.policy && otherMembersOf(this.policy, this.#context.identity.peer);
   }
 
   get engine(): Engine | undefined {

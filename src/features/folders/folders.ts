@@ -85,6 +85,7 @@ export class Folders {
   async start(): Promise<void> {
     const { admission, members, node } = this.#context;
     await this.#file.load(({ name, ...settings }) => this.#create(name, settings).update());
+    if (this.problem === undefined) this.#announceDirectories();
     for (const source of [boundFolders, writableFolders])
       this.#notices.watch(source(this.#context, () => this.list()));
     const update = (): void => this.#updateSoon();
@@ -215,6 +216,7 @@ export class Folders {
       this.#folders.delete(folder.name);
       folder.retract();
       await this.#file.write(this.#folders.values());
+      this.#announceDirectories();
       return found;
     });
   }
@@ -265,8 +267,17 @@ export class Folders {
     const bound = { name, settings: { ...settings, isNew: true } };
     await this.#file.write([...this.#folders.values(), bound]);
     const folder = this.#create(name, bound.settings);
+    this.#announceDirectories();
     await folder.update();
     return folder;
+  }
+
+  /** A copy of the namespace can outlast its directory, and others should not wait for files from it. */
+  #announceDirectories(): void {
+    const { scopes } = this.#context.node;
+    const bound = new Set(this.list().map(({ settings }) => settings.id));
+    for (const { id } of scopes.policies.all().filter(isFolder))
+      if (scopes.get(id) !== undefined) scopes.setListOnly(id, !bound.has(id));
   }
 
   #create(name: string, settings: FolderSettings): Folder {

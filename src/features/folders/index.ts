@@ -13,7 +13,7 @@ import { knownSizesOf } from "./own-space.ts";
 import { namedProblemsOf } from "./problems.ts";
 import { folderRoutes } from "./routes.ts";
 import type { FolderList } from "./schema.ts";
-import { listOf, summaryOf } from "./views.ts";
+import { joinableNames, listOf, summaryOf } from "./views.ts";
 
 export type FoldersApi = {
   list(): FolderSummary[];
@@ -50,7 +50,11 @@ export const feature: Feature<FoldersApi> = {
       },
       routes: folderRoutes(context, folders),
       problems: () => problemsOf(folders),
-      status: () => ({ list: list(), problems: messagesOf(problemsOf(folders)) }),
+      status: () => ({
+        list: list(),
+        joinable: joinableNames(context),
+        problems: messagesOf(problemsOf(folders)),
+      }),
       checks: async () => {
         const [problems, { length }] = [problemsOf(folders), folders.list()];
         return length + problems.length === 0

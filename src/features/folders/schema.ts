@@ -52,8 +52,19 @@ export const FolderSettings = Type.Object({
 });
 export type FolderSettings = Static<typeof FolderSettings>;
 
+const OtherMembers = Type.Enum(["joined", "notYet", "left", "noAccess", "none"], {
+  description: "whether another member has joined it, or why not; none: the network has no other",
+});
+export type OtherMembers = Static<typeof OtherMembers>;
+
+export const FolderOverview = Type.Object(
+  { ...FolderSummary.properties, otherMembers: Type.Optional(OtherMembers) },
+  { title: "FolderSummary" },
+);
+export type FolderOverview = Static<typeof FolderOverview>;
+
 const JoinedFolder = Type.Object({
-  ...FolderSummary.properties,
+  ...FolderOverview.properties,
   copies: Type.Optional(DataCopies),
 });
 export type JoinedFolder = Static<typeof JoinedFolder>;
@@ -92,6 +103,7 @@ export const FolderList = Type.Object(
         creatorId: PeerId,
         access: Type.String(),
         isOpen: FolderSummary.properties.isOpen,
+        isAbandoned: Type.Optional(Type.Boolean({ description: "every member has left it" })),
       }),
       { description: "folders that this node has not joined" },
     ),

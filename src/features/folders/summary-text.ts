@@ -3,21 +3,58 @@ import { memberNames } from "../../cli/member-names.ts";
 import { isNothing, isSettled } from "../../durability/amount.ts";
 import type { DataCopies } from "../sync/schema.ts";
 import { amountText, namesText } from "../sync/text.ts";
-import type { FolderSpace, JoinedFolder } from "./schema.ts";
+import type { FolderSpace, JoinedFolder, OtherMembers } from "./schema.ts";
 
 type Member = DataCopies["members"][number];
 
+const unconnectedTexts: Record<OtherMembers, string> = {
+  joined: "its other members are not connected",
+  notYet: "nobody else has joined yet",
+  left: "its other members have left it",
+  noAccess: "no other member has access",
+  none: "this node is the only member",
+};
+
 /** What a folder is doing, in a few words. */
 export function activityText(folder: JoinedFolder): string {
-  const { state, downloads, downloadBytes, hashBytes, connected, warnings, copies } = folder;
+  const { state, downloads, downloadBytes, hashBytes, connected, warnings, copies, otherMembers } =
+    folder;
   if (state === "scanning" && hashBytes > 0) return `scanning, ${humanBytes(hashBytes)} to read`;
   const size = downloadBytes > 0 ? ` (${humanBytes(downloadBytes)})` : "";
   const left = `${plural(downloads, "file")}${size} to download`;
   if (state !== "idle") return downloads > 0 && state !== "stopped" ? `${state}, ${left}` : state;
   if (downloads > 0) return `waiting, ${left}`;
   if (warnings.length > 0) return "needs attention";
-  if (connected === 0) return "no other member connected";
+  // A daemon before 0.7.0 does not say why.
+  if (connected === 0)
+    return otherMembers ? unconnectedTexts[otherMembers] : "not connected to another copy";
   return copies === undefined ? "up to date here" : copiesText(copies);
+}
+
+/**
+ * How to get a folder to a second machine, if it is on none. `runnable` adapts commands for this machine. A folder's name has only
+ * letters, digits and hyphens, so it needs no quotes.
+ */
+export function nextStepText(
+  { name, otherMembers, state }: JoinedFolder,
+  runnable = (text: string): string => text,
+): string | undefined {
+  if (otherMembers === undefined || otherMembers === "joined" || state === "stopped")
+    return undefined;
+  const join = `on another machine, run: coterie folder join ${name} DIRECTORY`;
+  if (otherMembers === "none")
+    return `${runnable("create a ticket with: coterie invite")}; then ${join}`;
+  if (otherMembers !== "noAccess") return join;
+  return runnable(`a manager can give access with: coterie namespace allow ${name} MEMBER`);
+}
+
+/** Suggests the folders that this node could join. */
+export function joinableText(names: readonly string[] = []): string | undefined {
+  const [name, another] = names;
+  if (name === undefined) return undefined;
+  if (another === undefined)
+    return `To join the folder ${name}, run: coterie folder join ${name} DIRECTORY`;
+  return `This node can join the folders ${namesText(names)} with: coterie folder join NAME DIRECTORY`;
 }
 
 const hasConfirmed = ({ lacks, checkedAt }: Member): boolean =>

@@ -11,6 +11,7 @@ import type { RateLimiters } from "../files/transfer/transfer.ts";
 import { distinctName } from "../namespace-errors.ts";
 import { readLocalBlocks } from "./engine/local-blocks.ts";
 import type { BlockSource, EngineDeps, FetchedBlock } from "./engine/parts.ts";
+import { otherParticipants } from "./participants.ts";
 import { SourceSearch } from "./source-search.ts";
 
 export type TransferContext = FeatureContext & {
@@ -26,17 +27,20 @@ const hashOf = ({ multihash }: CID): string => Buffer.from(multihash.digest).toS
 const cidOf = (hash: string): CID =>
   cidFromKey(Buffer.concat([Uint8Array.of(blockCodecs.raw), Buffer.from(hash, "hex")]));
 
-/** The other holders that are online and have access, the connected ones first. */
+/** The other holders that are online and have access and a directory, the connected ones first. */
 export function sourcesOf({ node, members }: FeatureContext, held: HeldScope): PeerId[] {
-  const holders = node.scopes.policies.get(held.id)?.holders() ?? [];
+  const policy = node.scopes.policies.get(held.id);
+  const holders = policy?.holders() ?? [];
   const alive = holders.filter(
     (peer) => peer !== node.scopes.self && members.status(peer) === "alive",
   );
-  return [...new Set([...held.sync.neighbours, ...alive])];
+  return [...new Set([...held.sync.neighbours, ...alive])].filter(
+    (peer) => !policy?.listOnly.has(peer),
+  );
 }
 
 export function blockSource(context: TransferContext, held: HeldScope): BlockSource {
-  const { clock, machine, members } = context;
+  const { clock, machine, members, node } = context;
   const holders = (): PeerId[] => sourcesOf(context, held);
   const search = new SourceSearch({
     clock,
@@ -46,7 +50,11 @@ export function blockSource(context: TransferContext, held: HeldScope): BlockSou
   return {
     problem: () => {
       if (machine.isMetered) return "downloads wait while the network is metered";
-      return holders().length === 0 ? "no member that has it is online" : undefined;
+      if (holders().length > 0) return undefined;
+      const policy = node.scopes.policies.get(held.id);
+      return policy && otherParticipants(policy, node.scopes.self).length === 0
+        ? "the other members have left the folder; one that has the file must join again"
+        : "no member that has it is online";
     },
     async fetch(wanted, take, given, authors = () => []) {
       const missing = new Set(wanted.map(({ hash }) => hash));
@@ -100,10 +108,11 @@ function fetcherOf(
 function withSourceName(context: TransferContext, error: unknown): unknown {
   const source = error instanceof FetchError && error.sources.find(({ failure }) => failure);
   if (!source) return error;
-  return new CoterieError(
-    error.code,
-    `${distinctName(context, source.peer)}: ${problemOf(source)}`,
-  );
+  const problem =
+    source.failure?.code === "REFUSED"
+      ? "it has left, paused or stopped the folder, or denies this node access"
+      : problemOf(source);
+  return new CoterieError(error.code, `${distinctName(context, source.peer)}: ${problem}`);
 }
 
 /** Returns a function that stops it. */

@@ -1,5 +1,5 @@
 /** The state of folders as the API shows it. */
-import type { FolderSummary } from "../../api/schema.ts";
+import { nameWithId } from "../../scopes/genesis.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import type { FeatureContext } from "../feature.ts";
 import { memberName } from "../namespace-errors.ts";
@@ -8,15 +8,16 @@ import { copiesView } from "../sync/views.ts";
 import type { Folder } from "./folder.ts";
 import { type Folders, isFolder } from "./folders.ts";
 import { folderLimits } from "./limits.ts";
+import { isJoinable, otherParticipants } from "./participants.ts";
 import { count, countConflicts, problemsOf } from "./problems.ts";
-import type { FolderDetails, FolderList, JoinedFolder } from "./schema.ts";
+import type { FolderDetails, FolderList, FolderOverview, JoinedFolder } from "./schema.ts";
 import { completionOf } from "./summary-text.ts";
 
 const isOpen = (policy: Policy | undefined): boolean =>
   (policy?.rules.get("all")?.access ?? "none") !== "none";
 
-export function summaryOf(folder: Folder): FolderSummary {
-  const { name, settings, engine, held } = folder;
+export function summaryOf(folder: Folder): FolderOverview {
+  const { name, settings, engine, held, policy, otherMembers } = folder;
   const index = held && folder.open().index;
   const { files = 0, bytes = 0 } = index?.totals ?? {};
   const { phase, heldDeletions: _held, ...progress } = engine?.progress ?? noProgress;
@@ -27,11 +28,12 @@ export function summaryOf(folder: Folder): FolderSummary {
     path: settings.path,
     state: settings.paused ? "paused" : isStopped ? "stopped" : phase,
     sends: folder.mayWrite,
-    isOpen: isOpen(folder.policy),
+    isOpen: isOpen(policy),
     files,
     bytes,
     ...progress,
-    connected: held?.sync.neighbours.length ?? 0,
+    connected: held?.sync.neighbours.filter((peer) => !policy?.listOnly.has(peer)).length ?? 0,
+    ...(otherMembers && { otherMembers }),
     problems: count(engine?.problems() ?? []),
     conflicts,
     revision: index?.meta?.counter ?? 0,
@@ -58,7 +60,9 @@ async function withCopies(
   const reports = await context.node.durability.refresh(({ id }) => ids.has(id));
   return folders.map((folder) => {
     const report = reports.find(({ id }) => id === folder.dataId);
-    return { ...summaryOf(folder), ...(report && { copies: copiesView(context, report) }) };
+    if (report === undefined) return summaryOf(folder);
+    const holders = report.holders.filter(({ peer }) => !folder.policy?.listOnly.has(peer));
+    return { ...summaryOf(folder), copies: copiesView(context, { ...report, holders }) };
   });
 }
 
@@ -98,7 +102,20 @@ export async function listOf(context: FeatureContext, folders: Folders): Promise
         creatorId: creator,
         access: policy.accessOf(self),
         isOpen: isOpen(policy),
+        ...(otherParticipants(policy, self).length === 0 && { isAbandoned: true }),
       };
     });
   return { folders: await withCopies(context, folders.list()), others };
+}
+
+/** The folders that `status` suggests, by the names that `folder join` accepts. */
+export function joinableNames({ node: { scopes } }: FeatureContext): string[] {
+  const names: string[] = [];
+  for (const [name, named] of Map.groupBy(scopes.policies.all(), ({ genesis }) => genesis.name)) {
+    // A node can join only one namespace of each name.
+    if (named.some((policy) => scopes.hasJoined(policy))) continue;
+    for (const { id } of named.filter((each) => isFolder(each) && isJoinable(each, scopes.self)))
+      names.push(named.length === 1 ? name : nameWithId(name, id).slice(1));
+  }
+  return names.toSorted().slice(0, folderLimits.listedMax);
 }

@@ -4,12 +4,12 @@ import {
   CommandsSummary,
   CouncilSummary,
   Count,
-  FolderSummary,
   PrivateNamespaceSummary,
   RankName,
   ServicesSummary,
 } from "../../api/schema.ts";
 import { limits } from "../../core/limits.ts";
+import { FolderOverview } from "../folders/schema.ts";
 import { Lack } from "../sync/schema.ts";
 import { healthLimits } from "./limits.ts";
 
@@ -186,7 +186,15 @@ export const Status = Type.Object(
     ),
     folders: Type.Optional(
       Type.Object(
-        { list: Type.Array(FolderSummary), problems: Type.Array(Type.String()) },
+        {
+          list: Type.Array(FolderOverview),
+          joinable: Type.Optional(
+            Type.Array(Type.String(), {
+              description: "folders that this node may join, and has never left",
+            }),
+          ),
+          problems: Type.Array(Type.String()),
+        },
         { description: "synchronized folders" },
       ),
     ),

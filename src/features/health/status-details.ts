@@ -10,7 +10,7 @@ import {
 } from "../../cli/format.ts";
 import { padEnd, type Paint, truncate } from "../../cli/table.ts";
 import { wrap } from "../../cli/wrap.ts";
-import { summaryText } from "../folders/summary-text.ts";
+import { joinableText, nextStepText, summaryText } from "../folders/summary-text.ts";
 import { namesText } from "../sync/text.ts";
 import { copyLines } from "./copies-text.ts";
 import { faultModeText } from "./fault-mode.ts";
@@ -177,8 +177,13 @@ export function detailLines(status: Status, { columns, now, paint }: PageLayout)
   );
 }
 
-/** Details are cut to the width. The verdict, problems and missing copies are whole, each on a line. */
-export function statusPage(health: Health, status: Status, look: PageLayout): string[] {
+/** Details are cut to the width. The verdict, problems, missing copies and next steps are whole, each on a line. */
+export function statusPage(
+  health: Health,
+  status: Status,
+  look: PageLayout,
+  runnable = (text: string): string => text,
+): string[] {
   const verdict = escapeText(health.summary);
   const head = `${escapeText(status.name)}, up ${humanDuration(status.uptimeMs)}, coterie ${escapeText(status.version)}`;
   const { lastEqualAt } = status.sync;
@@ -188,12 +193,18 @@ export function statusPage(health: Health, status: Status, look: PageLayout): st
       : `equal to a peer ${humanAgo(lastEqualAt, look.now)}`;
   const line = (title: string, text: string): string =>
     padEnd(title, titleColumns) + escapeText(text);
+  const [step] = (status.folders?.list ?? []).flatMap(
+    (folder) => nextStepText(folder, runnable) ?? [],
+  );
+  const joinable = joinableText(status.folders?.joinable);
   const lines = [
     ...problemsOf(health, status).map(({ message }) => line("warning", message)),
     ...copyLines(health.copies).map((text) => line("copies", text)),
     ...statusRows(status, lastEqual).map(({ title, text }) =>
       truncate(line(title, text), look.columns),
     ),
+    ...(step === undefined ? [] : [line("next", step)]),
+    ...(joinable === undefined ? [] : [line("next", runnable(joinable))]),
   ];
   return [
     look.paint(summaryStyle(health), verdict),

@@ -5,7 +5,7 @@ import { type Column, displayWidth, type Style, tableLines } from "../../cli/tab
 import { wrap } from "../../cli/wrap.ts";
 import type { Member, Peer } from "../../client/client.ts";
 import { statusText } from "../../core/status-text.ts";
-import { summaryText } from "../folders/summary-text.ts";
+import { joinableText, nextStepText, summaryText } from "../folders/summary-text.ts";
 import { ownCopyLines, standingText } from "./copies-text.ts";
 import { withFaultNote } from "./fault-mode.ts";
 import type { Health, MemberStanding, Status } from "./schema.ts";
@@ -43,9 +43,12 @@ export function overviewLines(overview: Overview, look: Layout): string[] {
   const copies = ownCopyLines(health.copies)
     .flatMap((text) => wrap(escapeText(text), columns))
     .map((line) => paint("yellow", line));
-  const tail = [folderLines(status, look), copies, problemLines(overview, look)].flatMap((lines) =>
-    lines.length === 0 ? [] : ["", ...lines],
-  );
+  const tail = [
+    folderLines(status, look),
+    joinableLines(status, look),
+    copies,
+    problemLines(overview, look),
+  ].flatMap((lines) => (lines.length === 0 ? [] : ["", ...lines]));
   // an empty line, the heading and the prompt
   const room = look.rows - head.length - tail.length - 3;
   const members = memberLines(overview, Math.min(Math.max(room, membersMin), membersMax), look);
@@ -182,7 +185,15 @@ function folderLines({ folders }: Status, { columns, paint, runnable }: Layout):
     { tty: true, paint },
   );
   const rest = all.length - foldersMax;
-  return rest > 0 ? [...lines, runnable(`and ${rest} more: coterie folder ls`)] : lines;
+  if (rest > 0) lines.push(runnable(`and ${rest} more: coterie folder ls`));
+  const [step] = all.flatMap((folder) => nextStepText(folder, runnable) ?? []);
+  if (step === undefined) return lines;
+  return [...lines, ...wrap(escapeText(step), columns - 2).map((line) => `  ${line}`)];
+}
+
+function joinableLines({ folders }: Status, { columns, runnable }: Layout): string[] {
+  const text = joinableText(folders?.joinable);
+  return text === undefined ? [] : wrap(escapeText(runnable(text)), columns);
 }
 
 function problemLines({ health, status }: Overview, look: Layout): string[] {

@@ -89,10 +89,10 @@ async function pageLines(call: CommandContext, verbose: boolean): Promise<string
   ]);
   const health = status.verdict ?? (await client.request("GET /v1/health"));
   const look = { columns: 80, rows: 24, now: Date.now(), paint: out.paint };
-  if (lists === false) return statusPage(health, status, look);
+  const runnable = (text: string): string => call.runnable(text);
+  if (lists === false) return statusPage(health, status, look, runnable);
   const [{ members }, { peers }] = lists;
   const screen = { ...look, columns: Math.min(out.columns, pageColumnsMax), rows: out.rows };
-  const runnable = (text: string): string => call.runnable(text);
   const overview = overviewLines({ health, status, members, peers }, { ...screen, runnable });
   return verbose ? [...overview, "", ...detailLines(status, screen)] : overview;
 }

@@ -54,6 +54,7 @@ export type OtherFolderView = {
   readonly creator: string;
   readonly access: string;
   readonly isOpen: boolean;
+  readonly isAbandoned?: boolean;
 };
 
 export type ServiceView = {

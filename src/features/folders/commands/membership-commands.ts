@@ -11,6 +11,7 @@ import { printNotes, warnOrAsk, wouldAsk } from "../../losses/farewell.ts";
 import type { Loss } from "../../losses/loss-schema.ts";
 import { unchecked } from "../../losses/losses.ts";
 import type { ConfirmQuery, FolderDetails } from "../schema.ts";
+import { nextStepText } from "../summary-text.ts";
 import { findFolder } from "./find-folder.ts";
 import { printFolder, untilSettled } from "./status-commands.ts";
 
@@ -35,9 +36,12 @@ export async function add(
   if (write.length + read.length === 0) {
     call.out.noteUnlessJson("Every member can join and change this folder, including future ones.");
   }
-  call.out.noteUnlessJson(
-    `On the other machines: coterie folder join ${quote(folder.name)} DIRECTORY`,
-  );
+  // Otherwise the folder's status ends with the next step.
+  if (nextStepText(folder) === undefined) {
+    call.out.noteUnlessJson(
+      `On the other machines: coterie folder join ${quote(folder.name)} DIRECTORY`,
+    );
+  }
   await follow(call, folder);
 }
 
@@ -163,5 +167,9 @@ export async function leave(
   printNotes(call, answer);
   call.out.note(
     `Left ${name}. The files stay in ${quotePath(path)}, and their history in its .coterie directory.`,
+  );
+  const removal = call.commandLine(`namespace rm ${quote(`@${name}`)}`);
+  call.out.noteOnTerminal(
+    `The folder stays listed. A manager can remove it for all with: ${removal}`,
   );
 }

@@ -7,12 +7,20 @@ import { type Column, truncate } from "../../../cli/table.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts";
 import { lackText } from "../../sync/text.ts";
 import type { FolderDetails, FolderSpace } from "../schema.ts";
-import { activityText, isUnasked, memberText, spaceText, summaryText } from "../summary-text.ts";
+import {
+  activityText,
+  isUnasked,
+  memberText,
+  nextStepText,
+  spaceText,
+  summaryText,
+} from "../summary-text.ts";
 import { findFolders } from "./find-folder.ts";
 
 const pollMs = 100;
 const problemsShownMax = 20;
 const membersShownMax = 10;
+const stepsShownMax = 3;
 
 type MeasuredFolder = FolderDetails & { readonly space?: FolderSpace };
 
@@ -35,12 +43,17 @@ export async function ls(call: CommandContext): Promise<void> {
     return { name, state: activityText(folder), files: String(files), size, path };
   });
   const nameOf = await requestNames(call);
-  const others = list.others.map(({ name, creator, creatorId, access }) => {
+  const others = list.others.map(({ name, creator, creatorId, access, isAbandoned }) => {
     const by = nameOf(creatorId, creator);
-    const state = `${access === "none" ? "no access" : "not joined"}; created by ${by}`;
+    const here = access === "none" ? "no access" : "not joined";
+    const state = `${here}; created by ${by}${isAbandoned ? "; everyone has left" : ""}`;
     return { name, state, files: "-", size: "-", path: "-" };
   });
-  return out.printTable(columns, [...joined, ...others]);
+  await out.printTable(columns, [...joined, ...others]);
+  const steps = list.folders.flatMap(
+    (folder) => nextStepText(folder, (text) => call.runnable(text)) ?? [],
+  );
+  for (const step of steps.slice(0, stepsShownMax)) out.noteOnTerminal(step);
 }
 
 export async function status(
@@ -135,6 +148,8 @@ export async function printFolder(call: CommandContext, folder: MeasuredFolder):
   if (readers.length > 0) await row("readers", listNames(nameOf, readers, folder.readerIds));
   for (const [title, text] of copiesRows(named, out.tty ? membersShownMax : Infinity))
     await row(title, text);
+  const step = nextStepText(folder, (text) => call.runnable(text));
+  if (step !== undefined) await row("next", step);
   for (const { message, hint } of warnings) {
     await row("warning", message);
     if (!hint.startsWith("see why")) await row("", call.runnable(hint));

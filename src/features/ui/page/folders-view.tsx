@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { humanBytes, plural } from "../../../cli/format.ts";
 import { isNothing, isSettled } from "../../../durability/amount.ts";
 import type { JoinedFolder } from "../../folders/schema.ts";
-import { activityText, isUnasked } from "../../folders/summary-text.ts";
+import { activityText, isUnasked, nextStepText } from "../../folders/summary-text.ts";
 import { linkTo, type ViewProps } from "./address.ts";
 import { FolderDetails } from "./folder-details.tsx";
 import { addFolder, joinFolder, leaveFolder, setPaused } from "./folder-forms.tsx";
@@ -41,11 +41,11 @@ export function FoldersView({ network, node, members, query }: ViewProps): JSX.E
       {others.length > 0 && (
         <Section title="On other members">
           <List empty="">
-            {others.map(({ name, creator, access }) => (
+            {others.map(({ name, creator, access, isAbandoned }) => (
               <Row
                 key={name}
                 title={name}
-                detail={`created by ${creator} · this node's access: ${access}`}
+                detail={`created by ${creator} · this node's access: ${access}${isAbandoned ? " · everyone has left" : ""}`}
               >
                 {access !== "none" && (
                   <Button text="Join" of={name} act={() => joinFolder(name, node)} />
@@ -72,11 +72,13 @@ export function FolderList({ network }: { readonly network: Network }): JSX.Elem
 function FolderRow({ folder }: { readonly folder: JoinedFolder }): JSX.Element {
   const { name, path, state, files, bytes, downloads, downloadBytes, sends } = folder;
   const isPaused = state === "paused";
+  const step = nextStepText(folder);
   const detail = (
     <>
       <span class={`status ${toneOf(folder)}`}>{activityText(folder)}</span> ·{" "}
       {plural(files, "file")}, {humanBytes(bytes)} · {path}
       {!sends && " · receives only"}
+      {step !== undefined && ` · ${step}`}
       {downloads > 0 && (
         <progress
           aria-label={`${plural(downloads, "file")} to download`}
