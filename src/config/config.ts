@@ -253,6 +253,17 @@ export function diffConfig(from: LoadedConfig, to: LoadedConfig): ConfigDiff {
   return { changed, needRestart: names.filter((key) => byName.get(key)?.schema.reload !== "live") };
 }
 
+/** The settings in force after a reload. Those that need a restart keep their values, so that no part of the daemon applies one early. */
+export function reloadedConfig(running: LoadedConfig, next: LoadedConfig): LoadedConfig {
+  const sourceOf = (key: string): LoadedConfig =>
+    byName.get(renamedSettings.get(key) ?? key)?.schema.reload === "live" ? next : running;
+  const items = next.items.map(({ key }) => sourceOf(key).items.find((item) => item.key === key)!);
+  const config = buildConfig(items.filter(({ deprecated }) => !deprecated));
+  // The items lack the proxy's password.
+  config.network.proxy = next.config.network.proxy;
+  return { config, items, warnings: next.warnings };
+}
+
 /** Finds a key by name, or an entry of a key that is a table, such as `labels.os`. */
 function settingOf(name: string): { readonly key: ConfigKey; readonly entry?: string } {
   const key = byName.get(name);

@@ -12,7 +12,7 @@ import type { ConfigReload } from "../features/admin/schema.ts";
 import type { Route } from "../api/route.ts";
 import { type ApiServer, startApiServer } from "../api/server.ts";
 import { clockProblem } from "../features/health/clock-problem.ts";
-import { type Config, diffConfig, type LoadedConfig } from "../config/config.ts";
+import { type Config, diffConfig, type LoadedConfig, reloadedConfig } from "../config/config.ts";
 import { parseIpEndpoint } from "../config/ip-endpoint.ts";
 import type { Client, RouteClient } from "../client/client.ts";
 import { toHex } from "../core/hex.ts";
@@ -127,6 +127,7 @@ class RunningNode {
   readonly #started: { readonly name: string; stop(): void | Promise<void> }[] = [];
   readonly #metrics = createMetrics();
   #settings: LoadedConfig | undefined;
+  #pendingSettings: readonly string[] = [];
   #logs: DaemonLog | undefined;
   #net: RunningNet | undefined;
   #replica: Node | undefined;
@@ -430,6 +431,7 @@ class RunningNode {
         faultsEnabled: this.#options.enableFaults ?? false,
         bootstrap,
         settings: () => this.#config,
+        pendingSettings: () => this.#pendingSettings,
         reloadConfig: () => this.#reload(),
         shutdown:
           this.#options.onShutdown ?? ((ms) => void this.drain.run(ms).then(() => this.stop())),
@@ -553,7 +555,8 @@ class RunningNode {
   async #reload(): Promise<ConfigReload> {
     const next = await readConfig(this.#options.dataDir, this.#options.settings);
     const diff = diffConfig(this.#config, next);
-    this.#settings = next;
+    this.#settings = reloadedConfig(this.#config, next);
+    this.#pendingSettings = diff.needRestart;
     if (diff.changed.some(({ key }) => key === "log.level")) {
       this.#logs?.setLevel(next.config.log.level);
     }
@@ -561,7 +564,8 @@ class RunningNode {
       await this.#replica?.membership.setLabels(next.config.labels);
     }
     for (const { key, from, to } of diff.changed) {
-      this.log.info("setting changed", {
+      const isPending = diff.needRestart.includes(key);
+      this.log.info(isPending ? "setting changes after a restart" : "setting changed", {
         key,
         from: JSON.stringify(from),
         to: JSON.stringify(to),

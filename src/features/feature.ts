@@ -126,6 +126,8 @@ export type DaemonControl = {
   /** Addresses from a ticket or the address book. */
   readonly bootstrap: readonly string[];
   settings(): LoadedConfig;
+  /** @internal The settings that the last reload found changed, and that need a restart. */
+  pendingSettings?(): readonly string[];
   reloadConfig(): Promise<{
     changed: { key: string; from: unknown; to: unknown }[];
     needRestart: string[];

@@ -6,6 +6,7 @@ import {
   diffConfig,
   loadConfig,
   type LoadedConfig,
+  reloadedConfig,
   setConfigValue,
   unsetConfigValue,
 } from "../../src/config/config.ts";
@@ -408,4 +409,13 @@ test("the difference of two configurations lists changes and those that need a r
     needRestart: ["network.mdns"],
   });
   expect(diffConfig(before, before)).toEqual({ changed: [], needRestart: [] });
+});
+
+test("a reload applies the live settings, and leaves the others as they run", () => {
+  const live =
+    "tags.os = 'linux'\nlog.level = 'debug'\nnetwork.proxy = 'http://a:secret@proxy:1'\n";
+  const next = load(`${live}node.name = 'owl2'\nnetwork.meetingPort = false\nprofile = 'server'\n`);
+  const { config, items } = reloadedConfig(load("node.name = 'owl'\n"), next);
+  const expected = load(`${live}node.name = 'owl'\n`);
+  expect([config, items]).toEqual([expected.config, expected.items]);
 });

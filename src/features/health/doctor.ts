@@ -62,6 +62,8 @@ export type DaemonDiagnostics = {
   readonly hasCopy: boolean;
   /** True if the daemon accepts injected faults, as in a testnet. */
   readonly faultsEnabled?: boolean;
+  /** Changed settings that need a restart. */
+  readonly pendingSettings?: readonly string[] | undefined;
   /** Counters by name. */
   readonly counters: Readonly<Record<string, number>>;
 };
@@ -133,6 +135,11 @@ export function runDoctor(facts: DoctorInput): Promise<DoctorCheckResult[]> {
     runCheck("state", () => live(checkState)),
     runCheck("damage", () => checkDamage(dataDir)),
     runCheck("disk", async () => checkFreeSpace(await (facts.freeBytes ?? freeBytesOf)(dataDir))),
+    ...(daemon?.pendingSettings ?? []).map((key) =>
+      runCheck("settings", () =>
+        warn(`${key} has changed since the daemon started`, "coterie restart"),
+      ),
+    ),
     ...(daemon?.faultsEnabled ? [runCheck("testing", () => ok(faultModeText))] : []),
   ]);
 }

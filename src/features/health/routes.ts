@@ -194,6 +194,7 @@ async function runChecks(context: FeatureContext, startedMs: number): Promise<Do
       hasNeedlessFallback: hasNeedlessFallback(context),
       hasCopy: hasCopy(context, startedMs),
       faultsEnabled: daemon.faultsEnabled,
+      pendingSettings: daemon.pendingSettings?.(),
       counters: metrics.read(),
     },
   });

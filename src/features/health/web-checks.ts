@@ -24,7 +24,7 @@ export function webChecks(context: FeatureContext): Promise<DoctorCheckResult[]>
       );
     });
   if (own.length > 0 || websocket !== "off")
-    checks.unshift(runCheck("announce", () => checkAnnounced(own, websocket, net.addresses())));
+    checks.unshift(runCheck("announce", () => checkAnnounced(own, websocket)));
   const shown = daemon.settings().items.find(({ key }) => key === "network.proxy");
   if (hasModes && shown?.origin === paths.config && shown.value !== proxy)
     checks.push(runCheck("config-file", () => checkPasswordFile(paths.config)));
@@ -47,7 +47,7 @@ async function probe(
   }
 }
 
-function checkAnnounced(own: string[], listener: string, advertised: string[]): CheckResult {
+function checkAnnounced(own: string[], listener: string): CheckResult {
   if (own.length === 0) {
     return warn(
       `network.websocket is ${listener}, but no WebSocket address is announced to members`,
@@ -61,10 +61,7 @@ function checkAnnounced(own: string[], listener: string, advertised: string[]): 
       "set it to the address that the reverse proxy forwards to, such as 127.0.0.1:4003; then: coterie restart",
     );
   }
-  const inEffect = new Set(advertised.filter(isWeb).map((address) => webUrl(address).href));
-  return own.every((address) => inEffect.has(webUrl(address).href))
-    ? ok(`announces ${urls}; network.websocket is ${listener}`)
-    : warn("network.announce has changed since the daemon started", "coterie restart");
+  return ok(`announces ${urls}; network.websocket is ${listener}`);
 }
 
 async function checkPasswordFile(path: string): Promise<CheckResult> {

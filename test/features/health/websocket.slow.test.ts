@@ -166,9 +166,11 @@ test("network.proxy applies on a reload, and its password stays in the file", as
 
 test("doctor notices an announcement without a listener, and the reverse", async () => {
   await configure("announce", url);
+  expect(await run("doctor")).toContain("network.announce has changed since the daemon started");
+  await run("restart --now", {});
   expect(await run("doctor")).toContain("network.websocket is off");
-  await configure("websocket", "4003");
-  expect(await run("doctor")).toContain("has changed since the daemon started");
+  await configure("websocket", String(await freePort()));
   await configure("announce", "");
+  await run("restart --now", {});
   expect(await run("doctor")).toContain("no WebSocket address is announced");
 });
