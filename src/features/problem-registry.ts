@@ -70,7 +70,7 @@ export const problemRegistry = {
   FAULTS_ACTIVE: {
     severity: "warning",
     meaning: "Injected faults block or impair connections of this node.",
-    fix: "In a testnet, run `coterie testnet heal`. Otherwise, restart the daemon.",
+    fix: "In a testnet, run `coterie testnet heal --all`. Otherwise, restart the daemon.",
   },
   FAULTS_ENABLED: {
     severity: "warning",

@@ -45,7 +45,7 @@ export function nextStepText(
   if (otherMembers === "none")
     return `${runnable("create a ticket with: coterie invite")}; then ${join}`;
   if (otherMembers !== "noAccess") return join;
-  return runnable(`a manager can give access with: coterie namespace allow ${name} MEMBER`);
+  return runnable(`a manager can give access with: coterie namespace allow ${name} MEMBER --write`);
 }
 
 /** Suggests the folders that this node could join. */

@@ -4,7 +4,8 @@ import { distinctName } from "../namespace-errors.ts";
 import { type Problem, published, warning } from "../problem.ts";
 import { namesText } from "../sync/text.ts";
 
-const fix = "in a testnet, remove them with: coterie testnet heal; otherwise, restart the daemon";
+const fix =
+  "in a testnet, remove them with: coterie testnet heal --all; otherwise, restart the daemon";
 
 /** Names the faults that are injected into this node's transport now. */
 export function faultProblems(context: FeatureContext): Problem[] {

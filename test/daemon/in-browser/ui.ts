@@ -24,6 +24,7 @@ export function testPage(setup: () => Setup): void {
   test("it shows members and their writes as they happen, as text", async () => {
     const { page, complaints } = await openPage();
     await page.getByRole("row", { name: "other alive" }).waitFor();
+    await page.getByRole("row", { name: "alive this node -" }).waitFor();
     expect(page.url()).not.toContain("#");
 
     await page.getByRole("link", { name: "Keys" }).press("Enter");

@@ -141,3 +141,12 @@ test("a long fix is wrapped, but not within its command", () => {
   const health = { ...fakeHealth, problems: [{ message: "lena has failed", hint }] };
   expect(page([member(0, "a")], [], { health }).at(-1)).toBe("  coterie members remove NAME");
 });
+
+test("many folders that could be joined take two lines", () => {
+  const joinable = Array.from({ length: 200 }, (_, n) => `f${n}`);
+  const status = { ...fakeStatus("/data"), folders: { list: [], joinable, problems: [] } };
+  expect(page([member(0, "a")], [], { status, health: audited([]) }).slice(-2)).toEqual([
+    "This node can join the folders f0, f1 and 198 others with:",
+    "coterie folder join NAME DIRECTORY",
+  ]);
+});

@@ -1,6 +1,8 @@
+import type { EventEmitter } from "node:events";
 import { Option } from "commander";
 import type { Command } from "../../../cli/command.ts";
 import { collectList, collectOption, parsePastTime } from "../../../cli/options.ts";
+import { CoterieError } from "../../../core/errors.ts";
 import { conflicts, explain, history, keep, restore } from "./file-commands.ts";
 import { yesHelp } from "../../losses/farewell.ts";
 import { add, compact, confirm, join, leave, setPaused } from "./membership-commands.ts";
@@ -8,7 +10,17 @@ import { ls, status } from "./status-commands.ts";
 
 const whoHelp = "names of members, tag:KEY, tag:KEY=VALUE or all; separated by commas";
 
+/** Removing a folder can mean two things, so the user has to choose. */
+function refuseRemoval([verb = ""]: readonly string[]): void {
+  if (!["rm", "del", "delete", "remove"].includes(verb)) return;
+  throw new CoterieError("USAGE", `unknown command "folder ${verb}"`, {
+    hint: "to stop synchronizing it here, run: coterie folder leave NAME; to remove it for all members, run: coterie namespace rm @NAME; both keep the files",
+  });
+}
+
 export function folderCommands(folder: Command): void {
+  // Commander's types omit that a command is an emitter.
+  (folder as Command & EventEmitter).prependListener("command:*", refuseRemoval);
   folder.synonyms({
     create: "add",
     new: "add",
@@ -117,6 +129,9 @@ export function folderCommands(folder: Command): void {
     .examples("coterie folder resume notes")
     .run((call, name: string | undefined) => setPaused(call, name, false));
   ofFolder("leave", "stop synchronizing a folder; its files stay")
+    .description(
+      "The folder stays listed. To remove it for all members, use `coterie namespace rm @NAME`.",
+    )
     .option("--force", "leave even if the others may lack its latest changes")
     .option("-y, --yes", yesHelp)
     .examples("coterie folder leave notes")
