@@ -4,8 +4,7 @@ import { distinctName } from "../namespace-errors.ts";
 import { type Problem, published, warning } from "../problem.ts";
 import { namesText } from "../sync/text.ts";
 
-const fix =
-  "in a testnet, remove them with: coterie testnet heal --all; otherwise, restart the daemon";
+const fix = "restart the daemon, or in a testnet, run: coterie testnet heal --all --dir DIRECTORY";
 
 /** Names the faults that are injected into this node's transport now. */
 export function faultProblems(context: FeatureContext): Problem[] {

@@ -36,6 +36,13 @@ function checkMembership({ admission }: FeatureContext): DoctorCheckResult {
 /** Only an owner can remove an admin, and only the root key makes owners. */
 function checkOwners(context: FeatureContext): DoctorCheckResult {
   const name = "owners";
+  if (context.daemon.faultsEnabled)
+    return {
+      name,
+      verdict: "skip",
+      detail: "a network for tests needs no recovery plan",
+      remedy: null,
+    };
   const standings = [...context.admission.roster.standings.byKey.values()];
   const owners = standings.filter((one) => one.kind === "member" && one.rank === ranks.owner);
   if (isRootKeyHere(context)) {

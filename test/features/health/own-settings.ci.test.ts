@@ -28,7 +28,7 @@ test("fault injection is a note until a fault is injected", async () => {
   expect(await piped("status --check")).not.toContain("fault");
   const checks = await piped("doctor");
   expect(checks).toContain("ok\ttesting\tfault injection is enabled");
-  expect(checks).not.toMatch(/warn\t(addresses|health)/);
+  expect(checks).not.toMatch(/warn\t(addresses|health|owners)/);
 
   const peerId = testIdentity().peer;
   await client.request("PUT /v1/faults", {
