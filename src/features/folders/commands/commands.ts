@@ -2,6 +2,7 @@ import type { EventEmitter } from "node:events";
 import { Option } from "commander";
 import type { Command } from "../../../cli/command.ts";
 import { collectList, collectOption, parsePastTime } from "../../../cli/options.ts";
+import { spellingsOf } from "../../../cli/verbs.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { conflicts, explain, history, keep, restore } from "./file-commands.ts";
 import { yesHelp } from "../../losses/farewell.ts";
@@ -12,7 +13,7 @@ const whoHelp = "names of members, tag:KEY, tag:KEY=VALUE or all; separated by c
 
 /** Removing a folder can mean two things, so the user has to choose. */
 function refuseRemoval([verb = ""]: readonly string[]): void {
-  if (!["rm", "del", "delete", "remove"].includes(verb)) return;
+  if (!spellingsOf("rm").includes(verb)) return;
   throw new CoterieError("USAGE", `unknown command "folder ${verb}"`, {
     hint: "to stop synchronizing it here, run: coterie folder leave NAME; to remove it for all members, run: coterie namespace rm @NAME; both keep the files",
   });

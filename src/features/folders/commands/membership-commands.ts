@@ -36,8 +36,8 @@ export async function add(
   if (write.length + read.length === 0) {
     call.out.noteUnlessJson("Every member can join and change this folder, including future ones.");
   }
-  // Otherwise the folder's status ends with the next step.
-  if (nextStepText(folder) === undefined) {
+  // A terminal shows the next step with the folder's status, but piped output may go unread.
+  if (!call.out.tty || nextStepText(folder) === undefined) {
     call.out.noteUnlessJson(
       `On the other machines: coterie folder join ${quote(folder.name)} DIRECTORY`,
     );
