@@ -7,6 +7,7 @@ export type { ConnectOptions } from "./api/client/fetch.ts";
 export type { PutOptions, WriteOptions } from "./api/client/write-options.ts";
 export { CoterieError, type ErrorCode } from "./core/errors.ts";
 export type { FollowEvent, FollowOptions } from "./client/follow.ts";
+export type { LoggedValue, ReadLogOptions } from "./client/read-log.ts";
 export type { Item, NodeClient, Writes } from "./client/node-client.ts";
 
 /** Sends nothing before the first call. */

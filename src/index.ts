@@ -14,6 +14,7 @@ export { createClient } from "./client/client.ts";
 export type * from "./client/client.ts";
 export { connect, type ConnectOptions } from "./client/connect.ts";
 export type { FollowEvent, FollowOptions } from "./client/follow.ts";
+export type { LoggedValue, ReadLogOptions } from "./client/read-log.ts";
 export { controlSocketPath, resolveDataDir } from "./host/data-dir/data-dir.ts";
 export { errorCodes, exitCodes, type ErrorCode } from "./core/errors.ts";
 export { type Item, NodeClient, type SyncOptions, type Writes } from "./client/node-client.ts";

@@ -175,6 +175,9 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
   // browsers load these
   "src/client/node-client.ts": [],
   "src/client/follow.ts": [],
+  "src/client/counter-value.ts": [],
+  "src/client/element-batches.ts": [],
+  "src/client/read-log.ts": [],
   "src/api/plain-value.ts": [],
   "src/api/value-json.ts": [],
 };

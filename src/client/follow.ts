@@ -11,6 +11,7 @@ import type { Client } from "./client.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../core/errors.ts";
 import type { SnapshotEvent } from "../features/kv/snapshot.ts";
 import type { WatchEvent } from "../features/kv/watch.ts";
+import { readCounterValue } from "./counter-value.ts";
 
 export type FollowOptions = {
   /** Only keys that begin with it. */
@@ -39,8 +40,8 @@ type KeyEvent = Key &
   ({ readonly kind: "put"; readonly value: unknown } | { readonly kind: "delete" });
 
 /**
- * - `put`: what a key holds now. `value` is that of a register, the number of a counter, the fields of a record, all concurrent values of a multi-value
- *   key, the last 100 items of a log, the text of a document (undefined if it is too large).
+ * - `put`: what a key holds now. `value` is that of a register, that of a counter as `getCounter` returns it, the fields of a record, all
+ *   concurrent values of a multi-value key, the last 100 items of a log, the text of a document (undefined if it is too large).
  * - `delete`: a key, or an element of a set, is gone.
  * - `ready`: everything was there before this event. From here on, events are changes.
  * - `reset`: forget all keys, since some may have been deleted unnoticed. A new snapshot and another `ready` follow.
@@ -153,7 +154,7 @@ class NamespaceReader {
         return held === undefined ? { kind: "delete", ...name } : { kind: "put", ...name, ...held };
       }
       case "counter":
-        return { kind: "put", ...name, value: Number(change.value) };
+        return { kind: "put", ...name, value: readCounterValue(String(change.value)) };
       case "record":
         return { kind: "put", ...name, value: readPlainFields(change.fields ?? {}) };
       case "multi":

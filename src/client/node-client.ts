@@ -3,7 +3,12 @@
  * what it imports run in browsers too.
  */
 import type { CallOptions } from "../api/client/client.ts";
-import { type PutOptions, sendWrite, type WriteOptions } from "../api/client/write-options.ts";
+import {
+  type PutOptions,
+  refuseCopies,
+  sendWrite,
+  type WriteOptions,
+} from "../api/client/write-options.ts";
 import {
   type Fields,
   isBlob,
@@ -21,7 +26,10 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { KvList } from "../features/kv/routes.ts";
 import type { RecordList } from "../features/records/routes.ts";
 import type { SyncProgress, SyncRequest } from "../features/sync/schema.ts";
+import { counterStepText, readCounterValue } from "./counter-value.ts";
+import { elementBatches, requireElement } from "./element-batches.ts";
 import { followNamespace, type FollowEvent, type FollowOptions } from "./follow.ts";
+import { type LoggedValue, readLogItems, type ReadLogOptions } from "./read-log.ts";
 
 /** A key with its value, as `get` returns it. */
 export type Item = {
@@ -66,12 +74,8 @@ export class NodeClient {
   /** The value of a key; undefined if there is none. */
   async get(namespace: string, key: string, options: CallOptions = {}): Promise<unknown> {
     const input = { ...options, ns: namespace, key };
-    try {
-      return readPlainValue(await this.client.request("GET /v1/kv/{ns}/{key}", input));
-    } catch (error) {
-      if (toCoterieError(error).code === "NOT_FOUND") return undefined;
-      throw error;
-    }
+    const item = await ifFound(this.client.request("GET /v1/kv/{ns}/{key}", input));
+    return item && readPlainValue(item);
   }
 
   /** Resolves once the value is on this node's disk, and on those of `copies` other members. */
@@ -126,13 +130,8 @@ export class NodeClient {
     options: CallOptions = {},
   ): Promise<T | undefined> {
     const input = { ...options, ns: namespace, key };
-    try {
-      const { fields } = await this.client.request("GET /v1/record/{ns}/{key}", input);
-      return readPlainFields(fields) as T;
-    } catch (error) {
-      if (toCoterieError(error).code === "NOT_FOUND") return undefined;
-      throw error;
-    }
+    const record = await ifFound(this.client.request("GET /v1/record/{ns}/{key}", input));
+    return record && (readPlainFields(record.fields) as T);
   }
 
   /** All records whose keys begin with `prefix`, in order. */
@@ -179,6 +178,137 @@ export class NodeClient {
     }
   }
 
+  /** The value of a counter; undefined if there is none. It is a bigint only beyond `Number.MAX_SAFE_INTEGER`, in either direction. */
+  async getCounter(
+    namespace: string,
+    key: string,
+    options: CallOptions = {},
+  ): Promise<number | bigint | undefined> {
+    const input = { ...options, ns: namespace, key };
+    const counter = await ifFound(this.client.request("GET /v1/counter/{ns}/{key}", input));
+    return counter && readCounterValue(counter.value);
+  }
+
+  /**
+   * Adds an integer, which may be negative, and resolves with the counter's value. Concurrent calls can get the same value. After
+   * `UNKNOWN`, `TIMEOUT` or `ABORTED`, a retry may count twice.
+   */
+  async addToCounter(
+    namespace: string,
+    key: string,
+    by: number | bigint = 1,
+    options: CallOptions = {},
+  ): Promise<number | bigint> {
+    refuseCopies(options);
+    const input = { ...options, ns: namespace, key, json: { by: counterStepText(by) } };
+    const { value } = await this.client.request("POST /v1/counter/{ns}/{key}", input);
+    return readCounterValue(value);
+  }
+
+  /** Deletes a counter, together with what others add to it at the same time. */
+  async deleteCounter(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
+    refuseCopies(options);
+    await this.client.request("DELETE /v1/counter/{ns}/{key}", { ...options, ns: namespace, key });
+  }
+
+  /** All counters whose keys begin with `prefix`, in order. */
+  async *listCounters(
+    namespace: string,
+    options: ListOptions = {},
+  ): AsyncGenerator<{ readonly key: string; readonly value: number | bigint }, void> {
+    const items = allItems(options, (input) =>
+      this.client.request("GET /v1/counter/{ns}", { ...input, ns: namespace }),
+    );
+    for await (const { key, value } of items) yield { key, value: readCounterValue(value) };
+  }
+
+  /** Adds one string or several. A call that fails may have added some of them, and can be repeated. */
+  async addToSet(
+    namespace: string,
+    key: string,
+    elements: string | Iterable<string>,
+    options: CallOptions = {},
+  ): Promise<void> {
+    refuseCopies(options);
+    const input = { ...options, ns: namespace, key };
+    for (const add of elementBatches(elements))
+      await this.client.request("POST /v1/set/{ns}/{key}", { ...input, json: { add } });
+  }
+
+  /** Removes one string or several, which need not be in the set. A concurrent addition by another member wins. */
+  async removeFromSet(
+    namespace: string,
+    key: string,
+    elements: string | Iterable<string>,
+    options: CallOptions = {},
+  ): Promise<void> {
+    refuseCopies(options);
+    const input = { ...options, ns: namespace, key };
+    for (const remove of elementBatches(elements))
+      await this.client.request("POST /v1/set/{ns}/{key}", { ...input, json: { remove } });
+  }
+
+  async isInSet(
+    namespace: string,
+    key: string,
+    element: string,
+    options: CallOptions = {},
+  ): Promise<boolean> {
+    const input = { ...options, ns: namespace, key, element: requireElement(element) };
+    const found = await ifFound(this.client.request("GET /v1/set/{ns}/{key}/{element}", input));
+    return found !== undefined;
+  }
+
+  /** The elements of a set that begin with `prefix`, in order. A missing set is empty. */
+  async *listElements(
+    namespace: string,
+    key: string,
+    options: ListOptions = {},
+  ): AsyncGenerator<string, void> {
+    const items = allItems(options, (input) =>
+      this.client.request("GET /v1/set/{ns}/{key}", { ...input, ns: namespace, key }),
+    );
+    for await (const { element } of items) yield element;
+  }
+
+  /** The keys that begin with `prefix`, of all sets that have elements. */
+  listSets(namespace: string, options: ListOptions = {}): AsyncGenerator<string, void> {
+    return allItems(options, (input) =>
+      this.client.request("GET /v1/set/{ns}", { ...input, ns: namespace }),
+    );
+  }
+
+  /** Appends any value that `put` takes. After `UNKNOWN`, `TIMEOUT` or `ABORTED`, a retry may append it twice. */
+  async appendToLog(
+    namespace: string,
+    key: string,
+    value: unknown,
+    options: CallOptions = {},
+  ): Promise<void> {
+    refuseCopies(options);
+    const content = isBlob(value) ? await readBlob(value) : value;
+    const input = { ...options, ns: namespace, key, ...plainValueBody(content, key) };
+    await this.client.request("POST /v1/log/{ns}/{key}", input);
+  }
+
+  /** All items of a log, or the last `limit`, with the oldest first. A missing log is empty. */
+  readLog(namespace: string, key: string, options: ReadLogOptions = {}): Promise<LoggedValue[]> {
+    return readLogItems(this.client, { ns: namespace, key }, options);
+  }
+
+  /** Deletes a log, together with what others append to it at the same time. */
+  async deleteLog(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
+    refuseCopies(options);
+    await this.client.request("DELETE /v1/log/{ns}/{key}", { ...options, ns: namespace, key });
+  }
+
+  /** The keys that begin with `prefix`, of all logs that have items. */
+  listLogs(namespace: string, options: ListOptions = {}): AsyncGenerator<string, void> {
+    return allItems(options, (input) =>
+      this.client.request("GET /v1/log/{ns}", { ...input, ns: namespace }),
+    );
+  }
+
   /**
    * First everything that a namespace holds, then `ready`, then changes as they happen, until the loop is left. It outlasts
    * restarts of the daemon. See `FollowEvent`.
@@ -208,6 +338,15 @@ export class NodeClient {
       });
     }
     throw new CoterieError("SHUTTING_DOWN", "the node stopped before the sync ended");
+  }
+}
+
+async function ifFound<Found>(read: Promise<Found>): Promise<Found | undefined> {
+  try {
+    return await read;
+  } catch (error) {
+    if (toCoterieError(error).code === "NOT_FOUND") return undefined;
+    throw error;
   }
 }
 

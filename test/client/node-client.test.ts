@@ -6,6 +6,7 @@ import type { FollowEvent } from "../../src/index.ts";
 import { NodeClient } from "../../src/client/node-client.ts";
 import { registerKeyRef } from "../../src/crdt/register.ts";
 import { type Fixture, startFixture, until } from "../support/api-server.ts";
+import { codedError } from "../support/coded-error.ts";
 import { countWatches } from "../support/feature-context.ts";
 
 let fixture: Fixture;
@@ -59,6 +60,61 @@ async function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
 
 const isReady = (events: readonly FollowEvent[]): boolean => events.at(-1)?.kind === "ready";
 const withoutCursor = (event: FollowEvent): unknown => ({ ...event, cursor: undefined });
+
+describe("counters, sets and logs", () => {
+  test.each([2 ** 53 - 1, 2n ** 53n + 1n, -(2n ** 64n) + 1n])(
+    "every method reads a counter of %s exactly",
+    async (value) => {
+      expect(await node.addToCounter(ns, "c", value)).toBe(value);
+      expect(await node.getCounter(ns, "c")).toBe(value);
+      expect(await collect(node.listCounters(ns))).toEqual([{ key: "c", value }]);
+      expect(await take(node.follow(ns), 1)).toMatchObject([{ value }]);
+    },
+  );
+
+  test("a call with a bad argument or an unsupported option writes nothing", async () => {
+    for (const by of [0.5, NaN, 2 ** 53, "1", null, { timeoutMs: 1 }] as never[])
+      await codedError(() => node.addToCounter(ns, "k", by), "BAD_VALUE");
+    await codedError(() => node.addToCounter(ns, "k", 10n ** 30n), "OVERFLOW");
+    for (const bad of [undefined, 1, ["a", new Date(0)], Promise.resolve("a")] as never[]) {
+      await codedError(() => node.addToSet(ns, "k", bad), "BAD_VALUE");
+      await codedError(() => node.isInSet(ns, "k", bad), "BAD_VALUE");
+    }
+    for (const bad of ["", "\ud800"])
+      await codedError(() => node.addToSet(ns, "k", ["a", bad]), "BAD_KEY");
+    await codedError(() => node.addToCounter(ns, undefined as never), "BAD_REQUEST");
+    await codedError(() => node.readLog(ns, "k", { limit: NaN }), "BAD_REQUEST");
+    for (const options of [{ copies: 1 }, { ttlMs: 60_000 }] as never[]) {
+      await codedError(() => node.addToCounter(ns, "k", 1, options), "BAD_REQUEST");
+      for (const method of ["addToSet", "removeFromSet", "appendToLog"] as const)
+        await codedError(() => node[method](ns, "k", "a", options), "BAD_REQUEST");
+      for (const method of ["deleteCounter", "deleteLog"] as const)
+        await codedError(() => node[method](ns, "k", options), "BAD_REQUEST");
+    }
+    await node.addToSet(ns, "k", []);
+    expect(await take(node.follow(ns), 1)).toMatchObject([{ kind: "ready" }]);
+  });
+
+  const many = Array.from({ length: 1_020 }, (_, at) => String(10_000 + at));
+
+  test("a set can be larger than a request or a page", async () => {
+    await node.addToSet(ns, "s", many.values());
+    expect(await collect(node.listElements(ns, "s"))).toEqual(many);
+    await node.removeFromSet(ns, "s", many.slice(0, -1));
+    expect(await collect(node.listElements(ns, "s"))).toEqual(many.slice(-1));
+  });
+
+  test("a log of several pages is read in order, whole or in part", async () => {
+    const lines = { ns, key: "l", type: "text/plain", body: many.join("\n") };
+    await node.client.request("POST /v1/log/{ns}/{key}/lines", lines);
+    const all = await node.readLog(ns, "l");
+    expect(all.map(({ value }) => value)).toEqual(many);
+    expect(await node.readLog(ns, "l", { limit: 1_010 })).toEqual(all.slice(10));
+    const before = all[10]!.position;
+    expect(await node.readLog(ns, "l", { limit: 3, before })).toEqual(all.slice(7, 10));
+    expect(await node.readLog(ns, "l", { limit: 0 })).toEqual([]);
+  });
+});
 
 describe("values", () => {
   test.each([

@@ -98,9 +98,12 @@ const writers = {
   put: (node, key, value) => node.put(ns, key, value),
   write: (node, key, value) => node.write(ns, { put: { [key]: value } }),
   updateRecord: (node, key, value) => node.updateRecord(ns, key, { field: value }),
+  appendToLog: (node, key, value) => node.appendToLog(ns, key, value),
 } satisfies Record<string, (node: NodeClient, key: string, value: unknown) => Promise<void>>;
 
 async function read(key: string): Promise<unknown> {
+  const [item] = await nodes.embedded.readLog(ns, key, { limit: 1 });
+  if (item !== undefined) return item.value;
   const record = await nodes.embedded.getRecord(ns, key);
   return record === undefined ? nodes.embedded.get(ns, key) : record["field"];
 }
@@ -126,15 +129,40 @@ describe.each(["embedded", "connected", "browser"] as const)("%s", (transport) =
 
     test("stores the rest of a value, and names each lost part once", async () => {
       const key = newKey();
-      const value = { title: "a", items: [{ tags: new Set([1]) }], "a b": bytes.buffer };
+      const value = { title: "a", items: [{ [key]: new Set([1]) }], "a b": bytes.buffer };
       await write(nodes[transport], key, value);
       await write(nodes[transport], key, value);
-      expect(await read(key)).toEqual({ title: "a", items: [{ tags: {} }], "a b": {} });
+      expect(await read(key)).toEqual({ title: "a", items: [{ [key]: {} }], "a b": {} });
       expect(warnings).toEqual([
-        expect.stringContaining('value.items[0].tags (Set), value["a b"] (ArrayBuffer)'),
+        expect.stringContaining(`value.items[0].${key} (Set), value["a b"] (ArrayBuffer)`),
       ]);
-      expect(warnings[0]).toContain(key);
+      expect(warnings[0]).toContain(`"${key}`);
     });
+  });
+
+  test("counters, sets and logs keep odd names, and are empty once deleted", async () => {
+    const node = nodes[transport];
+    const prefix = `${newKey()}/ +%2F?&#é`;
+    const key = `${prefix}/follow`;
+    const readAll = async () => [
+      await node.getCounter(ns, key),
+      await Array.fromAsync(node.listCounters(ns, { prefix })),
+      await node.isInSet(ns, key, key),
+      await Array.fromAsync(node.listElements(ns, key, { prefix })),
+      await Array.fromAsync(node.listSets(ns, { prefix })),
+      (await node.readLog(ns, key)).map(({ value }) => value),
+      await Array.fromAsync(node.listLogs(ns, { prefix })),
+    ];
+    expect(await node.addToCounter(ns, key)).toBe(1);
+    await node.addToCounter(ns, key, -1);
+    await node.addToSet(ns, key, new Set([key, "other"]));
+    await node.appendToLog(ns, key, "a");
+    expect(await readAll()).toEqual([0, [{ key, value: 0 }], true, [key], [key], ["a"], [key]]);
+    await node.deleteCounter(ns, key);
+    await node.removeFromSet(ns, key, key);
+    await node.removeFromSet(ns, key, ["other", "absent"]);
+    await node.deleteLog(ns, key);
+    expect(await readAll()).toEqual([undefined, [], false, [], [], [], []]);
   });
 
   test("keys and fields are refused in a form that would write none of them", async () => {

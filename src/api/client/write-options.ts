@@ -45,6 +45,14 @@ export async function sendWrite<Result>(
   }
 }
 
+/** Refuses `copies` for a write that cannot wait for them, and whose success would then claim too much. */
+export function refuseCopies({ copies }: WriteOptions): void {
+  if (copies === undefined) return;
+  throw new CoterieError("BAD_REQUEST", "this call cannot wait for copies; nothing was written", {
+    hint: "only put, delete and write take the option copies; sync waits for all data of this node",
+  });
+}
+
 /** Returns the query parameter for which a daemon has refused a request, if that is the error. */
 export function unknownOptionOf(error: unknown): string | undefined {
   if (!(error instanceof CoterieError) || error.code !== "BAD_REQUEST") return undefined;
