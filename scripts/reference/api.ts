@@ -1,4 +1,5 @@
 import { apiLimits } from "../../src/api/limits.ts";
+import { curlIntroduction } from "./api-introduction.ts";
 import { code, sentence, table } from "./markdown.ts";
 
 /** The parts of a JSON schema that the API uses. */
@@ -42,9 +43,8 @@ export function apiPage(document: OpenApi): string {
   }
   return [
     "# Control API",
-    "The daemon serves HTTP on the unix socket `control.sock` in its data directory, or [on Windows](../guides/platforms.md#windows) on a named pipe. The OpenAPI document is at " +
-      "`GET /v1/openapi.json`.",
-    "```sh\ncurl --unix-socket ~/.local/share/coterie/control.sock http://localhost/v1/status\n```",
+    ...curlIntroduction,
+    "## Conventions",
     "`{ns}` is a namespace, which is `default` on the command line unless `--namespace` is given. Path parameters are percent-encoded. An " +
       "error has a status of 400 or above and the body `ErrorResponse`; its `code` never changes its meaning.",
     `The daemon keeps an idle connection for ${apiLimits.controlKeepAliveMs / 60_000} minutes. Give a client's pool a shorter idle timeout, so that no write races with the close. ` +

@@ -28,7 +28,7 @@ export function rejectBrowserRequest(headers: IncomingHttpHeaders): void {
 export type ServerContext = {
   /** Throws for requests that are refused whatever they ask for. */
   readonly checkHeaders: (headers: IncomingHttpHeaders) => void;
-  readonly match: (method: string, target: string) => RouteMatch;
+  readonly match: (method: string, target: string, headers?: IncomingHttpHeaders) => RouteMatch;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
@@ -100,7 +100,8 @@ async function dispatch(exchange: RequestContext): Promise<void> {
   const { shared, request, response } = exchange;
   shared.checkHeaders(request.headers);
   if (shared.stopping.aborted) throw shared.stopping.reason;
-  const match = shared.match(request.method ?? "", request.url ?? "");
+  const match = shared.match(request.method ?? "", request.url ?? "", request.headers);
+  if (match.assumedType !== undefined) request.headers["content-type"] = match.assumedType;
   const warning = request.method === "GET" ? undefined : shared.warning();
   if (warning !== undefined) response.setHeader(warningHeader, warning);
   const handle = isStreamRoute(match.route) ? handleStreamRequest : handlePlainRequest;

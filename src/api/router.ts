@@ -11,6 +11,8 @@ export type RouteMatch = {
   readonly params: Readonly<Record<string, string>>;
   /** What follows the question mark. */
   readonly search: string;
+  /** Replaces the content type of a request that has not chosen one. */
+  readonly assumedType?: string;
 };
 
 /** The path exists, but not with this method; answered with 405 and the `Allow` header. */

@@ -11,6 +11,7 @@ import { limits } from "../core/limits.ts";
 import type { Clock, Log, Metrics } from "../core/ports.ts";
 import type { UntypedClient } from "./client/request.ts";
 import { limitConnections } from "./connection-limit.ts";
+import { withCurlDefaults } from "./curl-defaults.ts";
 import { createDirectClient } from "./direct-client.ts";
 import { apiLimits } from "./limits.ts";
 import { enableLingeringClose } from "./lingering-close.ts";
@@ -52,9 +53,10 @@ export type ApiServer = {
 export async function startApiServer(options: ApiServerDeps): Promise<ApiServer> {
   const { clock, metrics, ownsPath = () => true, socketPath } = options;
   const stopping = new AbortController();
+  const routes = [...options.routes, openapiRoute(options.routes, options.version)];
   const shared: ServerContext = {
     checkHeaders: rejectBrowserRequest,
-    match: createRouter([...options.routes, openapiRoute(options.routes, options.version)]),
+    match: withCurlDefaults(createRouter(routes)),
     clock,
     metrics,
     warning: options.warning ?? (() => undefined),

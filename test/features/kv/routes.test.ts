@@ -137,8 +137,8 @@ describe("values", () => {
     ["application/json", "", 400, "BAD_VALUE"],
     ["text/plain", Buffer.of(0xff), 400, "BAD_VALUE"],
     ["text/plain; charset=latin1", "x", 415, "UNSUPPORTED_TYPE"],
-    ["application/x-www-form-urlencoded", "x", 415, "UNSUPPORTED_TYPE"],
-    [undefined, "x", 415, "UNSUPPORTED_TYPE"],
+    ["multipart/form-data", "x", 415, "UNSUPPORTED_TYPE"],
+    [undefined, "", 415, "UNSUPPORTED_TYPE"],
     ["application/octet-stream", "x".repeat(limits.valueBytesMax + 1), 413, "TOO_LARGE"],
   ])("a body of type %s is refused when it is wrong", async (type, body, status, code) => {
     const headers = type === undefined ? {} : { "content-type": type };
