@@ -127,7 +127,8 @@ class RunningNode {
   readonly #started: { readonly name: string; stop(): void | Promise<void> }[] = [];
   readonly #metrics = createMetrics();
   #settings: LoadedConfig | undefined;
-  #pendingSettings: readonly string[] = [];
+  /** What the last reload read, including the settings that need a restart. */
+  #reloaded: { readonly config: Config; readonly needRestart: readonly string[] } | undefined;
   #logs: DaemonLog | undefined;
   #net: RunningNet | undefined;
   #replica: Node | undefined;
@@ -404,7 +405,8 @@ class RunningNode {
     keys.start();
     const { onJoin } = this.#options;
     if (onJoin === undefined) return undefined;
-    const config = (): Config => this.#config.config;
+    // A join starts a new node, so settings that need a restart apply to it, as `join --public-dht` requires.
+    const config = (): Config => (this.#reloaded ?? this.#config).config;
     return new LiveJoin({ paths, state, keys, openNode, onJoin, config, stopped: this.stopped });
   }
 
@@ -431,7 +433,7 @@ class RunningNode {
         faultsEnabled: this.#options.enableFaults ?? false,
         bootstrap,
         settings: () => this.#config,
-        pendingSettings: () => this.#pendingSettings,
+        pendingSettings: () => this.#reloaded?.needRestart ?? [],
         reloadConfig: () => this.#reload(),
         shutdown:
           this.#options.onShutdown ?? ((ms) => void this.drain.run(ms).then(() => this.stop())),
@@ -556,7 +558,7 @@ class RunningNode {
     const next = await readConfig(this.#options.dataDir, this.#options.settings);
     const diff = diffConfig(this.#config, next);
     this.#settings = reloadedConfig(this.#config, next);
-    this.#pendingSettings = diff.needRestart;
+    this.#reloaded = { config: next.config, needRestart: diff.needRestart };
     if (diff.changed.some(({ key }) => key === "log.level")) {
       this.#logs?.setLevel(next.config.log.level);
     }

@@ -23,6 +23,16 @@ async function outputOf(laptop: Laptop, command: string): Promise<string> {
   return (await laptop.attempt(command)).stdout.replaceAll(/\s+/g, " ");
 }
 
+test("a daemon that runs without the DHT joins through it", options, async () => {
+  await using lab = await createLab(["easy", "easy"]);
+  const [ann, bob] = lab.pair;
+  await ann.run(upLine);
+  await bob.run("coterie up --detach");
+  await bob.run("coterie join --public-dht", await ann.run("coterie invite"));
+  await replicate(ann, bob);
+  expect(await outputOf(bob, "coterie members")).toContain(ann.name);
+});
+
 test("a member that has missed a join is named, and the fix works", options, async () => {
   await using lab = await createLab(["easy", "easy", "easy"]);
   const [ann, bob, cat] = lab.laptops as [Laptop, Laptop, Laptop];
