@@ -2,7 +2,7 @@
  * Confirmations that say what a write did. The daemon records a deletion whether or not it has the key, since the key may be on its way.
  * So a command looks before it writes, which also works with daemons and holders of earlier releases.
  */
-import { toCoterieError } from "../core/errors.ts";
+import { ifFound } from "../core/if-found.ts";
 import type { CommandContext } from "./context.ts";
 import { escapeText, plural } from "./format.ts";
 import { quote } from "./next-steps.ts";
@@ -16,16 +16,6 @@ export async function readForNote<Found>(
   read: () => Promise<Found>,
 ): Promise<Found | undefined> {
   return out.tty && !out.json ? read().catch(() => undefined) : undefined;
-}
-
-/** Turns `NOT_FOUND` into undefined. */
-export async function ifFound<Found>(request: Promise<Found>): Promise<Found | undefined> {
-  try {
-    return await request;
-  } catch (error) {
-    if (toCoterieError(error).code === "NOT_FOUND") return undefined;
-    throw error;
-  }
 }
 
 /** Each type has keys of its own. The names are those of its routes. */

@@ -22,7 +22,8 @@ import {
 } from "../api/plain-value.ts";
 import { requireProperties } from "../api/value-json.ts";
 import type { Client } from "./client.ts";
-import { CoterieError, toCoterieError } from "../core/errors.ts";
+import { CoterieError } from "../core/errors.ts";
+import { ifFound } from "../core/if-found.ts";
 import type { KvList } from "../features/kv/routes.ts";
 import type { RecordList } from "../features/records/routes.ts";
 import type { SyncProgress, SyncRequest } from "../features/sync/schema.ts";
@@ -338,15 +339,6 @@ export class NodeClient {
       });
     }
     throw new CoterieError("SHUTTING_DOWN", "the node stopped before the sync ended");
-  }
-}
-
-async function ifFound<Found>(read: Promise<Found>): Promise<Found | undefined> {
-  try {
-    return await read;
-  } catch (error) {
-    if (toCoterieError(error).code === "NOT_FOUND") return undefined;
-    throw error;
   }
 }
 

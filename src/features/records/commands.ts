@@ -1,11 +1,6 @@
 import { authorColumn, authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
-import {
-  deleteAndReport,
-  ifFound,
-  noteRemovedParts,
-  readForNote,
-} from "../../cli/confirmations.ts";
+import { deleteAndReport, noteRemovedParts, readForNote } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeBlock, escapeText, fieldsText, plural, valueText } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
@@ -21,6 +16,7 @@ import { type Column, timeColumn } from "../../cli/table.ts";
 import { StoredJson } from "../../api/stored-json.ts";
 import type { WrittenValue } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { ifFound } from "../../core/if-found.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { RecordItem } from "./routes.ts";
 

@@ -1,6 +1,6 @@
 import { authorColumn, authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
-import { ifFound, type KeyTarget, noteRemovedParts, readForNote } from "../../cli/confirmations.ts";
+import { type KeyTarget, noteRemovedParts, readForNote } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, plural } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
@@ -14,6 +14,7 @@ import {
 } from "../../cli/options.ts";
 import { type Column, timeColumn } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
+import { ifFound } from "../../core/if-found.ts";
 import { setLimits } from "./limits.ts";
 import type { SetElementView } from "./routes.ts";
 
