@@ -55,7 +55,7 @@ export function maelstromCommands(maelstrom: Command): void {
     )
     .option(
       "--availability <share>",
-      "share of requests that must succeed: total, or 0 to 1",
+      "fraction of requests that must succeed: total, or 0 to 1",
       parseAvailability,
     );
   for (const option of flagOptions()) command.addOption(option);

@@ -50,7 +50,7 @@ const operationRows: readonly Row[] = [
 function calculatedRows(writeMs: number): Row[] {
   return [
     [
-      "Share of a core if each member sleeps and wakes once a day",
+      "Fraction of a core if each member sleeps and wakes once a day",
       ({ members, offlineMs }) => `${rough((100 * 2 * members * offlineMs) / (24 * hourMs))}%`,
     ],
     [

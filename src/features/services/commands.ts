@@ -49,7 +49,7 @@ export function serviceCommands(service: Command): void {
       parseDurationOption,
     )
     .option("--host-header <host>", "what gateways and the check send as Host; all members see it")
-    .option("--weight <n>", "share of the traffic among providers, 1 to 1000 (1)", parseCountOption)
+    .option("--weight <n>", "relative weight among the providers, 1 to 1000 (1)", parseCountOption)
     .examples(
       "coterie service expose notes --tcp 3000 --http --allow all --health http:/",
       "coterie service expose db --unix /run/db.sock --allow owl --allow tag:role=app",
