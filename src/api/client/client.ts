@@ -117,6 +117,9 @@ export type ClientOptions = {
   readonly onWrite?: () => void;
 };
 
+/** The daemon waits ten minutes, so each abandoned client would otherwise hold a connection for that long. */
+const idleConnectionMs = 5_000;
+
 /**
  * Connections are kept for some seconds between calls; they do not keep a process alive. A path that changes while the client
  * is used is given as a function.
@@ -128,7 +131,7 @@ export function createClient<Routes extends Route>(
   const { exactJson = false, onWarning, onWrite } = settings;
   const currentPath = typeof socketPath === "string" ? () => socketPath : socketPath;
   const parse: Parse = exactJson ? parseExactly : JSON.parse;
-  const keeping = new Agent({ keepAlive: true, maxSockets: 64 });
+  const keeping = new Agent({ keepAlive: true, maxSockets: 64, timeout: idleConnectionMs });
   // the daemon may close a kept connection just when it is used again, and a POST must not be sent twice
   const closing = new Agent({ maxSockets: 64 });
   const fetch = async (name: RouteName, input: RawInput, accept?: string) => {
