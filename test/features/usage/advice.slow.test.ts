@@ -68,6 +68,12 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
       await untilBobPrints(`namespace join ${ns}`, "ready");
       await pollBytes(`${ns}/live data`).toBeGreaterThan(0);
     }
+    // Members offer room once there is a shard. Until both have, a placement can still change.
+    await ann("namespace create @first --write all --copies 2");
+    await expect
+      .poll(() => details("ann", "@first"), soon)
+      .toMatchObject({ placement: { candidates: 2 } });
+    await ann("namespace copies @first 1");
     let shard = "";
     const placeShard = async (): Promise<string> => {
       shard = `@s${randomUUID().slice(0, 8)}`;
