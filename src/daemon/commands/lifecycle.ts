@@ -143,12 +143,13 @@ async function runInForeground(call: CommandContext, options: UpOptions): Promis
   const end = await runUntilStopped(ticket === undefined ? node : { ...node, ticket }, (info) => {
     leaveStartDirectory();
     void printReady(call, info);
-    if (!isBesideJob) return;
-    if (!call.out.json) warnOf(call, unsupervised("it runs in the foreground"));
-    displaced = displaceJob(call);
+    // Even a job that is off now may be waiting for the lock by then.
     process.once("SIGINT", () => {
       displaced = displaceJob(call);
     });
+    if (!isBesideJob) return;
+    if (!call.out.json) warnOf(call, unsupervised("it runs in the foreground"));
+    displaced = displaceJob(call);
   });
   await displaced;
   if (end !== "restart") return end;

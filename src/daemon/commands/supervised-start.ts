@@ -127,6 +127,7 @@ export async function bypassesAutostart(call: CommandContext): Promise<boolean> 
 
 /** Keeps the job from starting a daemon as soon as the user ends this one. A failure is only a warning. */
 export async function displaceJob(call: CommandContext): Promise<void> {
+  if (availableManager(call)?.supervisor?.isParent(jobName(call))) return;
   try {
     await cancelRetries(await supervisedJob(call));
   } catch (error) {

@@ -21,6 +21,13 @@ test("down also stops a unit that waits for the daemon's lock", async () => {
   });
 });
 
+test("Ctrl-C also stops a unit that was off when the daemon started", async () => {
+  await play({
+    setup: { ...plain, hasPackage: true },
+    steps: ["coterie up", "systemctl start", "Ctrl-C"],
+  });
+});
+
 test("restart cancels the retries that could take its daemon's lock", async () => {
   await play({
     setup: { ...plain, hasPackage: true },
