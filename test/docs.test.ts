@@ -48,6 +48,17 @@ test("the source files that pages and comments name exist", () => {
   expect(missing).toEqual([]);
 });
 
+test.each([
+  "README.md",
+  "docs/performance.md",
+  "docs/internals/scale.md",
+  "docs/internals/testing.md",
+  "bench/scale/README.md",
+])("%s does not mix the figures of several versions", (page) => {
+  const versions = readFileSync(join(root, page), "utf8").match(/(?<![\d.])0\.\d+\.\d+/g);
+  expect([...new Set(versions)].slice(1)).toEqual([]);
+});
+
 /** The anchors that GitHub gives to the headings of a page. */
 function anchorsOf(page: string): string[] {
   const text = readFileSync(join(root, page), "utf8").replaceAll(/^```.*?^```/gms, "");
