@@ -53,7 +53,7 @@ export function forgetIfGone(env: Io["env"], dir: string): void {
   try {
     if (!isRecorded(dir)) rmSync(registrationPath(env, dir));
   } catch {
-    // It was never registered, or `testnet ls` goes on to show it as missing.
+    // It was never registered, or `testnet ls` will show it as missing.
   }
 }
 
