@@ -35,7 +35,8 @@ function tickClock(): TickClock {
     after.mockImplementationOnce(hold); // A tick first sets the timer of the next.
     next();
   };
-  const clock = { ...systemClock, after, tick: runTick };
+  // A starved node skips repairs, so the load of this machine would change the counts of ticks.
+  const clock = { ...systemClock, after, slowdown: () => 1, tick: runTick };
   after.mockImplementationOnce(hold);
   onTick(clock, () => {});
   return clock;
