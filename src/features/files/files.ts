@@ -433,9 +433,10 @@ export class Files {
       const { copiesMin, copiesMax } = options.copies ?? existing[0] ?? defaultCopies;
       const record: ShareRecord = { root, kind, bytes, copiesMin, copiesMax };
       await blocks.retain(cid, "shared", { whole: true, bytes });
+      // A member that saw the share without its copy would fetch one that nobody needs.
+      await shares.setHeld(root, true);
       await shares.put(name, record, check, signal);
       protection.setKnown(name, root);
-      await shares.setHeld(root, true);
       await this.#cleanup.release(name, existing);
       this.#deps.announcer.onShared(cid);
       return { ...record, name, owner: candidates.self };

@@ -292,6 +292,26 @@ test("what is lost is told each time it is looked for", async () => {
 });
 
 describe("copies", () => {
+  test("are not made needlessly if the publisher is slow to report its own", async () => {
+    const network = new Network();
+    const a = await member(network, "a", { isReplicating: false });
+    const b = await member(network, "b");
+    const fetch = vi.spyOn(b.fetcher, "fetch");
+    const setHeld = a.shares.setHeld.bind(a.shares);
+    vi.spyOn(a.shares, "setHeld").mockImplementation(async (root, isHeld) => {
+      await severalScans(network, [b]);
+      await setHeld(root, isHeld);
+    });
+    const copies = { copiesMin: 1, copiesMax: 1 };
+    // Only a member that ranks above the publisher would fetch, and ranks depend on the content.
+    for (const seed of [10, 20, 30, 40]) {
+      const path = plant(a.folder, seed);
+      const { root } = await done(a.files.add(path, { ...options, copies }, signal));
+      expect(fetch).not.toHaveBeenCalled();
+      expect(network.holders(root)).toEqual(["a"]);
+    }
+  });
+
   test("of what is shared under two names come to rest", async () => {
     const network = new Network();
     const members = await Promise.all(["a", "b", "c", "d"].map((peer) => member(network, peer)));

@@ -272,7 +272,7 @@ export class Replicator {
     this.#shortSince.set(share.root, since);
     const allowedMs = fileLimits.copyInFlightMs + (copies === 0 ? 0 : transferMs(share.bytes));
     if (Math.abs(clock.wallMs() - since) > allowedMs) return false;
-    // an owner reports its copy just after the share
+    // The report of an owner's copy can arrive after the share.
     if (copies === 0) return share.owners.some((peer) => members.get(peer)?.status === "alive");
     return expectedFetchers(share, shares.holders(share.root), members).length > 0;
   }
