@@ -18,6 +18,7 @@ export class LocalMember {
   /** Highest incarnation that must be exceeded, if others know one that this node did not publish or that is suspected. */
   #contested: number | undefined;
   #refuteNotBeforeMs = Number.NEGATIVE_INFINITY;
+  #askNotBeforeMs = Number.NEGATIVE_INFINITY;
 
   /** `incarnation` is the last one that this node used; 0 if there was none. */
   constructor(identity: Identity, network: Uint8Array, incarnation: number) {
@@ -62,6 +63,15 @@ export class LocalMember {
     this.#contested = undefined;
     this.#refuteNotBeforeMs = nowMs + membershipLimits.refuteMs;
     this.#record = this.#sign(highest + 1, false);
+    return true;
+  }
+
+  /** Takes the large step that marks this node as swamped (refutations.ts). Returns false if the last one is still recent. */
+  askForPatience(nowMs: number): boolean {
+    if (nowMs < this.#askNotBeforeMs) return false;
+    const { swampedIncarnationStep, swampedMemberMs } = membershipLimits;
+    this.#askNotBeforeMs = nowMs + swampedMemberMs / 2;
+    this.#record = this.#sign(this.#record.incarnation + swampedIncarnationStep, false);
     return true;
   }
 

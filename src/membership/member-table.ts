@@ -129,7 +129,8 @@ export class MemberTable {
     }
     if (state.record !== undefined) {
       state.refutations ??= new Refutations();
-      if (!state.record.offline && !offline) state.refutations.onRenewed(nowMs);
+      const step = record.incarnation - state.record.incarnation;
+      if (!state.record.offline && !offline) state.refutations.onRenewed(nowMs, step);
       if (state.status === "suspect" && suspicion === undefined) state.refutations.onCleared(nowMs);
     }
     state.record = record;

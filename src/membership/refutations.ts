@@ -11,12 +11,17 @@ export class Refutations {
   #clearedMs = Number.NEGATIVE_INFINITY;
   #probedMs = Number.NEGATIVE_INFINITY;
 
-  /** A slow member that has moved works off its handshakes for a while, and would be listed as failed again and again. */
-  onRenewed(nowMs: number): void {
-    const { busyMemberMs, suspicionMs } = membershipLimits;
+  /**
+   * A slow member that has moved works off its handshakes for a while, and would be listed as failed again and again. It says so by the
+   * `step` of its incarnation, since its silence looks like a crash. Other slow members show only by refuting often.
+   */
+  onRenewed(nowMs: number, step: number): void {
+    const { busyMemberMs, suspicionMs, swampedIncarnationStep, swampedMemberMs } = membershipLimits;
     const gapMs = nowMs - this.#renewedMs;
     // One that keeps up with a stream of accusations is not slow.
-    if (gapMs >= suspicionMs && gapMs < busyMemberMs) this.busyUntilMs = nowMs + busyMemberMs;
+    if (gapMs >= suspicionMs && gapMs < busyMemberMs)
+      this.busyUntilMs = Math.max(this.busyUntilMs, nowMs + busyMemberMs);
+    if (step >= swampedIncarnationStep) this.busyUntilMs = nowMs + swampedMemberMs;
     this.#renewedMs = nowMs;
   }
 

@@ -8,7 +8,7 @@
  * |3| This node slept or changed networks      | that time + `unheardMs`           | It has to reconnect first.                    |
  * |4| A roll call began (roll-call.ts)         | the end of the time to regroup    | The member may have no working link yet.      |
  * |5| This process was paused                  | the time of cases 1–5 + the pause | No refutation could arrive meanwhile.         |
- * |6| The member keeps having to refute        | its refutation + `busyMemberMs`   | It is probably just slow (refutations.ts).    |
+ * |6| The member is swamped, or refutes often  | its `busyUntilMs`                 | It is probably just slow (refutations.ts).    |
  * |7| This node is under load, not overloaded  | start + `suspicionMs` × load      | The refutation may be waiting to be read.     |
  * |8| This node is overloaded                  | start + `overloadedSuspicionMs`   | Members on its machine may be slower still.   |
  *

@@ -24,6 +24,7 @@ export class ClusterNode {
   /** Its latest `keepConnected` list. */
   kept: readonly string[] = [];
   probeIntervalMs: number = limits.probeIntervalMs;
+  slowdown = 1;
   wakeups = 0;
   frames = 0;
   published = 0;
@@ -90,6 +91,7 @@ export class Cluster {
       random,
       roundTripMs,
       probeIntervalMs,
+      slowdown: () => node.slowdown,
       isConnecting: () => node.isConnecting,
     });
     node.wakeAtMs = Number.POSITIVE_INFINITY;

@@ -56,3 +56,41 @@ describe("a laptop that slept for ten minutes", () => {
     expect(cluster.until(() => sees(laptop, dead) === "failed", 60_000)).toBeLessThan(25_000);
   });
 });
+
+test.each([
+  { slowdown: 6, movedAgoMs: 0, fromMs: 25_000, toMs: 30_000 },
+  { slowdown: 3.6, movedAgoMs: 0, fromMs: 0, toMs: 7_000 },
+  { slowdown: 6, movedAgoMs: 60_000, fromMs: 0, toMs: 7_000 },
+])(
+  "a laptop that returns with a slowdown of $slowdown, $movedAgoMs ms after a move, may stall for up to $toMs ms",
+  ({ slowdown, movedAgoMs, fromMs, toMs }) => {
+    const cluster = new Cluster(4);
+    const laptop = cluster.at(0);
+    const untilListedAs = (status: string): number =>
+      cluster.until((one) => one === laptop || sees(one, laptop) === status, 60_000);
+    cluster.run(5_000);
+    cluster.feed(laptop, { kind: "interrupted" });
+    cluster.run(movedAgoMs);
+    cluster.pause(laptop);
+    expect(untilListedAs("failed")).toBeLessThan(7_000);
+    laptop.slowdown = slowdown;
+    cluster.resume(laptop);
+    expect(untilListedAs("alive")).toBeLessThan(5_000);
+    cluster.run(1_000);
+    cluster.pause(laptop);
+    const tookMs = untilListedAs("failed");
+    expect(tookMs).toBeGreaterThan(fromMs);
+    expect(tookMs).toBeLessThanOrEqual(toMs);
+  },
+);
+
+test("a laptop that stays swamped after a move publishes four records, without being accused", () => {
+  const cluster = new Cluster(4);
+  const laptop = cluster.at(0);
+  cluster.run(5_000);
+  const before = laptop.published;
+  laptop.slowdown = 6;
+  cluster.feed(laptop, { kind: "interrupted" });
+  cluster.run(300_000);
+  expect(laptop.published - before).toBe(4);
+});

@@ -15,8 +15,9 @@ test.each(bySuite([3], [2, 3, 4, 75]))(
 
 const ipv6Only = { seed: 81_000_198, name: "a member is found at an unverified IPv6 address" };
 const slowJoiner = { seed: 81_001_220, name: "a slow newcomer is not dialled until it fails" };
+const slowMover = { seed: 158_066_999, name: "a slow member that has moved stays alive" };
 
-test.each(bySuite([ipv6Only], [ipv6Only, slowJoiner]))("$name", async ({ seed }) => {
+test.each(bySuite([ipv6Only], [ipv6Only, slowJoiner, slowMover]))("$name", async ({ seed }) => {
   expect((await simulateNetwork(seed)).violations).toEqual([]);
 });
 
