@@ -529,7 +529,7 @@ export class State {
           if (result.applied > 0) this.runWriter.onReceived(accepted.writer);
           return result;
         });
-        const found = detectForks(tx, this.#own, this.#provenForks, bundles, results);
+        const found = detectForks(tx, live, this.#own, this.#provenForks, bundles, results);
         for (const write of found.forgotten)
           noteForgotten(tx, write, this.#stampAfter(bundles, fetchedMs));
         const newNonce = found.isOwn ? this.#options.random.bytes(nonceBytes) : undefined;

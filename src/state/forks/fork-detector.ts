@@ -35,10 +35,8 @@ import {
 import { headerHash } from "../format/header.ts";
 import { stateLimits } from "../limits.ts";
 import { liveEntries } from "../storage/live-entries.ts";
-import { type ApplyResult } from "../storage/live-entries-writer.ts";
-import { itemsWithin } from "../storage/range-index.ts";
-import { shardOf } from "../storage/shards.ts";
-import { descendingTimestamp, keyTextOf, prefixEnd, typePrefix } from "../storage/tables.ts";
+import type { ApplyResult, LiveEntriesWriter } from "../storage/live-entries-writer.ts";
+import { keyTextOf, prefixEnd, typePrefix } from "../storage/tables.ts";
 import { anyBody, type WriterStamp } from "../write.ts";
 import type { LocalWriter } from "../storage/writer.ts";
 
@@ -62,6 +60,7 @@ type DetectedForks = {
  */
 export function detectForks(
   tx: StoreReader,
+  live: LiveEntriesWriter,
   own: LocalWriter,
   searched: { has(writer: string): boolean },
   bundles: readonly VerifiedBundle[],
@@ -74,7 +73,7 @@ export function detectForks(
   const former = named.filter((writer) => !own.isCurrent(writer));
   const retired = unretired(tx, isOwn ? [own.bytes, ...former] : former);
 
-  const search = new ProofSearch(tx, bundles);
+  const search = new ProofSearch(tx, live, bundles);
   for (const [index, signed] of bundles.entries()) {
     const { applied, forked } = results[index]!;
     const isSuspect = forked || applied === 0;
@@ -153,10 +152,12 @@ class ProofSearch {
   readonly proofs: Entry[] = [];
   readonly searched = new Set<string>();
   readonly #tx: StoreReader;
+  readonly #live: LiveEntriesWriter;
   readonly #bundles: readonly VerifiedBundle[];
 
-  constructor(tx: StoreReader, bundles: readonly VerifiedBundle[]) {
+  constructor(tx: StoreReader, live: LiveEntriesWriter, bundles: readonly VerifiedBundle[]) {
     this.#tx = tx;
+    this.#live = live;
     this.#bundles = bundles;
   }
 
@@ -189,14 +190,9 @@ class ProofSearch {
   }
 
   #storedHeader(namespace: string, { hash, stamp }: ConflictingHeader): EncodedHeader | undefined {
-    const ts = descendingTimestamp(stamp);
-    const [from, to] = [ts, ts + 1n].map((at) => ({ ts: at, id: new Uint8Array(0) }));
-    const seen = new Set<number>();
-    let items = 0;
-    for (const { batchNumber } of itemsWithin(this.#tx, shardOf(namespace), from!, to!)) {
-      if (++items > stateLimits.forkSearchMax) return undefined;
-      const record = seen.has(batchNumber) ? undefined : readBatchRecord(this.#tx, batchNumber);
-      seen.add(batchNumber);
+    const candidates = this.#live.candidateBatches(namespace, stamp, stateLimits.forkSearchMax);
+    for (const batchNumber of candidates) {
+      const record = readBatchRecord(this.#tx, batchNumber);
       if (record === undefined) continue;
       const { encoded, signature } = decodeBundle(record.bundle);
       if (equals(headerHash(encoded), hash)) return { encoded, signature };

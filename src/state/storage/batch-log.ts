@@ -195,6 +195,11 @@ export class BatchLogWriter {
     return this.#last + 1;
   }
 
+  /** @internal The numbers of the batches that have lost an entry. Their records stay until `finish`. */
+  get shrinking(): Iterable<number> {
+    return this.#pending.keys();
+  }
+
   /** Stores the live entries of a bundle. Returns true if its header proves that the writer forked. */
   add(signed: VerifiedBundle, live: LeafSet): boolean {
     const batchNumber = ++this.#last;

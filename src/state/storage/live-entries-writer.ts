@@ -9,6 +9,7 @@ import { type Entry, mergeClasses } from "../format/entry.ts";
 import { entriesSupersededBy, type LiveEntry } from "./live-entries.ts";
 import { LeafSet } from "../format/merkle.ts";
 import { ValueCounter } from "./namespaces.ts";
+import { itemsWithin } from "./range-index.ts";
 import type { RangeIndexWriter } from "./range-index-writer.ts";
 import { shardOf } from "./shards.ts";
 import { rosterNamespace } from "../format/statements.ts";
@@ -98,6 +99,18 @@ export class LiveEntriesWriter {
     this.#tx.remove(entryKey(entry));
     this.#valueIndex.onChanged(keyRef, isDeletion ? 0 : -1);
     this.#batches.markDead(batchNumber, index, isDeletion);
+  }
+
+  /**
+   * @internal Returns the numbers of the batches that may have this timestamp, from up to `limit` live entries. It adds all batches
+   * that have lost an entry in this transaction, since the range index may no longer list them.
+   */
+  candidateBatches(namespace: string, stamp: bigint, limit: number): Set<number> {
+    this.#index.flush();
+    const from = { ts: descendingTimestamp(stamp), id: new Uint8Array(0) };
+    const to = { ...from, ts: from.ts + 1n };
+    const items = itemsWithin(this.#tx, shardOf(namespace), from, to).take(limit);
+    return new Set([...items.map(({ batchNumber }) => batchNumber), ...this.#batches.shrinking]);
   }
 
   /** Writes all cached changes. */

@@ -229,3 +229,18 @@ describe("clones that run at the same time", () => {
     fc.assert(property, { numRuns: 60 });
   });
 });
+
+// In one store of 32, the replaced entry begins a page of the range index, which the transaction removes at once.
+test.for([
+  { replaced: "the forgotten write", key: "first" },
+  { replaced: "its neighbour in the index", key: "second" },
+])("a rollback is proven by a write that replaces $replaced", ({ key }) => {
+  for (let run = 0; run < 100; run++) {
+    const { node, peer } = restoredInPlace(
+      () => [],
+      () => [counterAdd("first", 1n), counterAdd("second", 1n)],
+    );
+    peer.take(node.write(200, counterAdd(key, 1n)));
+    expect(peer.due, `run ${run}`).toHaveLength(1);
+  }
+});
