@@ -125,6 +125,8 @@ slowTest(
     await bob.start(0);
     await inSync(ann, bob);
     await untilCopiesEqual("@notes", ann, bob);
+    // The window ends when ann retires the writer id, which may have to wait for bob's proof.
+    await expect.poll(() => ann.keys("sys")).toContainEqual(expect.stringContaining("/closed/"));
     await ann.run("counter add afterwards 1");
     const keys = 'counter "secret" in @p, counter "visits" in default, file "plan.txt" in @notes';
     const message = `ann was rolled back or cloned, and may have overwritten its own earlier changes to: ${keys}`;
