@@ -41,7 +41,7 @@ export function besideRelease(
   release = lastRelease,
 ): Comparison {
   const theirs: Measure = (...place) => measureOf(buildRelease(release))(...place);
-  return { name, rows, peer: release, ours: measureOf(root), theirs };
+  return { name, rows, peer: release, ours: measureOf(root), theirs, onBuild: measureOf };
 }
 
 export function printRow(...cells: string[]): void {
