@@ -68,8 +68,12 @@ export type DetectorEffect =
   | { readonly kind: "validated"; readonly result: ValidationResult }
   /** Save this node's incarnation number before carrying out the effects that follow. */
   | { readonly kind: "persist"; readonly incarnation: number }
-  /** Keep connections to these peers, whatever else is connected; replaces the previous list. */
-  | { readonly kind: "keepConnected"; readonly peers: readonly PeerId[] }
+  /** Keep connections to these peers, whatever else is connected; replaces the previous list. `swept` are those of the sweep. */
+  | {
+      readonly kind: "keepConnected";
+      readonly peers: readonly PeerId[];
+      readonly swept: readonly PeerId[];
+    }
   | { readonly kind: "status"; readonly peer: PeerId; readonly status: MemberStatus }
   /** Increment a counter. */
   | { readonly kind: "count"; readonly name: string }

@@ -56,17 +56,18 @@ export class Partners {
     this.targets = regular;
     const called = swept.filter(({ peer, status }) => status === "alive" && !isDialDeferred(peer));
     prober.setTargets(new Set([...regular, ...called.map(({ peer }) => peer)]), nowMs, random);
-    this.#keepConnected([
-      ...regular,
-      ...[...swept, ...members.live.probers()].map(({ peer }) => peer),
-    ]);
+    const probers = members.live.probers().map(({ peer }) => peer);
+    this.#keepConnected(
+      [...regular, ...probers],
+      swept.map(({ peer }) => peer),
+    );
   }
 
-  #keepConnected(partners: readonly PeerId[]): void {
-    const peers = [...new Set(partners)].toSorted();
-    const wanted = peers.join(" ");
+  #keepConnected(partners: readonly PeerId[], swept: readonly PeerId[]): void {
+    const peers = [...new Set([...partners, ...swept])].toSorted();
+    const wanted = [peers, swept].join(" ");
     if (wanted === this.#wantedConnections) return;
     this.#wantedConnections = wanted;
-    this.#deps.effects.add({ kind: "keepConnected", peers });
+    this.#deps.effects.add({ kind: "keepConnected", peers, swept });
   }
 }

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { simulateSilentSplits } from "../../sim/network/silent-splits.ts";
 import { simulateSplit } from "../../sim/split.ts";
 import { ProcessClock } from "../../sim/engine/virtual-clock.ts";
+import { Handshakes } from "../../src/host/net/connections/handshakes.ts";
 import { Neighbours } from "../../src/host/net/neighbours/neighbours.ts";
 
 test("healing a split over slow links fails no member that stayed reachable", async () => {
@@ -38,4 +39,13 @@ test("two members that only hear the others find each other before they believe 
   const { violations, happened } = await simulateSilentSplits(95_600_145);
   expect(violations).toEqual([]);
   expect(happened).toHaveProperty(["one-way split"]);
+});
+
+test("a sweep does not wait for the other end to dial, even after a slow handshake", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(Handshakes.prototype, "recentMs", "get").mockReturnValue(6_000);
+  const cuts = [3, 4, 5].map((size) => ({ size, isOneWay: false }));
+  const { violations, happened } = await simulateSilentSplits(1, {}, { members: 20, cuts });
+  expect(violations).toEqual([]);
+  expect(happened).toEqual({ "silent split": 3 });
 });
