@@ -31,7 +31,7 @@ const common = {
     // Testnets must not register in the real home directory.
     XDG_STATE_HOME: `${import.meta.dirname}/node_modules/.cache/coterie-state`,
   },
-  setupFiles: ["test/support/property-seed.ts"],
+  setupFiles: ["test/support/property-seed.ts", "test/support/fail-on-violations.ts"],
   pool: "forks",
   server: { deps: sourceLoading },
   isolate: false, // loading and compiling the code again for each file takes a third of the CPU time

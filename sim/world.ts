@@ -1,3 +1,4 @@
+import { onViolation } from "../src/core/invariant.ts";
 import { Model } from "./checks/model.ts";
 import { Prng } from "./engine/prng.ts";
 import { Trace } from "./engine/trace.ts";
@@ -34,9 +35,11 @@ export abstract class World<Result extends RunFacts> {
     const rejected = (reason: unknown): void => this.threw(reason, "an unhandled rejection");
     this.time.onThrow = (error) => this.threw(error, "an uncaught exception");
     process.on("unhandledRejection", rejected);
+    const stopListening = onViolation((claim) => this.model.violation(`invariant: ${claim}`));
     try {
       return await this.play();
     } finally {
+      stopListening();
       process.off("unhandledRejection", rejected);
     }
   }

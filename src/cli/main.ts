@@ -12,6 +12,7 @@ import { CommandContext } from "./context.ts";
 import { parseDurationOption } from "./options.ts";
 import { type Io, printError, processIo } from "./output.ts";
 import { addVerbAliases } from "./verbs.ts";
+import { writeViolationsToFile } from "./violations-file.ts";
 import { avoidExitDeadlock } from "../host/platform/garbage-collector.ts";
 
 export type CommandGroup = {
@@ -42,6 +43,7 @@ export async function main(
   io: Io = processIo(),
 ): Promise<number> {
   avoidExitDeadlock();
+  writeViolationsToFile();
   const words = currentWords(given);
   if (!hasFlag(words, "--json"))
     for (const line of unitWarnings(given)) io.stderr.write(`${line}\n`);

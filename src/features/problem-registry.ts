@@ -172,6 +172,12 @@ export const problemRegistry = {
     meaning: "A hook's command is failing, or the hook cannot read its namespace.",
     fix: "Run the command by hand, or read its output in `coterie logs`. For a namespace, `coterie status` says what is missing.",
   },
+  INVARIANT_VIOLATED: {
+    severity: "error",
+    meaning:
+      "A safety check found a bug in Coterie, and stopped an operation before it erased or confirmed anything. Other work continues.",
+    fix: "Report the message with the output of `coterie logs`. `coterie restart` clears the problem.",
+  },
   JOBS_UNAVAILABLE: {
     severity: "warning",
     meaning:

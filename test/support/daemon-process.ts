@@ -6,6 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { violationsVariable } from "../../src/cli/violations-file.ts";
 import { type Client, createClient } from "../../src/client/client.ts";
 import type { LogRecord } from "../../src/features/admin/schema.ts";
 import type { ReadyInfo } from "../../src/daemon/node-options.ts";
@@ -61,7 +62,8 @@ const readyWithinMs = 30_000;
 
 /** The environment of a person without settings of ours. */
 export function plainEnvironment(): NodeJS.ProcessEnv {
-  return { PATH: process.env["PATH"], HOME: tmpdir(), TMPDIR: tmpdir() };
+  const { PATH, [violationsVariable]: violations } = process.env;
+  return { PATH, HOME: tmpdir(), TMPDIR: tmpdir(), [violationsVariable]: violations };
 }
 
 function spawnDaemon({

@@ -15,6 +15,7 @@ import { type ComparedMember, summarizeCopies } from "./copies.ts";
 import { diskProblems, lostFileProblems } from "./disk-problems.ts";
 import { faultProblems } from "./fault-problems.ts";
 import { forkProblems } from "./fork-problems.ts";
+import { invariantProblems } from "./invariant-problems.ts";
 import {
   allProblems,
   type HealthFacts,
@@ -34,7 +35,7 @@ export async function currentHealth(context: FeatureContext): Promise<Health> {
 
 /** For polling. It needs no audits, since who has what never makes a node unhealthy. */
 export function isHealthy(context: FeatureContext): boolean {
-  if (lostFileProblems(context.paths).length > 0) return false;
+  if (lostFileProblems(context.paths).length > 0 || invariantProblems().length > 0) return false;
   return !allProblems(nodeFacts(context, featureProblems(context))).some(isError);
 }
 
@@ -45,6 +46,7 @@ export function nodeProblems(context: FeatureContext): Problem[] {
       ...stateWarnings(context),
       ...faultProblems(context),
       ...forkProblems(context),
+      ...invariantProblems(),
       ...absenceProblems(context),
     ]),
   );
@@ -58,6 +60,7 @@ export function healthFacts(context: FeatureContext, reports: readonly DataRepor
       ...stateWarnings(context),
       ...faultProblems(context),
       ...forkProblems(context),
+      ...invariantProblems(),
       ...diskProblems(context.paths),
       ...absenceProblems(context),
     ]),

@@ -19,7 +19,7 @@ import fs, {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
-import { CoterieError } from "../../core/errors.ts";
+import { invariant } from "../../core/invariant.ts";
 import { Memtable } from "./memtable.ts";
 import { syncFolder } from "../platform/files/flush.ts";
 import { renameSync } from "../platform/files/rename.ts";
@@ -106,7 +106,7 @@ export class Journal {
 
   /** Each flush changes the header, so it reveals an older copy that was written into the same file. */
   #checkHeader(): void {
-    assert(!this.#isClosed, "a closed journal is not read");
+    invariant(!this.#isClosed, "a closed journal is not read");
     const found = Buffer.allocUnsafe(headerBytes);
     if (readSync(this.#file, found, 0, headerBytes, 0) < headerBytes || !found.equals(this.#header))
       throw lostError(this.#held.path, "was overwritten");
@@ -123,22 +123,18 @@ export class Journal {
   }
 
   #writeHeader(): void {
-    assert(this.#flushedEnd <= this.#end, "only appended records count as flushed");
+    invariant(this.#flushedEnd <= this.#end, "only appended records count as flushed");
     this.#header.writeUInt32BE(this.#flushedEnd, 8);
     this.#header.writeUInt32BE(crc32(this.#header.subarray(0, 12)), 12);
     this.#write(this.#header, 0);
   }
 
   #write(bytes: Uint8Array, at: number): void {
-    assert(!this.#isClosed, "a closed journal is not written");
-    assert(at >= this.#flushedEnd || at + bytes.length <= headerBytes, "flushed records stay");
+    invariant(!this.#isClosed, "a closed journal is not written");
+    invariant(at >= this.#flushedEnd || at + bytes.length <= headerBytes, "flushed records stay");
     for (let done = 0; done < bytes.length;)
       done += writeSync(this.#file, bytes, done, bytes.length - done, at + done);
   }
-}
-
-function assert(holds: boolean, invariant: string): void {
-  if (!holds) throw new CoterieError("INTERNAL", `the journal broke an invariant: ${invariant}`);
 }
 
 function flushFile(file: number): Promise<void> {
