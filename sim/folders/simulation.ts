@@ -2,6 +2,7 @@
  * One run of a folder on machines of several platforms. Users edit, machines crash and are partitioned, and disks fail. Each call of the
  * file system by the engine may be preceded by a crash, an error, or a user's write to that very path.
  */
+import { onViolation } from "../../src/core/invariant.ts";
 import { UnknownDirectory } from "../../src/features/folders/engine/marker.ts";
 import { ignoreFile, isReserved, parentOf } from "../../src/features/folders/model/paths.ts";
 import { stignoreFile } from "../../src/features/folders/model/stignore.ts";
@@ -38,6 +39,13 @@ export async function simulateFolder(
   seed: number,
   options: SimulationOptions = {},
 ): Promise<Outcome> {
+  const claims = new Set<string>();
+  const stopListening = onViolation((claim) => claims.add(`invariant: ${claim}`));
+  const outcome = await simulateStories(seed, options).finally(stopListening);
+  return { ...outcome, violations: [...claims, ...outcome.violations] };
+}
+
+async function simulateStories(seed: number, options: SimulationOptions): Promise<Outcome> {
   const outcome = await new FolderSimulation(seed, options).run();
   if (options.sync) return outcome;
   const restores = await simulateRestores(seed);
