@@ -10,6 +10,7 @@ import { folderLimits } from "../limits.ts";
 import { needsFirstScan } from "../model/phase.ts";
 import { Barrier, checkDirectory, type Differences, type Scan } from "./barrier.ts";
 import { Changes } from "./changes.ts";
+import { checkedAnswerer } from "./checked-answerer.ts";
 import { FolderAudit } from "./folder-audit.ts";
 import { Gaps } from "./gaps.ts";
 import { HeadStart } from "./head-start.ts";
@@ -171,7 +172,8 @@ export class FolderData {
       throw new CoterieError("OVERLOADED", "the folder is still being compared with its entries");
     }
     await work;
-    const answer = await answerQuestion(this.#gaps, question, createYielder(clock));
+    const answerer = checkedAnswerer(this.#deps, this.#gaps);
+    const answer = await answerQuestion(answerer, question, createYielder(clock));
     await index.store.flushed();
     this.#checkRuns();
     return answer;

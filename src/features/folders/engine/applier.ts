@@ -14,6 +14,7 @@ import type { Intent } from "../store/folder-index.ts";
 import { liveVersions } from "../store/versions.ts";
 import { reread, thorough } from "./hidden-edits.ts";
 import type { History } from "./history.ts";
+import { checkDisplacement, passesCheck } from "./invariants.ts";
 import type { LiveCache } from "./live-cache.ts";
 import type { Marker } from "./marker.ts";
 import { baseFor, type Operation, type OperationDeps, Operations } from "./operations.ts";
@@ -47,9 +48,14 @@ export class Applier {
 
   /** The tasks are sorted by path. */
   async apply(tasks: readonly Task[]): Promise<void> {
-    const { disk, index, marker, random } = this.#deps;
+    const { backlog, disk, index, marker, random } = this.#deps;
     if (this.#implied.size > 0) await this.#protectImplied();
-    const operations = await this.#withoutHiddenEdits(await this.#operations.of(tasks));
+    const chosen = await this.#withoutHiddenEdits(await this.#operations.of(tasks));
+    const operations = chosen.filter(
+      ({ task, intent }) =>
+        intent?.history === undefined ||
+        passesCheck(backlog, task.path, () => checkDisplacement(index, task)),
+    );
     if (operations.length === 0) return;
     const batch = toHex(random.bytes(6));
     index.store.transaction(() => {

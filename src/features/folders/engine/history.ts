@@ -11,6 +11,7 @@ import { type Kept, toPrune } from "../model/retention.ts";
 import type { Base, PastVersion } from "../store/folder-index.ts";
 import type { Backlog } from "./backlog.ts";
 import { thorough, verify } from "./hidden-edits.ts";
+import { checkPruning, passesCheck } from "./invariants.ts";
 import type { Observer } from "./observer.ts";
 import type { EngineDeps } from "./parts.ts";
 
@@ -135,8 +136,9 @@ export class History {
       kept.push({ ...this.#describe(entry), entry });
       await breathe();
     }
-    const expired = toPrune(kept, clock.wallMs(), historyBytes()).map(({ entry }) => entry);
-    const pruned = await this.#withoutHiddenEdits(expired);
+    const nowMs = clock.wallMs();
+    const expired = toPrune(kept, nowMs, historyBytes()).map(({ entry }) => entry);
+    const pruned = await this.#withoutHiddenEdits(await this.#withoutViolations(expired, nowMs));
     const strays = await this.#checkStrays();
     await disk.unlink([...strays, ...pruned.flatMap(([, { file }]) => file ?? [])]);
     for (const [path, past] of pruned) {
@@ -148,6 +150,19 @@ export class History {
       });
       await breathe();
     }
+  }
+
+  async #withoutViolations(expired: readonly Entry[], nowMs: number): Promise<Entry[]> {
+    const { backlog, clock, index } = this.#deps;
+    const breathe = createYielder(clock);
+    const refused = new Set<string>();
+    for (const [path, entries] of Map.groupBy(expired, ([each]) => each)) {
+      const versions = entries.map(([, past]) => past);
+      if (!passesCheck(backlog, path, () => checkPruning(index, path, versions, nowMs)))
+        refused.add(path);
+      await breathe();
+    }
+    return expired.filter(([path]) => !refused.has(path));
   }
 
   async *#entries(): AsyncGenerator<Entry> {

@@ -10,6 +10,7 @@ import type { Backlog } from "./backlog.ts";
 import { type Deletions, isDeletion } from "./deletions.ts";
 import type { Downloads } from "./downloads.ts";
 import { noteConflict } from "./feed.ts";
+import { checkDeletion, passesCheck } from "./invariants.ts";
 import type { Marker } from "./marker.ts";
 import type { EngineDeps, Task } from "./parts.ts";
 import { Renames } from "./renames.ts";
@@ -58,7 +59,10 @@ export class Publisher {
 
   /** In the order of the tasks. */
   async publish(all: readonly Task[]): Promise<void> {
-    const tasks = all.filter((task) => this.#isReady(task));
+    const { backlog, index } = this.#deps;
+    const tasks = all
+      .filter((task) => this.#isReady(task))
+      .filter((task) => passesCheck(backlog, task.path, () => checkDeletion(index, task)));
     if (tasks.length === 0) return;
     await this.#deps.marker.raise();
     // The two paths of a rename must stay in one write.
