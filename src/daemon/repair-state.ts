@@ -1,8 +1,9 @@
 /** Replaces the damaged stores of a node by rebuilt ones (rebuild-store.ts), and keeps the damaged files. */
 import { copyFile, link, readdir, rm } from "node:fs/promises";
-import { extname, join } from "node:path";
+import { basename, extname, join } from "node:path";
 import { toCoterieError } from "../core/errors.ts";
 import { fromHex } from "../core/hex.ts";
+import { invariant } from "../core/invariant.ts";
 import type { Log } from "../core/ports.ts";
 import { checkClaim } from "../host/data-dir/claim.ts";
 import { damagedStorePrefix } from "../host/data-dir/data-dir.ts";
@@ -14,6 +15,8 @@ import {
   checkStore,
   installStore,
   scanStore,
+  sizeOf,
+  storeBytes,
   storeFiles,
 } from "../host/store/store-folder.ts";
 import { removeSeal } from "../host/store/seal.ts";
@@ -108,6 +111,8 @@ export async function repairState(
     await rm(newFolder, { recursive: true, force: true });
     const { scan, entries } = await rebuild(node, newFolder);
     const keptIn = await keepFiles(folder, `${damagedStorePrefix}${time}`);
+    const isKept = (await keptBytes(folder, basename(keptIn))) >= storeBytes(folder);
+    invariant(isKept, "a damaged store is kept before it is replaced");
     installStore(folder, newFolder);
     await limitKeptFiles(folder);
     return { entries, damagedRows: scan.damagedRows, damagedPages: scan.damagedPages, keptIn };
@@ -127,6 +132,12 @@ async function keepFiles(folder: string, stem: string): Promise<string> {
     await link(path, kept).catch(() => copyFile(path, kept)); // some file systems have no links
   }
   return join(folder, name);
+}
+
+/** The size of a kept store, with its journals. */
+async function keptBytes(folder: string, store: string): Promise<number> {
+  const names = (await readdir(folder)).filter((name) => name.endsWith(store));
+  return names.reduce((sum, name) => sum + sizeOf(join(folder, name)), 0);
 }
 
 /** A disk that damages the store again and again would soon be full. */

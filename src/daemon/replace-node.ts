@@ -8,6 +8,7 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { CoterieError } from "../core/errors.ts";
+import { invariant } from "../core/invariant.ts";
 import { parseObject } from "../core/network-file.ts";
 import type { PreviousNetwork } from "../features/admin/join-schema.ts";
 import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
@@ -64,8 +65,10 @@ export async function settleReplacement(paths: DataDirPaths): Promise<void> {
 async function moveNodes(paths: DataDirPaths, previous: PreviousNetwork): Promise<void> {
   const { keptIn } = previous.left;
   if (!existsSync(keptIn)) await moveNode(paths, basename(keptIn));
-  await writePrevious(paths.joined, previous);
   const next = dataDirPaths(paths.joining);
+  const overwritesKey = existsSync(paths.identity) && existsSync(next.identity);
+  invariant(!overwritesKey, "a node has left before its successor moves in");
+  await writePrevious(paths.joined, previous);
   try {
     for (const path of nodeFiles(next).toReversed()) {
       if (path === next.network) await syncFolder(paths.root);

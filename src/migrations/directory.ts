@@ -6,12 +6,13 @@ import { constants, existsSync } from "node:fs";
 import { copyFile, mkdir, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CoterieError } from "../core/errors.ts";
+import { invariant } from "../core/invariant.ts";
 import { parseNetworkFile } from "../core/network-file.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { fileError, writeFileAtomic } from "../host/files.ts";
 import { type RowVisitor } from "../host/store/checksum.ts";
 import { asStored, lmdbDataFile, scanLmdbFile } from "../host/store/lmdb-file.ts";
-import { installStore } from "../host/store/store-folder.ts";
+import { installStore, sizeOf } from "../host/store/store-folder.ts";
 import { openStore } from "../host/store/store.ts";
 import { requireIdentity } from "../host/data-dir/node-files.ts";
 import { readSecretFile, secretFileContent } from "../host/data-dir/passphrase.ts";
@@ -142,6 +143,7 @@ export async function keepStore(paths: DataDirPaths, originals: string): Promise
   }
   for (const folder of [dirname(kept), originals, paths.originals, paths.root])
     await syncFolder(folder);
+  invariant(sizeOf(kept) >= sizeOf(source), "an old store is kept before it is replaced");
 }
 
 async function replaceFile(

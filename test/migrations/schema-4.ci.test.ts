@@ -1,4 +1,4 @@
-import { readFileSync, truncateSync, writeFileSync } from "node:fs";
+import fs, { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openRepairedState, repairNode } from "../../src/daemon/repair-state.ts";
@@ -7,7 +7,9 @@ import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { migrateNode, otherSchemaOf } from "../../src/migrations/index.ts";
 import { unpack } from "../releases/fixture.ts";
 import { codedError } from "../support/coded-error.ts";
+import { replaceFs } from "../support/replace-fs.ts";
 import { silentLog } from "../support/silent-log.ts";
+import { takeViolations } from "../support/violations.ts";
 import { rowsOf } from "./stored-rows.ts";
 
 function oldNode() {
@@ -30,6 +32,14 @@ test("every row is copied, and the original is kept", async () => {
   expect(rowsOf(join(paths.originals, "schema-4/store"))).toEqual(before);
   expect(rowsOf(paths.store)).toEqual(before.set("\x08schema", "0006"));
   expect(otherSchemaOf(paths)).toBeUndefined();
+});
+
+test("a store that was not kept whole is not replaced", async () => {
+  const { paths, migrate } = oldNode();
+  replaceFs(fs.promises, { copyFile: async (_, kept: string) => writeFileSync(kept, "a part") });
+  await codedError(migrate, "INTERNAL");
+  expect(takeViolations()).toEqual(["an old store is kept before it is replaced"]);
+  expect(otherSchemaOf(paths)).toBe(4);
 });
 
 test("a damaged store is repaired into the new format", async () => {

@@ -3,6 +3,7 @@ import { statSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { inputFileError } from "../../cli/input.ts";
+import { invariant } from "../../core/invariant.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { refuseNodeFile } from "../../host/data-dir/guard.ts";
 import { systemClock } from "../../host/system.ts";
@@ -60,10 +61,22 @@ export async function addBackup({ folder, peer, keep, isEncrypted, write }: Back
     // names later than the new one are from a clock that was ahead
     .toSorted((a, b) => Number(b > name) - Number(a > name) || (a < b ? -1 : 1));
   const surplus = keep === undefined ? [] : others.slice(0, Math.max(0, others.length + 1 - keep));
-  const lastSynced = [...others, name].findLast((one) => !one.includes(unsynced));
+  const lastSynced = [...others, name].findLast(isSynced);
   const removed = surplus.filter((one) => one !== lastSynced);
+  if (removed.length > 0) checkRemoval([...others, name], removed, keep ?? Infinity);
   for (const old of removed) await rm(join(folder, old), { force: true });
   return { file: join(folder, name), removed: removed.length };
+}
+
+function isSynced(name: string): boolean {
+  return !name.includes(unsynced);
+}
+
+/** Recounts in memory, since a user or another run may change the folder at any time. */
+function checkRemoval(backups: readonly string[], removed: readonly string[], keep: number): void {
+  const staying = backups.filter((one) => !removed.includes(one));
+  invariant(staying.length >= keep, "as many backups stay as were asked for");
+  invariant(staying.some(isSynced) || !removed.some(isSynced), "the last synced backup stays");
 }
 
 /** Resolves with the names in the folder. */

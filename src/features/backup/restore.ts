@@ -12,6 +12,7 @@ import { digestOf } from "../../compat/namespace-digests.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../core/errors.ts";
 import { formatKeyFile, type Identity, identityFromSeed } from "../../core/identity.ts";
+import { invariant } from "../../core/invariant.ts";
 import { formatNetworkFile, parseNetworkFile } from "../../core/network-file.ts";
 import type { Store } from "../../core/ports.ts";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
@@ -144,6 +145,7 @@ async function restoreInto(
   try {
     await removeTemporaryFiles(paths.root);
     await checkDirectoryEmpty(paths);
+    invariant(!hasNodeData(paths), "a restore erases only what an interrupted restore has left");
     try {
       await removeRestored(paths);
       await writeFileAtomic(
@@ -203,6 +205,11 @@ async function checkDirectoryEmpty(paths: DataDirPaths): Promise<void> {
   if (names.includes("network.json.restoring") && !isNode) return;
   const found = isNode ? "network.json" : names.find((name) => !name.startsWith("lock"));
   if (found !== undefined) throw notEmpty(paths, found);
+}
+
+/** True if the directory has a node, or a key or store that no restore has written. */
+function hasNodeData({ network, restoring, identity, store, scopes }: DataDirPaths): boolean {
+  return (existsSync(restoring) ? [network] : [network, identity, store, scopes]).some(existsSync);
 }
 
 function notEmpty({ root }: DataDirPaths, name: string): CoterieError {

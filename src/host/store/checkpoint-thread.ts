@@ -34,8 +34,8 @@ export class CheckpointThread {
     this.#file = file;
   }
 
-  /** Takes `changes` over. */
-  write(generation: number, changes: Uint8Array<ArrayBuffer>, inSteps = false): Promise<void> {
+  /** Takes `changes` over. Resolves with the generation that the database then has. */
+  write(generation: number, changes: Uint8Array<ArrayBuffer>, inSteps = false): Promise<number> {
     return this.#ask({ file: this.#file, generation, changes, inSteps }, [changes.buffer]);
   }
 
@@ -43,10 +43,10 @@ export class CheckpointThread {
     return this.#ask({ vacuum: this.#file, inSteps }, []);
   }
 
-  async #ask(request: CheckpointRequest | VacuumRequest, transfer: ArrayBuffer[]): Promise<void> {
+  async #ask<T>(request: CheckpointRequest | VacuumRequest, transfer: ArrayBuffer[]): Promise<T> {
     const thread = (this.#busy = swapIdle() ?? createThread());
     try {
-      await thread.ask(request, transfer);
+      return (await thread.ask(request, transfer)) as T;
     } finally {
       if (this.#busy === thread) void swapIdle(thread)?.stop(); // otherwise it was stopped
       this.#busy = undefined;

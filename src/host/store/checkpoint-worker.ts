@@ -45,12 +45,9 @@ function checkpoint({ file, generation, changes, inSteps }: CheckpointRequest): 
   try {
     checkHeld(file);
     const decoded = Memtable.decode(generation, changes).changes();
-    if (inSteps) Database.checkpointInSteps(file.path, generation, [...decoded]);
-    else {
-      using database = new Database(file.path, cacheKiB);
-      database.checkpoint(generation, decoded);
-    }
-    return { value: generation };
+    if (inSteps) return { value: Database.checkpointInSteps(file.path, generation, [...decoded]) };
+    using database = new Database(file.path, cacheKiB);
+    return { value: database.checkpoint(generation, decoded) };
   } catch (error) {
     return { error: storeError(error, "cannot write to the store").toBody() };
   }

@@ -128,10 +128,10 @@ export class Database {
    * As `checkpoint`, for a disk without room for its log, which includes every freed page. The journals must be flushed: the generation
    * is set last, so after a crash they complete what was written.
    */
-  static checkpointInSteps(path: string, generation: number, changes: readonly Change[]): void {
+  static checkpointInSteps(path: string, generation: number, changes: readonly Change[]): number {
     using database = new Database(path, step.cacheKiB);
     const before = database.generation;
-    if (before >= generation) return;
+    if (before >= generation) return before;
     // Removals go first, so that new rows reuse their pages.
     const left = changes
       .toSorted((a, b) => Number(a.value !== null) - Number(b.value !== null))
@@ -147,7 +147,7 @@ export class Database {
     };
     while (database.#transact(writeSome));
     // This writes only if another connection has put an older journal over the steps.
-    database.checkpoint(generation, changes);
+    return database.checkpoint(generation, changes);
   }
 
   get generation(): number {
@@ -198,13 +198,14 @@ export class Database {
     if (isHeld !== this.#db.isTransaction) this.#db.exec(isHeld ? "BEGIN" : "ROLLBACK");
   }
 
-  /** Writes the changes of a journal, unless another connection has done so, and flushes them. */
-  checkpoint(generation: number, changes: Iterable<Change>): void {
+  /** Writes the changes of a journal, unless another connection has done so, and flushes them. Returns the generation that it then reads. */
+  checkpoint(generation: number, changes: Iterable<Change>): number {
     this.#transact(() => {
       if (this.generation >= generation) return;
       for (const change of changes) this.#write(change);
       this.#setGeneration(generation);
     });
+    return this.generation;
   }
 
   #transact<T>(work: () => T): T {

@@ -155,6 +155,9 @@ export function listJournals(folder: string): JournalFile[] {
     .toSorted((a, b) => a.generation - b.generation);
 }
 
+/** False for a journal that still has its suffix. No write in it was acknowledged. */
+export const wasFlushed = (path: string): boolean => !path.endsWith(unflushedSuffix);
+
 export function removeJournals(folder: string, isUnwanted: (generation: number) => boolean): void {
   for (const { path, generation } of listJournals(folder))
     if (isUnwanted(generation)) rmSync(path, { force: true });

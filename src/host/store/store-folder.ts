@@ -11,12 +11,13 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { bytesKey } from "../../core/codec.ts";
+import { invariant } from "../../core/invariant.ts";
 import { reportProgress } from "../data-dir/start-progress.ts";
 import { systemClock } from "../system.ts";
 import type { FileScan, RowVisitor } from "./checksum.ts";
 import { scanDatabaseFile } from "./database-file.ts";
 import { checkStructure, Database, databaseFile, readUnlessDamaged } from "./database.ts";
-import { listJournals, readJournals, removeJournals } from "./journal.ts";
+import { listJournals, readJournals, removeJournals, wasFlushed } from "./journal.ts";
 import { KeyFilter } from "./key-filter.ts";
 import { lmdbDataFile, scanLmdbFile } from "./lmdb-file.ts";
 import type { Memtable } from "./memtable.ts";
@@ -76,12 +77,22 @@ export function prepareStore(folder: string, checked?: CheckedStore): CheckedSto
   removeSeal(folder);
   checkWhole(scan, databaseFile);
   if (listJournals(folder).length > 0) {
-    removeJournals(folder, (number) => !memtables.some((each) => each.generation === number));
+    discardJournals(folder, (number) => !memtables.some((each) => each.generation === number));
     // a killed process leaves writes that were never flushed
     for (const path of storeFiles(folder)) syncFileNow(path);
     syncFolderNow(folder);
   }
   return found;
+}
+
+/** Removes the journals that a start does not replay. */
+function discardJournals(folder: string, isUnwanted: (generation: number) => boolean): void {
+  for (const { path, generation } of listJournals(folder)) {
+    if (!isUnwanted(generation) || !wasFlushed(path)) continue;
+    using database = new Database(join(folder, databaseFile));
+    invariant(database.generation >= generation, "a start discards no acknowledged write");
+  }
+  removeJournals(folder, isUnwanted);
 }
 
 /** Reads the journals, and verifies the database unless it has a valid seal. Undefined if the rows are in no database. */

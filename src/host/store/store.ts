@@ -8,6 +8,7 @@
 import { statfsSync } from "node:fs";
 import { join } from "node:path";
 import { CoterieError } from "../../core/errors.ts";
+import { invariant } from "../../core/invariant.ts";
 import { limits } from "../../core/limits.ts";
 import type {
   Log,
@@ -390,8 +391,7 @@ class DiskStore implements Store {
     try {
       const waiting = Math.ceil(sizeOf(this.#file) / databaseBytesPerMemtable);
       this.#congestedAt = this.#active.generation + Math.min(waiting, waitingMemtablesMax);
-      await this.#writeInThread(generation);
-      this.#drop(generation);
+      this.#drop(generation, await this.#writeInThread(generation));
       this.#retryMs = 0;
     } catch (thrown) {
       if (this.#closing === undefined) this.#postpone(thrown);
@@ -401,7 +401,7 @@ class DiskStore implements Store {
     systemClock.after(this.#retryMs, () => this.#startCheckpoint());
   }
 
-  async #writeInThread(generation: number): Promise<void> {
+  async #writeInThread(generation: number): Promise<number> {
     this.checkFiles();
     const changes = joinMemtables(this.#layers.memtables.slice(1));
     const spareBytes = freeBytesOn(statfsSync(this.#file)) - this.#removedBytes;
@@ -411,7 +411,7 @@ class DiskStore implements Store {
       this.#throwFailure();
     }
     using _ = this.#verifier.pause();
-    await this.#thread.write(generation, changes, inSteps);
+    return await this.#thread.write(generation, changes, inSteps);
   }
 
   get #removedBytes(): number {
@@ -465,8 +465,8 @@ class DiskStore implements Store {
     this.#checkDatabase();
     this.#database.holdSnapshot(false);
     for (const memtable of this.#layers.memtables.slice(1).toReversed()) {
-      this.#database.checkpoint(memtable.generation, memtable.changes());
-      this.#drop(memtable.generation);
+      const stored = this.#database.checkpoint(memtable.generation, memtable.changes());
+      this.#drop(memtable.generation, stored);
     }
     this.#database.holdSnapshot(this.#checkpoint === undefined);
   }
@@ -490,8 +490,9 @@ class DiskStore implements Store {
     this.#log?.warn(`a ${work} of the store is postponed`, { code, reason });
   }
 
-  /** Forgets the memtables and journals up to a generation. */
-  #drop(written: number): void {
+  /** Forgets the memtables and journals up to a generation. `stored` is the one that was read back from the database. */
+  #drop(written: number, stored: number): void {
+    invariant(stored >= written, "a journal is dropped only after its checkpoint");
     const { memtables } = this.#layers;
     this.#layers.memtables = memtables.filter((each) => each.generation > written);
     for (const each of memtables) if (each.generation <= written) each.release();

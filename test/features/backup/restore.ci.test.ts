@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import fs, { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { toHex } from "../../../src/core/hex.ts";
@@ -18,6 +18,8 @@ import { codedError } from "../../support/coded-error.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { type Backed, backedUp, backUp, type Meanwhile, withState, writeKeys } from "./fixture.ts";
 import { expectMode } from "../../support/file-mode.ts";
+import { replaceFs } from "../../support/replace-fs.ts";
+import { takeViolations } from "../../support/violations.ts";
 
 const newDir = (): string => join(temporaryFolder(), "node");
 
@@ -162,6 +164,18 @@ describe("a restore", () => {
     expect(error.message).toBe(`${dataDir} is not empty: it contains config.toml`);
     expect(contentOf(dataDir)).toEqual(["config.toml"]);
     expect(readFileSync(join(dataDir, "config.toml"), "utf8")).toBe("mine");
+  });
+
+  test("erases no store in a directory that it has taken for empty", async () => {
+    const { file } = await backedUp(1);
+    const dataDir = temporaryFolder();
+    mkdirSync(join(dataDir, "store"));
+    replaceFs(fs.promises, { readdir: async () => [] });
+    await codedError(() => restoreBackup({ file, dataDir }), "INTERNAL");
+    expect(takeViolations()).toEqual([
+      "a restore erases only what an interrupted restore has left",
+    ]);
+    expect(contentOf(dataDir)).toEqual(["store"]);
   });
 
   test("waits for nobody who holds the directory", async () => {

@@ -1,0 +1,53 @@
+/** A store or a node is replaced only after the old one has been set aside. */
+import fs, { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { registerEntry } from "../../src/crdt/register.ts";
+import { openState } from "../../src/daemon/open-state.ts";
+import { repairState } from "../../src/daemon/repair-state.ts";
+import { settleReplacement, writePrevious } from "../../src/daemon/replace-node.ts";
+import { ensureNode, type LoadedNode } from "../../src/daemon/setup.ts";
+import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
+import { systemClock } from "../../src/host/system.ts";
+import { codedError } from "../support/coded-error.ts";
+import { replaceFs } from "../support/replace-fs.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+import { takeViolations } from "../support/violations.ts";
+
+async function newNode(dataDir = join(temporaryFolder(), "node")): Promise<LoadedNode> {
+  return (await ensureNode({ dataDir })).node;
+}
+
+/** Returns the path of the database. */
+async function damage(node: LoadedNode): Promise<string> {
+  const [file, value] = [join(node.paths.store, "data.db"), "a value that occurs nowhere else"];
+  const { state, store } = openState(node);
+  const entry = registerEntry("a", { kind: "text", bytes: Buffer.from(value) });
+  state.write([{ namespace: "default", entries: [entry] }], systemClock.wallMs());
+  await store.close();
+  writeFileSync(file, readFileSync(file, "latin1").replaceAll(value, "A".repeat(32)), "latin1");
+  return file;
+}
+
+test("a repair that has not kept the damaged store does not replace it", async () => {
+  const node = await newNode();
+  const file = await damage(node);
+  const before = readFileSync(file);
+  replaceFs(fs.promises, { link: async () => undefined });
+  await codedError(() => repairState(node), "INTERNAL");
+  expect(takeViolations()).toEqual(["a damaged store is kept before it is replaced"]);
+  expect(readFileSync(file).equals(before)).toBe(true);
+});
+
+test("a successor does not move in over the key of a node that has not left", async () => {
+  const { paths } = await newNode();
+  await newNode(paths.joining);
+  const key = readFileSync(paths.identity, "utf8");
+  const left = { name: "old", keptIn: join(paths.left, "old") };
+  await writePrevious(dataDirPaths(paths.joining).joined, { left, keys: "set-aside" });
+  mkdirSync(left.keptIn, { recursive: true });
+  renameSync(paths.network, join(left.keptIn, "network.json"));
+  await codedError(() => settleReplacement(paths), "INTERNAL");
+  expect(takeViolations()).toEqual(["a node has left before its successor moves in"]);
+  expect(readFileSync(paths.identity, "utf8")).toBe(key);
+});
