@@ -114,7 +114,7 @@ export async function repairState(
     const isKept = (await keptBytes(folder, basename(keptIn))) >= storeBytes(folder);
     invariant(isKept, "a damaged store is kept before it is replaced");
     installStore(folder, newFolder);
-    await limitKeptFiles(folder);
+    await limitKeptFiles(folder, basename(keptIn));
     return { entries, damagedRows: scan.damagedRows, damagedPages: scan.damagedPages, keptIn };
   } catch (error) {
     throw fileError("repair", folder, error);
@@ -141,9 +141,11 @@ async function keptBytes(folder: string, store: string): Promise<number> {
 }
 
 /** A disk that damages the store again and again would soon be full. */
-async function limitKeptFiles(folder: string): Promise<void> {
+async function limitKeptFiles(folder: string, latest: string): Promise<void> {
   const names = (await readdir(folder)).filter((name) => name.includes(damagedStorePrefix));
-  const stores = names.filter((name) => name.startsWith(damagedStorePrefix)).toSorted();
+  // After the clock was set back, the name of the latest does not sort last.
+  const earlier = names.filter((name) => name.startsWith(damagedStorePrefix) && name !== latest);
+  const stores = [...earlier.toSorted(), latest];
   const staying = stores.toSpliced(1, Math.max(0, stores.length - keptFilesMax));
   for (const name of names)
     if (!staying.some((store) => name.endsWith(store)))

@@ -1,7 +1,7 @@
 /** A store or a node is replaced only after the old one has been set aside. */
 import fs, { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { openState } from "../../src/daemon/open-state.ts";
 import { repairState } from "../../src/daemon/repair-state.ts";
@@ -37,6 +37,18 @@ test("a repair that has not kept the damaged store does not replace it", async (
   await codedError(() => repairState(node), "INTERNAL");
   expect(takeViolations()).toEqual(["a damaged store is kept before it is replaced"]);
   expect(readFileSync(file).equals(before)).toBe(true);
+});
+
+test("a repair keeps its damaged store after the clock was set back", async () => {
+  const node = await newNode();
+  using clock = vi.spyOn(systemClock, "wallMs");
+  const kept: string[] = [];
+  for (const year of [2031, 2033, 2034, 2032]) {
+    clock.mockReturnValue(Date.UTC(year));
+    await damage(node);
+    kept.push((await repairState(node))!.keptIn);
+  }
+  expect(kept.map((path) => fs.existsSync(path))).toEqual([true, false, true, true]);
 });
 
 test("a successor does not move in over the key of a node that has not left", async () => {
