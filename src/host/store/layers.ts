@@ -11,8 +11,10 @@ const pageRows = { first: 4, growth: 4, max: 128 };
 const largeRowBytes = 4_096;
 const shortPagesMax = 4_096;
 
+type StoredRows = Pick<Database, "get" | "page" | "valueBytes">;
+
 export class Layers implements StoreWriter {
-  readonly #database: Database;
+  readonly #database: StoredRows;
   readonly #keys: KeyFilter;
   #memtables: readonly Memtable[];
   /** The last large row that was read from the database. */
@@ -22,7 +24,7 @@ export class Layers implements StoreWriter {
   /** Tombstones that range reads have stepped over. */
   skipped = 0;
 
-  constructor(database: Database, memtables: readonly Memtable[], keys: KeyFilter) {
+  constructor(database: StoredRows, memtables: readonly Memtable[], keys: KeyFilter) {
     this.#keys = keys;
     this.#database = database;
     this.#memtables = memtables;
