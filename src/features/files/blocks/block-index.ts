@@ -11,6 +11,7 @@
  * collector", CACM 19:9, 1976). The collector skips candidates whose session is still open.
  */
 import { freeingSpace } from "../../../core/headroom.ts";
+import { invariant } from "../../../core/invariant.ts";
 import type { Store, StoreReader, StoreWriter } from "../../../core/ports.ts";
 import {
   type BlockRow,
@@ -170,6 +171,7 @@ export class BlockIndex {
         if (row?.refs === 0 && !isKnown) continue; // moved or became garbage just now: next time
         tx.remove(rowKey(rowKinds.candidates, key));
         if (row === undefined || row.refs > 0) continue;
+        invariant(readRoot(tx, key) === undefined, "a collected block is not a root");
         tx.remove(rowKey(rowKinds.blocks, key));
         if (place !== undefined) this.#tally(tx, place.pack, -recordBytes(place.length));
         if (row.linked) for (const link of links ?? []) this.#unlink(tx, link);

@@ -9,6 +9,7 @@ import PQueue from "p-queue";
 import { BackgroundTask } from "../../../core/background-task.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
+import { invariant } from "../../../core/invariant.ts";
 import type { Clock, Log } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
 import { blockCodecs, linkedKeys } from "./cid.ts";
@@ -157,6 +158,11 @@ export class GarbageCollector {
     const { index } = this.#deps.packs;
     const key = index.oldestCached();
     if (key === undefined) return false;
+    const { reasons = [] } = index.root(key) ?? {};
+    invariant(
+      reasons.every((reason) => reason === "cached"),
+      "an evicted root is only cached",
+    );
     index.updateRoot(key, () => ({ reasons: [], complete: false, usedAt: 0, bytes: 0 }));
     return true;
   }

@@ -8,6 +8,7 @@ import PQueue from "p-queue";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import { freeingSpace } from "../../../core/headroom.ts";
+import { invariant } from "../../../core/invariant.ts";
 import type { Hasher, Log, Metrics, Store } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
 import {
@@ -243,20 +244,23 @@ export class PackLog {
    */
   async emptyFromEnd(pack: number): Promise<void> {
     await this.commit();
-    const parts: { from: number; blocks: number }[] = [];
+    const parts: { from: number; blocks: number; liveBefore: number }[] = [];
     let liveBytes = 0;
     for (let from: number | undefined = 0; from !== undefined;) {
       const { copies, next } = await this.#readLiveBlocks(pack, from);
+      parts.push({ from, blocks: copies.length, liveBefore: liveBytes });
       for (const { bytes } of copies) liveBytes += recordBytes(bytes.length);
-      parts.push({ from, blocks: copies.length });
       from = next;
     }
     if (liveBytes !== this.index.packs.get(pack)?.live) return;
-    for (const { from, blocks } of parts.toReversed()) {
+    for (const { from, blocks, liveBefore } of parts.toReversed()) {
       const { copies } = await this.#readLiveBlocks(pack, from);
       if (copies.length !== blocks) return;
       if (blocks > 0) await this.append(copies, freeingSpace.leavesBytes);
       await this.commit();
+      // The count is lower if a read has found damage meanwhile.
+      const { live = 0 } = this.index.packs.get(pack) ?? {};
+      invariant(live <= liveBefore, "no needed block is cut off a pack");
       await this.#removals.add(() => this.#truncate(pack, from));
     }
   }
@@ -293,6 +297,10 @@ export class PackLog {
       const empty = [...this.sealedPacks()].filter(({ live }) => live === 0);
       if (empty.length === 0) return;
       const ids = empty.map(({ id }) => id);
+      invariant(
+        this.#places.values().every(({ pack }) => !ids.includes(pack)),
+        "a removed pack has no block that awaits its row",
+      );
       await this.#deps.store.flushed(); // or a power failure could bring back rows that point into them
       await this.#files.remove(ids);
       this.index.forgetPacks(ids);
