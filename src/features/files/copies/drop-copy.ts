@@ -12,10 +12,11 @@ import PQueue from "p-queue";
 import QuickLRU from "quick-lru";
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import { toCoterieError } from "../../../core/errors.ts";
+import { invariant } from "../../../core/invariant.ts";
 import type { Metrics, PeerId } from "../../../core/ports.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
 import { parseRootCid } from "../blocks/cid.ts";
-import type { HeldVersions } from "./held-versions.ts";
+import { type HeldVersions, isHeld } from "./held-versions.ts";
 import { fileLimits } from "../limits.ts";
 import type { LocalCopies } from "./local-copies.ts";
 import { RemoteCopies, type RemoteCopiesDeps } from "./remote-copies.ts";
@@ -191,11 +192,26 @@ export class DropProof {
       if (!(await local.canReplace(parseRootCid(root), dropped, signal))) return false;
 
     this.#dropping.add(drop.root);
-    for (const [need, peers] of readers)
-      if ((await this.#remote.audit(need, peers, signal)).length < need.copiesMin) return false;
+    const witnesses = new Map<Need, PeerId[]>();
+    for (const [need, peers] of readers) {
+      const confirmed = await this.#remote.audit(need, peers, signal);
+      if (confirmed.length < need.copiesMin) return false;
+      witnesses.set(need, confirmed);
+    }
     if (describe(drop.needs() ?? []) !== describe(needs)) return false;
+    invariant(
+      needs.length > 0 && needs.every((need) => this.#remains(need, drop, witnesses.get(need))),
+      "enough copies of a share remain when one is dropped",
+    );
     await drop.commit();
     return true;
+  }
+
+  /** Counts again what a proof has found, without the dropped copy and with each member once. */
+  #remains({ root, copiesMin }: Need, drop: Drop, witnesses: readonly PeerId[] = []): boolean {
+    const { blocks, candidates } = this.#deps;
+    if (root !== drop.root && isHeld(blocks.root(parseRootCid(root)))) return true;
+    return new Set(witnesses.filter((peer) => peer !== candidates.self)).size >= copiesMin;
   }
 
   /** Steps 1 and 2. No more members read than are needed, and none does if too few are left. */

@@ -1,6 +1,7 @@
 /** Answers audits of shares. A copy counts only if every block is on disk and this node is not about to drop it. */
 import type { CID } from "multiformats/cid";
 import { raceSignal } from "../../../core/concurrency.ts";
+import { invariant } from "../../../core/invariant.ts";
 import type { Store } from "../../../core/ports.ts";
 import { type Lack, nothing } from "../../../durability/amount.ts";
 import { encodeLack } from "../../../durability/messages.ts";
@@ -44,13 +45,19 @@ export class ShareAnswers {
     const cid = parseRootCid(root);
     const all = { items: 1, bytes };
     if (this.#stays(cid)) {
+      const { damagedBlocks } = blocks;
       if (!(await raceSignal(local.isWhole(cid), signal))) {
         this.#deps.onDamaged?.(cid);
         return { ...all, reason: "its copy is damaged; run there: coterie share verify" };
       }
       await store.flushed();
       blocks.checkFiles();
-      return this.#stays(cid) ? nothing : all;
+      if (!this.#stays(cid)) return all;
+      // A read may have found the root block damaged since the walk.
+      const isStored =
+        blocks.lengthOnDisk(cid) !== undefined || blocks.damagedBlocks > damagedBlocks;
+      invariant(isStored && isHeld(blocks.root(cid)), "a confirmed share is retained and on disk");
+      return nothing;
     }
     const [share, row] = [catalog.get(root), blocks.root(cid)];
     if (share === undefined) return all;
