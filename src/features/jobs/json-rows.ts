@@ -99,6 +99,13 @@ export class JsonRows<T> {
     return texts.map((text) => JSON.parse(text) as T);
   }
 
+  /** @internal Reads the store, and so misses changes that are not saved. */
+  get(id: string): T | undefined {
+    const name = `${this.#prefix}/${id}`;
+    const [text] = this.#writer.read(name, `${name}\0`);
+    return text === undefined ? undefined : (JSON.parse(text) as T);
+  }
+
   put(id: string, value: T): void {
     this.#writer.change(`${this.#prefix}/${id}`, JSON.stringify(value));
   }

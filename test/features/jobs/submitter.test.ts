@@ -1,9 +1,11 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
+import { JsonRows } from "../../../src/features/jobs/json-rows.ts";
 import { jobLimits } from "../../../src/features/jobs/limits.ts";
 import { type WhyDeps, whyNotRunning } from "../../../src/features/jobs/submitter/why.ts";
 import { JobNetwork, type Member } from "./job-network.ts";
 import { slowTest } from "../../support/suite.ts";
+import { takeViolations } from "../../support/violations.ts";
 
 /** One member, which runs its own jobs. */
 async function startMember() {
@@ -107,6 +109,20 @@ test("a worker keeps a result that its submitter could not save, also after reco
   submitter.store.failAfter(undefined);
   await reconnect();
   expect(worker.content.size).toBe(0);
+});
+
+test("a worker keeps a result that its submitter has forgotten to save", async () => {
+  const { members, time } = new JobNetwork({ seed: 1, members: 2, failing: 0 });
+  const [submitter, worker] = members as [Member, Member];
+  submitter.ownerProblem = "is in use";
+  await time.runUntil(3_000);
+  void submitter.submit(1, { spec: { command: ["sleep", "5000"] } });
+  await time.runUntil(6_000);
+  const put = vi.spyOn(JsonRows.prototype, "put").mockReturnValue();
+  onTestFinished(() => put.mockRestore());
+  await time.runUntil(15_000);
+  expect(takeViolations()).toEqual(["a worker forgets only a result that its submitter has saved"]);
+  expect(worker.content.size).toBe(1);
 });
 
 test("the end of a job is told once, and only when it is saved", async () => {

@@ -2,6 +2,7 @@
 import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { toHex } from "../../../core/hex.ts";
+import { invariant } from "../../../core/invariant.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
 import { matchesRule, parseAllowRule } from "../../../membership/access.ts";
@@ -64,8 +65,8 @@ export class Jobs {
   readonly #startedMs: number;
   /** Connections stay open until then, for the next jobs. */
   #connectedUntilMs = 0;
-  /** The attempts whose results are collected, but not known to be on disk. */
-  readonly #unsaved = new Set<string>();
+  /** The attempts whose results are collected, but not known to be on disk, with the ids of their jobs. */
+  readonly #unsaved = new Map<string, string>();
 
   constructor(deps: JobsDeps) {
     this.#deps = deps;
@@ -295,7 +296,7 @@ export class Jobs {
   #receive(peer: PeerId, { attempt, attempts, offer }: WorkerLine): void {
     if (attempts !== undefined) this.#scheduler.connected(peer, attempts);
     if (attempt !== undefined && this.#unsaved.has(attempt.id))
-      void this.#forgetOnceSaved(peer, attempt.id);
+      void this.#forgetOnceSaved(peer, attempt.id, this.#unsaved.get(attempt.id)!);
     else if (attempt !== undefined) this.#scheduler.reported(peer, attempt);
     if (offer === undefined) return;
     this.#uninformed.delete(peer);
@@ -365,17 +366,26 @@ export class Jobs {
     }
     const replaced = contentOf(job.outcome);
     uses.remove(this.#scheduler.collected(job, attempt, outcome) ? replaced : kept);
-    await this.#forgetOnceSaved(peerId, id);
+    await this.#forgetOnceSaved(peerId, id, job.id);
   }
 
-  async #forgetOnceSaved(peerId: PeerId, id: string): Promise<void> {
-    this.#unsaved.add(id);
-    const isSaved = await this.#deps.rows.saved().then(
+  async #forgetOnceSaved(peerId: PeerId, id: string, jobId: string): Promise<void> {
+    this.#unsaved.set(id, jobId);
+    const isSaved = await this.#saveCollected(id, jobId).then(
       () => true,
       () => false, // tried again by itself
     );
     if (isSaved) this.#unsaved.delete(id);
     if (!isSaved || !this.#links.send(peerId, { forget: id })) this.#uninformed.add(peerId);
+  }
+
+  async #saveCollected(attemptId: string, jobId: string): Promise<void> {
+    await this.#deps.rows.saved();
+    const attempts = this.#rows.get(jobId)?.attempts ?? [];
+    invariant(
+      !attempts.some((attempt) => attempt.id === attemptId && isLive(attempt)),
+      "a worker forgets only a result that its submitter has saved",
+    );
   }
 
   /** Those that ended long ago; later ones only if new jobs need their places, and their results were delivered. */
