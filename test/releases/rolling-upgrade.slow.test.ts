@@ -27,7 +27,7 @@ async function writeAllTypes({ daemon: { client, info } }: Laptop, ns: string): 
   await coterie(["record", "set", info.name, "title=paint", "-n", ns], info);
 }
 
-test.for(["db03673", "65b09879"])(
+test.for(["db03673", "65b09879", "8e77fefe"])(
   "a pair that is upgraded from %s one at a time exports the same at each step",
   async (release, context) => {
     const pair = await foundGroup(context, ["ann", "bob"], {

@@ -18,7 +18,15 @@ import { joining } from "../support/daemon-pair.ts";
 vi.setConfig({ testTimeout: 600_000 });
 const run = promisify(execFile);
 
-const compatibleReleases = ["94175fe", "4a53f3e", "6784030", "2b4864b", "db03673", "65b09879"];
+const compatibleReleases = [
+  "94175fe",
+  "4a53f3e",
+  "6784030",
+  "2b4864b",
+  "db03673",
+  "65b09879",
+  "8e77fefe",
+];
 
 /** Once a share is removed, no record names a holder, so only the DHT leads to its pinned copy. */
 async function expectFetchById(owner: DaemonProcess, reader: DaemonProcess): Promise<void> {

@@ -25,6 +25,7 @@ test("all exports, commands, flags, routes, fields, settings and error codes rem
       "2b4864b",
       "db03673",
       "65b09879",
+      "8e77fefe",
     ]),
   );
   for (const release of recordedReleases()) {

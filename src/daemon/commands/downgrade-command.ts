@@ -8,7 +8,7 @@ export function downgradeCommand(command: Command): void {
     .description(
       "Names the settings that the release cannot read. 0.3.0 and later releases need nothing else.\n\nFor 0.2.0 it converts the stores, so the daemon must be stopped. Keeps the data, with private namespaces, folders and history. If it is interrupted, run it again. Starting this version migrates the stores again.\n\n0.2.0 reads only the .coterieignore at the top of a folder, so copy other ignore patterns there first.",
     )
-    .argument("<release>", "the release to return to: 0.2.0, 0.3.0, 0.4.0, 0.5.0 or 0.6.0")
+    .argument("<release>", "the release to return to: 0.2.0, 0.3.0, 0.4.0, 0.5.0, 0.6.0 or 0.7.0")
     .examples("coterie downgrade 0.2.0")
     .run(downgrade);
 }

@@ -14,7 +14,7 @@ import { folderTraps } from "../../features/folders/downgrade-traps.ts";
 import type { FolderSettings } from "../../features/folders/schema.ts";
 
 export function nodeTraps(paths: DataDirPaths, release: string): string[] {
-  if (release === "0.6.0") return [];
+  if (release === "0.6.0" || release === "0.7.0") return [];
   return [
     ...checked("the settings", settingTraps(paths.config, release)),
     ...checked("the services", serviceTraps(paths.services, release)),

@@ -51,6 +51,11 @@ test("downgrade names the traps that apply to this node, each time", async () =>
   expect(JSON.parse(out)).toEqual({ release: "0.3.0", converted: 0, warnings: web });
   const latest = await runPiped(["downgrade", "0.4.0", "--json"], dataDir);
   expect(JSON.parse(latest.out)).toEqual({ release: "0.4.0", converted: 0, warnings: [] });
+  write(join(dataDir, "config.toml"), "network.publicDht = true");
+  for (const release of ["0.6.0", "0.7.0"]) {
+    const unchanged = await runPiped(["downgrade", release, "--json"], dataDir);
+    expect(JSON.parse(unchanged.out)).toEqual({ release, converted: 0, warnings: [] });
+  }
 
   rmSync(root, { recursive: true });
   expect((await downgrade()).err).toContain("warning: could not check a folder");
