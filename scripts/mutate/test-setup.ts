@@ -1,0 +1,11 @@
+/** Runs before each test file in a sandbox. */
+import { flushCompileCache } from "node:module";
+import fc from "fast-check";
+import { afterAll, expect } from "vitest";
+import { beginTestFile } from "./probe.ts";
+
+beginTestFile(expect.getState().testPath!);
+// Any counterexample catches a mutant, so shrinking it would only take time.
+fc.configureGlobal({ ...fc.readConfigureGlobal(), endOnFailure: true });
+// Vitest kills its workers, which would otherwise write the cache when they exit.
+afterAll(() => flushCompileCache());

@@ -1,0 +1,99 @@
+/** Runs the surveys and the trials in several sandboxes, until they are done or the time is up. */
+import { keyOf, type Mutant } from "./mutants.ts";
+import type { Records, Test } from "./records.ts";
+import type { Sandbox } from "./sandbox.ts";
+import type { Search } from "./search.ts";
+
+export type Work = {
+  readonly sandboxes: readonly Sandbox[];
+  readonly records: Records;
+  readonly hasTime: () => boolean;
+};
+
+/** The files of one request share a worker, which loads `src` once. */
+const surveyFilesMax = 12;
+const surveyFileMsMax = 300_000;
+
+export async function surveyTests(work: Work, tests: readonly Test[]): Promise<void> {
+  const { sandboxes, records, hasTime } = work;
+  const waiting = [...tests];
+  const survey = async (sandbox: Sandbox, files: readonly Test[]): Promise<void> => {
+    const timeoutMs = surveyFileMsMax * files.length;
+    const { results, flips } = await sandbox.run({ files }, undefined, timeoutMs);
+    if (results === undefined)
+      throw new Error(
+        `without a mutant, one of these hangs: ${files.map(({ path }) => path).join(" ")}`,
+      );
+    for (const [index, result] of results.entries()) {
+      records.addSurvey(files[index]!, result, flips.get(result.path) ?? new Set());
+      for (const name of result.failures)
+        console.error(`fails without a mutant: ${result.path}: ${name}`);
+    }
+  };
+  await Promise.all(
+    sandboxes.map(async (sandbox) => {
+      while (waiting.length > 0 && hasTime()) {
+        console.error(`surveying: ${waiting.length} of ${tests.length} test files are left`);
+        const size = Math.min(surveyFilesMax, Math.ceil(waiting.length / sandboxes.length / 4));
+        await survey(sandbox, waiting.splice(0, size));
+      }
+    }),
+  );
+}
+
+export async function tryMutants(
+  work: Work,
+  search: Search,
+  mutants: readonly Mutant[],
+): Promise<void> {
+  const waiting = [...mutants];
+  /** A test file never runs twice at once, since some use fixed ports. */
+  const running = new Map<Test, Promise<void>>();
+  const settle = async (sandbox: Sandbox, mutant: Mutant): Promise<void> => {
+    for (let isFirst = true; work.hasTime(); isFirst = false) {
+      const verdict = search.verdictOf(mutant);
+      if (verdict.kind !== "open") {
+        if (!isFirst) console.error(`${verdict.kind}, ${waiting.length} left: ${keyOf(mutant)}`);
+        return;
+      }
+      const test = verdict.next[0]!;
+      if (!running.has(test)) {
+        const trial = runTrial(sandbox, work.records, mutant, test);
+        running.set(
+          test,
+          trial.finally(() => running.delete(test)),
+        );
+      }
+      await running.get(test);
+    }
+  };
+  await Promise.all(
+    work.sandboxes.map(async (sandbox) => {
+      while (waiting.length > 0) await settle(sandbox, waiting.shift()!);
+    }),
+  );
+}
+
+/** Only a test that passes without the mutant can catch it, and only in a run where the mutant has changed a value. */
+async function runTrial(
+  sandbox: Sandbox,
+  records: Records,
+  mutant: Mutant,
+  test: Test,
+): Promise<void> {
+  const { ms, failures: expectedFailures } = records.surveyOf(test)!;
+  const request = { files: [test], expectedFailures };
+  const { results, flips } = await sandbox.run(request, mutant.id, 3 * ms + 40_000);
+  const failure = results
+    ? results[0]!.failures.find((name) => !expectedFailures.includes(name))
+    : "(the tests hang)";
+  const hasFlipped = flips.get(test.path)?.has(mutant.id) === true;
+  if (failure !== undefined && !hasFlipped) console.error(`flaky: ${test.path}: ${failure}`);
+  records.addTrial({
+    mutant: keyOf(mutant),
+    mutantVersion: mutant.version,
+    test: test.path,
+    testVersion: test.version,
+    ...(failure !== undefined && hasFlipped && { caughtBy: failure }),
+  });
+}
