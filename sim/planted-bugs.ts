@@ -184,8 +184,8 @@ export const plants: Readonly<Record<string, Plant>> = {
   /** With `--sharded`: a copy is deleted whether or not it got its receipts. */
   "early-deletion": {
     file: "src/scopes/held-scope.ts",
-    from: "isSpare = (await Promise.all(asked)).every(Boolean);",
-    to: "isSpare = true;",
+    from: "(await Promise.all(asked)).every(Boolean)",
+    to: "true",
     found: {
       mode: ["--sharded"],
       seed: 5,
@@ -394,7 +394,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/scopes/policy.ts",
     from: "standing.find(({ author }) => this.isManager(author))",
     to: "standing[0]",
-    found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^(5|8): / },
+    found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^invariant: only a manager/ },
   },
   /** With `--removals`: a removal lapses when its author is demoted. */
   "removal-not-adopted": {

@@ -4,6 +4,7 @@
  * aside for export, and only `purge` deletes one. A copy of a sharded scope also goes after `handOff`.
  */
 import { CoterieError } from "../core/errors.ts";
+import { invariant } from "../core/invariant.ts";
 import type { PeerId } from "../core/ports.ts";
 import { stateHash } from "../state/storage/fingerprints.ts";
 import type { Replication } from "../state/writes/local-writes.ts";
@@ -43,6 +44,7 @@ export class HeldScope {
   readonly #copies = new Map<number, ScopeCopy | undefined>();
   #sync: ScopeSync;
   #writing = 0;
+  #writesBegun = 0;
   #nextHandoffMs = Number.NEGATIVE_INFINITY;
   #serving = new AbortController();
 
@@ -89,6 +91,7 @@ export class HeldScope {
         throw new CoterieError("OVERLOADED", message, { hint: "try again" });
       }
       this.#writing++;
+      this.#writesBegun++;
       const sync = this.#sync;
       const stamp = await sync.writes.write(...request).finally(() => this.#writing--);
       await sync.untilConfirmed();
@@ -131,6 +134,7 @@ export class HeldScope {
     const { clock, policy } = this.#deps;
     const sync = this.#sync;
     if (sync.isLeaving || this.current !== sync.copy) return false;
+    const writesBegun = this.#writesBegun;
     let isSpare = false;
     try {
       sync.leave();
@@ -139,7 +143,9 @@ export class HeldScope {
       const hasWriter = sync.neighbours.some((peer) => policy()!.isReadyWriter(peer));
       sync.reconcile();
       const isEmpty = stateHash(sync.copy.state).entries === 0;
-      isSpare = isEmpty || (hasWriter && (await wait(() => sync.equalToWriterMs >= askedMs)));
+      const isEqual = isEmpty || (hasWriter && (await wait(() => sync.equalToWriterMs >= askedMs)));
+      this.#checkNoWriteAfter(writesBegun);
+      isSpare = isEqual;
       return isSpare;
     } finally {
       sync.isLeaving = isSpare;
@@ -158,6 +164,8 @@ export class HeldScope {
     if (sync.isLeaving || this.#copies.size > 1 || !isConnected) return false;
     const beganMs = clock.monotonicMs();
     if (beganMs < this.#nextHandoffMs) return false;
+    invariant(peers.length > 0, "a copy is handed over to at least one member");
+    const writesBegun = this.#writesBegun;
     let isSpare = false;
     try {
       sync.leave();
@@ -169,7 +177,9 @@ export class HeldScope {
       sync.copy.isFrozen = true;
       const handover = { kind: "handover", scope, bundle: undefined } as const;
       const asked = peers.map((peer) => streams.askReceipt(peer, handover, scopeLimits.handoffMs));
-      isSpare = (await Promise.all(asked)).every(Boolean);
+      const hasReceipts = (await Promise.all(asked)).every(Boolean);
+      this.#checkNoWriteAfter(writesBegun);
+      isSpare = hasReceipts;
       return isSpare;
     } finally {
       sync.isLeaving = sync.copy.isFrozen = isSpare;
@@ -184,6 +194,11 @@ export class HeldScope {
     this.#copies.delete(generation);
     await copy?.store.close();
     await this.#deps.stores.remove(this.id, generation);
+  }
+
+  /** The other copies may lack a write that began after this one started to leave. */
+  #checkNoWriteAfter(writesBegun: number): void {
+    invariant(this.#writesBegun === writesBegun, "a copy that is leaving takes no writes");
   }
 
   #open(generation: number): ScopeCopy {

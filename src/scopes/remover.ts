@@ -7,6 +7,7 @@
  */
 import { BackgroundTask } from "../core/background-task.ts";
 import { toCoterieError } from "../core/errors.ts";
+import { invariant } from "../core/invariant.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
 import { multiValueType } from "../crdt/multi-value.ts";
 import { registerType } from "../crdt/register.ts";
@@ -134,7 +135,7 @@ export class Remover {
   }
 
   async #follow(policy: Policy): Promise<void> {
-    const { flushed, held, log, purge, self, unjoin } = this.#deps;
+    const { flushed, held, log, policies, purge, self, unjoin } = this.#deps;
     const { id, genesis, removal } = policy;
     await flushed();
     const copy = held.get(id);
@@ -142,6 +143,8 @@ export class Remover {
     const reason = copy && (await this.#save(copy, policy));
     if (!this.#isRemoved(id)) return;
     if (reason === undefined && held.has(id)) {
+      const latest = policies.get(id)!;
+      invariant(latest.isManager(latest.removal!.author), "only a manager removes a namespace");
       await purge(id);
       log.info("deleted a removed namespace", { name: genesis.name, id, by: removal!.author });
     }

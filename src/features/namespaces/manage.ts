@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { CoterieError } from "../../core/errors.ts";
 import type { PrivateName } from "../../core/ids.ts";
+import { invariant } from "../../core/invariant.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { scopeDataId } from "../../durability/scope-data.ts";
 import { quote } from "../../host/platform/shell.ts";
@@ -290,6 +291,7 @@ export async function purgeNamespace(
       hint: `${isOld || held.access === "none" ? "" : "connect to a writer that keeps a complete copy, or "}export the data and add --force`,
     });
   }
+  invariant(force || held.sync.isLeaving, "a copy is purged only by force, or after a handover");
   await (isOld ? held.purgeSetAside(setAside) : scopes.purge(held.id));
   if (!isOld && policy.sharding !== undefined) await scopes.unjoin(policy);
 }
