@@ -21,10 +21,16 @@ import {
   loadNode,
   readConfig,
 } from "../../src/daemon/setup.ts";
+import { isUnused } from "../../src/daemon/leave.ts";
+import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
+import { readNetwork } from "../../src/host/data-dir/node-files.ts";
 import { State } from "../../src/state/state.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
+import { unpack } from "../releases/fixture.ts";
+import { openState, register, wallMs } from "../state/fixture.ts";
 import { startChild } from "../support/child-process.ts";
 import { codedError } from "../support/coded-error.ts";
+import { memoryStore } from "../support/memory-store.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const newDir = (): string => join(temporaryFolder(), "node");
@@ -77,6 +83,14 @@ describe("joining by a ticket", () => {
     "another member": (dataDir) => write(dataDir, "sys", { [`members/${peerIdOf(key(2))}`]: "{}" }),
     "a member whose name begins alike": (dataDir, peer) =>
       write(dataDir, "sys", { [`members/${peer}x`]: "{}" }),
+    "a key that is named like this member": (dataDir, peer) =>
+      write(dataDir, "default", { [`members/${peer}`]: "v" }),
+    "a key after many entries about this member": async (dataDir, peer) => {
+      const own = Array.from({ length: 16 }, (_, index) => [`members/${peer}/${index}`, "{}"]);
+      await write(dataDir, "sys", Object.fromEntries(own));
+      await write(dataDir, "default", { k: "v" });
+    },
+    "a private namespace": (dataDir) => mkdirSync(join(dataDir, "scopes")),
     "a service": (dataDir) => writeFileSync(join(dataDir, "services.json"), "{}"),
     "a hook": (dataDir) => writeFileSync(join(dataDir, "hooks.json"), "{}"),
     "a schedule": (dataDir) => writeFileSync(join(dataDir, "schedules.json"), "{}"),
@@ -104,6 +118,50 @@ describe("joining by a ticket", () => {
       addresses: [],
     });
     await codedError(() => joinNode({ dataDir, ticket: other }), "ALREADY_INITIALISED");
+  });
+});
+
+describe("a network is unused", () => {
+  const check = async (dataDir: string, running?: State): Promise<boolean> => {
+    const paths = dataDirPaths(dataDir);
+    return isUnused(paths, (await readNetwork(paths))!.keys, running);
+  };
+
+  test("before the first start, which the check does not make up for", async () => {
+    const dataDir = newDir();
+    const { peer } = (await ensureNode({ dataDir })).node.identity;
+    expect([await check(dataDir), existsSync(join(dataDir, "store"))]).toEqual([true, false]);
+    await write(dataDir, "sys", { [`members/${peer}`]: "{}" });
+    expect(await check(dataDir)).toBe(true);
+    rmSync(join(dataDir, "identity.key"));
+    expect(await check(dataDir), "nobody can tell whose entries these are").toBe(false);
+  });
+
+  test("with its founder's grant, but not with a second one", async () => {
+    const { dataDir } = await startedNode();
+    const withStatements = (length: number): State => {
+      const changes = Array.from({ length }, () => ({ keyRef: { namespace: "roster", key: "" } }));
+      return { changesAfter: () => changes } as unknown as State;
+    };
+    expect(await check(dataDir, withStatements(1))).toBe(true);
+    expect(await check(dataDir, withStatements(2))).toBe(false);
+  });
+
+  test("only if no put waits to be signed, as on a full disk", async () => {
+    const { dataDir } = await startedNode();
+    const state = openState(memoryStore());
+    state.writeUnsigned("default", register("k", "v"), wallMs);
+    state.trySeal = () => undefined;
+    expect(await check(dataDir, state)).toBe(false);
+  });
+
+  test("only if a store in an earlier format has no keys either", async () => {
+    const paths = dataDirPaths(join(unpack("94175fe", "network"), "ann"));
+    const { blocks, hooks, lending, schedules, scopes, services, tokens } = paths;
+    for (const path of [blocks, hooks, lending, schedules, scopes, services, tokens])
+      rmSync(path, { recursive: true, force: true });
+    expect(await check(paths.root)).toBe(false);
+    expect(existsSync(join(paths.originals, "schema-4"))).toBe(true);
   });
 });
 

@@ -46,6 +46,7 @@ function annsCopy(
     isUpgraded = false,
     readers = [] as readonly string[],
     version = "0.6.0",
+    isReady = true,
   } = {},
 ) {
   const time = new VirtualTime(new Prng(1));
@@ -69,7 +70,7 @@ function annsCopy(
   const open = () => new ScopeCopy(deps as never, 1);
   // Releases up to 0.4.0 marked a copy as ready with this row.
   if (isUpgraded) open().store.transaction((tx) => tx.put(metaKey(readyRow), Uint8Array.of(1)));
-  else open().markReady(genesis);
+  else if (isReady) open().markReady(genesis);
   const copy = open();
   const { state } = copy;
   state.write([{ namespace, entries: [register("other")] }], wallMs + dayMs);
@@ -81,7 +82,7 @@ function annsCopy(
     self: "ann",
     copy,
     members: {
-      list: () => [{ peer: "bob", status: "failed" }] as never,
+      list: () => ["bob", "no holder"].map((peer) => ({ peer, status: "failed" })) as never,
       metadata: () => ({ version }) as never,
     },
     push: (_, bundle) => void pushed.push(bundle),
@@ -104,6 +105,7 @@ function annsCopy(
     return pass();
   };
   return {
+    deletions,
     state,
     saved,
     pushed,
@@ -111,9 +113,9 @@ function annsCopy(
     waiting: () => oldestDeletions(store, 10).length,
     horizon: () => readHorizon(store),
     hears: (horizon: bigint) => deletions.onHello("bob", { ...hello, horizon }, nowMs),
-    async isEqual(versions: { writer: Uint8Array; stamp: bigint }[] = []) {
+    async isEqual(versions: { writer: Uint8Array; stamp: bigint }[] = [], isWhole = true) {
       const compared = { batchNumber: deletions.lastBatchNumber, stamp: stampOf(nowMs) };
-      deletions.onEqual("bob", { ...hello, versions }, compared, nowMs);
+      deletions.onEqual("bob", { ...hello, versions, isWhole }, compared, nowMs);
       await pass();
     },
     receives,
@@ -136,6 +138,36 @@ test("nothing is collected beside a holder that never collects", async () => {
   const ann = annsCopy("write", { legacyHolders: ["bob"] });
   await ann.isEqual();
   expect(ann.waiting()).toBe(1);
+});
+
+test("a copy that is still filling collects nothing", async () => {
+  const ann = annsCopy("write", { isReady: false });
+  await ann.isEqual();
+  expect(ann.waiting()).toBe(1);
+});
+
+test("after the horizon has jumped, a copy needs a writer's whole vector to know what was collected", async () => {
+  const ann = annsCopy("write");
+  const horizon = stampOf(nowMs - 35 * dayMs);
+  expect(ann.deletions.knowsCollected).toBe(true);
+  await ann.isEqual();
+  ann.hears(horizon);
+  expect(ann.deletions.knowsCollected).toBe(false);
+  await ann.isEqual([], false);
+  expect(ann.deletions.knowsCollected).toBe(false);
+  await ann.isEqual();
+  ann.hears(horizon);
+  expect(ann.deletions.knowsCollected).toBe(true);
+});
+
+test.for([
+  ["a reader", "read", []],
+  ["a writer that never collects", "write", ["bob"]],
+] as const)("a copy does not wait for the vector of %s", ([, access, legacyHolders]) => {
+  const ann = annsCopy(access, { legacyHolders: [...legacyHolders] });
+  const horizon = stampOf(nowMs - 35 * dayMs);
+  ann.hears(horizon);
+  expect([ann.horizon(), ann.deletions.knowsCollected]).toEqual([horizon, true]);
 });
 
 test.for([

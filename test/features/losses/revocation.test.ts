@@ -1,11 +1,12 @@
 /** Taking access away goes ahead whatever becomes of the check. */
+import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { CommandContext } from "../../../src/cli/context.ts";
 import type { Io } from "../../../src/cli/output.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { quickCheck } from "../../../src/features/losses/access-losses.ts";
-import { revoke } from "../../../src/features/losses/farewell.ts";
-import { lossOf } from "../../../src/features/losses/losses.ts";
+import { type Farewell, revoke, warnOrAsk } from "../../../src/features/losses/farewell.ts";
+import { lossOf, unchecked } from "../../../src/features/losses/losses.ts";
 import { systemClock } from "../../../src/host/system.ts";
 
 test.each([
@@ -33,4 +34,39 @@ test("a terminal is not asked if the daemon is too old to check", async () => {
   });
   expect(result).toMatchObject({ losses: [{ risk: "unchecked" }] });
   expect(shown).toMatch(/not checked: the running daemon is too old\n$/);
+});
+
+const lost = lossOf({ kind: "folder", name: "docs" }, "lastCopy", "it is only on nas");
+
+/** Returns all that is shown to a user who would answer no. */
+async function shownBy(
+  farewell: Partial<Farewell>,
+  { json = false, isInTerminal = true, isOutTerminal = true } = {},
+): Promise<string> {
+  let shown = "";
+  const stderr = { isTTY: isOutTerminal, write: (text: string) => (shown += text) };
+  const stdin = Object.assign(Readable.from(["n\n"]), { isTTY: isInTerminal });
+  const io = { stdin, stdout: {}, stderr, env: {}, script: "coterie" } as unknown as Io;
+  const usual = { losses: [lost], doing: "leaving", question: "Leave?", yes: false };
+  await warnOrAsk(new CommandContext(io, { json }), { ...usual, ...farewell }).catch(
+    (error: CoterieError) => (shown += error.code),
+  );
+  return shown;
+}
+
+test("only a person at a terminal is asked, and only if something would be lost", async () => {
+  expect(await shownBy({})).toMatch(/puts data at risk:\n.*only on nas\nLeave\?.*ABORTED$/s);
+  expect(await shownBy({ losses: [] })).toBe("");
+  expect(await shownBy({}, { json: true })).toBe("");
+  expect(await shownBy({ yes: true })).toMatch(/only on nas\n$/);
+  expect(await shownBy({}, { isInTerminal: false })).toMatch(/only on nas\n$/);
+  expect(await shownBy({}, { isOutTerminal: false })).toMatch(/only on nas\n$/);
+});
+
+test("the question says how to avoid the loss, and what the check of a folder cannot see", async () => {
+  const notes = { advice: "sync first", folderCaveat: "not .git" };
+  expect(await shownBy(notes)).toContain("not .git\nsync first\nLeave?");
+  expect(await shownBy({ ...notes, losses: [unchecked("too old")] })).toMatch(
+    /may put data at risk:\n.*too old\nsync first/,
+  );
 });
