@@ -12,6 +12,7 @@ import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../core/errors.ts";
 import { domainTag, sha256 } from "../core/identity.ts";
 import { writerBytes } from "../core/ids.ts";
+import { invariant } from "../core/invariant.ts";
 import { limits } from "../core/limits.ts";
 import { type Value, encodeValue } from "../core/value.ts";
 import { mergeClasses, decodeEntry, type TimestampRange } from "../state/format/entry.ts";
@@ -25,6 +26,8 @@ import {
   entryOverheadBytesMax,
   epochField,
   epochOf,
+  hasBody,
+  type KeyEntries,
 } from "../state/write.ts";
 import { crdtLimits } from "./limits.ts";
 
@@ -170,16 +173,28 @@ export function logCompact(
     onStep(doneTo);
     const [first] = items;
     if (first === undefined || doneTo === undefined) return undefined;
-    return {
-      class: mergeClasses.appendOnly,
-      type: logType,
-      key,
-      body: encodeLogCheckpoint(items),
-      epoch: epochField(epochOf(live)),
-      range: { from: first.stamp, to: doneTo },
-    };
+    const body = encodeLogCheckpoint(items);
+    const range = { from: first.stamp, to: doneTo };
+    invariant(
+      listsAll(body, range, live, writer),
+      "a log's checkpoint lists all the items that it replaces",
+    );
+    const epoch = epochField(epochOf(live));
+    return { class: mergeClasses.appendOnly, type: logType, key, body, epoch, range };
   };
   return { class: mergeClasses.appendOnly, type: logType, key, bytes, alone: true, make };
+}
+
+/** Reads a checkpoint as other members will, and counts the writer's rows in its range. */
+function listsAll(
+  body: Uint8Array,
+  range: TimestampRange,
+  live: KeyEntries,
+  writer: Uint8Array,
+): boolean {
+  const [checkpoint] = live.select({ rows: "checkpoints", writer, ...range });
+  const items = [...live.select({ rows: "items", writer, ...range })].filter(hasBody);
+  return checkpoint === undefined && decodeLogCheckpoint(body, range).length === items.length;
 }
 
 /**

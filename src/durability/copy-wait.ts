@@ -6,6 +6,7 @@ import type QuickLRU from "quick-lru";
 import { backoffDelayMs } from "../core/backoff.ts";
 import { createYielder } from "../core/concurrency.ts";
 import { toCoterieError } from "../core/errors.ts";
+import { invariant } from "../core/invariant.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { KeyRef } from "../state/storage/tables.ts";
 import type { Auditor, Contact, DurabilityDeps } from "./auditor.ts";
@@ -93,7 +94,13 @@ export class CopyWait {
           if (holders.get(peer) !== copy) this.#attempts.delete(peer);
         const unconfirmed = this.#unconfirmedOf(holders);
         const counts = { confirmed: holders.size - unconfirmed.length, unconfirmed };
-        if (counts.confirmed >= copies) return { outcome: "copied", ...counts };
+        if (counts.confirmed >= copies) {
+          invariant(
+            this.#countAnswersOf(holders) >= copies,
+            "each copy that counts has confirmed the write",
+          );
+          return { outcome: "copied", ...counts };
+        }
         if (this.#isBlocked(counts)) return { outcome: "blocked", ...counts };
         if (clock.monotonicMs() >= deadlineMs) return { outcome: "timeout", ...counts };
         if (entries !== undefined) this.#askMore(holders, entries);
@@ -124,6 +131,13 @@ export class CopyWait {
       if (attempt?.state === "confirmed") return [];
       return { peer, contact: this.#deps.auditor.contactOf(peer), reason: attempt?.reason };
     });
+  }
+
+  /** Counts the confirmations that came from the copies that these members have now. */
+  #countAnswersOf(holders: ReadonlyMap<PeerId, string>): number {
+    return [...this.#attempts].filter(
+      ([peer, { copy, state }]) => state === "confirmed" && holders.get(peer) === copy,
+    ).length;
   }
 
   /** As in `sync`, a roll call first rules out that a holder has just joined. */

@@ -4,6 +4,7 @@
  */
 import { backoffDelayMs } from "../core/backoff.ts";
 import { toCoterieError } from "../core/errors.ts";
+import { invariant } from "../core/invariant.ts";
 import type { PeerId } from "../core/ports.ts";
 import { isNothing, isSettled, type Lack, nothing } from "./amount.ts";
 import type { Auditor, Contact, DurabilityDeps } from "./auditor.ts";
@@ -129,7 +130,15 @@ export class DataSync {
       if (holders.get(peer) !== copy) this.#exchanges.delete(peer);
     const progress = this.#progress(data);
     if (progress.phase === "scanning") this.advancedMs = nowMs;
-    if (progress.phase === "done") return progress;
+    if (progress.phase === "done") {
+      // The progress also draws on earlier receipts, which must not count.
+      const complete = [...this.#exchanges.values()].filter(({ lacks }) => lacks?.items === 0);
+      invariant(
+        complete.length >= progress.copiesWanted,
+        "sync counts only the copies that it has audited",
+      );
+      return progress;
+    }
     const isSlowScan =
       progress.phase === "scanning" && !data.isImmutable && nowMs - this.#beganMs >= slowScanMs;
     if (this.#snapshot === undefined && !isSlowScan) return progress;

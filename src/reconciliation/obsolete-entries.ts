@@ -8,6 +8,7 @@ import { BackgroundTask } from "../core/background-task.ts";
 import { bytesKey } from "../core/codec.ts";
 import type { SlicedWork } from "../core/concurrency.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
+import { invariant } from "../core/invariant.ts";
 import type { Clock, Log, PeerId, Store, SyncItem } from "../core/ports.ts";
 import type { Sieve } from "../state/acceptance.ts";
 import { BatchLogReader } from "../state/storage/batch-log.ts";
@@ -17,8 +18,10 @@ import {
   joinContexts,
   lastArchivedStamp,
 } from "../state/deletions/deletion-archive.ts";
+import { isRecoverable } from "../state/deletions/recoverable.ts";
 import { isCollectable, readHorizon } from "../state/storage/deletions.ts";
 import { decodeEntry, entryBytesUpperBound } from "../state/format/entry.ts";
+import { supersedesEntry } from "../state/merge.ts";
 import { compareWithLive } from "../state/storage/live-entries.ts";
 import type { Replication } from "../state/writes/local-writes.ts";
 import { locate } from "../state/storage/range-index.ts";
@@ -209,6 +212,7 @@ export class ObsoleteEntries {
     const { items, peer } = this.#held.get(shard)!;
     this.#held.delete(shard);
     for (const part of this.#parts(shard, items)) {
+      invariant(part.every(isRecoverable), "only values that the user can restore are dropped");
       await this.#save(part);
       for (let from = 0; from < part.length; from += entriesPerSlice) {
         await clock.sleep(0);
@@ -276,10 +280,19 @@ export class ObsoleteEntries {
     const deletion =
       deletionOf({ ...refused, entry: { ...refused.entry, context } }) ?? deletionOf(refused)!;
     const { class: entryClass, type, key } = deletion;
-    const isLatest = (stamp: bigint): boolean =>
-      [refused, ...context].every((seen) => stamp > seen.stamp);
-    const make: DeferredWrite["make"] = (_, { stamp }) =>
-      isLatest(stamp) && this.#compare(refused) !== "covered" ? deletion : undefined;
+    const lastSeen = context.reduce(
+      (last, { stamp }) => (stamp > last ? stamp : last),
+      refused.stamp,
+    );
+    const make: DeferredWrite["make"] = (_, at) => {
+      if (at.stamp <= lastSeen || this.#compare(refused) === "covered") return undefined;
+      const nextWrite = { ...refused, stamp: lastSeen + 1n };
+      invariant(
+        !supersedesEntry({ ...refused, ...at, entry: deletion }, nextWrite),
+        "a deletion that is signed again spares later writes",
+      );
+      return deletion;
+    };
     const bytes = entryBytesUpperBound(deletion);
     return { class: entryClass, type, key, bytes, make, onlyRemoves: true };
   }

@@ -9,6 +9,7 @@ import { BinaryWriter, concatBytes } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
 import { authorBytes, nonceBytes, peerIdOf, systemNamespaces } from "../core/ids.ts";
+import { invariant } from "../core/invariant.ts";
 import { limits } from "../core/limits.ts";
 import type {
   IngestResult,
@@ -39,7 +40,7 @@ import {
   type RawBatchRecord,
 } from "./change-feed.ts";
 import { archiveDeletions, archiveReplaced } from "./deletions/deletion-archive.ts";
-import { removeEntries, saveCollected } from "./storage/deletions.ts";
+import { isCollectable, removeEntries, saveCollected } from "./storage/deletions.ts";
 import type { Entry } from "./format/entry.ts";
 import { detectForks, missingRetirements } from "./forks/fork-detector.ts";
 import { noteForgotten } from "./forks/fork-windows.ts";
@@ -671,6 +672,9 @@ export class State {
       const gone = removeEntries(tx, live, entries);
       live.finish();
       if (!notify) {
+        // The table of deletions has named the entries, and their signed batches must agree.
+        const areDeletions = gone.every(({ entry }) => isCollectable(entry));
+        invariant(areDeletions, "only deletions that open no epoch are collected");
         saveCollected(tx, gone);
         archiveDeletions(tx, gone, this.#options.keepsProofs?.());
       } else if (gone.length > 0) {

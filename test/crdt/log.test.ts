@@ -5,7 +5,7 @@ import { toHex } from "../../src/core/hex.ts";
 import { crdtLimits } from "../../src/crdt/limits.ts";
 import { mergeClasses } from "../../src/state/format/entry.ts";
 import { liveKeys } from "../../src/state/storage/list-keys.ts";
-import type { Write } from "../../src/state/write.ts";
+import type { KeyEntries, Write } from "../../src/state/write.ts";
 import {
   encodeLogCheckpoint,
   formatPosition,
@@ -25,6 +25,7 @@ import { makeBatch, somePeer, stampOf, testWriter, wallMs } from "../state/fixtu
 import { codedError } from "../support/coded-error.ts";
 import { meet, Node, ns, text, twoNodes } from "./writing-node.ts";
 import { scaled } from "../support/suite.ts";
+import { takeViolations } from "../support/violations.ts";
 
 describe("a log", () => {
   test("has the items of all in the order of their stamps", () => {
@@ -135,6 +136,36 @@ describe("a log", () => {
     expect(a.live(logKeyRef(ns, "k"))).toHaveLength(16);
     compact();
     expect([a.log().length, doneTo]).toEqual([35, undefined]);
+  });
+
+  test("keeps its items if a bug leaves one out of a checkpoint", () => {
+    const [a] = twoNodes();
+    for (let index = 0; index < 20; index++) a.write(logAppend("k", text(`${index}`)));
+    const compact = logCompact("k");
+    const skipping = (live: KeyEntries): KeyEntries => ({
+      ...live,
+      select: (filter) => [...live.select(filter)].filter((_, at) => filter.to || at !== 5),
+    });
+    const faulty: Write = { ...compact, make: (live, at) => compact.make(skipping(live), at) };
+    expect(() => a.write(faulty)).toThrow("invariant");
+    expect(takeViolations()).toEqual(["a log's checkpoint lists all the items that it replaces"]);
+    expect(a.live(logKeyRef(ns, "k"))).toHaveLength(20);
+  });
+
+  test("is compacted after its deletion, and after a position that a corrected clock has voided", () => {
+    const [a] = twoNodes();
+    a.write(logAppend("k", text("old")), logDelete("k"));
+    a.writeBatch(...Array.from({ length: 20 }, () => logAppend("k", text("new"))));
+    a.write(logCompact("k", stampOf(wallMs + 1_000)));
+    expect([a.log().length, a.live(logKeyRef(ns, "k")).length]).toEqual([20, 2]);
+  });
+
+  test("has no checkpoint that ends within a batch, or has too many items", () => {
+    const [a] = twoNodes();
+    for (let batch = 0; batch < 3; batch++)
+      a.writeBatch(...Array.from({ length: 100 }, () => logAppend("k", text("x"))));
+    a.write(logCompact("k"));
+    expect([a.log().length, a.live(logKeyRef(ns, "k")).length]).toEqual([300, 101]);
   });
 
   test("is listed whether its items live, stand in a checkpoint, or both", () => {

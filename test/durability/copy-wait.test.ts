@@ -1,8 +1,10 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { Obstacle } from "../../src/durability/data-set.ts";
 import { stateData } from "../../src/durability/state-data.ts";
 import { keyRefOf } from "../../src/state/storage/tables.ts";
-import { register } from "../state/fixture.ts";
+import { openState, register } from "../state/fixture.ts";
+import { memoryStore } from "../support/memory-store.ts";
+import { takeViolations } from "../support/violations.ts";
 import { Group, type Member } from "./group.ts";
 
 function groupOf(size: number) {
@@ -108,6 +110,36 @@ test("a confirmation is void once the member's copy is replaced", async () => {
     outcome: "timeout",
     unconfirmed: [{ peer: bob.peer, reason: "filling" }],
   });
+});
+
+test("a member that fails after confirming a part is asked about all of it again", async () => {
+  const { group, ann, bob, wait } = groupOf(2);
+  ann.sendTo(bob);
+  ann.put("b");
+  const { clock } = bob;
+  const state = openState(memoryStore());
+  state.ingest(ann.state.batchRecordsAfter(0, Infinity).at(-1)!.bundle, ann.peer, clock.wallMs());
+  const anotherDisk = stateData("state", {
+    clock,
+    state,
+    store: memoryStore(),
+    isReady: () => true,
+  });
+  group.time.after(1_000, () => (bob.link = "old"));
+  group.time.after(
+    3_000,
+    () => (Object.assign(bob, { link: "up" }).data.answer = anotherDisk.answer),
+  );
+  expect(await group.finish(wait({ names: ["a", "b"] }))).toMatchObject({ outcome: "timeout" });
+});
+
+test("a write fails if a bug counts a member that has not confirmed it", async () => {
+  const { group, ann, wait } = groupOf(2);
+  const holders = ann.data.holders();
+  vi.spyOn(holders, "keys").mockImplementation(() => new Map().keys());
+  ann.data.holders = () => holders;
+  await expect(group.finish(wait())).rejects.toThrow("invariant");
+  expect(takeViolations()).toEqual(["each copy that counts has confirmed the write"]);
 });
 
 test("nobody is asked about a write whose timestamp may still move", async () => {

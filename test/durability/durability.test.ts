@@ -106,6 +106,46 @@ describe("sync", () => {
     expect(await ann.sync({ members: [bob.peer] })).toMatchObject({ outcome: "timeout", members });
   });
 
+  test("does not count a member that declines a part, and waits for it only if strict", async () => {
+    const { ann, bob } = trio();
+    ann.data.snapshot = async () => ({
+      version: "",
+      isEmpty: false,
+      audit: async (_, peer) => (peer === bob.peer ? { items: 1, bytes: 1, declined: 1 } : nothing),
+      release() {},
+    });
+    const members = [bob.peer];
+    expect(await ann.sync({ members })).toMatchObject({ outcome: "synced", copies: 1 });
+    expect(await ann.sync({ members, isStrict: true })).toMatchObject({ outcome: "timeout" });
+  });
+
+  test("waits for its scan, even if no copy is wanted", async () => {
+    const { group, ann } = trio();
+    const { snapshot } = ann.data;
+    ann.data.snapshot = (options) => ann.clock.sleep(2_000).then(() => snapshot(options));
+    expect(await ann.sync({ copies: 0 })).toMatchObject({ outcome: "synced" });
+    expect(group.time.nowMs).toBeGreaterThanOrEqual(2_000);
+  });
+
+  test("needs no member only if there is no data", async () => {
+    const [alone] = new Group(1).members;
+    expect(await alone!.sync()).toMatchObject({ outcome: "synced" });
+    alone!.put("a");
+    expect(await alone!.sync()).toMatchObject({ outcome: "timeout" });
+  });
+
+  test("forgets a member's audit once its copy is replaced", async () => {
+    const { group, ann, bob, cat } = trio();
+    ann.put("a");
+    ann.sendTo(bob);
+    group.time.after(1_000, () => {
+      bob.copy = "another";
+      bob.data.answer = () => Promise.reject(new Obstacle("filling"));
+      ann.sendTo(cat);
+    });
+    expect(await ann.sync({ copies: 2 })).toMatchObject({ outcome: "timeout", copies: 1 });
+  });
+
   test("fails for what this node withholds, and only reports what the other does", async () => {
     const { ann, bob } = trio();
     const { snapshot } = bob.data;

@@ -244,9 +244,9 @@ export class OpenDocument {
   async #compact(log: DocUpdates, itemsKept: number): Promise<void> {
     const { node, thread } = this.#deps;
     const basis = { epoch: log.epoch, writer: log.writer };
-    const plans = planCheckpoints(log.own, log.pieces, basis.writer, itemsKept);
-    if (plans.length === 0) return;
     try {
+      const plans = planCheckpoints(log.own, log.pieces, basis.writer, itemsKept);
+      if (plans.length === 0) return;
       const runs = plans.flatMap((plan) => plan.runs);
       const bytes = runs.map((run) => run.map(({ update }) => update));
       const answer = await thread.ask({ kind: "join", runs: bytes });

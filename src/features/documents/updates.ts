@@ -9,6 +9,7 @@
 import { equals } from "uint8arrays/equals";
 import { bytesKey } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { invariant } from "../../core/invariant.ts";
 import type { Clock } from "../../core/ports.ts";
 import { decodeEntry, type TimestampRange } from "../../state/format/entry.ts";
 import { authorOfWriter } from "../../state/format/fork-proof.ts";
@@ -225,7 +226,17 @@ export function planCheckpoints(
   const taken = [...checkpointsToMerge(own, items), ...items];
   const stamps = new Set(taken.flatMap((row) => row.pieces.map(({ stamp }) => stamp)));
   const last = items.reduce((most, { stamp }) => (stamp > most ? stamp : most), 0n);
-  return splitIntoCheckpoints(runsOf(pieces, writer, stamps), last);
+  const plans = splitIntoCheckpoints(runsOf(pieces, writer, stamps), last);
+  invariant(
+    plans.every(({ range, runs }) => runs.flat().length === countWithin(own, range)),
+    "a document's checkpoint has all the updates that it replaces",
+  );
+  return plans;
+}
+
+function countWithin(own: readonly OwnDocEntry[], { from, to }: TimestampRange): number {
+  return own.flatMap((row) => row.pieces).filter(({ stamp }) => stamp >= from && stamp <= to)
+    .length;
 }
 
 /** From the newest back, each checkpoint that is no larger than everything newer. */

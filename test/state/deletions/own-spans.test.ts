@@ -6,16 +6,18 @@ import { syncLimits } from "../../../src/reconciliation/limits.ts";
 import { VersionExchange } from "../../../src/reconciliation/version-exchange.ts";
 import { timestampMax } from "../../../src/state/hybrid-clock.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
-import { noncesInPlace } from "../../../src/state/storage/metadata.ts";
+import { metaKeys, noncesInPlace, renewStoreId } from "../../../src/state/storage/metadata.ts";
 import { noteRunning, renewWriterAfterPause } from "../../../src/state/storage/pauses.ts";
 import { metaKey } from "../../../src/state/storage/tables.ts";
 import {
+  encodeVersion,
   laterSpanName,
   versionKey,
   VersionVector,
   vouchesFor,
   vouchingOf,
 } from "../../../src/state/deletions/version-vector.ts";
+import type { WriterStamp } from "../../../src/state/write.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
 import { bySuite } from "../../support/suite.ts";
@@ -124,6 +126,47 @@ test("unshared writes vouch for no earlier time, to which a copy of the store ma
   ann.state.unshared.share();
   expect(vouchesFor(ann.store, value)).toBe(true);
   expect(vouchesFor(ann.store, { ...value, stamp: value.stamp - 1n })).toBe(false);
+});
+
+test("unshared writes are not vouched for until they are shared", () => {
+  const ann = new Machine();
+  expect(vouchesFor(ann.store, ann.put(false))).toBe(false);
+});
+
+test("a store that was repaired does not vouch for its unshared writes, which it may have lost", () => {
+  const ann = new Machine();
+  const value = ann.put(false);
+  ann.store.transaction((tx) => renewStoreId(tx, ann.random));
+  ann.state.unshared.share();
+  expect(vouchesFor(ann.store, value)).toBe(false);
+});
+
+test("a span of unshared writes ends where an earlier release has moved them", () => {
+  const ann = new Machine();
+  const [first, last] = [ann.put(false), ann.put(false)];
+  ann.store.transaction((tx) => tx.put(metaKeys.stamp, encodeVersion(first.stamp)));
+  ann.state.unshared.share();
+  expect([first, last].map((value) => vouchesFor(ann.store, value))).toEqual([true, false]);
+});
+
+test("a new writer id does not extend the span of the one before it", () => {
+  const ann = new Machine();
+  const before = ann.put();
+  ann.state.renewWriter();
+  const after = ann.put();
+  expect(vouchesFor(ann.store, after)).toBe(true);
+  expect(vouchesFor(ann.store, { ...before, stamp: after.stamp })).toBe(false);
+});
+
+test("a merged vector covers only the values that the session compared", () => {
+  const [ann, bob] = [new Machine(), new Machine()];
+  const values = [ann.put(), ann.put(), ann.put()];
+  ann.restart(1_000);
+  values.push(ann.put());
+  bob.vector.merge(ann.vector.next(10), values[1]!.stamp);
+  const sent = vouchingOf(bob.vector.next(10));
+  for (const vouches of [sent, (value: WriterStamp) => vouchesFor(bob.store, value)])
+    expect(values.map(vouches)).toEqual([true, true, false, false]);
 });
 
 test("a store of 0.5.0 keeps vouching for what it wrote before the upgrade, and no further", () => {

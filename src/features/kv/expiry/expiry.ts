@@ -6,6 +6,7 @@
 import { settledWithin } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import { authorBytes, peerIdOf } from "../../../core/ids.ts";
+import { invariant } from "../../../core/invariant.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { registerKeyRef } from "../../../crdt/register.ts";
 import { decodeEntry, entryBytesUpperBound } from "../../../state/format/entry.ts";
@@ -94,16 +95,16 @@ export class Expiry {
       if (first === undefined) return Infinity;
       const nowMs = this.#time.nowMs();
       if (first.deadlineMs > nowMs) return first.deadlineMs - nowMs;
-      const oldest = this.#overdue(first);
+      const oldest = this.#overdue(first, nowMs);
       if (oldest === undefined) {
-        const obsolete = this.#page(queue, nowMs, (each) => !this.#overdue(each));
+        const obsolete = this.#page(queue, nowMs, (each) => !this.#overdue(each, nowMs));
         this.#index.remove(queue, obsolete);
       } else {
         if (!this.#time.canJudge(oldest.lifetimeMs)) return checkMs;
         const delayMs = this.#delayMs(oldest, nowMs);
         const leftMs = delayMs - this.#waitedMs(queue, oldest);
         if (leftMs > 0) return Math.min(leftMs, waitMs.catchUp);
-        await this.#deleteUpTo(queue, Math.max(first.deadlineMs, nowMs - delayMs));
+        await this.#deleteUpTo(queue, Math.max(first.deadlineMs, nowMs - delayMs), nowMs);
         return 0;
       }
       await this.#breathe();
@@ -128,11 +129,11 @@ export class Expiry {
     return firstMs + waitMs.turn * Math.log2(1 + turn);
   }
 
-  async #deleteUpTo(queue: Queue, lastMs: number): Promise<void> {
+  async #deleteUpTo(queue: Queue, lastMs: number, nowMs: number): Promise<void> {
     for (;;) {
       const values: Overdue[] = [];
       const page = this.#page(queue, lastMs, (reminder) => {
-        const value = this.#overdue(reminder);
+        const value = this.#overdue(reminder, nowMs);
         if (value === undefined) return true;
         if (!this.#time.canJudge(value.lifetimeMs)) return false;
         values.push(value);
@@ -156,7 +157,7 @@ export class Expiry {
   }
 
   /** Returns undefined if the key no longer has the value that the reminder is about. */
-  #overdue(reminder: Reminder): Overdue | undefined {
+  #overdue(reminder: Reminder, nowMs: number): Overdue | undefined {
     const { metrics, state } = this.#deps;
     const { namespace, key, deadlineMs } = reminder;
     const [live] = state.live(registerKeyRef(namespace, key));
@@ -169,7 +170,13 @@ export class Expiry {
       ...live.keyRef,
       bytes: entryBytesUpperBound(entry),
       onlyRemoves: true,
-      make: ([current]) => (current?.revision === revision ? entry : undefined),
+      make: ([current]) => {
+        if (current?.revision !== revision) return undefined;
+        // The index has chosen the key, and the entry that is about to be replaced must agree.
+        const endMs = deadlineOf(namespace, decodeEntry(current.encoded), current.stamp);
+        invariant((endMs ?? Infinity) <= nowMs, "a value expires only after its lifetime");
+        return entry;
+      },
       onAccepted: () => metrics.count("kv.expired"),
     };
     const author = peerIdOf(live.writer.subarray(0, authorBytes));
