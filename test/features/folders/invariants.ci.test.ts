@@ -1,6 +1,6 @@
 /** Each test plants a bug with a spy. The invariant must stop the one step, and the folder must go on with its other paths. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { save, treeOf } from "../../../sim/folders/user.ts";
+import { save, type Tree, treeOf } from "../../../sim/folders/user.ts";
 import { Gaps } from "../../../src/features/folders/audit/gaps.ts";
 import type { Task } from "../../../src/features/folders/engine/parts.ts";
 import { absent } from "../../../src/features/folders/model/content.ts";
@@ -11,7 +11,7 @@ import { group, problemsOf } from "./sim-of-test.ts";
 const violated = expect.stringContaining("an invariant does not hold");
 
 /** ann's planner takes the wrong step for `x`. */
-async function misplanned(files: Record<string, string>, mistake: Partial<Task>) {
+async function misplanned(files: Tree, mistake: Partial<Task>) {
   const all = await group(files);
   const planner = vi
     .spyOn(all.ann.running!.engine.restores, "override")
@@ -55,7 +55,8 @@ test("the latest version of the last day is not pruned", async () => {
   const latest = index.history("x").at(-1)!;
   const phantom = { ...latest, id: 1, untilMs: latest.untilMs + 1, file: ".coterie/history/none" };
   vi.spyOn(index, "allHistory").mockImplementation(function* () {
-    yield* [...rows, ["x", phantom]];
+    yield* rows;
+    yield ["x", phantom];
   });
   bob.historyBytes = 0;
   await world.run(3_700_000);
@@ -64,14 +65,17 @@ test("the latest version of the last day is not pruned", async () => {
   expect(Array.from(kept, ({ data }) => data).toSorted()).toEqual(["x0", "x1", "x2", "y0", "y2"]);
 });
 
-test.each([{}, { x: "old" }])("a member with %j does not confirm a new version", async (files) => {
-  const { ann, world } = await group(files, { audits: true }, { audits: true });
-  const verdicts = vi.spyOn(Gaps.prototype, "find");
-  verdicts.mockReturnValue({ verdict: "has", doneBytes: 0 });
-  onTestFinished(() => verdicts.mockRestore());
-  world.silent.add(ann);
-  save(ann, "x", "new");
-  const [{ outcome }] = await Promise.all([ann.sync({ timeoutMs: 5_000 }), world.run(10_000)]);
-  expect(takeViolations()).toEqual([expect.stringContaining("confirms a live version")]);
-  expect(outcome).toBe("timeout");
-});
+test.each<Tree>([{}, { x: "old" }])(
+  "a member with %j does not confirm a new version",
+  async (files) => {
+    const { ann, world } = await group(files, { audits: true }, { audits: true });
+    const verdicts = vi.spyOn(Gaps.prototype, "find");
+    verdicts.mockReturnValue({ verdict: "has", doneBytes: 0 });
+    onTestFinished(() => verdicts.mockRestore());
+    world.silent.add(ann);
+    save(ann, "x", "new");
+    const [{ outcome }] = await Promise.all([ann.sync({ timeoutMs: 5_000 }), world.run(10_000)]);
+    expect(takeViolations()).toEqual([expect.stringContaining("confirms a live version")]);
+    expect(outcome).toBe("timeout");
+  },
+);
