@@ -93,6 +93,17 @@ export class Proposal {
     return this.#mayAgree(() => true);
   }
 
+  /** Recounts the last answers: true if one ballot has more votes than all others and the silent voters together. */
+  get hasQuorum(): boolean {
+    const { voters, replaced = [] } = this.#voters;
+    const leads = (ballot: Ballot, group: readonly Voter[]): boolean => {
+      const others = group.filter((one) => this.#answers.get(voterId(one))?.accepted !== ballot);
+      return others.length < group.length / 2;
+    };
+    const groups = [voters, replaced].filter((group) => group.length > 0);
+    return this.#states().some(({ accepted }) => groups.every((group) => leads(accepted, group)));
+  }
+
   /** True if the next `retry` lets full voters take the register. */
   get exists(): boolean {
     return this.#exists;

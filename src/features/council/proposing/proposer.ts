@@ -3,6 +3,7 @@ import { backoffDelayMs } from "../../../core/backoff.ts";
 import { setBounded } from "../../../core/bounded-map.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../../core/errors.ts";
 import { toHex } from "../../../core/hex.ts";
+import { invariant } from "../../../core/invariant.ts";
 import type { Clock, Random } from "../../../core/ports.ts";
 import type { VoterAction, VoterState } from "../voting/acceptor.ts";
 import { councilLimits } from "../limits.ts";
@@ -103,6 +104,7 @@ export class Proposer {
       await this.#askVoters(key, voters, proposal, refusals);
       const { result } = proposal;
       if (result !== undefined) {
+        invariant(proposal.hasQuorum, "a council's decision is held by a majority");
         if (result.isUnknown) throw unknownError();
         if (result.prepared) this.#keepPrepared(key, result.prepared, voters);
         return result;

@@ -3,6 +3,7 @@
  * the old one stays untouched until the new one is complete.
  */
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { invariant } from "../../../core/invariant.ts";
 import type { Floor } from "../voting/acceptor.ts";
 import type { Council } from "../council.ts";
 import { refenced } from "../leases/leases.ts";
@@ -94,7 +95,13 @@ async function chooseEach(
   keep?: (key: string, value: string) => Promise<unknown>,
 ): Promise<void> {
   const chooseOne = async (key: string): Promise<readonly Discard[]> => {
-    const { kept, discards } = choose(key, await readAll(survivors, key), rules);
+    const holdings = await readAll(survivors, key);
+    const { kept, discards } = choose(key, holdings, rules);
+    const saved = [kept, ...discards.map(({ value }) => value)];
+    invariant(
+      holdings.every(({ state }) => isAmong(key, state.register.value, saved)),
+      "a recovery keeps or saves every value that a survivor holds",
+    );
     if (kept !== null) await keep?.(key, kept);
     return discards;
   };
@@ -102,6 +109,12 @@ async function chooseEach(
     const discards = (await Promise.all(batch.map(chooseOne))).flat();
     if (discards.length > 0) await onDiscards(discards);
   }
+}
+
+/** A deletion needs no saving, and a lease gets a new fencing token anyway. */
+function isAmong(key: string, value: string | null, saved: readonly (string | null)[]): boolean {
+  if (value === null) return true;
+  return saved.some((one) => one !== null && refenced(key, one, 0) === refenced(key, value, 0));
 }
 
 /**

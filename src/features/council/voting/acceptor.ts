@@ -6,6 +6,7 @@ import { type Static, Type } from "typebox";
 import { setBounded } from "../../../core/bounded-map.ts";
 import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
+import { invariant } from "../../../core/invariant.ts";
 import type { Clock, Store } from "../../../core/ports.ts";
 import { unlessReadOnly } from "../../../state/storage/metadata.ts";
 import { metaKey, prefixEnd } from "../../../state/storage/tables.ts";
@@ -193,8 +194,12 @@ export class Acceptor {
   /** Resolves when the state that it returns is on the disk. Rejects with `TOO_LARGE`, or the store's errors. */
   async answer(key: string, action: VoterAction): Promise<VoterState> {
     const stored = this.#read(registerRow(key)) as Row | undefined;
-    const before = stored ?? this.#missingRow();
+    const before = stored ?? missingRow(this.#floor);
     const after = this.#apply(before, action);
+    invariant(
+      after.promised >= before.promised && after.accepted >= before.accepted,
+      "a vote lowers no ballot of its register",
+    );
     if (after !== before && stored === undefined) this.#checkRoom(key, action);
     if (after !== before) this.#keep(key, after, stored === undefined);
     else if (stored !== undefined && this.#isCollected(key, stored, action))
@@ -244,12 +249,6 @@ export class Acceptor {
       throw new CoterieError("TOO_LARGE", fullMessage(this.#registers));
   }
 
-  #missingRow(): Row {
-    const { counter, version } = this.#floor;
-    const promised = counter === 0 ? "" : ballotOf(counter, largestId);
-    return { promised, accepted: "", register: { version, value: null, changes: [] } };
-  }
-
   #keep(key: string, row: Row, isNew: boolean): void {
     this.clock.stampVote();
     this.#writeRegister(key, row);
@@ -269,10 +268,18 @@ export class Acceptor {
 
   /** A proposer may still hold a promise for the register, so all ballots up to it stay refused. */
   #collect(key: string, { promised, accepted, register }: Row): void {
-    this.#floor = {
+    const floor = {
       counter: Math.max(this.#floor.counter, counterOf(promised)),
       version: Math.max(this.#floor.version, register.version),
     };
+    const left = missingRow(floor);
+    invariant(
+      left.register.value === register.value &&
+        left.register.version >= register.version &&
+        counterOf(left.promised) >= counterOf(promised),
+      "dropping a register loses no value, version or promise",
+    );
+    this.#floor = floor;
     const { row, hash } = collectedSlot(key);
     const collected = withCollected(this.#read(row) as Collected | undefined, hash, accepted);
     this.#writeRegister(key, undefined, { floor: this.#floor, [row]: collected });
@@ -310,6 +317,7 @@ export class Acceptor {
 
   /** Writes at once, or throws. Resolves when the rows are on the disk and the mark says so. */
   #commit(rows: Rows): Promise<void> {
+    invariant(!this.isRestored, "a restored voter casts no vote");
     const mark = this.#mark.nextRow();
     this.#write({ ...rows, [markRow]: mark });
     return this.#advanceMark(mark);
@@ -334,6 +342,12 @@ export class Acceptor {
       }
     });
   }
+}
+
+/** What a voter answers for a register that it does not hold. */
+function missingRow({ counter, version }: Floor): Row {
+  const promised = counter === 0 ? "" : ballotOf(counter, largestId);
+  return { promised, accepted: "", register: { version, value: null, changes: [] } };
 }
 
 function registerRow(key: string): string {

@@ -1,12 +1,14 @@
 /** What recoveries keep, in virtual time. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import type { Council } from "../../../../src/features/council/council.ts";
 import {
   choose,
   copyId,
   type Holding,
 } from "../../../../src/features/council/recovery/recovery-choice.ts";
-import type { OnDiscards } from "../../../../src/features/council/recovery/recovery.ts";
+import { type OnDiscards, salvage } from "../../../../src/features/council/recovery/recovery.ts";
 import { ballotOf } from "../../../../src/features/council/register.ts";
+import type { Voter } from "../../../../src/features/council/voters.ts";
 import { type Machine, Machines } from "../machines.ts";
 
 async function startCouncil() {
@@ -80,4 +82,98 @@ test("a floor proves a deletion only if the intact survivors have missed no deci
   const kept = (...complete: string[]) =>
     choose("key/x", holdings, { complete: new Set(complete), preferred: undefined }).kept;
   expect([kept("a"), kept()]).toEqual([null, "v"]);
+});
+
+const restored = (one: Holding): Holding => ({ ...one, isIntact: false });
+
+test.for<[string, Holding[], string | null, discarded: string[]]>([
+  ["the same value", [holding("a", 5, "v", "id"), holding("a", 5, "v", "id")], "v", []],
+  ["a later value", [holding("a", 5, "v", "id"), holding("a", 6, "w", "id")], "w", ["v"]],
+  ["a later deletion", [holding("a", 5, "v", "id"), holding("a", 6, null, "id")], null, ["v"]],
+  ["an earlier deletion", [holding("a", 5, "v", "id"), holding("a", 4, null, "id")], "v", []],
+  ["an empty value", [holding("a", 5, "", "id"), holding("a", 6, null, "id")], null, [""]],
+  ["an intact value and a floor", [holding("a", 5, "v", "id"), holding("a", 9, null)], "v", []],
+  ["a low floor", [restored(holding("a", 5, "v", "id")), holding("a", 4, null)], "v", []],
+  [
+    "a restored floor",
+    [restored(holding("a", 5, "v", "id")), restored(holding("a", 9, null))],
+    "v",
+    [],
+  ],
+  ["a tie of two councils", [holding("a", 5, "v", "id"), holding("b", 5, "w", "id")], "w", ["v"]],
+  ["a higher version", [holding("a", 6, "v", "id"), holding("b", 5, "w", "id")], "v", ["w"]],
+])("survivors with %s give one choice in any order", ([, holdings, kept, discarded]) => {
+  const rules = { complete: new Set(["a", "b"]), preferred: undefined };
+  for (const order of [holdings, holdings.toReversed()]) {
+    const choice = choose("key/x", order, rules);
+    expect(choice.kept).toBe(kept);
+    expect(choice.discards.map(({ value }) => value)).toEqual(discarded);
+    expect(choice.isDisputed).toBe(order.some(({ state }) => state.register.value !== kept));
+  }
+});
+
+test("one lease with the fencing tokens of two recoveries is not disputed", () => {
+  const holdings = ["a", "b"].map((id, fence) => holding(id, 5, `{"fence":${fence}}`, copyId));
+  const rules = { complete: new Set<string>(), preferred: undefined };
+  expect(choose("lease/x", holdings, rules)).toMatchObject({ isDisputed: false, discards: [] });
+});
+
+test.for([
+  ["one voter of two is intact", "ab", "", "a", false],
+  ["one voter of three is intact", "abc", "", "a", true],
+  ["only the new voters are intact", "ab", "cde", "ab", true],
+  ["only the old voters are intact", "cde", "ab", "ab", true],
+] as const)(
+  "a recovery knows whether it may be stale: %s",
+  async ([, now, before, intact, mayBeStale]) => {
+    const group = (names: string) => Array.from(names, (peer) => ({ peer, store: peer }));
+    const council = {
+      id: "id",
+      voters: { epoch: 1, voters: group(now), ...(before && { replaced: group(before) }) },
+      // The others were restored: they no longer vote, but can be read.
+      status: async ([voter]: Voter[]) => [
+        { error: intact.includes(voter!.peer) ? undefined : "" },
+      ],
+      links: {
+        ask: async (_: string, kind: string) =>
+          kind === "list" ? [] : holding("id", 1, null).state,
+      },
+    };
+    expect(await salvage([council as unknown as Council], 0)).toMatchObject({ mayBeStale });
+  },
+);
+
+test("a council that has a majority, or regains it during a recovery, is not replaced", async () => {
+  const { machines, ann, bob, cy, recover } = await startCouncil();
+  const { councils } = ann.node;
+  const before = machines.records;
+  await expect(recover()).rejects.toThrow("still has a majority");
+  for (const machine of [bob, cy]) machine.shutDown();
+  const found = await machines.finish(councils.salvage("main"));
+  {
+    using read = vi.spyOn(ann.council.proposer, "read");
+    read.mockRejectedValue(new Error("no proof of a loss"));
+    await expect(recover()).rejects.toThrow("no proof of a loss");
+  }
+  machines.start(bob);
+  const recovery = councils.recover("main", [ann.peer], found, async () => undefined);
+  await expect(machines.finish(recovery)).rejects.toThrow("still has a majority");
+  expect(machines.records).toEqual(before);
+});
+
+test("a recovery does not overwrite another admin's, and two at once can be merged", async () => {
+  const { machines, ann, bob, cy, put, recover } = await startCouncil();
+  await put("key/x", "v");
+  for (const machine of [bob, cy]) machine.shutDown();
+  const found = await machines.finish(ann.node.councils.salvage("main"));
+  const again = () => ann.node.councils.recover("main", [ann.peer], found, async () => undefined);
+  await recover();
+  const before = machines.records;
+  await expect(machines.finish(again())).rejects.toThrow("has just replaced");
+  expect(machines.records).toEqual(before);
+  machines.publish(ann, { record: { ...before[0]!, id: "0".repeat(32) }, seen: [] });
+  expect(machines.records).toHaveLength(2);
+  await recover();
+  expect(machines.records).toHaveLength(1);
+  expect((await machines.finish(ann.council.proposer.read("key/x"))).register.value).toBe("v");
 });

@@ -1,19 +1,24 @@
 import { expect, test } from "vitest";
 import { Acceptor, type VoterAction } from "../../../../src/features/council/voting/acceptor.ts";
+import { councilLimits } from "../../../../src/features/council/limits.ts";
 import { ballotOf, type Register } from "../../../../src/features/council/register.ts";
+import { encodeUtf8 } from "../../../../src/core/codec.ts";
+import { metaKey } from "../../../../src/state/storage/tables.ts";
 import type { Clock, Store } from "../../../../src/core/ports.ts";
+import { codedError } from "../../../support/coded-error.ts";
 import { memoryStore } from "../../../support/memory-store.ts";
+import { takeViolations } from "../../../support/violations.ts";
 import { MemoryMarks } from "../memory-marks.ts";
 
 const hourMs = 3_600_000;
 const id = "a".repeat(16);
 
-function voter(store: Store = memoryStore()) {
+function voter(store: Store = memoryStore(), marks = new MemoryMarks()) {
   const now = { ms: 100 * hourMs };
   const clock = { wallMs: () => now.ms, monotonicMs: () => now.ms } as Clock;
   return {
     now,
-    acceptor: new Acceptor({ store, clock, marks: new MemoryMarks(), council: "c", voter: "v" }),
+    acceptor: new Acceptor({ store, clock, marks, council: "c", voter: "v" }),
   };
 }
 
@@ -21,6 +26,50 @@ function accept(counter: number, change: string, version = 1): VoterAction {
   const register: Register = { version, value: change, changes: [change] };
   return { kind: "accept", ballot: ballotOf(counter, id), register };
 }
+
+const prepare = (counter: number): VoterAction => ({
+  kind: "prepare",
+  ballot: ballotOf(counter, id),
+});
+
+test.for([
+  ["a smaller promise", prepare(4), 5, 2],
+  ["the same promise again", prepare(5), 5, 2],
+  ["a larger promise", prepare(6), 6, 2],
+  ["a change below its promise", accept(4, "new"), 5, 2],
+  ["the promised change", accept(5, "new"), 6, 5],
+  ["a change above its promise", accept(7, "new"), 8, 7],
+] as const)("a voter keeps its word when asked for %s", async ([, action, promised, accepted]) => {
+  const [store, marks] = [memoryStore(), new MemoryMarks()];
+  const { acceptor } = voter(store, marks);
+  await acceptor.answer("x", accept(2, "old"));
+  await acceptor.answer("x", prepare(5));
+  const expected = {
+    promised: ballotOf(promised, id),
+    accepted: ballotOf(accepted, id),
+    register: { value: accepted === 2 ? "old" : "new" },
+  };
+  expect(await acceptor.answer("x", action)).toMatchObject(expected);
+  expect(await voter(store, marks).acceptor.answer("x", { kind: "read" })).toMatchObject(expected);
+});
+
+test("a voter returns to no earlier epoch or floor", async () => {
+  const { acceptor } = voter();
+  const voters = [{ peer: "p", store: "v" }];
+  const latest = { epoch: 2, voters };
+  await acceptor.setVoters(latest, { counter: 5, version: 5 });
+  for (const epoch of [1, 2])
+    await acceptor.setVoters({ epoch, voters }, { counter: 0, version: 0 });
+  expect(acceptor.voters).toBe(latest);
+  expect(acceptor.floor).toEqual({ counter: 5, version: 5 });
+});
+
+test("a change keeps its age when another proposer completes it", async () => {
+  const { acceptor, now } = voter();
+  await acceptor.answer("lease/x", accept(1, "of the holder"));
+  now.ms += hourMs;
+  expect((await acceptor.answer("lease/x", accept(9, "of the holder"))).ageMs).toBe(hourMs);
+});
 
 test("the age of a lease does not include that of another proposer's change of the same version", async () => {
   const { acceptor, now } = voter();
@@ -83,4 +132,50 @@ test("nothing is forgotten while voters are replaced", async () => {
   await acceptor.setVoters({ epoch: 2, voters, replaced: voters }, { counter: 0, version: 0 });
   await acceptor.answer("x", { kind: "collect", ballot });
   expect(acceptor.keys()).toEqual(["x"]);
+});
+
+test("a register stays if it has a value, and while a proposer may be about to change it", async () => {
+  const { acceptor, now } = voter();
+  const collect = async (counter: number): Promise<string[]> => {
+    await acceptor.answer("x", { kind: "collect", ballot: ballotOf(counter, id) });
+    return acceptor.keys();
+  };
+  const register = { version: 2, value: null, changes: ["deletion"] };
+  const remove = (counter: number) =>
+    acceptor.answer("x", { kind: "accept", ballot: ballotOf(counter, id), register });
+  await acceptor.answer("x", accept(1, "value"));
+  expect(await collect(1)).toEqual(["x"]);
+  await remove(3);
+  await remove(3); // A repeated message is no request to collect.
+  await acceptor.answer("x", prepare(9));
+  await remove(5); // This is refused, so the promised change may still come.
+  expect(await collect(3)).toEqual(["x"]);
+  now.ms += councilLimits.changeMs;
+  await acceptor.answer("x", { kind: "read" });
+  expect(await collect(3)).toEqual([]);
+  expect(acceptor.isEmpty).toBe(true);
+  await acceptor.answer("x", prepare(20));
+  await remove(20);
+  expect(await collect(20)).toEqual([]);
+});
+
+test("a vote that would replace a later one is not cast", async () => {
+  const store = memoryStore();
+  const register = { version: 1, value: "later", changes: ["later"] };
+  const row = { promised: ballotOf(1, id), accepted: ballotOf(9, id), register };
+  const key = metaKey("council/c/v/register/x");
+  store.transaction((tx) => tx.put(key, encodeUtf8(JSON.stringify(row))));
+  const { acceptor } = voter(store);
+  await codedError(() => acceptor.answer("x", accept(5, "earlier")), "INTERNAL");
+  expect(takeViolations()).toEqual(["a vote lowers no ballot of its register"]);
+  expect(await acceptor.answer("x", { kind: "read" })).toMatchObject(row);
+});
+
+test("a restored voter that is asked anyway writes nothing", async () => {
+  const marks = new MemoryMarks();
+  await voter(memoryStore(), marks).acceptor.answer("x", prepare(5));
+  const store = memoryStore();
+  await codedError(() => voter(store, marks).acceptor.answer("x", prepare(1)), "INTERNAL");
+  expect(takeViolations()).toEqual(["a restored voter casts no vote"]);
+  expect(store.sizeBytes()).toBe(0);
 });
