@@ -11,6 +11,7 @@
  * Layout: docs/reference/formats/wire.md, "Gate".
  */
 import { badFormat, BinaryReader, BinaryWriter, bytesKey } from "../core/codec.ts";
+import { invariant } from "../core/invariant.ts";
 import { trustLimits } from "./limits.ts";
 import type { Standing } from "./standing.ts";
 import {
@@ -197,6 +198,12 @@ export class GateSession {
   #admitted(): GateStep {
     const { roster } = this.#deps;
     const statements = [...this.#exchanged.values()].filter(({ hash }) => !roster.has(hash));
+    invariant(
+      [...roster.about(this.#peer), ...statements].some(
+        ({ kind, subject }) => kind === "grant" && bytesKey(subject) === bytesKey(this.#peer),
+      ),
+      "an admitted peer has a grant for its own key",
+    );
     return { result: { admitted: true, statements } };
   }
 

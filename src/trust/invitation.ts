@@ -2,9 +2,11 @@
  * Invitations: a ticket contains a secret key, and the network knows its public key with the rank, the number of uses and the
  * expiry. A newcomer signs its own key with the secret key; an admin answers with a grant.
  */
+import { equals } from "uint8arrays/equals";
 import { badFormat, BinaryReader, BinaryWriter, bytesKey, concatBytes } from "../core/codec.ts";
 import { domainTag, type Identity, identityFromSeed, verifySignature } from "../core/identity.ts";
 import { authorBytes } from "../core/ids.ts";
+import { invariant } from "../core/invariant.ts";
 import type { Roster } from "./roster.ts";
 import { type Grant, type Issuer, type Rank, signGrant } from "./statement.ts";
 
@@ -92,8 +94,20 @@ export function answerJoinRequest(
   if (at.nowMs > terms.expiresAtMs) return "expired";
   if (usesOf(roster, invitation, at.subject) >= terms.uses) return "usedUp";
   if (issuer === undefined || !canGrant(issuer, terms.rank)) return "asked";
+  const users = recountUsers(roster, invitation).add(bytesKey(at.subject));
+  invariant(users.size <= terms.uses, "an invitation admits no more keys than it allows");
   const { rank, tags } = terms;
   return signGrant(issuer, { subject: at.subject, rank, tags, invitation, signedAtMs: at.nowMs });
+}
+
+/** As `Roster.invitedWith`, from the statements instead of their index. */
+function recountUsers(roster: Roster, invitation: Uint8Array): Set<string> {
+  const users = new Set<string>();
+  for (const one of roster.statements) {
+    const used = one.kind === "grant" ? one.invitation : undefined;
+    if (used !== undefined && equals(used, invitation)) users.add(bytesKey(one.subject));
+  }
+  return users;
 }
 
 function isRevoked(roster: Roster, invitation: Uint8Array): boolean {

@@ -1,9 +1,9 @@
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
-import { encodeUtf8 } from "../../src/core/codec.ts";
+import { describe, expect, test, vi } from "vitest";
+import { BinaryWriter, encodeUtf8 } from "../../src/core/codec.ts";
 import { type Identity, sha256 } from "../../src/core/identity.ts";
 import { GateSession, type GateResult } from "../../src/trust/gate.ts";
-import { signJoinRequest } from "../../src/trust/invitation.ts";
+import { encodeJoinRequest, signJoinRequest } from "../../src/trust/invitation.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import {
   type Invitation,
@@ -14,6 +14,7 @@ import {
   signRemoval,
   type Statement,
 } from "../../src/trust/statement.ts";
+import { takeViolations } from "../support/violations.ts";
 import { grantTo, holder, keyOf, network, nowMs, root } from "./fixture.ts";
 
 type Side = {
@@ -72,6 +73,28 @@ function invite(issuer: Issuer, terms: Partial<Invitation> = {}): Invitation {
   return signInvitation(issuer, { ...defaults, ...terms, subject, signedAtMs: nowMs });
 }
 
+const [none, accepted, refused] = [0, 1, 2];
+
+function frameOf(
+  verdict: number,
+  statements: readonly Statement[] = [],
+  request: Uint8Array = new Uint8Array(),
+): Uint8Array {
+  const out = new BinaryWriter().u8(verdict).prefixed(request);
+  for (const { encoded } of statements) out.prefixed(encoded);
+  return out.finish();
+}
+
+/** Sends frames from `dan` to `ann`, and returns her last step. */
+function play(known: readonly Statement[], ...frames: Uint8Array[]) {
+  const session = open(side("ann", [...founding, ...known]), keyOf("dan"));
+  session.start();
+  return frames.map((frame) => session.receive(frame)).at(-1)!;
+}
+
+const requestOf = (name: string): Uint8Array =>
+  encodeJoinRequest(signJoinRequest(secret, network, keyOf(name)));
+
 describe("members", () => {
   test("admit each other in two rounds", () => {
     const { results, rounds } = meet(side("ann", founding), side("ben", founding));
@@ -80,6 +103,19 @@ describe("members", () => {
       { admitted: true, statements: [] },
     ]);
     expect(rounds).toBe(2);
+  });
+
+  test("send their rosters only in a dispute, which either of them may start", () => {
+    const dan = grantTo("dan", ranks.member, ann);
+    const hello = frameOf(none, [dan]);
+    const removal = remove("dan", ben);
+    expect(play([], hello)).toEqual({ send: frameOf(accepted) });
+    expect(play([], hello, frameOf(refused, [remove("eva", ann)]))).toEqual({
+      send: frameOf(accepted, [ben.proof]),
+    });
+    expect(play([removal], hello, frameOf(accepted, [remove("ben", ann)]))).toEqual({
+      send: frameOf(accepted),
+    });
   });
 
   test("admit one that joined elsewhere, by its grant", () => {
@@ -141,6 +177,53 @@ describe("refuses", () => {
     impostor.start();
     const frame = open(side("ben", founding), keyOf("ann")).start();
     expect(() => impostor.receive(frame)).toThrow(/grant of another/);
+  });
+
+  const dan = grantTo("dan", ranks.member, ben);
+  const hello = frameOf(none, [dan]);
+
+  test.for<[string, Statement[], Uint8Array[], RegExp]>([
+    ["a verdict in the first round", [], [frameOf(accepted, [dan])], /wrong time/],
+    ["a second round without one", [], [hello, hello], /wrong time/],
+    ["two proofs", [], [frameOf(none, [dan, dan])], /one grant/],
+    [
+      "a known removal as proof",
+      [remove("dan", ben)],
+      [frameOf(none, [remove("dan", ben)])],
+      /not a grant/,
+    ],
+    ["a stranger's statements", [], [frameOf(none), frameOf(accepted, [dan])], /of a stranger/],
+    [
+      "another key's request",
+      [invite(ann)],
+      [frameOf(none, [], requestOf("eva"))],
+      /wrong signature/,
+    ],
+  ])("%s", ([, known, frames, message]) => {
+    expect(() => play(known, ...frames)).toThrow(message);
+  });
+
+  test("a request to join after the first round", () => {
+    const frames = [frameOf(none), frameOf(accepted, [], requestOf("dan"))];
+    const wanted = { result: { admitted: false, reason: "stranger" } };
+    expect(play([invite(ann)], ...frames)).toMatchObject(wanted);
+    const disputed = [hello, frameOf(accepted, [], requestOf("dan")), frameOf(accepted)];
+    const waiting = { result: { admitted: false, reason: "waiting" } };
+    expect(play([invite(ann), remove("ben", ann)], ...disputed)).toMatchObject(waiting);
+  });
+
+  test("a member that keeps refusing with news, after five rounds", () => {
+    const news = ["a", "b", "c", "d", "e"].map((name) => frameOf(refused, [remove(name, ben)]));
+    expect(play([], hello, ...news.slice(1))).toHaveProperty("send");
+    expect(play([], hello, ...news)).toMatchObject({ result: { admitted: false, by: "peer" } });
+  });
+
+  test("a peer without a grant, even if the roster takes it for a member", () => {
+    const admin = side("ann", founding);
+    const standing = admin.roster.standingOf(keyOf("ben").peer);
+    vi.spyOn(admin.roster, "standingWith").mockReturnValue(standing);
+    expect(() => meet(admin, side("dan", []))).toThrow("an invariant");
+    expect(takeViolations()).toEqual(["an admitted peer has a grant for its own key"]);
   });
 
   test("frames of any bytes, with a coded error", () => {
@@ -214,6 +297,14 @@ describe("a newcomer with an invitation", () => {
     expect(meet(admin, side("dan", [], secret)).results[1]).toMatchObject({ admitted: true });
     expect(meet(admin, side("eva", [], secret)).results[1]).toMatchObject({ reason: "usedUp" });
     expect(meet(admin, side("dan", [], secret)).results[1]).toMatchObject({ admitted: true });
+  });
+
+  test("gets no grant beyond the ticket's uses, even if the roster has miscounted them", () => {
+    const admin = side("ann", [...founding, invite(ben)]);
+    meet(admin, side("dan", [], secret));
+    vi.spyOn(admin.roster, "invitedWith").mockReturnValue(new Set());
+    expect(() => meet(admin, side("eva", [], secret))).toThrow("an invariant");
+    expect(takeViolations()).toEqual(["an invitation admits no more keys than it allows"]);
   });
 
   test("is never admitted with a key that was removed", () => {

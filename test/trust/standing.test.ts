@@ -20,7 +20,7 @@ import {
   withIssuers,
 } from "../../src/trust/statement.ts";
 import { grantTo, holder, keyOf, network, nowMs, root } from "./fixture.ts";
-import { scaled } from "../support/suite.ts";
+import { bySuite, scaled } from "../support/suite.ts";
 
 function standingOf(name: string, statements: readonly Statement[]): Standing | undefined {
   return evaluate(statements).byKey.get(bytesKey(keyOf(name).publicKey));
@@ -146,6 +146,16 @@ describe("a removal", () => {
   });
 });
 
+test("a key cannot take back its removal with a lower rank than it signed it with", () => {
+  const removal = remove("dan", ann);
+  const subject = keyOf("dan").publicKey;
+  const asAdmin = holder("ann", ranks.admin, root);
+  const fields = { subject, rank: ranks.member, signedAtMs: nowMs, overrides: [removal.hash] };
+  const pardon = signGrant(asAdmin, fields);
+  const all = [ann.proof, asAdmin.proof, removal, pardon];
+  expect(standingOf("dan", all)).toMatchObject({ kind: "removed" });
+});
+
 test("the latest grant of the highest rank decides the tags", () => {
   const subject = keyOf("dan").publicKey;
   const grant = (rank: Rank, role: string, signedAtMs: number): Grant =>
@@ -179,18 +189,21 @@ test("an invitation ends when its rank or a higher one removes its key", () => {
   expect(isOpen(remove("invitation", ann))).toBe(false);
 });
 
+const same = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;
+
 /** The rules as they are written down, evaluated by recursion; slow, and shares no code with `evaluate`. */
 function oracle(statements: readonly Statement[]) {
-  const same = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;
+  const about = <Kind extends Statement["kind"]>(key: Uint8Array, kind: Kind) =>
+    statements.filter(
+      (one): one is Extract<Statement, { kind: Kind }> =>
+        one.kind === kind && same(one.subject, key),
+    );
   const isInForce = (one: Statement): boolean =>
     one.issuerRank === ranks.root ||
-    ([ranks.owner, ranks.admin, ranks.member] as const).some(
-      (rank) => rank >= one.issuerRank && holds(one.issuer, rank),
-    ) ||
-    isKept(one);
+    descending.some((rank) => rank >= one.issuerRank && grantsOf(one.issuer, rank).length > 0) ||
+    isKept(one, removalsOf(one.issuer, one.issuerRank));
   // the removals of one issuer at one time are one removal with a long list
-  const isKept = (one: Statement): boolean => {
-    const removals = removalsOf(one.issuer, one.issuerRank);
+  const isKept = (one: Statement, removals: readonly Removal[]): boolean => {
     const keeps = (removal: Removal): boolean => removal.keeps.some((hash) => same(hash, one.hash));
     return (
       removals.length > 0 &&
@@ -205,37 +218,57 @@ function oracle(statements: readonly Statement[]) {
     );
   };
   const removalsOf = (key: Uint8Array, rank: Rank): Removal[] =>
-    statements.filter(
-      (one): one is Removal =>
-        one.kind === "removal" &&
+    about(key, "removal").filter(
+      (one) =>
         one.issuerRank > rank &&
-        same(one.subject, key) &&
         isInForce(one) &&
-        !statements.some(
+        !about(key, "grant").some(
           (grant) =>
-            grant.kind === "grant" &&
             grant.overrides.some((hash) => same(hash, one.hash)) &&
-            same(grant.subject, one.subject) &&
             (grant.issuerRank > one.issuerRank ||
               (grant.issuerRank === one.issuerRank && same(grant.issuer, one.issuer))) &&
             isInForce(grant),
         ),
     );
-  const holds = (key: Uint8Array, rank: Rank): boolean =>
-    removalsOf(key, rank).length === 0 &&
-    statements.some(
+  const isInvited = (grant: Grant): boolean => {
+    const used = grant.invitation === undefined ? [] : about(grant.invitation, "invitation");
+    const counts = (one: Statement): boolean =>
+      (one.issuerRank > grant.rank && isInForce(one)) ||
+      isKept(grant, removalsOf(one.issuer, grant.rank));
+    return used.length === 0 || used.some(counts);
+  };
+  const grantsOf = (key: Uint8Array, rank: Rank): Grant[] =>
+    removalsOf(key, rank).length > 0
+      ? []
+      : about(key, "grant").filter((one) => one.rank === rank && isInForce(one) && isInvited(one));
+  const latest = <One extends Statement>(some: readonly One[]): One | undefined =>
+    some.toSorted((a, b) => b.signedAtMs - a.signedAtMs || Buffer.compare(a.hash, b.hash))[0];
+  const standing = (key: Uint8Array): Standing | undefined => {
+    const [held] = descending.flatMap((rank) => latest(grantsOf(key, rank)) ?? []);
+    if (held !== undefined) return { kind: "member", rank: held.rank, grant: held };
+    const [grant, removal] = [latest(about(key, "grant")), latest(removalsOf(key, ranks.member))];
+    if (grant === undefined && about(key, "invitation").length > 0) return undefined;
+    return removal === undefined
+      ? grant && { kind: "waiting", grant }
+      : { kind: "removed", removal };
+  };
+  const isOpen = (key: Uint8Array): boolean =>
+    about(key, "invitation").some(
       (one) =>
-        one.kind === "grant" && one.rank === rank && same(one.subject, key) && isInForce(one),
+        isInForce(one) &&
+        removalsOf(key, ranks.member).every(({ issuerRank }) => issuerRank < one.issuerRank),
     );
-  return { holds, removalsOf };
+  return { standing, isOpen };
 }
 
+const descending = [ranks.owner, ranks.admin, ranks.member] as const;
 const names = ["a", "b", "c", "d", "e", "f"];
+const keys = names.map((name) => keyOf(name).publicKey);
 
 type Step = {
   readonly kind: Statement["kind"];
-  /** The name whose key a grant gives as its invitation. */
-  readonly ticket?: string | undefined;
+  /** The key that a grant gives as its invitation. */
+  readonly ticket: number | undefined;
   readonly issuer: number;
   readonly subject: number;
   readonly rank: Rank;
@@ -244,7 +277,8 @@ type Step = {
 };
 
 const step: fc.Arbitrary<Step> = fc.record({
-  kind: fc.constantFrom("grant", "grant", "removal"),
+  kind: fc.constantFrom("grant", "grant", "removal", "invitation"),
+  ticket: fc.option(fc.nat(names.length - 1), { nil: undefined, freq: 2 }),
   issuer: fc.nat(30),
   subject: fc.nat(names.length - 1),
   rank: fc.constantFrom(ranks.member, ranks.admin, ranks.owner),
@@ -252,57 +286,61 @@ const step: fc.Arbitrary<Step> = fc.record({
   chosen: fc.array(fc.nat(30), { maxLength: 4 }),
 });
 
-/** Statements of honest and hostile issuers: any key signs with any grant that it ever got. */
+/**
+ * Statements of honest and hostile issuers: any key signs with any grant that it ever got. Signatures are left out, since no rule reads
+ * them and they would take most of the time.
+ */
 function statementsOf(steps: readonly Step[]): Statement[] {
   const statements: Statement[] = [];
-  const issuers: Issuer[] = [root];
-  for (const { kind, issuer: index, subject, rank, at, chosen, ticket } of steps) {
-    const issuer = issuers[index % issuers.length]!;
-    const issuerRank = "rank" in issuer.proof ? issuer.proof.rank : ranks.root;
-    const name = names[subject]!;
-    const base = { subject: keyOf(name).publicKey, signedAtMs: nowMs + at };
+  const proofs: (Grant | undefined)[] = [undefined];
+  for (const { kind, issuer, subject, rank, at, chosen, ticket } of steps) {
+    const issuerGrant = proofs[issuer % proofs.length];
+    const issuerRank = issuerGrant?.rank ?? ranks.root;
+    const encoded = Uint8Array.of(statements.length);
+    const base = {
+      issuer: issuerGrant?.subject ?? root.identity.publicKey,
+      issuerRank,
+      issuerGrant,
+      subject: keys[subject]!,
+      signedAtMs: nowMs + at,
+      encoded,
+      hash: sha256(encoded),
+    };
     const hashes = chosen.flatMap(
       (one) => statements[one % Math.max(1, statements.length)]?.hash ?? [],
     );
-    const granted = Math.min(rank, issuerRank - 1) as Rank;
-    if (kind === "removal") statements.push(signRemoval(issuer, { ...base, keeps: hashes }));
+    const terms = { rank: Math.min(rank, issuerRank - 1) as Rank, tags: {} };
+    if (kind === "removal") statements.push({ ...base, kind, keeps: hashes });
     else if (kind === "invitation") {
-      const terms = { rank: granted, tags: {}, uses: 1, expiresAtMs: nowMs };
-      statements.push(signInvitation(issuer, { ...base, ...terms }));
+      statements.push({ ...base, ...terms, kind, uses: 1, expiresAtMs: nowMs });
     } else {
-      const used = ticket === undefined ? {} : { invitation: keyOf(ticket).publicKey };
-      const grant = signGrant(issuer, { ...base, ...used, rank: granted, overrides: hashes });
+      const invitation = ticket === undefined ? undefined : keys[ticket];
+      const grant = { ...base, ...terms, kind, invitation, overrides: hashes };
       statements.push(grant);
-      if (granted > ranks.member) issuers.push({ identity: keyOf(name), proof: grant });
+      if (grant.rank > ranks.member) proofs.push(grant);
     }
   }
   return statements;
 }
 
 describe("any statements", () => {
-  test("give the standings that the rules describe", () => {
+  test("give the standings and invitations that the rules describe", () => {
+    // A fixed seed reaches the rare rules at every commit; the long variant tries further ones.
+    const options = bySuite<fc.Parameters<[Step[]]>>(
+      { numRuns: 400, seed: 1 },
+      { numRuns: 10_000 },
+    );
     fc.assert(
-      fc.property(fc.array(step, { maxLength: 14 }), (steps) => {
+      fc.property(fc.array(step, { maxLength: 30, size: "max" }), (steps) => {
         const statements = statementsOf(steps);
-        const { byKey } = evaluate(statements);
-        const { holds, removalsOf } = oracle(statements);
-        for (const name of names) {
-          const { publicKey } = keyOf(name);
-          const held = [ranks.owner, ranks.admin, ranks.member].find((rank) =>
-            holds(publicKey, rank),
-          );
-          const standing = byKey.get(bytesKey(publicKey));
-          const hasGrant = statements.some(
-            ({ kind, subject }) => kind === "grant" && Buffer.compare(subject, publicKey) === 0,
-          );
-          const withoutRank = hasGrant ? "waiting" : undefined;
-          const isRemoved = removalsOf(publicKey, ranks.member).length > 0;
-          const expected = held !== undefined ? "member" : isRemoved ? "removed" : withoutRank;
-          expect(standing?.kind).toBe(expected);
-          if (standing?.kind === "member") expect(standing.rank).toBe(held);
+        const { byKey, invitations } = evaluate(statements);
+        const { standing, isOpen } = oracle(statements);
+        for (const key of keys) {
+          deepStrictEqual(byKey.get(bytesKey(key)), standing(key));
+          deepStrictEqual(invitations.has(bytesKey(key)), isOpen(key));
         }
       }),
-      { numRuns: scaled(300) },
+      options,
     );
   });
 
@@ -346,16 +384,10 @@ describe("any statements", () => {
 });
 
 describe("a roster", () => {
-  const arrival = fc.record({
-    kind: fc.constantFrom("grant", "grant", "removal", "invitation"),
-    ticket: fc.option(fc.constantFrom(...names), { nil: undefined, freq: 2 }),
-    turn: fc.nat(7),
-  });
   const steps = fc.array(
-    fc.tuple(step, arrival).map(([one, more]) => ({ ...one, ...more })),
+    fc.tuple(step, fc.nat(7)).map(([one, turn]) => ({ ...one, turn })),
     { maxLength: 20, size: "max" },
   );
-  const keys = names.map((name) => keyOf(name).publicKey);
 
   test("equals the full evaluation after every change, and reports who changed", () => {
     fc.assert(

@@ -3,6 +3,7 @@ import { concatBytes } from "../../src/core/codec.ts";
 import { networkIdOf } from "../../src/core/network.ts";
 import { limits } from "../../src/core/limits.ts";
 import {
+  decodeGrant,
   decodeStatement,
   type GrantFields,
   ranks,
@@ -83,6 +84,26 @@ describe("refuses", () => {
   test("statements of another network", () => {
     const other = networkIdOf({ ...origin, nonce: new Uint8Array(16) });
     expect(() => decodeStatement(grant.encoded, other)).toThrow(/another network/);
+  });
+
+  test("a grant of another network, although it was verified for its own", () => {
+    const other = networkIdOf({ ...origin, nonce: new Uint8Array(16) });
+    expect(decodeGrant(grant.encoded, network)).toEqual(grant);
+    expect(() => decodeGrant(grant.encoded, other)).toThrow(/another network/);
+  });
+
+  test("an invitation in the place of a grant", () => {
+    const terms = { ...dan, rank: ranks.admin, tags: {}, uses: 1, expiresAtMs: nowMs };
+    expect(() => decodeGrant(signInvitation(ann, terms).encoded, network)).toThrow(/not a grant/);
+  });
+
+  test("a proof over the limit, before it is decoded", () => {
+    expect(() => decodeGrant(new Uint8Array(4_096), network)).toThrow(/over the limit/);
+  });
+
+  test("a statement of another version, although its signature is not checked", () => {
+    const later = Uint8Array.of(2, ...grant.encoded.subarray(1));
+    expect(() => decodeStatement(later, network, { isVerified: true })).toThrow(/another version/);
   });
 
   test("more hashes than the limit", () => {

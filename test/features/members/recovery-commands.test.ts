@@ -1,0 +1,41 @@
+import { existsSync, writeFileSync } from "node:fs";
+import { PassThrough, Readable } from "node:stream";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { main } from "../../../src/cli/main.ts";
+import type { Io } from "../../../src/cli/output.ts";
+import { commands } from "../../../src/commands.ts";
+import { formatKeyFile } from "../../../src/core/identity.ts";
+import { formatRootKey } from "../../../src/features/members/recovery.ts";
+import { type Fixture, startFixture } from "../../support/api-server.ts";
+import { runOnTerminal } from "../../support/cli-terminal.ts";
+import { rootKey } from "../../trust/fixture.ts";
+
+let fixture: Fixture;
+beforeAll(async () => void (fixture = await startFixture()));
+afterAll(() => fixture.close());
+
+test.for<[string, flags: string[], typed: string, piped: string, isDeleted: boolean]>([
+  ["a yes on a terminal", [], " Yes\n", "", true],
+  ["another answer", [], "y\n", "", false],
+  ["--keep", ["--keep"], "yes\n", "", false],
+  ["--json", ["--json"], "yes\n", "", false],
+  ["a yes from a pipe", [], "yes\n", "stdin", false],
+  ["a key that went into a pipe", [], "yes\n", "stdout", false],
+])("the root key is deleted only once a person has seen it: %s", async (row) => {
+  const [, flags, typed, piped, isDeleted] = row;
+  const path = fixture.context.paths.rootKey;
+  writeFileSync(path, formatKeyFile("root", rootKey.seed), { mode: 0o600 });
+  const stdin = Object.assign(Readable.from([Buffer.from(typed)]), { isTTY: piped !== "stdin" });
+  const stdout = Object.assign(new PassThrough(), { isTTY: piped !== "stdout" });
+  const env = { COTERIE_DATA_DIR: fixture.folder };
+  const io = { stdin, stdout, stderr: new PassThrough(), env, script: "" } as unknown as Io;
+  expect(await main(["network", "root-key", ...flags], commands, io)).toBe(0);
+  expect(String(stdout.read())).toContain(formatRootKey(rootKey));
+  expect(existsSync(path)).toBe(!isDeleted);
+});
+
+test("a root key that is gone is reported as such", async () => {
+  await fixture.client.request("DELETE /v1/network/root-key");
+  const { err } = await runOnTerminal(["network", "root-key"], fixture.folder, "yes\n");
+  expect(err).toContain("the root key is not on this machine");
+});
