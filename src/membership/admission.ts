@@ -160,8 +160,9 @@ export class Admission implements Gate {
     };
     const request = this.isAdmitted ? undefined : this.#newcomer.request;
     const issuer = roster.issuer(identity);
+    const onGrant = (grant: Grant): void => this.#save(roster.add([grant]));
     const session = new GateSession(
-      { roster, self: identity.publicKey, request, issuer, nowMs: clock.wallMs(), charge },
+      { roster, self: identity.publicKey, request, issuer, nowMs: clock.wallMs(), charge, onGrant },
       publicKeyOf(peer),
     );
     return {
@@ -353,7 +354,7 @@ export class Admission implements Gate {
       try {
         const request = decodeJoinRequest(value, this.roster.network, subject);
         const at = { subject, nowMs: clock.wallMs() };
-        const answer = answerJoinRequest(this.roster, issuer, request, at);
+        const answer = answerJoinRequest(this.roster, issuer, request, at, grants);
         if (answer === "unknown") this.#unknown.set(key, bytesKey(request.invitation));
         if (typeof answer === "string") log.debug("a newcomer was refused", { newcomer, answer });
         else grants.push(answer);

@@ -25,6 +25,7 @@ import type { Roster } from "./roster.ts";
 import {
   decodeGrant,
   decodeStatement,
+  type Grant,
   type Issuer,
   ranks,
   type Statement,
@@ -43,6 +44,8 @@ export type GateDeps = {
   readonly nowMs: number;
   /** Called before that many statements and requests are verified. Throws to end the exchange. */
   readonly charge?: (checks: number) => void;
+  /** Called before a newcomer is sent its grant, which is valid even if this connection fails. */
+  readonly onGrant?: (grant: Grant) => void;
 };
 
 export type GateResult =
@@ -159,9 +162,9 @@ export class GateSession {
   }
 
   #judge(theirVerdict: Frame["verdict"]): Uint8Array {
-    const { roster, issuer, nowMs } = this.#deps;
+    const { roster, issuer, nowMs, onGrant } = this.#deps;
     const standing = roster.standingWith(this.#peer, [...this.#exchanged.values()]);
-    let grant: Statement | undefined;
+    let grant: Grant | undefined;
     if (standing?.kind === "member") {
       this.#verdict = "accepted";
       grant = standing.grant;
@@ -169,6 +172,7 @@ export class GateSession {
       const answer = answerJoinRequest(roster, issuer, this.#asked, { subject: this.#peer, nowMs });
       this.#verdict = typeof answer === "string" ? answer : "accepted";
       grant = typeof answer === "string" ? undefined : answer;
+      if (grant !== undefined) onGrant?.(grant);
     } else this.#verdict = standing?.kind ?? "stranger";
     const isDisputed = this.#verdict !== "accepted" || !["none", "accepted"].includes(theirVerdict);
     const basis = isDisputed && this.#hasGrant ? basisOf(roster.statements) : [];

@@ -8,7 +8,7 @@ import { domainTag, type Identity, identityFromSeed, verifySignature } from "../
 import { authorBytes } from "../core/ids.ts";
 import { invariant } from "../core/invariant.ts";
 import type { Roster } from "./roster.ts";
-import { type Grant, type Issuer, type Rank, signGrant } from "./statement.ts";
+import { type Grant, type Issuer, type Rank, signGrant, type Statement } from "./statement.ts";
 
 const requestTag = domainTag("coterie/join");
 const signatureBytes = 64;
@@ -71,39 +71,41 @@ export function decodeJoinRequest(
   return { invitation, signature };
 }
 
-/** Returns the number of keys that joined with an invitation, other than `except`. */
-export function usesOf(roster: Roster, invitation: Uint8Array, except?: Uint8Array): number {
-  const subjects = roster.invitedWith(invitation);
-  return subjects.size - Number(except !== undefined && subjects.has(bytesKey(except)));
+/** Returns the number of keys that joined with an invitation. */
+export function usesOf(roster: Roster, invitation: Uint8Array): number {
+  return roster.invitedWith(invitation).size;
 }
 
 /**
  * Answers a request with a grant, or says why not. Returns `asked` if this issuer cannot grant the rank of the invitation, or
- * if there is no issuer: another member has to answer.
+ * if there is no issuer: another member has to answer. `pending` has the grants that were signed and are not in the roster yet.
  */
 export function answerJoinRequest(
   roster: Roster,
   issuer: Issuer | undefined,
   { invitation }: Pick<JoinRequest, "invitation">,
   at: { readonly subject: Uint8Array; readonly nowMs: number },
+  pending: readonly Grant[] = [],
 ): Grant | RefusalReason {
   const { byKey, invitations } = roster.standings;
   if (byKey.get(bytesKey(at.subject))?.kind === "removed") return "removed";
   const terms = invitations.get(bytesKey(invitation));
   if (terms === undefined) return isRevoked(roster, invitation) ? "revoked" : "unknown";
   if (at.nowMs > terms.expiresAtMs) return "expired";
-  if (usesOf(roster, invitation, at.subject) >= terms.uses) return "usedUp";
+  const unrecorded = [...usersAmong(pending, invitation), bytesKey(at.subject)];
+  if (new Set([...roster.invitedWith(invitation), ...unrecorded]).size > terms.uses)
+    return "usedUp";
   if (issuer === undefined || !canGrant(issuer, terms.rank)) return "asked";
-  const users = recountUsers(roster, invitation).add(bytesKey(at.subject));
-  invariant(users.size <= terms.uses, "an invitation admits no more keys than it allows");
+  const recounted = new Set([...usersAmong(roster.statements, invitation), ...unrecorded]);
+  invariant(recounted.size <= terms.uses, "an invitation admits no more keys than it allows");
   const { rank, tags } = terms;
   return signGrant(issuer, { subject: at.subject, rank, tags, invitation, signedAtMs: at.nowMs });
 }
 
-/** As `Roster.invitedWith`, from the statements instead of their index. */
-function recountUsers(roster: Roster, invitation: Uint8Array): Set<string> {
+/** As `Roster.invitedWith`, without an index. */
+function usersAmong(statements: Iterable<Statement>, invitation: Uint8Array): Set<string> {
   const users = new Set<string>();
-  for (const one of roster.statements) {
+  for (const one of statements) {
     const used = one.kind === "grant" ? one.invitation : undefined;
     if (used !== undefined && equals(used, invitation)) users.add(bytesKey(one.subject));
   }

@@ -1,9 +1,11 @@
 import { equals } from "uint8arrays/equals";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { type Identity, identityFromSeed, sha256 } from "../../src/core/identity.ts";
 import { systemClock } from "../../src/host/system.ts";
+import { Admission } from "../../src/membership/admission.ts";
 import { membershipLimits } from "../../src/membership/limits.ts";
+import type { Replication } from "../../src/state/writes/local-writes.ts";
 import { GateSession } from "../../src/trust/gate.ts";
 import {
   encodeJoinRequest,
@@ -34,14 +36,13 @@ function ticket(network: Uint8Array, expiresInMs: number, uses = 100) {
   return { invitation, request: (by: Identity) => signJoinRequest(secret, network, by) };
 }
 
-/** A newcomer connects to a member that cannot admit it. */
-function knock(
-  { admission, identity, network }: TestContext,
+/** The newcomer's side of the gate. */
+function sessionOf(
+  { identity, network }: TestContext,
   newcomer: Identity,
   request: JoinRequest,
-): void {
-  const gate = admission.open(newcomer.peer);
-  const session = new GateSession(
+): GateSession {
+  return new GateSession(
     {
       roster: new Roster(network.id),
       self: newcomer.publicKey,
@@ -51,6 +52,12 @@ function knock(
     },
     identity.publicKey,
   );
+}
+
+/** A newcomer connects to a member that cannot admit it. */
+function knock(context: TestContext, newcomer: Identity, request: JoinRequest): void {
+  const gate = context.admission.open(newcomer.peer);
+  const session = sessionOf(context, newcomer, request);
   let [ours, theirs] = [gate.start(), session.start()];
   expect(() => {
     for (;;) {
@@ -178,4 +185,84 @@ test("an admin answers a kept request of a newcomer whose grant is void", async 
   const key = `members/${keyOf("keeper").peer}/requests/${newcomer.peer}`;
   await node.write("sys", [registerEntry(key, value)]);
   expect(admission.roster.isMember(newcomer.peer)).toBe(true);
+});
+
+test("an admin that answers several kept requests at once stays within the ticket's uses", async () => {
+  const { admission, network, node, stop } = await createFeatureContext();
+  onTestFinished(stop);
+  const { invitation, request } = ticket(network.id, 60_000, 2);
+  admission.roster.add([invitation]);
+  const newcomers = ["one", "two", "three"].map(keyOf);
+  const entries = newcomers.map((newcomer) => {
+    const value = { kind: "bytes", bytes: encodeJoinRequest(request(newcomer)) } as const;
+    return registerEntry(`members/${keyOf("keeper").peer}/requests/${newcomer.peer}`, value);
+  });
+  await node.write("sys", entries);
+  expect(newcomers.filter(({ peer }) => admission.roster.isMember(peer))).toHaveLength(2);
+});
+
+test("a ticket is used as soon as its grant is sent, although the connection is not complete", async () => {
+  const context = await createFeatureContext();
+  const { admission, network, stop } = context;
+  onTestFinished(stop);
+  const { invitation, request } = ticket(network.id, 60_000, 1);
+  admission.roster.add([invitation]);
+  const [first, second] = [keyOf("first"), keyOf("second")];
+  const gate = admission.open(first.peer);
+  gate.start();
+  gate.receive(sessionOf(context, first, request(first)).start());
+  knock(context, second, request(second));
+  expect(admission.roster.isMember(first.peer)).toBe(true);
+});
+
+test("a kept request admits only the key that has signed it, and that only once", async () => {
+  const { admission, network, node, stop } = await createFeatureContext();
+  onTestFinished(stop);
+  const { invitation, request } = ticket(network.id, 60_000);
+  const [newcomer, thief, member] = [keyOf("newcomer"), keyOf("thief"), keyOf("member")];
+  admission.roster.add([invitation, grantTo(member.peer)]);
+  const entryOf = (name: string, signer: Identity) => {
+    const value = { kind: "bytes", bytes: encodeJoinRequest(request(signer)) } as const;
+    return registerEntry(`members/${keyOf("keeper").peer}/requests/${name}`, value);
+  };
+  await node.write("sys", [
+    entryOf("no-peer-id", newcomer),
+    entryOf(thief.peer, newcomer),
+    entryOf(member.peer, member),
+    entryOf(newcomer.peer, newcomer),
+  ]);
+  const grants = [newcomer, thief, member].map((one) => admission.roster.about(one.publicKey));
+  expect(grants.map(({ length }) => length)).toEqual([1, 0, 1]);
+});
+
+test("a connection is cut unless its peer is still a member", async () => {
+  const { admission, net, stop } = await createFeatureContext();
+  onTestFinished(stop);
+  const hangUp = vi.spyOn(net, "hangUp");
+  const [member, other] = [keyOf("member").peer, keyOf("other").peer];
+  admission.roster.add([grantTo(member)]);
+  for (const peer of [member, other]) admission.onConnected(peer);
+  expect(hangUp.mock.calls).toEqual([[other, "is no longer a member"]]);
+});
+
+test("a newcomer trusts only its ticket's peers until it has a grant and a whole roster", async () => {
+  const context = await createFeatureContext();
+  onTestFinished(context.stop);
+  const [identity, named, other] = [keyOf("newcomer"), keyOf("named").peer, keyOf("other").peer];
+  const discard = vi.fn(async () => undefined);
+  const invitation = { secret: sha256(encodeUtf8("ticket")), peers: [named], discard };
+  const roster = new Roster(context.network.id);
+  const admission = new Admission({ ...context, identity, roster, invitation, saveGrant: vi.fn() });
+  const replication = { onChange: vi.fn(), write: vi.fn() } as unknown as Replication;
+  admission.start({ ...context, replication });
+  admission.open(named);
+  admission.onRosterFetched(true);
+  expect(() => admission.open(other)).toThrow("does not name the peer");
+  roster.add([grantTo(identity.peer)]);
+  admission.onRosterFetched(false);
+  expect(() => admission.open(other)).toThrow("does not name the peer");
+  for (let times = 0; times < 2; times++) admission.onRosterFetched(true);
+  admission.open(other);
+  await until(() => discard.mock.calls.length > 0);
+  expect(discard).toHaveBeenCalledOnce();
 });
