@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { rebuildStore } from "../../src/daemon/rebuild-store.ts";
+import { getRegister } from "../../src/crdt/register.ts";
+import type { FileScan } from "../../src/host/store/checksum.ts";
+import { readRecency } from "../../src/reconciliation/last-sync.ts";
+import { readyRow } from "../../src/scopes/scope-copy.ts";
+import { oldestDeletions } from "../../src/state/storage/deletions.ts";
+import { metaKey, tables } from "../../src/state/storage/tables.ts";
+import { network, openState, register, testWriter, wallMs } from "../state/fixture.ts";
+import { memoryStore } from "../support/memory-store.ts";
+import { seededRandom } from "../support/seeded-random.ts";
+
+const featureTable = 32;
+const smallRows = {
+  metadata: metaKey("incarnation"),
+  feature: Uint8Array.of(featureTable, 1),
+  ready: metaKey(readyRow),
+};
+
+/** Rebuilds a store in which one value of a batch was deleted, and the deletion collected. */
+function rebuild(damage: Partial<FileScan>, isStray = false) {
+  const [damaged, store] = [memoryStore(), memoryStore()];
+  const before = openState(damaged);
+  const entries = ["deleted", "kept"].map((key) => register(key, "v"));
+  before.write([{ namespace: "default", entries }], wallMs);
+  before.write([{ namespace: "default", entries: [register("deleted")] }], wallMs + 1);
+  before.remove(oldestDeletions(damaged, 1));
+  damaged.transaction((tx) => {
+    for (const key of Object.values(smallRows)) tx.put(key, Uint8Array.of(1));
+  });
+  const whole = { isTruncated: false, rows: 1, damagedRows: 0, damagedPages: 0 };
+  rebuildStore(
+    (visit) => {
+      for (const { key, value } of damaged.range({ from: Uint8Array.of(0), to: Uint8Array.of(99) }))
+        visit(Buffer.from(key), Buffer.from(value), isStray);
+      return { ...whole, damagedTables: new Set(), ...damage };
+    },
+    { store, identity: testWriter("here").identity, network, random: seededRandom(2) },
+  );
+  const state = openState(store, { origin: "repair" });
+  return {
+    values: ["deleted", "kept"].filter((key) => getRegister(state, "default", key) !== undefined),
+    rows: Object.entries(smallRows).flatMap(([name, key]) => (store.get(key) ? [name] : [])),
+    lastSync: readRecency(store).lastSync,
+  };
+}
+
+test.for<[string, Partial<FileScan>, string[]]>([
+  ["the state", { damagedTables: new Set([tables.keys]) }, ["metadata", "feature"]],
+  ["a feature", { damagedTables: new Set([tables.keys, featureTable]) }, ["metadata"]],
+  ["a page", { damagedPages: 1 }, ["metadata"]],
+])("after damage to %s, a repair keeps the rows that it can trust", ([, damage, rows]) => {
+  expect(rebuild(damage)).toEqual({ values: ["kept"], rows, lastSync: "unknown" });
+});
+
+test("of rows that are in no tree, a repair takes only the signed batches", () => {
+  expect(rebuild({}, true)).toMatchObject({ values: expect.arrayContaining(["kept"]), rows: [] });
+});
