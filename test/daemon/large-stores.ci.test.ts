@@ -4,9 +4,10 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { repairNode } from "../../src/daemon/repair-state.ts";
 import { Database } from "../../src/host/store/database.ts";
-import { removeSeal, sealedBytesMin } from "../../src/host/store/seal.ts";
+import { hasSeal, removeSeal, sealedBytesMin } from "../../src/host/store/seal.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { openNode } from "../../src/index.ts";
+import { Scrubber } from "../../src/state/storage/scrubber.ts";
 import { metaKey } from "../../src/state/storage/tables.ts";
 import { rot } from "../support/bit-rot.ts";
 import { runPiped } from "../support/cli-terminal.ts";
@@ -67,6 +68,17 @@ test("a start repairs the damage that it meets under a seal", async () => {
     await node.stop();
   }
   expect(onFailure).not.toHaveBeenCalled();
+});
+
+test("a start that fails leaves no seal, since a lost row may be the cause", async () => {
+  const { dataDir, folders } = await stoppedNode();
+  expect(folders.map(hasSeal)).toEqual([true, true]);
+  const failing = vi.spyOn(Scrubber.prototype, "start").mockImplementation(() => {
+    throw new Error("planted");
+  });
+  onTestFinished(() => failing.mockRestore());
+  await expect(openNode({ dataDir, settings })).rejects.toThrow("planted");
+  expect(folders.map(hasSeal)).toEqual([false, false]);
 });
 
 test("coterie repair trusts no seal", async () => {

@@ -1,0 +1,114 @@
+/** Backups whose checksum holds, but whose parts do not belong together. */
+import { createHash } from "node:crypto";
+import { copyFileSync, existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { fromHex } from "../../../src/core/hex.ts";
+import {
+  BackupReader,
+  type BackupRecord,
+  encodeBackup,
+} from "../../../src/features/backup/format.ts";
+import { restoreBackup, verifyBackup } from "../../../src/features/backup/restore.ts";
+import { unpack } from "../../releases/fixture.ts";
+import { makeBatch, register, testWriter } from "../../state/fixture.ts";
+import { codedError } from "../../support/coded-error.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { backedUp } from "./fixture.ts";
+
+const newDir = (): string => join(temporaryFolder(), "node");
+const scope = "ab".repeat(32);
+
+/** A backup of a new node, and its records. */
+async function newBackup() {
+  const { file, bytes, node } = await backedUp(1);
+  return { file, network: node.network.id, records: new BackupReader().push(bytes) };
+}
+
+async function encoded(records: readonly BackupRecord[]): Promise<Buffer> {
+  return Buffer.concat(await Array.fromAsync(encodeBackup(records)));
+}
+
+/** A signed batch with an entry that every member refuses. */
+function refusedBundle(network: Uint8Array, namespace = "default"): Uint8Array {
+  const entries = [namespace === "roster" ? register("a", "no statement") : Uint8Array.of(255)];
+  return makeBatch({ writer: testWriter("bob"), network, namespace, entries }).bundle();
+}
+
+async function expectRefused(file: string, reason: string): Promise<void> {
+  const dataDir = newDir();
+  for (const use of [() => verifyBackup({ file }), () => restoreBackup({ file, dataDir })])
+    expect((await codedError(use, "BAD_BACKUP")).message).toContain(reason);
+  expect(existsSync(join(dataDir, "network.json"))).toBe(false);
+}
+
+test.for<[string, (network: Uint8Array) => BackupRecord]>([
+  ["the state", (network) => ({ kind: "bundles", entries: 1, bundles: [refusedBundle(network)] })],
+  [
+    "the roster",
+    (network) => ({ kind: "bundles", entries: 1, bundles: [refusedBundle(network, "roster")] }),
+  ],
+  [
+    "a private namespace",
+    () => ({ kind: "scope", scope, bundles: [refusedBundle(fromHex(scope))] }),
+  ],
+])("a backup with a refused entry in %s is neither valid nor restored", async ([, recordFor]) => {
+  const { file, network, records } = await newBackup();
+  const edited = records.map((record) =>
+    record.kind === "info" ? { ...record, info: { ...record.info, privateNamespaces: 1 } } : record,
+  );
+  writeFileSync(file, await encoded(edited.toSpliced(-1, 0, recordFor(network))));
+  await expectRefused(file, "it is invalid");
+});
+
+test("a backup with the keys of another node or network is neither valid nor restored", async () => {
+  const [{ file, records }, other] = [await newBackup(), await newBackup()];
+  for (const name of ["identity.key", "network.json"]) {
+    const isNamed = (record: BackupRecord) => record.kind === "file" && record.name === name;
+    const mixed = records.with(records.findIndex(isNamed), other.records.find(isNamed)!);
+    writeFileSync(file, await encoded(mixed));
+    await expectRefused(file, `${name} belongs to another`);
+  }
+});
+
+test("a backup that is overwritten after its check is not restored", async () => {
+  const { file, records } = await newBackup();
+  const withText = (text: string): Promise<Buffer> =>
+    encoded(records.toSpliced(-1, 0, { kind: "file", name: "notes.json", text }));
+  const later = await withText("2");
+  writeFileSync(file, await withText("1"));
+  const options = { file, dataDir: newDir(), onProgress: () => writeFileSync(file, later) };
+  const { message } = await codedError(() => restoreBackup(options), "BAD_BACKUP");
+  expect(message).toContain("it changed while it was being read");
+});
+
+test("a restore replaces what an interrupted one has left, but never a node", async () => {
+  const { file } = await newBackup();
+  const dataDir = newDir();
+  const [network, restoring] = [join(dataDir, "network.json"), "network.json.restoring"];
+  await restoreBackup({ file: (await newBackup()).file, dataDir });
+  renameSync(network, join(dataDir, restoring));
+  await restoreBackup({ file, dataDir });
+  // Another process finishes a node while this restore checks its file.
+  renameSync(network, join(dataDir, restoring));
+  const onProgress = (): void => copyFileSync(join(dataDir, restoring), network);
+  await codedError(() => restoreBackup({ file, dataDir, onProgress }), "ALREADY_INITIALISED");
+  expect(existsSync(join(dataDir, "identity.key"))).toBe(true);
+});
+
+/** A backup of the first release, with one bit flipped and a new checksum. */
+function changedFirstLayout(placeIn: (body: Buffer) => number): string {
+  const file = join(unpack("4c7cefb", "network"), "ann.backup");
+  const body = readFileSync(file).subarray(0, -32);
+  body[placeIn(body)]! ^= 1;
+  writeFileSync(file, Buffer.concat([body, createHash("sha256").update(body).digest()]));
+  return file;
+}
+
+test.for<[string, (body: Buffer) => number, string]>([
+  ["entry", (body) => body.lastIndexOf("cat 1"), "it is invalid"],
+  ["digest", (body) => body.lastIndexOf("default") + 20, "namespace default do not match"],
+])("a backup of the first release with a wrong %s is not restored", async ([, placeIn, reason]) => {
+  const options = { file: changedFirstLayout(placeIn), dataDir: newDir() };
+  expect((await codedError(() => restoreBackup(options), "BAD_BACKUP")).message).toContain(reason);
+});
