@@ -1,6 +1,6 @@
 /** A store or a node is replaced only after the old one has been set aside. */
 import fs, { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { openState } from "../../src/daemon/open-state.ts";
@@ -39,16 +39,20 @@ test("a repair that has not kept the damaged store does not replace it", async (
   expect(readFileSync(file).equals(before)).toBe(true);
 });
 
-test("a repair keeps its damaged store after the clock was set back", async () => {
+test("a repair keeps its damaged store and journals, even after the clock was set back", async () => {
   const node = await newNode();
   using clock = vi.spyOn(systemClock, "wallMs");
   const kept: string[] = [];
   for (const year of [2031, 2033, 2034, 2032]) {
     clock.mockReturnValue(Date.UTC(year));
     await damage(node);
+    writeFileSync(join(node.paths.store, "journal-1"), "outdated");
     kept.push((await repairState(node))!.keptIn);
   }
   expect(kept.map((path) => fs.existsSync(path))).toEqual([true, false, true, true]);
+  const journals = fs.globSync("journal-*.damaged-*", { cwd: node.paths.store }).toSorted();
+  const staying = kept.toSpliced(1, 1).map((path) => `journal-1.${basename(path)}`);
+  expect(journals).toEqual(staying.toSorted());
 });
 
 test("a successor does not move in over the key of a node that has not left", async () => {
