@@ -180,6 +180,15 @@ describe("a witness", () => {
     expect(node).toMatchObject({ saved: 1, signed: 0 });
   });
 
+  test("signs nothing while its clock is behind what the archived deletion had seen", async () => {
+    const node = newNode([batchOf("bob", 30, multi(undefined, seen("cat", 20)))]);
+    node.state.clock.moveBack(at(30) - at(14));
+    node.clockMs = 15;
+    node.receive(batchOf("ann", 10, multi("back")));
+    await node.settle();
+    expect(node).toMatchObject({ saved: 1, signed: 0 });
+  });
+
   test("signs nothing if it cannot save the value", async () => {
     const node = newNode([], { saveDropped: () => Promise.reject(new Error("the disk is full")) });
     expect(node.receive(old)).toBe(0);

@@ -8,6 +8,7 @@ import {
   moveHorizon,
   oldestDeletions,
 } from "../../src/state/storage/deletions.ts";
+import { readConfirmation } from "../../src/state/deletions/confirmations.ts";
 import { encodeVersion, versionKey } from "../../src/state/deletions/version-vector.ts";
 import type { SyncInput } from "../../src/reconciliation/effects.ts";
 import { decodeFrame, encodeFrame, type Frame } from "../../src/reconciliation/frames.ts";
@@ -280,6 +281,47 @@ test("a node that has no room for more deletions still takes no deleted value ba
   usage.mockRestore();
   await expectReturn(away, stayed);
 });
+
+test("a node that holds back a deleted value is not taken to have that deletion", () => {
+  const { stayed, away } = afterAbsence(1);
+  session(away, stayed);
+  const outdated = newPeer("outdated", wallMs);
+  const bundles = stayed.state.batchRecordsAfter(0, Infinity).map(({ bundle }) => bundle);
+  stayed.store.transaction((tx) =>
+    tx.put(versionKey(writerBytesOf(writers[1]!)), encodeVersion(stampOf(wallMs))),
+  );
+  outdated.state.ingestAll([...bundles, values[1]!], somePeer, wallMs);
+  session(outdated, stayed);
+  expect([hasConfirmed(stayed, away), hasConfirmed(away, stayed)]).toEqual([true, true]);
+  expect([hasConfirmed(stayed, outdated), hasConfirmed(outdated, stayed)]).toEqual([false, false]);
+});
+
+/** Only then does `by` also add the other's version vector to its own. */
+const hasConfirmed = (other: Peer, by: Peer) => readConfirmation(by.store, other.name).stamp > 0n;
+
+function put({ state }: Peer, key: string): void {
+  state.write([{ namespace: "default", entries: [register(key, "v")] }], returnMs);
+}
+
+test.each<[string, boolean[], (opener: Peer, other: Peer) => Link | void]>([
+  ["that ends equal", [true, true], () => undefined],
+  ["whose opener refuses an entry", [false, false], (one) => refuseAll(one)],
+  ["whose other side refuses an entry", [false, false], (_, other) => refuseAll(other)],
+  [
+    "whose other side writes before it closes",
+    [true, false],
+    (_, other) => ({ alter: (frame) => (frame.kind === "close" && put(other, "late"), frame) }),
+  ],
+])("each side records a confirmation only if equal, after a session %s", (_, expected, prepare) => {
+  const [opener, other] = [newPeer("opener", returnMs), newPeer("other", returnMs)];
+  for (const peer of [opener, other]) put(peer, peer.name);
+  session(opener, other, prepare(opener, other) ?? {});
+  expect([hasConfirmed(other, opener), hasConfirmed(opener, other)]).toEqual(expected);
+});
+
+function refuseAll({ recency }: Peer): void {
+  recency.sieve = () => () => [];
+}
 
 test("a member cannot make a new node believe that it will never miss deletions", () => {
   const { recency } = newPeer("new");

@@ -184,6 +184,17 @@ describe("refusals", () => {
 });
 
 describe("limits", () => {
+  test("a session that runs out of time between two shards is neither equal nor complete", () => {
+    const [world, a, b] = pair();
+    world.delayMs = () => 2_000;
+    for (let shard = 0; shard < 16; shard++) b.replica.write(`s${shard}`, "k", stampOf(epochMs));
+    world.connect(a, b);
+    world.runUntil(() => a.seen("sessionEnded").some(({ report }) => report.opened), 120_000);
+    const { report } = a.seen("sessionEnded").at(-1)!;
+    expect(report).toMatchObject({ code: undefined, equal: false, complete: false });
+    expect(report.received).toBeGreaterThan(0);
+  });
+
   test("there are at most eight sessions at a time; others are refused as busy and retry", () => {
     const world = new World(1, 14);
     world.delayMs = () => 40;

@@ -10,6 +10,7 @@ import {
   oldestDeletions,
   readHorizon,
 } from "../../../src/state/storage/deletions.ts";
+import type { Entry } from "../../../src/state/format/entry.ts";
 import { stateHash } from "../../../src/state/storage/fingerprints.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import { encodeVersion } from "../../../src/state/deletions/version-vector.ts";
@@ -148,6 +149,23 @@ test("a node that may not collect still follows a neighbour, but neither back no
   expect(follow(399.5)).toEqual([2, 0n]);
   expect(follow(1)).toEqual([1, stampOf(wallMs + dayMs)]);
   expect(follow(0.5)).toEqual([1, stampOf(wallMs + dayMs)]);
+});
+
+test("a deletion from before the horizon is collected as soon as it has removed its value", () => {
+  const node = newNode();
+  const old = (ms: number, entry: Entry) =>
+    makeBatch({
+      writer: testWriter(`${ms}`),
+      stamp: stampOf(wallMs + ms),
+      entries: [entry],
+    }).bundle();
+  const collector = node.collect(400);
+  const follow = () => collector.follow(stampOf(wallMs + dayMs), wallMs + 400 * dayMs);
+  follow();
+  node.state.ingestAll([old(0, register("k", "v")), old(1, register("k"))], somePeer, wallMs);
+  expect(node.waiting()).toBe(1);
+  follow();
+  expect(node.waiting()).toBe(0);
 });
 
 test("a clock that is set back brings the horizon back to the grace period, whatever was collected", () => {
