@@ -44,6 +44,8 @@ export class SimFiles implements FileSystem {
   root: SimInode;
   /** Counts all changes. */
   changes = 0;
+  /** Counts the flushes of the whole file system. */
+  flushesOfAll = 0;
   /** What a name adds to the size of its directory. The engine avoids listing large ones. */
   bytesPerName = 32;
   onChange: (path: string, isNew: boolean) => void = () => undefined;
@@ -183,6 +185,11 @@ export class SimFiles implements FileSystem {
     return this.#platform === "linux";
   }
 
+  /** True if the file's bytes are on the disk, and its next write will change its times. */
+  isClean(inode: SimInode): boolean {
+    return this.showsWritesAfterFlush() && !this.#dirty.has(inode) && inode.data === inode.flushed;
+  }
+
   readLink(path: string): string {
     return this.#get(path, "link").data;
   }
@@ -267,6 +274,7 @@ export class SimFiles implements FileSystem {
     if (!this.isMounted) fail("ENOENT");
     for (const [path] of this.walk()) this.flush(path, false);
     this.flushDirectories();
+    this.flushesOfAll++;
   }
 
   flushDirectories(): void {

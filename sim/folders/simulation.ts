@@ -12,6 +12,7 @@ import { Trace } from "../engine/trace.ts";
 import { planAbsence } from "./absences.ts";
 import { compactDuringAbsence } from "./compaction.ts";
 import { copiesOfWinner } from "./copies.ts";
+import { Findings } from "./findings.ts";
 import { simulateInterruptions } from "./interruptions.ts";
 import { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
@@ -19,6 +20,7 @@ import { MappedWrites } from "./mapped-writes.ts";
 import { checkPass } from "./pass-checks.ts";
 import type { Loss } from "./removals.ts";
 import { simulateRestores } from "./restores.ts";
+import { ShortcutChecks } from "./shortcut-checks.ts";
 import { fail, type Platform, type SimInode } from "./sim-files.ts";
 import { SyncCheck } from "./sync-check.ts";
 import { save, treeOf } from "./user.ts";
@@ -62,6 +64,8 @@ class FolderSimulation {
   readonly #prng: Prng;
   readonly #trace: Trace;
   readonly #ledger: Ledger;
+  readonly #findings: Findings;
+  readonly #shortcuts = new Map<Machine, ShortcutChecks>();
   readonly #workload: Workload;
   readonly #mappings: MappedWrites;
   /** The chances of what may precede a call. */
@@ -84,6 +88,7 @@ class FolderSimulation {
     const prng = (this.#prng = this.#world.prng.fork("faults"));
     this.#trace = new Trace(print);
     this.#ledger = new Ledger(this.#world.machines);
+    this.#findings = new Findings(this.#ledger.violations);
     this.#workload = new Workload(prng, this.#ledger);
     this.#mappings = new MappedWrites(new Prng(seed).fork("mappings"), this.#ledger);
     this.#workload.ignores = prng.chance(0.15);
@@ -107,10 +112,14 @@ class FolderSimulation {
       machine.eventLoss = prng.chance(0.2) ? 0.3 : 0;
       if (new Prng(seed).fork(`sizes of ${name}`).chance(0.5)) machine.files.bytesPerName = 10_000;
       machine.beforeCall = (call, words) => this.#beforeCall(machine, call, words as string[]);
-      machine.onStart = (deps) => this.#ledger.removals.watch(machine, deps);
+      machine.onStart = (deps) => {
+        this.#ledger.removals.watch(machine, deps);
+        this.#shortcuts.set(machine, new ShortcutChecks(machine, deps, this.#findings));
+      };
       machine.onPass = ({ engine, index }) => {
         for (const broken of checkPass(engine.phase, index))
           this.#ledger.violations.add(`6: ${name}: ${broken}`);
+        this.#shortcuts.get(machine)!.afterPass();
       };
       this.#note(machine, JSON.stringify(options));
     }
@@ -164,9 +173,9 @@ class FolderSimulation {
     await this.#liftRules("# none\n");
     // An engine that has already broken an invariant may never come to rest again.
     const compaction = ledger.violations.size === 0 ? this.#compaction : undefined;
-    const happened = compaction && (await this.#compact(compaction));
+    if (compaction) Object.assign(this.#findings.happened, await this.#compact(compaction));
     const removals = ledger.removals.check(ledger.violations);
-    return { ...this.#outcome(), removals, ...(happened && { happened }) };
+    return { ...this.#outcome(), removals };
   }
 
   async #compact(prng: Prng): Promise<Record<string, number>> {
@@ -247,6 +256,7 @@ class FolderSimulation {
       virtualMs: time.nowMs,
       agreedMs: undefined,
       acknowledged: this.#actions,
+      happened: this.#findings.happened,
     };
   }
 
@@ -273,7 +283,7 @@ class FolderSimulation {
     const kind = this.#rollsBack && prng.chance(0.7) ? "backup" : usual;
     this.#note(machine, `FAULT ${kind}`);
     if (kind === "crash") this.#crash(machine);
-    if (kind === "clock") machine.clockOffsetMs = prng.between(-100_000, 100_000);
+    if (kind === "clock") this.#setClock(machine, prng.between(-100_000, 100_000));
     if (kind === "backup") this.#backUpOrRestore(machine);
     if (kind === "full") {
       machine.store.faults.full = prng.chance(0.5) && machine.running !== undefined;
@@ -288,6 +298,11 @@ class FolderSimulation {
       this.#note(machine, "is connected again");
       world.connectionsChanged();
     });
+  }
+
+  #setClock(machine: Machine, offsetMs: number): void {
+    this.#shortcuts.get(machine)?.beforeClockJump(offsetMs - machine.clockOffsetMs);
+    machine.clockOffsetMs = offsetMs;
   }
 
   #makeRoom(machine: Machine): void {
