@@ -271,6 +271,55 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: { mode: ["--folders"], seed: 9, seedsMax: 40, violation: /^6: .* a shelved base$/ },
   },
+  /** With `--folders`: the stat cache vouches for a file that can have changed within one tick. */
+  "racy-stats-cached": {
+    file: "src/features/folders/store/stat-cache.ts",
+    from: "!isRacy && ",
+    to: "",
+    found: { mode: ["--folders"], seed: 1, seedsMax: 20, violation: /^8: .* the stat cache / },
+  },
+  /** With `--folders`: a write counts as flushed because the clock was set back before it. */
+  "write-back-trusts-clock": {
+    file: "src/features/folders/disk/write-back.ts",
+    from: "Math.min(this.#flushed.wallMs, this.#clock.wallMs() - ageMs)",
+    to: "this.#flushed.wallMs",
+    found: { mode: ["--folders"], seed: 4, seedsMax: 40, violation: /^8: .* write-back mark / },
+  },
+  /** With `--folders`: a gap that the search has found is not saved, so a restart forgets it. */
+  "gaps-unsaved": {
+    file: "src/features/folders/store/gap-rows.ts",
+    from: "[...found, ...marked",
+    to: "[...marked",
+    found: { mode: ["--folders"], seed: 4, seedsMax: 40, violation: /^8: .* in the gap rows$/ },
+  },
+  /** With `--folders`: the last deletion that a search has passed is not read again after it has changed. */
+  "revived-child-missed": {
+    file: "src/features/folders/store/live-children.ts",
+    from: "encodeUtf8(last)) <= 0",
+    to: "encodeUtf8(last)) < 0",
+    found: { mode: ["--folders"], seed: 4, seedsMax: 40, violation: /^8: .* the live children / },
+  },
+  /** With `--folders`: brief sessions put the hourly checks off for ever. */
+  "checks-put-off": {
+    file: "src/features/folders/engine/postponed-checks.ts",
+    from: "leftMs - folderLimits.restartCountsMs",
+    to: "leftMs + folderLimits.restartCountsMs",
+    found: { mode: ["--folders"], seed: 4, seedsMax: 40, violation: /^8: .* late after a stop$/ },
+  },
+  /** With `--folders`: a store's seal outlasts another program's write to the database. */
+  "seal-ignores-writes": {
+    file: "src/host/store/seal.ts",
+    from: ", ...paths.map(fileStamp)]",
+    to: "]",
+    found: { mode: ["--folders"], seed: 6, seedsMax: 80, violation: /^8: the store seal covers/ },
+  },
+  /** With `--folders`: the pack seal outlasts another program's write to a pack. */
+  "pack-seal-ignores-writes": {
+    file: "src/features/files/copies/pack-seal.ts",
+    from: ", fileStamp(file)]",
+    to: "]",
+    found: { mode: ["--folders"], seed: 7, seedsMax: 80, violation: /^8: the pack seal covers/ },
+  },
   /** With `--sync`: a member confirms entries before it has flushed them. */
   "unflushed-audits": {
     file: "src/durability/state-data.ts",

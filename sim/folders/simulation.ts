@@ -17,13 +17,16 @@ import { simulateInterruptions } from "./interruptions.ts";
 import { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import { MappedWrites } from "./mapped-writes.ts";
+import { simulatePackSeals } from "./pack-seals.ts";
 import { checkPass } from "./pass-checks.ts";
 import type { Loss } from "./removals.ts";
 import { simulateRestores } from "./restores.ts";
 import { ShortcutChecks } from "./shortcut-checks.ts";
 import { fail, type Platform, type SimInode } from "./sim-files.ts";
+import { simulateStoreSeals } from "./store-seals.ts";
 import { SyncCheck } from "./sync-check.ts";
 import { save, treeOf } from "./user.ts";
+import { simulateWorkdays } from "./workdays.ts";
 import { Workload } from "./workload.ts";
 import { World } from "./world.ts";
 
@@ -36,6 +39,13 @@ const callsMax = 500_000;
 const actionsMax = 500;
 const writingCalls = new Set(["write", "link", "copy", "mkdir", "symlink"]);
 const kinds: readonly Platform[] = ["linux", "linux", "linux", "macos", "windows", "fat"];
+/** They take turns, which keeps a seed short. Any four seeds in a row run all of them. */
+const shortcutStories = [
+  simulateWorkdays,
+  simulatePackSeals,
+  simulateStoreSeals,
+  simulatePackSeals,
+];
 
 export async function simulateFolder(
   seed: number,
@@ -50,13 +60,16 @@ export async function simulateFolder(
 async function simulateStories(seed: number, options: SimulationOptions): Promise<Outcome> {
   const outcome = await new FolderSimulation(seed, options).run();
   if (options.sync) return outcome;
-  const restores = await simulateRestores(seed);
-  const interruptions = await simulateInterruptions(seed);
-  return {
-    ...outcome,
-    violations: [...outcome.violations, ...restores.violations, ...interruptions.violations],
-    happened: { ...outcome.happened, ...restores.happened, ...interruptions.happened },
-  };
+  const stories = [simulateRestores, simulateInterruptions];
+  const violations = [...outcome.violations];
+  const happened = { ...outcome.happened };
+  for (const story of [...stories, shortcutStories[seed % shortcutStories.length]!]) {
+    const result = await story(seed);
+    violations.push(...result.violations);
+    for (const [what, count] of Object.entries(result.happened))
+      happened[what] = (happened[what] ?? 0) + count;
+  }
+  return { ...outcome, violations, happened };
 }
 
 class FolderSimulation {
