@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
+import { simulatePackSeals } from "../../../sim/folders/pack-seals.ts";
 import { simulateFolder } from "../../../sim/folders/simulation.ts";
+import { simulateStoreSeals } from "../../../sim/folders/store-seals.ts";
+import { simulateWorkdays } from "../../../sim/folders/workdays.ts";
 import { bySuite } from "../../support/suite.ts";
 
 test.each(bySuite([2], [1, 2, 3, 4, 5, 6, 7, 8]))("seed %i keeps the invariants", async (seed) => {
@@ -26,4 +29,24 @@ test.each([3, 6])("seed %i loses nothing that sync has confirmed", async (seed) 
   const { violations, syncs } = await simulateFolder(seed, { sync: true });
   expect(violations).toEqual([]);
   expect(syncs).toBeGreaterThan(0);
+});
+
+test("a story of workdays gives each of the folder's shortcuts something to prove", async () => {
+  const { violations, happened } = await simulateWorkdays(4);
+  expect(violations).toEqual([]);
+  expect(Object.keys(happened)).toEqual(
+    expect.arrayContaining([
+      "cached stat data checked with a mark",
+      "gaps checked in the gap rows",
+      "directories checked without live children",
+      "dirty files checked against a write-back",
+      "sweeps awaited after a stop",
+      "prunings awaited after a crash",
+    ]),
+  );
+});
+
+test("the stories of the seals let starts skip their checks", async () => {
+  expect((await simulateStoreSeals(6)).happened).toHaveProperty("store seals checked");
+  expect((await simulatePackSeals(7)).happened).toHaveProperty("pack seals checked");
 });
