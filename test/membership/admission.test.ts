@@ -235,6 +235,21 @@ test("a kept request admits only the key that has signed it, and that only once"
   expect(grants.map(({ length }) => length)).toEqual([1, 0, 1]);
 });
 
+test("a member keeps a request itself although another one has it too", async () => {
+  const context = await createFeatureContext({ rank: ranks.member });
+  const { admission, identity, network, node, state, stop } = context;
+  onTestFinished(stop);
+  const { invitation, request } = ticket(network.id, 60_000);
+  admission.roster.add([invitation]);
+  const newcomer = keyOf("newcomer");
+  const keyAt = ({ peer }: Identity): string => `members/${peer}/requests/${newcomer.peer}`;
+  const value = { kind: "bytes", bytes: encodeJoinRequest(request(newcomer)) } as const;
+  await node.write("sys", [registerEntry(keyAt(keyOf("keeper")), value)]);
+  knock(context, newcomer, request(newcomer));
+  await node.write("sys", [registerEntry(`members/${identity.peer}/last`, value)]);
+  expect(getRegister(state, "sys", keyAt(identity))).toBeDefined();
+});
+
 test("a connection is cut unless its peer is still a member", async () => {
   const { admission, net, stop } = await createFeatureContext();
   onTestFinished(stop);
@@ -255,7 +270,10 @@ test("a newcomer trusts only its ticket's peers until it has a grant and a whole
   const admission = new Admission({ ...context, identity, roster, invitation, saveGrant: vi.fn() });
   const replication = { onChange: vi.fn(), write: vi.fn() } as unknown as Replication;
   admission.start({ ...context, replication });
-  admission.open(named);
+  const { invitation: key } = signJoinRequest(invitation.secret, roster.network, identity);
+  const asksToJoin = (): boolean =>
+    Buffer.from(admission.open(named).start()).includes(Buffer.from(key));
+  expect(asksToJoin()).toBe(true);
   admission.onRosterFetched(true);
   expect(() => admission.open(other)).toThrow("does not name the peer");
   roster.add([grantTo(identity.peer)]);
@@ -265,4 +283,6 @@ test("a newcomer trusts only its ticket's peers until it has a grant and a whole
   admission.open(other);
   await until(() => discard.mock.calls.length > 0);
   expect(discard).toHaveBeenCalledOnce();
+  await until(() => admission.isAdmitted);
+  expect(asksToJoin()).toBe(false);
 });

@@ -118,6 +118,17 @@ describe("members", () => {
     });
   });
 
+  test("are charged only for the statements that must be verified", () => {
+    const dan = grantTo("dan", ranks.member, ben);
+    const { roster, identity } = side("ann", [...founding, dan]);
+    const charge = vi.fn();
+    const deps = { roster, self: identity.publicKey, request: undefined, issuer: undefined, nowMs };
+    const session = new GateSession({ ...deps, charge }, dan.subject);
+    session.receive(frameOf(none, [dan]));
+    session.receive(frameOf(accepted, [ben.proof, remove("eva", ben)]));
+    expect(charge.mock.calls).toEqual([[0], [1]]);
+  });
+
   test("admit one that joined elsewhere, by its grant", () => {
     const dan = grantTo("dan", ranks.member, ben);
     const [one, two] = [side("ann", founding), side("dan", [...founding, dan])];

@@ -100,3 +100,14 @@ test("only its token renews or releases a lease, and nothing changes one that ha
   await expect(leases.renew(council, "job", token)).rejects.toThrow("job has ended");
   expect(world.register).toMatchObject({ version: 2, value: null });
 });
+
+test("a release succeeds although the next holder has the lease by the time of its answer", async () => {
+  const { council, leases, token } = await heldLease(0);
+  const change = async (key: string, how: Change) => {
+    const { changedTo } = await council.proposer.change(key, how);
+    await leases.acquire(council, "job", 1_000);
+    return { ...(await council.proposer.read()), changedTo };
+  };
+  await leases.release({ proposer: { ...council.proposer, change } }, "job", token);
+  expect((await leases.read(council, "job"))?.lease.fence).toBe(3);
+});

@@ -167,7 +167,7 @@ test("a recovery does not overwrite another admin's, and two at once can be merg
   for (const machine of [bob, cy]) machine.shutDown();
   const found = await machines.finish(ann.node.councils.salvage("main"));
   const again = () => ann.node.councils.recover("main", [ann.peer], found, async () => undefined);
-  await recover();
+  await recover(() => Promise.reject(new Error("nothing is discarded")));
   const before = machines.records;
   await expect(machines.finish(again())).rejects.toThrow("has just replaced");
   expect(machines.records).toEqual(before);

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { Acceptor, type VoterAction } from "../../../../src/features/council/voting/acceptor.ts";
 import { councilLimits } from "../../../../src/features/council/limits.ts";
 import { ballotOf, type Register } from "../../../../src/features/council/register.ts";
@@ -157,6 +157,15 @@ test("a register stays if it has a value, and while a proposer may be about to c
   await acceptor.answer("x", prepare(20));
   await remove(20);
   expect(await collect(20)).toEqual([]);
+});
+
+test("a full voter refuses only new registers", async () => {
+  using limit = vi.spyOn(councilLimits as { registersMax: number }, "registersMax", "get");
+  limit.mockReturnValue(1);
+  const { acceptor } = voter();
+  for (const counter of [1, 2]) await acceptor.answer("x", prepare(counter));
+  await acceptor.answer("y", { kind: "read" });
+  await codedError(() => acceptor.answer("y", prepare(1)), "TOO_LARGE");
 });
 
 test("a vote that would replace a later one is not cast", async () => {

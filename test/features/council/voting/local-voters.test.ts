@@ -104,7 +104,7 @@ test("a new voter waits for an admin to install a set that names it", async () =
 });
 
 test("a late request to join erases no votes, and a repeated one keeps the new voter", async () => {
-  const { council, voter, voters } = await startVoter();
+  const { council, start, voter, voters } = await startVoter();
   const join = (epoch: number) => voters.answer("admin", council, "join", { epoch });
   await expect(join(1)).rejects.toThrow(OtherVotersError);
   expect(voters.voterIn(council)?.keys()).toEqual(["x"]);
@@ -113,8 +113,7 @@ test("a late request to join erases no votes, and a repeated one keeps the new v
   const set = { epoch: 3, voters: [fresh] };
   await voters.adopt(council, set);
   expect(await join(3)).toEqual(fresh);
-  expect(voters.voterIn(council)?.voters).toEqual(set);
-  expect(voters.voterIn(council)?.isRestored).toBe(false);
+  expect(start().voterIn(council)?.voters).toEqual(set);
 });
 
 test.for(["retired", "rolled back"])(
@@ -163,5 +162,6 @@ test("a start outdates earlier copies of the store, and later reads write nothin
   expect(marks.find(voter.store)!.count).toBeGreaterThan(before);
   store.failAfter(undefined);
   await read();
+  expect(voters.voterIn("another council")).toBeUndefined();
   expect(store.writes).toBe(0);
 });
