@@ -111,8 +111,8 @@ export async function repairState(
     await rm(newFolder, { recursive: true, force: true });
     const { scan, entries } = await rebuild(node, newFolder);
     const keptIn = await keepFiles(folder, `${damagedStorePrefix}${time}`);
-    const isKept = (await keptBytes(folder, basename(keptIn))) >= storeBytes(folder);
-    invariant(isKept, "a damaged store is kept before it is replaced");
+    const bytes = await keptBytes(folder, basename(keptIn));
+    invariant(bytes >= storeBytes(folder), "a damaged store is kept before it is replaced");
     installStore(folder, newFolder);
     await limitKeptFiles(folder, basename(keptIn));
     return { entries, damagedRows: scan.damagedRows, damagedPages: scan.damagedPages, keptIn };

@@ -66,8 +66,10 @@ async function moveNodes(paths: DataDirPaths, previous: PreviousNetwork): Promis
   const { keptIn } = previous.left;
   if (!existsSync(keptIn)) await moveNode(paths, basename(keptIn));
   const next = dataDirPaths(paths.joining);
-  const overwritesKey = existsSync(paths.identity) && existsSync(next.identity);
-  invariant(!overwritesKey, "a node has left before its successor moves in");
+  invariant(
+    !existsSync(paths.identity) || !existsSync(next.identity),
+    "a node has left before its successor moves in",
+  );
   await writePrevious(paths.joined, previous);
   try {
     for (const path of nodeFiles(next).toReversed()) {

@@ -2,13 +2,17 @@ import { expect, test } from "vitest";
 import { rebuildStore } from "../../src/daemon/rebuild-store.ts";
 import { getRegister } from "../../src/crdt/register.ts";
 import type { FileScan } from "../../src/host/store/checksum.ts";
+import { readLearned } from "../../src/membership/learned-statements.ts";
 import { readRecency } from "../../src/reconciliation/last-sync.ts";
 import { readyRow } from "../../src/scopes/scope-copy.ts";
+import { rosterNamespace, statementEntry } from "../../src/state/format/statements.ts";
 import { oldestDeletions } from "../../src/state/storage/deletions.ts";
 import { metaKey, tables } from "../../src/state/storage/tables.ts";
+import { ranks } from "../../src/trust/statement.ts";
 import { network, openState, register, testWriter, wallMs } from "../state/fixture.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { seededRandom } from "../support/seeded-random.ts";
+import { grantTo, root } from "../trust/fixture.ts";
 
 const featureTable = 32;
 const smallRows = {
@@ -17,15 +21,20 @@ const smallRows = {
   ready: metaKey(readyRow),
 };
 
-/** Rebuilds a store in which one value of a batch was deleted, and the deletion collected. */
+/** Rebuilds a store that has lost the batch of a grant. One value of another batch was deleted, and the deletion collected. */
 function rebuild(damage: Partial<FileScan>, isStray = false) {
   const [damaged, store] = [memoryStore(), memoryStore()];
   const before = openState(damaged);
+  const grant = statementEntry(grantTo("bob", ranks.member, root));
+  before.write([{ namespace: rosterNamespace, entries: [grant] }], wallMs);
+  const batches = { from: Uint8Array.of(tables.batches), to: Uint8Array.of(tables.batches + 1) };
+  const [lost] = damaged.range(batches);
   const entries = ["deleted", "kept"].map((key) => register(key, "v"));
   before.write([{ namespace: "default", entries }], wallMs);
   before.write([{ namespace: "default", entries: [register("deleted")] }], wallMs + 1);
   before.remove(oldestDeletions(damaged, 1));
   damaged.transaction((tx) => {
+    tx.remove(lost!.key);
     for (const key of Object.values(smallRows)) tx.put(key, Uint8Array.of(1));
   });
   const whole = { isTruncated: false, rows: 1, damagedRows: 0, damagedPages: 0 };
@@ -41,6 +50,7 @@ function rebuild(damage: Partial<FileScan>, isStray = false) {
   return {
     values: ["deleted", "kept"].filter((key) => getRegister(state, "default", key) !== undefined),
     rows: Object.entries(smallRows).flatMap(([name, key]) => (store.get(key) ? [name] : [])),
+    grants: readLearned(store).length,
     lastSync: readRecency(store).lastSync,
   };
 }
@@ -50,9 +60,13 @@ test.for<[string, Partial<FileScan>, string[]]>([
   ["a feature", { damagedTables: new Set([tables.keys, featureTable]) }, ["metadata"]],
   ["a page", { damagedPages: 1 }, ["metadata"]],
 ])("after damage to %s, a repair keeps the rows that it can trust", ([, damage, rows]) => {
-  expect(rebuild(damage)).toEqual({ values: ["kept"], rows, lastSync: "unknown" });
+  expect(rebuild(damage)).toEqual({ values: ["kept"], rows, grants: 1, lastSync: "unknown" });
 });
 
 test("of rows that are in no tree, a repair takes only the signed batches", () => {
-  expect(rebuild({}, true)).toMatchObject({ values: expect.arrayContaining(["kept"]), rows: [] });
+  expect(rebuild({}, true)).toMatchObject({
+    values: expect.arrayContaining(["kept"]),
+    rows: [],
+    grants: 0,
+  });
 });

@@ -4,13 +4,16 @@ import { basename, join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { openState } from "../../src/daemon/open-state.ts";
-import { repairState } from "../../src/daemon/repair-state.ts";
+import { openRepairedState, repairState } from "../../src/daemon/repair-state.ts";
 import { settleReplacement, writePrevious } from "../../src/daemon/replace-node.ts";
 import { ensureNode, type LoadedNode } from "../../src/daemon/setup.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
+import { openStore } from "../../src/host/store/store.ts";
 import { systemClock } from "../../src/host/system.ts";
+import { encodeSchema, metaKeys } from "../../src/state/storage/metadata.ts";
 import { codedError } from "../support/coded-error.ts";
-import { replaceFs } from "../support/replace-fs.ts";
+import { replaceBuiltins } from "../support/replace-builtins.ts";
+import { silentLog } from "../support/silent-log.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { takeViolations } from "../support/violations.ts";
 
@@ -33,7 +36,7 @@ test("a repair that has not kept the damaged store does not replace it", async (
   const node = await newNode();
   const file = await damage(node);
   const before = readFileSync(file);
-  replaceFs(fs.promises, { link: async () => undefined });
+  replaceBuiltins(fs.promises, { link: async () => undefined });
   await codedError(() => repairState(node), "INTERNAL");
   expect(takeViolations()).toEqual(["a damaged store is kept before it is replaced"]);
   expect(readFileSync(file).equals(before)).toBe(true);
@@ -53,6 +56,17 @@ test("a repair keeps its damaged store and journals, even after the clock was se
   const journals = fs.globSync("journal-*.damaged-*", { cwd: node.paths.store }).toSorted();
   const staying = kept.toSpliced(1, 1).map((path) => `journal-1.${basename(path)}`);
   expect(journals).toEqual(staying.toSorted());
+});
+
+test("only damage starts a repair", async () => {
+  const node = await newNode();
+  expect(await repairState(node)).toBeUndefined();
+  const store = openStore(node.paths.store);
+  store.transaction((tx) => tx.put(metaKeys.schema, encodeSchema(99)));
+  await store.close();
+  const error = vi.fn<() => void>();
+  await codedError(() => openRepairedState(node, {}, { ...silentLog, error }), "STORE_VERSION");
+  expect(error).not.toHaveBeenCalled();
 });
 
 test("a successor does not move in over the key of a node that has not left", async () => {

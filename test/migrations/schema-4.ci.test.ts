@@ -7,7 +7,7 @@ import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { migrateNode, otherSchemaOf } from "../../src/migrations/index.ts";
 import { unpack } from "../releases/fixture.ts";
 import { codedError } from "../support/coded-error.ts";
-import { replaceFs } from "../support/replace-fs.ts";
+import { replaceBuiltins } from "../support/replace-builtins.ts";
 import { silentLog } from "../support/silent-log.ts";
 import { takeViolations } from "../support/violations.ts";
 import { rowsOf } from "./stored-rows.ts";
@@ -36,7 +36,9 @@ test("every row is copied, and the original is kept", async () => {
 
 test("a store that was not kept whole is not replaced", async () => {
   const { paths, migrate } = oldNode();
-  replaceFs(fs.promises, { copyFile: async (_, kept: string) => writeFileSync(kept, "a part") });
+  replaceBuiltins(fs.promises, {
+    copyFile: async (_, kept: string) => writeFileSync(kept, "a part"),
+  });
   await codedError(migrate, "INTERNAL");
   expect(takeViolations()).toEqual(["an old store is kept before it is replaced"]);
   expect(otherSchemaOf(paths)).toBe(4);

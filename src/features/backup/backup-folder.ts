@@ -63,7 +63,7 @@ export async function addBackup({ folder, peer, keep, isEncrypted, write }: Back
   const surplus = keep === undefined ? [] : others.slice(0, Math.max(0, others.length + 1 - keep));
   const lastSynced = [...others, name].findLast(isSynced);
   const removed = surplus.filter((one) => one !== lastSynced);
-  if (removed.length > 0) checkRemoval([...others, name], removed, keep ?? Infinity);
+  checkRemoval([...others, name], removed, keep ?? Infinity);
   for (const old of removed) await rm(join(folder, old), { force: true });
   return { file: join(folder, name), removed: removed.length };
 }
@@ -74,8 +74,11 @@ function isSynced(name: string): boolean {
 
 /** Recounts in memory, since a user or another run may change the folder at any time. */
 function checkRemoval(backups: readonly string[], removed: readonly string[], keep: number): void {
-  const staying = backups.filter((one) => !removed.includes(one));
-  invariant(staying.length >= keep, "as many backups stay as were asked for");
+  const staying = [...new Set(backups).difference(new Set(removed))];
+  invariant(
+    removed.length === 0 || staying.length >= keep,
+    "as many backups stay as were asked for",
+  );
   invariant(staying.some(isSynced) || !removed.some(isSynced), "the last synced backup stays");
 }
 

@@ -18,7 +18,7 @@ import { codedError } from "../../support/coded-error.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { type Backed, backedUp, backUp, type Meanwhile, withState, writeKeys } from "./fixture.ts";
 import { expectMode } from "../../support/file-mode.ts";
-import { replaceFs } from "../../support/replace-fs.ts";
+import { replaceBuiltins } from "../../support/replace-builtins.ts";
 import { takeViolations } from "../../support/violations.ts";
 
 const newDir = (): string => join(temporaryFolder(), "node");
@@ -170,7 +170,7 @@ describe("a restore", () => {
     const { file } = await backedUp(1);
     const dataDir = temporaryFolder();
     mkdirSync(join(dataDir, "store"));
-    replaceFs(fs.promises, { readdir: async () => [] });
+    replaceBuiltins(fs.promises, { readdir: async () => [] });
     await codedError(() => restoreBackup({ file, dataDir }), "INTERNAL");
     expect(takeViolations()).toEqual([
       "a restore erases only what an interrupted restore has left",

@@ -96,19 +96,34 @@ test("a restore replaces what an interrupted one has left, but never a node", as
   expect(existsSync(join(dataDir, "identity.key"))).toBe(true);
 });
 
-/** A backup of the first release, with one bit flipped and a new checksum. */
-function changedFirstLayout(placeIn: (body: Buffer) => number): string {
+/** A backup of the first release. `rewrite` replaces all but its checksum, which it computes again. */
+function firstLayout() {
   const file = join(unpack("4c7cefb", "network"), "ann.backup");
-  const body = readFileSync(file).subarray(0, -32);
-  body[placeIn(body)]! ^= 1;
-  writeFileSync(file, Buffer.concat([body, createHash("sha256").update(body).digest()]));
-  return file;
+  const bytes = readFileSync(file);
+  const rewrite = (...parts: Uint8Array[]): void => {
+    const body = Buffer.concat(parts);
+    writeFileSync(file, Buffer.concat([body, createHash("sha256").update(body).digest()]));
+  };
+  return { file, body: bytes.subarray(0, -32), records: new BackupReader().push(bytes), rewrite };
 }
 
-test.for<[string, (body: Buffer) => number, string]>([
-  ["entry", (body) => body.lastIndexOf("cat 1"), "it is invalid"],
-  ["digest", (body) => body.lastIndexOf("default") + 20, "namespace default do not match"],
-])("a backup of the first release with a wrong %s is not restored", async ([, placeIn, reason]) => {
-  const options = { file: changedFirstLayout(placeIn), dataDir: newDir() };
-  expect((await codedError(() => restoreBackup(options), "BAD_BACKUP")).message).toContain(reason);
+test("in a backup of the first release, only the roster may have refused entries", async () => {
+  const { file, body, records, rewrite } = firstLayout();
+  const network = fromHex((await verifyBackup({ file })).network.id);
+  const refused: BackupRecord = { kind: "bundles", entries: 1, bundles: [refusedBundle(network)] };
+  const [head, added] = await Array.fromAsync(encodeBackup([records[0]!, refused]));
+  rewrite(body.subarray(0, head!.length), added!, body.subarray(head!.length));
+  await expectRefused(file, "it is invalid");
+});
+
+test("a backup of the first release is restored only if its namespaces match their digests", async () => {
+  const { file, body, rewrite } = firstLayout();
+  await restoreBackup({ file, dataDir: newDir() });
+  body[body.lastIndexOf("default") + 20]! ^= 1;
+  rewrite(body);
+  const { message } = await codedError(
+    () => restoreBackup({ file, dataDir: newDir() }),
+    "BAD_BACKUP",
+  );
+  expect(message).toContain("namespace default do not match");
 });

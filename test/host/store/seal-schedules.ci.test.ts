@@ -13,9 +13,10 @@ import { sealedBytesMin, writeSeal } from "../../../src/host/store/seal.ts";
 import { checkStore } from "../../../src/host/store/store-folder.ts";
 import { openStore, type StoreOptions } from "../../../src/host/store/store.ts";
 import { systemClock, version } from "../../../src/host/system.ts";
+import { rot } from "../../support/bit-rot.ts";
 import { breakStore } from "../../support/break-store.ts";
 import { codedError } from "../../support/coded-error.ts";
-import { replaceFs } from "../../support/replace-fs.ts";
+import { replaceBuiltins } from "../../support/replace-builtins.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
 import { silentLog } from "../../support/silent-log.ts";
 import { bySuite } from "../../support/suite.ts";
@@ -98,7 +99,7 @@ class Machine {
 
   /** Closes the files, but writes nothing more. */
   async crash(): Promise<void> {
-    using _ = replaceFs(fs, { writeFileSync: () => undefined });
+    using _ = replaceBuiltins(fs, { writeFileSync: () => undefined });
     await this.stopWithoutCheckpoint();
     this.#doubts.add("a crash");
   }
@@ -225,6 +226,12 @@ test("a seal in the documented layout is valid only for its own release", async 
   };
   expect(await startVerifiesUnder(version)).toBe(false);
   expect(await startVerifiesUnder("0.0.1")).toBe(true);
+});
+
+test("a table whose definition rots under a seal is found at the start", async () => {
+  const { folder } = await largeStore();
+  rot(folder, (bytes) => bytes.write("BLOC", bytes.indexOf("BLOB")));
+  await codedError(() => openStore(folder), "STORE_DAMAGED");
 });
 
 test("a journal that rots under a seal is found at the start", async () => {

@@ -12,7 +12,7 @@ import {
 } from "../../../src/host/store/store-folder.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { rowsOf } from "../../migrations/stored-rows.ts";
-import { replaceFs } from "../../support/replace-fs.ts";
+import { replaceBuiltins } from "../../support/replace-builtins.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 /** A store whose only row is in a journal. */
@@ -48,7 +48,7 @@ test.for<[string, Record<string, Buffer | string>, string | undefined]>([
 test("a store keeps its journals until the rename that replaces it, and then ignores them", async () => {
   const [folder, built] = [await killedStore("old"), await killedStore("new")];
   {
-    using _ = replaceFs(fs, { renameSync: () => expect.unreachable("killed") });
+    using _ = replaceBuiltins(fs, { renameSync: () => expect.unreachable("killed") });
     expect(() => installStore(folder, built)).toThrow("killed");
   }
   expect(keysIn(folder)).toEqual(["old"]);

@@ -1,8 +1,8 @@
 import { syncBuiltinESMExports } from "node:module";
 import { onTestFinished } from "vitest";
 
-/** Replaces functions of `fs` or `fs.promises` for `src` too, until the result is disposed or the test ends. */
-export function replaceFs<T extends object>(
+/** Replaces functions of one of Node's modules, such as `fs`, for `src` too, until the result is disposed or the test ends. */
+export function replaceBuiltins<T extends object>(
   module: T,
   replacements: { [Name in keyof T]?: (...given: any[]) => unknown },
 ): Disposable {

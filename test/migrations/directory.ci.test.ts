@@ -1,0 +1,84 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
+import { setPassphrase } from "../../src/host/data-dir/passphrase.ts";
+import { asStored, scanLmdbFile } from "../../src/host/store/lmdb-file.ts";
+import { openStore } from "../../src/host/store/store.ts";
+import { migrateDirectory } from "../../src/migrations/directory.ts";
+import { downgradeNode } from "../../src/migrations/downgrade.ts";
+import { fromSchema2 } from "../../src/migrations/schema-2/step.ts";
+import type { MigrationStep } from "../../src/migrations/step.ts";
+import { encodeSchema, metaKeys } from "../../src/state/storage/metadata.ts";
+import { schemaVersion, tables } from "../../src/state/storage/tables.ts";
+import { unpack } from "../releases/fixture.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
+import { rowsOf } from "./stored-rows.ts";
+
+/** The founder of the first release, and a step that only notes which tables it gets, and changes the settings. */
+function founder() {
+  const paths = dataDirPaths(join(unpack("4c7cefb", "network"), "ann"));
+  const given = new Set<number>();
+  const step: MigrationStep = {
+    ...fromSchema2,
+    begin: () => ({
+      addRow: (key) => void given.add(key[0]!),
+      addBundle: () => undefined,
+      flush: () => undefined,
+      finish: (files) => ({ files: new Map(files).set("config.toml", "# new\n"), notes: ["done"] }),
+    }),
+  };
+  const migrate = async (): Promise<string> => {
+    await migrateDirectory(paths, step, () => undefined);
+    return readFileSync(join(paths.originals, "schema-2/notes.txt"), "utf8");
+  };
+  return { paths, given, migrate, file: join(paths.store, "data.mdb") };
+}
+
+/** Erases the first page whose loss leaves both batches and other rows readable. */
+function losePage(file: string): void {
+  const whole = readFileSync(file);
+  for (let at = 2 * 4_096; at < whole.length; at += 4_096) {
+    writeFileSync(file, Buffer.from(whole).fill(0, at, at + 4_096));
+    const found = new Set<number>();
+    const { damagedPages } = scanLmdbFile(file, (key) => void found.add(key[0]!), asStored)!;
+    if (damagedPages > 0 && found.has(tables.batches) && found.size > 1) return;
+  }
+  expect.unreachable("no such page");
+}
+
+test("a migration takes all rows of a whole store, and only the batches of a damaged one", async () => {
+  const [whole, damaged] = [founder(), founder()];
+  expect(await whole.migrate()).toBe("done\n");
+  expect([...whole.given]).toEqual(expect.arrayContaining([tables.meta, tables.batches]));
+  losePage(damaged.file);
+  expect(await damaged.migrate()).toContain("unreadable pages");
+  expect([...damaged.given]).toEqual([tables.batches]);
+});
+
+test("under a passphrase, a migration encrypts the keys that it writes, but not the settings", async () => {
+  const { paths, migrate } = founder();
+  await setPassphrase(paths, "sesame");
+  await migrate();
+  expect(readFileSync(paths.config, "utf8")).toBe("# new\n");
+  expect(readFileSync(paths.rootKey, "utf8")).not.toContain("coterie-root");
+});
+
+test.for([
+  { nonce: "own", staying: ["other"] },
+  { nonce: undefined, staying: ["other", "own"] },
+])("a downgrade drops only the span of the writer $nonce", async ({ nonce, staying }) => {
+  const paths = dataDirPaths(temporaryFolder());
+  const table = String.fromCharCode(tables.versions);
+  writeFileSync(paths.network, "");
+  const store = openStore(paths.store);
+  store.transaction((tx) => {
+    tx.put(metaKeys.schema, encodeSchema(schemaVersion));
+    if (nonce !== undefined) tx.put(metaKeys.writer, Buffer.from(nonce));
+    for (const writer of ["other", "own"]) tx.put(Buffer.from(table + writer), Uint8Array.of(1));
+  });
+  await store.close();
+  expect(await downgradeNode(paths.root, "0.2.0")).toBe(1);
+  const spans = [...rowsOf(paths.store).keys()].filter((key) => key.startsWith(table));
+  expect(spans.toSorted()).toEqual(staying.map((writer) => table + writer));
+});
