@@ -4,14 +4,15 @@ import type { RangeOptions, Row, StoreWriter } from "../../core/ports.ts";
 import type { Database, PageRow } from "./database.ts";
 import type { KeyFilter } from "./key-filter.ts";
 import type { Memtable } from "./memtable.ts";
+import { PageCursor, type PageReader, UnreadRange } from "./range-cursor.ts";
 import { damageError } from "./store-errors.ts";
 
-/** Many readers want only the first row, so pages start small. */
-const pageRows = { first: 4, growth: 4, max: 128 };
 const largeRowBytes = 4_096;
 const shortPagesMax = 4_096;
 
 type StoredRows = Pick<Database, "get" | "page" | "valueBytes">;
+/** A name, and the newest memtable that has it. */
+type ChangedName = { readonly name: string; readonly memtable: Memtable };
 
 export class Layers implements StoreWriter {
   readonly #database: StoredRows;
@@ -74,37 +75,24 @@ export class Layers implements StoreWriter {
     if (hiddenBytes !== undefined) active.removedBytes += key.length + hiddenBytes;
   }
 
-  /** Seeks each row anew, since the store may change between two of them. */
+  /**
+   * Merges the layers: the next row has the first unread name of any layer, and its value from the newest layer with that name.
+   *
+   * The store may change between two rows, so the memtables are searched anew for each. The database can be read ahead: a checkpoint
+   * changes only rows that memtables hide, until it replaces their list.
+   */
   *range(options: RangeOptions): Generator<Row> {
-    const { reverse = false } = options;
-    let [from, to] = [bytesKey(options.from) || "\0", bytesKey(options.to)];
+    const unread = new UnreadRange(options);
+    const pages = new PageCursor(this.#page, options.limit);
     let left = options.limit ?? Infinity;
-    let wanted = Math.min(options.limit ?? pageRows.first, pageRows.max);
-    let page: PageRow[] = [];
-    let isLastPage = false;
-    let readUnder: readonly Memtable[] | undefined;
-    while (left > 0 && from < to) {
-      if (readUnder !== this.memtables || (page.length === 0 && !isLastPage)) {
-        readUnder = this.memtables;
-        page = this.#page(from, to, reverse, wanted).toReversed();
-        isLastPage = page.length < wanted;
-        wanted = Math.min(wanted * pageRows.growth, pageRows.max);
-      }
-      const stored = page.at(-1);
-      let name = stored?.name;
-      let newest: Memtable | undefined;
-      for (const memtable of this.memtables) {
-        const changed = memtable.seek(from, to, reverse);
-        if (changed === undefined || (changed === name && newest !== undefined)) continue;
-        if (name !== undefined && (reverse ? changed < name : changed > name)) continue;
-        name = changed;
-        newest = memtable;
-      }
+    while (left > 0 && !unread.isEmpty) {
+      const stored = pages.peek(unread, this.memtables);
+      const changed = this.#firstChanged(unread);
+      const name = unread.precedes(stored?.name, changed?.name) ? stored!.name : changed?.name;
       if (name === undefined) return;
-      const key = name === stored?.name ? page.pop()!.key : keyBytes(name);
-      if (reverse) to = name;
-      else from = `${name}\0`;
-      const value = newest ? newest.get(name) : (stored!.value ?? this.#database.get(key));
+      unread.advancePast(name);
+      const key = name === stored?.name ? pages.take().key : keyBytes(name);
+      const value = name === changed?.name ? changed.memtable.get(name) : this.#valueOf(stored!);
       if (value === undefined) throw damageError("a row cannot be found by its key");
       if (value === null) this.skipped++;
       else {
@@ -112,6 +100,21 @@ export class Layers implements StoreWriter {
         yield { key, value };
       }
     }
+  }
+
+  /** The first unread name in any memtable, which may be that of a tombstone. */
+  #firstChanged(unread: UnreadRange): ChangedName | undefined {
+    let first: ChangedName | undefined;
+    for (const memtable of this.memtables) {
+      const name = memtable.seek(unread.from, unread.to, unread.reverse);
+      if (unread.precedes(name, first?.name)) first = { name: name!, memtable };
+    }
+    return first;
+  }
+
+  /** A page leaves out large values. */
+  #valueOf({ key, value }: PageRow): Uint8Array | undefined {
+    return value ?? this.#database.get(key);
   }
 
   /** Neighbouring keys have their entries in one batch, whose row would be read and checked again for each of them. */
@@ -122,14 +125,14 @@ export class Layers implements StoreWriter {
     return value;
   }
 
-  #page(from: string, to: string, reverse: boolean, limit: number): readonly PageRow[] {
+  readonly #page: PageReader = ({ from, to, reverse }, limit) => {
     const known = this.#shortPages.get(from);
     if (known?.to === to) return known.rows;
     const rows = this.#database.page(keyBytes(from), keyBytes(to), reverse, limit);
     if (this.#shortPages.size >= shortPagesMax) this.#shortPages.clear();
     if (rows.length <= 1 && rows.length < limit) this.#shortPages.set(from, { to, rows });
     return rows;
-  }
+  };
 
   #changed(name: string, first: number): Uint8Array | null | undefined {
     for (let index = first; index < this.memtables.length; index++) {
