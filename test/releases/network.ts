@@ -31,6 +31,12 @@ export async function writeNetwork(
   const daemons: DaemonProcess[] = [];
   const run = (member: number, line: string) =>
     coterieJson(line.split(" "), { build, dataDir: join(folder, memberNames[member]!) });
+  const launch = (member: number, joining: readonly string[] = []) => {
+    // no ephemeral ports, since the address books keep them
+    const words = ["--enable-faults", "--listen", `/ip4/127.0.0.1/tcp/${17_401 + member}`];
+    const dataDir = join(folder, memberNames[member]!);
+    return launchDaemon({ build, dataDir, words: [...words, ...joining] });
+  };
   try {
     for (const [member, name] of memberNames.entries()) {
       for (const [key = "", setting] of Object.entries(settingsOf(name))) {
@@ -38,20 +44,18 @@ export async function writeNetwork(
           await run(member, `config set ${key} ${setting}`);
       }
       const joining = member === 0 ? [] : ["--join", (await daemons[0]!.client.invite()).ticket];
-      // no ephemeral ports, since the address books keep them
-      const words = [
-        "--enable-faults",
-        "--listen",
-        `/ip4/127.0.0.1/tcp/${17_401 + member}`,
-        ...joining,
-      ];
-      daemons.push(await launchDaemon({ build, dataDir: join(folder, name), words }));
+      daemons.push(await launch(member, joining));
     }
     await untilEqual(daemons);
     await writeApart(
       daemons,
       surface.includes("command members remove") ? ["default"] : ["default", "roster"],
     );
+    // A stop compacts a member's edits of a long document. The last stop must not change what was recorded.
+    daemons[0]!.signal("SIGTERM");
+    await daemons[0]!.ended;
+    daemons[0] = await launch(0);
+    await untilEqual(daemons);
     mkdirSync(join(folder, "album"));
     writeFileSync(join(folder, "album/photo"), "a photo");
     for (const [member, line] of commandsIn(folder)) {
