@@ -8,7 +8,7 @@ import { type Checkout, readCheckout } from "./mutate/checkout.ts";
 import { keyOf, type Mutant, shortHash } from "./mutate/mutants.ts";
 import { Records, type Test } from "./mutate/records.ts";
 import { Sandbox } from "./mutate/sandbox.ts";
-import { Search, type Verdict } from "./mutate/search.ts";
+import { Search, type Verdict, verdictLine } from "./mutate/search.ts";
 import { addedSince, inTargets, pointTargets, readExplained, sample } from "./mutate/selection.ts";
 import { surveyTests, tryMutants } from "./mutate/work.ts";
 
@@ -83,8 +83,6 @@ function chooseTests({ files }: Checkout): Test[] {
   });
 }
 
-const placeOf = ({ file, line, name }: Mutant): string => `${file}:${line}  ${name}`;
-
 function countText(mutants: readonly Mutant[]): string {
   const conditions = new Set(mutants.map(({ id }) => id >> 1));
   return `${mutants.length} mutants of ${conditions.size} conditions`;
@@ -128,7 +126,7 @@ async function main(): Promise<number> {
   const checkout = readCheckout(root);
   const chosen = chooseMutants(checkout);
   if (values.list) {
-    console.log([...chosen.map(placeOf), countText(chosen)].join("\n"));
+    console.log([...chosen.map((mutant) => verdictLine(mutant)), countText(chosen)].join("\n"));
     return 0;
   }
   const tests = chooseTests(checkout);
@@ -139,13 +137,7 @@ async function main(): Promise<number> {
   for (const [index, mutant] of mutants.entries()) {
     const verdict = verdicts?.[index];
     counts[verdict?.kind ?? "open"]++;
-    if (verdict?.kind !== "survived") continue;
-    const { passed, reaching } = verdict;
-    const why =
-      reaching === 0
-        ? `never ${!mutant.forced} in a test`
-        : `${passed} of ${reaching} test files passed`;
-    console.log(`${placeOf(mutant)}  [${why}]`);
+    if (verdict?.kind === "survived") console.log(verdictLine(mutant, verdict));
   }
   const { caught, survived, open } = counts;
   console.log(

@@ -14,6 +14,17 @@ export type Verdict =
 
 /** What a run costs besides its tests. */
 const startMs = 1_500;
+/** A longer file runs only under a limit that has room for it. */
+const longFileMs = 30_000;
+
+/** Names the mutant's place, and for a survivor what was tried. */
+export function verdictLine({ file, line, name, forced }: Mutant, verdict?: Verdict): string {
+  const place = `${file}:${line}  ${name}`;
+  if (verdict?.kind !== "survived") return place;
+  const { passed, reaching } = verdict;
+  if (reaching === 0) return `${place}  [never ${!forced} in a test]`;
+  return `${place}  [${passed} of ${reaching} test files passed]`;
+}
 
 export class Search {
   readonly #records: Records;
@@ -50,8 +61,10 @@ export class Search {
     const reaching = this.#ranked(mutant);
     const passed = reaching.filter(trialOf);
     const spentMs = passed.reduce((sum, test) => sum + this.#costMs(test), 0);
+    const fits = (test: Test): boolean =>
+      spentMs < this.#limitMs && this.#costMs(test) <= Math.max(this.#limitMs, longFileMs);
     const next = reaching.filter(
-      (test) => !trialOf(test) && (spentMs < this.#limitMs || this.#hasCaught(test, mutant)),
+      (test) => !trialOf(test) && (fits(test) || this.#hasCaught(test, mutant)),
     );
     if (next.length > 0) return { kind: "open", next };
     return { kind: "survived", passed: passed.length, reaching: reaching.length };

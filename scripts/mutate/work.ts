@@ -2,7 +2,7 @@
 import { keyOf, type Mutant } from "./mutants.ts";
 import type { Records, Test } from "./records.ts";
 import type { Sandbox } from "./sandbox.ts";
-import type { Search } from "./search.ts";
+import { type Search, type Verdict, verdictLine } from "./search.ts";
 
 export type Work = {
   readonly sandboxes: readonly Sandbox[];
@@ -12,22 +12,23 @@ export type Work = {
 
 /** The files of one request share a worker, which loads `src` once. */
 const surveyFilesMax = 12;
-const surveyFileMsMax = 300_000;
+const surveyMsMax = 600_000;
+const hang = "(the tests hang)";
 
 export async function surveyTests(work: Work, tests: readonly Test[]): Promise<void> {
   const { sandboxes, records, hasTime } = work;
   const waiting = [...tests];
   const survey = async (sandbox: Sandbox, files: readonly Test[]): Promise<void> => {
-    const timeoutMs = surveyFileMsMax * files.length;
-    const { results, flips } = await sandbox.run({ files }, undefined, timeoutMs);
-    if (results === undefined)
-      throw new Error(
-        `without a mutant, one of these hangs: ${files.map(({ path }) => path).join(" ")}`,
-      );
-    for (const [index, result] of results.entries()) {
-      records.addSurvey(files[index]!, result, flips.get(result.path) ?? new Set());
-      for (const name of result.failures)
-        console.error(`fails without a mutant: ${result.path}: ${name}`);
+    const { results, flips } = await sandbox.run({ files }, undefined, surveyMsMax);
+    if (results === undefined && files.length > 1) {
+      for (const file of files) if (hasTime()) await survey(sandbox, [file]);
+      return;
+    }
+    for (const [index, file] of files.entries()) {
+      const { path } = file;
+      const result = results?.[index] ?? { path, ms: surveyMsMax, failures: [hang] };
+      records.addSurvey(file, result, (results && flips.get(path)) ?? new Set());
+      for (const name of result.failures) console.error(`fails without a mutant: ${path}: ${name}`);
     }
   };
   await Promise.all(
@@ -46,16 +47,20 @@ export async function tryMutants(
   search: Search,
   mutants: readonly Mutant[],
 ): Promise<void> {
-  const waiting = [...mutants];
+  const waiting: Mutant[] = [];
+  const report = (mutant: Mutant, verdict: Verdict): void =>
+    console.error(`${verdict.kind}, ${waiting.length} left: ${verdictLine(mutant, verdict)}`);
+  for (const mutant of mutants) {
+    const verdict = search.verdictOf(mutant);
+    if (verdict.kind === "open") waiting.push(mutant);
+    else if (verdict.kind === "survived") report(mutant, verdict);
+  }
   /** A test file never runs twice at once, since some use fixed ports. */
   const running = new Map<Test, Promise<void>>();
   const settle = async (sandbox: Sandbox, mutant: Mutant): Promise<void> => {
-    for (let isFirst = true; work.hasTime(); isFirst = false) {
+    while (work.hasTime()) {
       const verdict = search.verdictOf(mutant);
-      if (verdict.kind !== "open") {
-        if (!isFirst) console.error(`${verdict.kind}, ${waiting.length} left: ${keyOf(mutant)}`);
-        return;
-      }
+      if (verdict.kind !== "open") return report(mutant, verdict);
       const test = verdict.next[0]!;
       if (!running.has(test)) {
         const trial = runTrial(sandbox, work.records, mutant, test);
@@ -86,7 +91,7 @@ async function runTrial(
   const { results, flips } = await sandbox.run(request, mutant.id, 3 * ms + 40_000);
   const failure = results
     ? results[0]!.failures.find((name) => !expectedFailures.includes(name))
-    : "(the tests hang)";
+    : hang;
   const hasFlipped = flips.get(test.path)?.has(mutant.id) === true;
   if (failure !== undefined && !hasFlipped) console.error(`flaky: ${test.path}: ${failure}`);
   records.addTrial({
