@@ -145,6 +145,21 @@ describe("the search for gaps", () => {
     expect(await updated(newGaps())).toEqual(["a"]);
   });
 
+  test("keeps the mark of a base that changes during a search, and drops that of a gap that closes by itself", async () => {
+    const { change, index, newGaps } = await stoppedMember({ a: "1" });
+    const gaps = newGaps();
+    await change("new", "1");
+    expect(await updated(gaps)).toEqual(["new"]);
+    await change("new", undefined);
+    const saveRows = index.gaps.save.bind(index.gaps);
+    vi.spyOn(index.gaps, "save").mockImplementationOnce((...words) => {
+      index.setBase("a", undefined);
+      return saveRows(...words);
+    });
+    await gaps.update();
+    expect([...new JsonTable(index.store, folderTables.gaps).entries()]).toEqual([["a", true]]);
+  });
+
   test("takes a path in doubt for a gap, until the doubt ends", async () => {
     const { engine, newGaps } = await stoppedMember({ a: "1" });
     const gaps = newGaps();
