@@ -85,6 +85,7 @@ test.each(["x", "new"])("a hidden edit keeps the unsent file %s in place", async
   ann.files.find(path)!.data = "two";
   await apply(task);
   expect(treeOf(ann)[path]).toBe("two");
+  expect(ann.running!.index.base("x")!.isRacy).toBe(path === "x");
   await apply(await look(path));
   expect(treeOf(ann)[path]).toBeUndefined();
 });

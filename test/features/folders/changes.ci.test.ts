@@ -41,7 +41,8 @@ function directory(platform: Platform = "linux") {
         return (...words: unknown[]) => (beforeCall(call), Reflect.apply(member, target, words));
       },
     });
-    return new FolderDisk(watched).change([changes[name]]).outcomes[0]!.kind;
+    const outcome = new FolderDisk(watched).change([changes[name]]).outcomes[0]!;
+    return ("cause" in outcome && outcome.cause) || outcome.kind;
   };
   const tree = () =>
     Object.fromEntries(
@@ -50,7 +51,7 @@ function directory(platform: Platform = "linux") {
         .filter(([path]) => !path.startsWith(".coterie") || path === temp || path === kept)
         .map(([path, { kind, data }]) => [path, kind === "directory" ? "/" : data]),
     );
-  return { files, write, apply, tree };
+  return { files, write, changes, apply, tree };
 }
 
 type Directory = ReturnType<typeof directory>;
@@ -123,7 +124,7 @@ describe.each<Platform>(["linux", "fat"])("on %s", (platform) => {
   test("a file is not replaced if history cannot take it", () => {
     const { apply, tree } = directory(platform);
     const isFull = (call: string) => void ((call === "link" || call === "copy") && fail("ENOSPC"));
-    expect([apply("replace", isFull), tree()]).toEqual(["failed", start]);
+    expect([apply("replace", isFull), tree()]).toEqual(["diskFull", start]);
   });
 });
 
@@ -158,7 +159,7 @@ test.each<[Name, keyof typeof acts, string]>([
 test.each<Name>(["create", "move", "link"])("%s fails for a name in another case", (name) => {
   const { apply, tree, write } = directory("macos");
   write("d/Y", "mine");
-  expect([apply(name), tree()]).toEqual(["failed", { ...start, "d/Y": "mine" }]);
+  expect([apply(name), tree()]).toEqual(["caseTwin", { ...start, "d/Y": "mine" }]);
 });
 
 test("a link is made where nothing is", () => {
@@ -174,4 +175,33 @@ describe.each<Name>(["replace", "remove"])("after %s, history", (name) => {
     expect([apply(name), files.find(kept)?.data]).toEqual(["done", "old"]);
     expect(files.find(kept) === inode).toBe(!isLinked);
   });
+});
+
+test("a link does not overwrite a file that appears at the last moment", () => {
+  const { apply, tree, write } = directory();
+  const outcome = apply("link", (call) => void (call === "symlink" && write("d/y", "mine")));
+  expect([outcome, tree()]).toEqual(["stale", { ...start, "d/y": "mine" }]);
+});
+
+test("a move sets a mode only to narrow it, since some file systems refuse that", () => {
+  const [plain, closed] = [directory(), directory()];
+  expect(plain.apply("move", (call) => void (call === "chmod" && fail("EPERM")))).toBe("done");
+  new FolderDisk(closed.files).change([{ ...closed.changes.move, isPrivate: true }]);
+  expect(closed.files.stat("d/y")!.mode).toBe(0o600);
+});
+
+test.each([
+  ["remove", "d/x"],
+  ["rmdir", "empty"],
+] as const)("after %s, the rest of a batch does not use the old spelling", (name, from) => {
+  const { changes, files, tree } = directory();
+  const path = "\u00e9";
+  files.rename(from, path.normalize("NFD"));
+  const displaced = { stat: files.stat(path.normalize("NFD"))!, to: kept };
+  new FolderDisk(files).change([
+    name === "remove" ? { kind: name, path, displaced } : { kind: name, path },
+    { kind: "mkdir", path },
+    { ...changes.create, path: `${path}/y` },
+  ]);
+  expect(tree()).toMatchObject({ [path]: "/", [`${path}/y`]: "new" });
 });

@@ -55,6 +55,15 @@ test("a file that arrives before the write is committed stays", async () => {
   expect(kindsAt(ann, "gone")).toEqual(["file"]);
 });
 
+test("a deletion without a body is left to be collected as it is", async () => {
+  const { ann, bob, compact, settle, world } = await compacting();
+  const entry = { class: mergeClasses.multiValue, type: "path", key: "gone" };
+  await during(world, bob.running!.node.write(scopeNamespace, [entry]));
+  await settle();
+  expect(kindsAt(ann, "gone")).toEqual(["deleted", "removed"]);
+  expect([await compact(), kindsAt(ann, "gone")]).toEqual([1, ["deleted", "deleted"]]);
+});
+
 test("a deletion that has started an epoch keeps its body", async () => {
   const { ann, compact, world } = await compacting();
   const body = encodeUtf8(JSON.stringify({ kind: "deleted", removed: "old" }));

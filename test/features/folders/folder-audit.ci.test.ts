@@ -10,6 +10,7 @@ import {
   type Answerer,
   answerQuestion,
   askGaps,
+  type Verdict,
 } from "../../../src/features/folders/audit/questions.ts";
 import { Unflushed } from "../../../src/features/folders/audit/unflushed.ts";
 import { folderLimits } from "../../../src/features/folders/limits.ts";
@@ -17,7 +18,8 @@ import { during } from "./parts-of-test.ts";
 import { group } from "./sim-of-test.ts";
 
 test("a member is asked about the files and deletions that this node had at the snapshot", async () => {
-  const { ann, bob, settle, world } = await group({ held: "1", lacked: "1", deleted: "1" });
+  const files = { held: "1", lacked: "1", ignored: "1", deleted: "1" };
+  const { ann, bob, settle, world } = await group(files);
   world.silent.add(bob);
   remove(ann, "deleted");
   for (const path of ["awaited", "deleted later"]) save(bob, path, path);
@@ -28,18 +30,19 @@ test("a member is asked about the files and deletions that this node had at the 
   remove(bob, "deleted later");
   await settle();
 
-  const paths = ["held", "lacked", "deleted", "awaited", "deleted later", "unheard of"];
+  const paths = [...Object.keys(files), "awaited", "deleted later", "unheard of"];
+  const verdicts: Record<string, Verdict> = { held: "has", ignored: "declined" };
   const none = { items: 0, bytes: 0 };
   const member: Answerer = {
     page: () => ({ paths, next: 0, due: none, declined: none }),
-    find: ({ path }) => ({ verdict: path === "held" ? "has" : "due", doneBytes: 0 }),
+    find: ({ path }) => ({ verdict: verdicts[path] ?? "due", doneBytes: 0 }),
   };
   const deps = { ...ann.running!, engine: () => engine, isPaused: () => false };
   const audit = new FolderAudit(deps, moment, (question) =>
     answerQuestion(member, question, async () => undefined),
   );
   await during(world, audit.compareGaps());
-  expect(audit.lack).toMatchObject({ items: 2, examples: ["lacked", "deleted"] });
+  expect(audit.lack).toMatchObject({ items: 3, declined: 1, examples: ["lacked", "deleted"] });
 });
 
 describe.each(["before", "during"])("%s a question, a folder confirms nothing if", (when) => {
@@ -90,8 +93,21 @@ describe("a file that a program has just written", () => {
   test("counts once it survives a power cut", async () => {
     const { ann, flush } = await written();
     expect(ann.files.survivors()).not.toContainEqual(["x", "text"]);
+    const flushes = vi.spyOn(ann.files, "flush");
     expect(await flush()).toBe(true);
     expect(ann.files.survivors()).toContainEqual(["x", "text"]);
+    expect(flushes).toHaveBeenCalledWith("", false);
+  });
+
+  test("needs only its directory flushed once it is a link, and nothing once it is gone", async () => {
+    const { add, ann, flush, unflushed } = await written();
+    ann.files.unlink("x");
+    ann.files.symlink("nowhere", "x");
+    const flushes = vi.spyOn(ann.files, "flush");
+    expect([await flush(), flushes.mock.calls]).toEqual([true, [["", false]]]);
+    add();
+    unflushed.add("x", undefined);
+    expect(unflushed.has("x")).toBe(false);
   });
 
   test("does not count if its flush fails", async () => {

@@ -116,3 +116,23 @@ test("a file that a user has put into history is left alone", async () => {
   await during(world, history.maintain());
   expect(bob.files.list(historyDirectory)).toEqual([expect.stringMatching(/unreadable$/), "notes"]);
 });
+
+test("a file without a row that cannot be looked at stays, and stops nothing", async () => {
+  const { bob, history, outcome, world } = await displaced(false);
+  bob.beforeCall = (call, [path]) =>
+    void (call === "stat" && String(path).endsWith("-written") && fail("EIO"));
+  await during(world, history.maintain());
+  expect(outcome().kept).toContain("written");
+  expect(outcome().returned).toContain("grown");
+});
+
+test("the row of a version that was overwritten here expires too", async () => {
+  const { ann, settle, world } = await group({ x: "old" }, { platform: "windows" });
+  save(ann, "x", "new");
+  await settle();
+  const { history, index } = await partsOf(world, ann);
+  expect(index.history("x")).toHaveLength(1);
+  ann.clockOffsetMs = 31 * 24 * hourMs;
+  await during(world, history.maintain());
+  expect([index.history("x"), treeOf(ann)]).toEqual([[], { x: "new" }]);
+});

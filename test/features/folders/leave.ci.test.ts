@@ -29,6 +29,7 @@ type Situation = {
   readonly access?: "write" | "read";
   readonly isFilling?: boolean;
   readonly hasValues?: boolean;
+  readonly isWithout?: "held" | "policy";
   readonly purgeFails?: "CONFLICT" | "STORE_FAILED";
   readonly force?: boolean;
   readonly dryRun?: boolean;
@@ -70,6 +71,7 @@ async function leaving(situation: Situation) {
   vi.spyOn(held, "access", "get").mockReturnValue(situation.access ?? "write");
   vi.spyOn(held.current, "isReady", "get").mockReturnValue(!situation.isFilling);
   vi.spyOn(held, "handOver").mockResolvedValue(true);
+  if (situation.isWithout) vi.spyOn(folder, situation.isWithout, "get").mockReturnValue(undefined);
   const holders = others.map((each) => {
     return { peer: each, contact: "offline", lacks, checkedAt: clock.wallMs() - ageMs };
   });
@@ -104,7 +106,9 @@ test.each<[string, Situation]>([
   ["no other member has a copy", { ...behind, other: "none" }],
   ["the others may only read", { other: "reader" }],
   ["the namespace also has other data", { hasValues: true }],
-])("leaving keeps the copy if %s", async (_when, situation) => {
+  ["the namespace is no longer known", { isWithout: "policy", access: "read" }],
+  ["the copy is gone already", { isWithout: "held" }],
+])("leaving purges nothing if %s", async (_when, situation) => {
   expect(await leaving(situation)).toEqual({ failure: undefined, isBound: false, purges: 0 });
 });
 
@@ -115,6 +119,8 @@ test.each<[string, Situation]>([
 ])("leaving is refused if %s", async (_when, situation) => {
   const failure = { code: "CONFLICT", message: expect.stringContaining("may lack changes") };
   expect(await leaving(situation)).toMatchObject({ failure, isBound: true, purges: 0 });
+  // No member is online. On a metered network, asking would also cost the user.
+  expect(SourceSearch.prototype.run).not.toHaveBeenCalled();
 });
 
 test("a dry run changes nothing", async () => {

@@ -80,6 +80,12 @@ test.each<[string, string, RestoreRequest, Expected]>([
     { "d/x": "a", "d/x/y": "a file has the name" },
   ],
   ["a tree returns", "d/x=/ d/x/y=y d/x/y=- d/x=-", top, { "d/x": "/", "d/x/y": "y" }],
+  [
+    "also without its parent",
+    "d/x=/ d/x/y=y d/x/y=- d/x=- d=-",
+    file,
+    { "d/x": "/", "d/x/y": "y" },
+  ],
   ["a resolved conflict stays so", `d/x=a ${copy}=b ${copy}=-`, top, { [copy]: "was resolved" }],
   ["a copy without its original returns", `${copy}=b ${copy}=-`, top, { [copy]: "b" }],
   ["a copy returns by its own path", `d/x=a ${copy}=b ${copy}=-`, { path: copy }, { [copy]: "b" }],
@@ -104,6 +110,15 @@ test("a version that was never on this disk is not the previous one", async () =
   put("x", "b");
   index.remember("x", versionOf("theirs"));
   await expectPlan(planRestore(index, new Set(), { path: "x" }), { x: "a" });
+});
+
+test("a directory that goes missing during the planning does not return as a file", async () => {
+  const { index, put } = indexOfTest();
+  put("x", "a");
+  put("x", "/");
+  const missing = new Set<string>();
+  const planned = planRestore(index, missing, { path: "" }, async () => void missing.add("x"));
+  await expectPlan(planned, { x: "a directory has its name" });
 });
 
 describe("a deleted file beside an equal one", () => {
