@@ -29,7 +29,8 @@ function rebuild(damage: Partial<FileScan>, isStray = false) {
   before.write([{ namespace: rosterNamespace, entries: [grant] }], wallMs);
   const batches = { from: Uint8Array.of(tables.batches), to: Uint8Array.of(tables.batches + 1) };
   const [lost] = damaged.range(batches);
-  const entries = ["deleted", "kept"].map((key) => register(key, "v"));
+  // While most of a batch is live, its row keeps the other entries too.
+  const entries = ["deleted", "kept", "kept as well"].map((key) => register(key, "v"));
   before.write([{ namespace: "default", entries }], wallMs);
   before.write([{ namespace: "default", entries: [register("deleted")] }], wallMs + 1);
   before.remove(oldestDeletions(damaged, 1));

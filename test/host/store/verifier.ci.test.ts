@@ -4,7 +4,7 @@ import { truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { keyFilterBytes } from "../../../src/host/store/key-filter.ts";
-import { isRecent, readSeal, sealedBytesMin } from "../../../src/host/store/seal.ts";
+import { fileStamp, isRecent, readSeal, sealedBytesMin } from "../../../src/host/store/seal.ts";
 import { Verifier } from "../../../src/host/store/verifier.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { replaceBuiltins } from "../../support/replace-builtins.ts";
@@ -63,6 +63,12 @@ test("a result that arrives after a checkpoint has begun is ignored", async () =
 test("an unknown time of verification is not recent on a clock that starts in 1970", () => {
   using _ = vi.spyOn(systemClock, "wallMs").mockReturnValue(1_000);
   expect([isRecent(0, 2_000), isRecent(1, 2_000)]).toEqual([false, true]);
+});
+
+test("an empty log, which SQLite creates for each reader, counts as a missing one", () => {
+  const path = join(temporaryFolder(), "data.db-wal");
+  writeFileSync(path, "");
+  expect(fileStamp(path)).toBeUndefined();
 });
 
 test("a seal that cannot be read is void", () => {
