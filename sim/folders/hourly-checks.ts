@@ -12,7 +12,7 @@ import type { Machine } from "./machine.ts";
 import { idOf } from "./removals.ts";
 import { save } from "./user.ts";
 
-export type Exit = "stop" | "kill" | "power";
+type Exit = "stop" | "kill" | "power";
 
 /** They take turns, since a file that has just changed is read again without a sweep. Nothing else may change them. */
 export const baitFiles = { "bait 0": "000000", "bait 1": "000000" };
@@ -72,12 +72,9 @@ export class HourlyChecks {
   onStart(exit: Exit, exitMs: number): void {
     const { postponedMsMax, restartCountsMs } = folderLimits;
     const { nowMs } = this.#time;
-    // A power cut can bring back the note that the last start had taken.
-    const mayHaveNote = exit === "power" && exitMs - this.#startedMs < tickMs;
     for (const bait of this.#baits) {
       const leftMs = Math.min(bait.dueMs - exitMs - restartCountsMs, postponedMsMax);
-      const afterCrashMs = mayHaveNote ? postponedMsMax : -Infinity;
-      bait.dueMs = nowMs + (exit === "stop" ? leftMs : afterCrashMs);
+      bait.dueMs = exit === "stop" ? nowMs + leftMs : -Infinity;
       bait.when = exit === "stop" ? "after a stop" : "after a crash";
     }
     this.#startedMs = nowMs;

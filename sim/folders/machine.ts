@@ -52,8 +52,9 @@ export type Surroundings = {
   share(machine: Machine, bundle: Uint8Array): void;
 };
 
-export type Running = EngineDeps & {
-  readonly clock: ProcessClock;
+export type ProcessDeps = EngineDeps & { readonly clock: ProcessClock };
+
+export type Running = ProcessDeps & {
   readonly engine: Engine;
   readonly deletions: ScopeDeletions;
 };
@@ -78,7 +79,7 @@ export class Machine {
   /** Called before each call of the file system by the engine. */
   beforeCall: (name: string, words: readonly unknown[]) => void = () => undefined;
   /** Called before the engine starts. */
-  onStart: (deps: EngineDeps) => void = () => undefined;
+  onStart: (deps: ProcessDeps) => void = () => undefined;
   /** Called after each pass of the engine. */
   onPass: (running: Running) => void = () => undefined;
   #copies = 0;
@@ -136,7 +137,7 @@ export class Machine {
       onCommitResult: () => undefined,
     });
     const disk = this.#disk(clock);
-    const deps: EngineDeps & { readonly clock: ProcessClock } = {
+    const deps: ProcessDeps = {
       clock,
       random,
       state,

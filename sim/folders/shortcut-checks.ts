@@ -7,7 +7,6 @@ import { isDeepStrictEqual } from "node:util";
 import { toHex } from "../../src/core/hex.ts";
 import type { FileStat } from "../../src/features/folders/disk/file-system.ts";
 import { type KnownStats, StatReader } from "../../src/features/folders/disk/stat-list.ts";
-import type { EngineDeps } from "../../src/features/folders/engine/parts.ts";
 import { bytesId, stateId } from "../../src/features/folders/model/content.ts";
 import type { IgnoreRules } from "../../src/features/folders/model/ignore-rules.ts";
 import { childOf, nameOf, parentOf } from "../../src/features/folders/model/paths.ts";
@@ -21,12 +20,12 @@ import { mergeClasses } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import { liveKeys } from "../../src/state/storage/list-keys.ts";
 import type { Findings } from "./findings.ts";
-import type { Machine } from "./machine.ts";
+import type { Machine, ProcessDeps } from "./machine.ts";
 
 /** Checks one process of a machine. Create it before the engine starts. */
 export class ShortcutChecks {
   readonly #machine: Machine;
-  readonly #deps: EngineDeps;
+  readonly #deps: ProcessDeps;
   readonly #findings: Findings;
   readonly #entries: Entries;
   /** Saves reading a base again until it changes. */
@@ -39,7 +38,7 @@ export class ShortcutChecks {
   /** The flush of the file system whose mark cannot be right, by its number. */
   #excusedFlush: number | undefined;
 
-  constructor(machine: Machine, deps: EngineDeps, findings: Findings) {
+  constructor(machine: Machine, deps: ProcessDeps, findings: Findings) {
     this.#machine = machine;
     this.#deps = deps;
     this.#findings = findings;
@@ -63,6 +62,8 @@ export class ShortcutChecks {
   }
 
   #fail(what: string): void {
+    // A dead process may finish a step, on a store that a power cut has changed.
+    if (this.#deps.clock.hasEnded) return;
     this.#findings.violations.add(`8: ${this.#machine.name}: ${what}`);
   }
 
