@@ -67,8 +67,10 @@ export class Workload {
       if (kind !== "error" || reason !== twinReason || path.includes("/")) continue;
       // Without a name in NFC, the first spelling hides the others.
       const hiding = names.includes(path) ? path : names.find((name) => name.normalize() === path);
-      if (hiding !== undefined)
-        this.#ledger.record(machine, () => move(machine, hiding, `twin of ${machine.name}`));
+      if (hiding === undefined) continue;
+      let to = `twin of ${machine.name}`;
+      while (machine.files.find(to) !== undefined) to += " again";
+      this.#ledger.record(machine, () => move(machine, hiding, to));
     }
   }
 
