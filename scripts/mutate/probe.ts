@@ -9,9 +9,9 @@ const fs = globalThis.process?.getBuiltinModule?.("node:fs");
 const { appendFileSync, readFileSync } = fs ?? {};
 
 /** Vite and Node can each load this module into one thread. */
-const shared = globalThis as { $flipped?: Uint8Array };
-const flipped = (shared.$flipped ??= new Uint8Array(2 ** 20));
-const active = Number(unlessConfined(() => readFileSync?.(`${folder}/active`, "utf8")));
+const shared = globalThis as { $probeState?: { flipped: Uint8Array; active: number } };
+const state = (shared.$probeState ??= { flipped: new Uint8Array(2 ** 20), active: readActive() });
+const { flipped } = state;
 
 /** Notes the mutant that would flip this evaluation, and flips it if that is the active one. */
 export function $probe(condition: number, value: unknown): unknown {
@@ -20,13 +20,18 @@ export function $probe(condition: number, value: unknown): unknown {
     flipped[mutant] = 1;
     note(`${mutant}`);
   }
-  return mutant === active ? !value : value;
+  return mutant === state.active ? !value : value;
 }
 
-/** Attributes the flips that follow to this test file. */
+/** Takes the mutant that is active now, and attributes the flips that follow to this test file. */
 export function beginTestFile(path: string): void {
+  state.active = readActive();
   flipped.fill(0);
   note(`#${path}`);
+}
+
+function readActive(): number {
+  return Number(unlessConfined(() => readFileSync?.(`${folder}/active`, "utf8")));
 }
 
 function note(line: string): void {

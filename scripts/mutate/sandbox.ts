@@ -28,6 +28,8 @@ export class Sandbox {
   /** Outside the checkout, since the paths of sockets must be short. */
   readonly #temporary = fs.mkdtempSync(join(tmpdir(), "m"));
   #vitest: ChildProcess | undefined;
+  /** The runs since the last fresh one. */
+  uses = 0;
 
   constructor(folder: string) {
     // Some tests run commands as another user.
@@ -68,15 +70,16 @@ export class Sandbox {
     fs.writeFileSync(join(this.#folder, "active"), `${mutant ?? -1}`);
     fs.writeFileSync(join(this.#folder, "flips"), "");
     const ofTests = join(this.#temporary, "t");
+    // A detached daemon that a failed test has left behind stops when its files are gone.
+    if (request.isFresh) removeQuietly(ofTests);
     fs.mkdirSync(ofTests, { recursive: true });
+    this.uses = request.isFresh ? 1 : this.uses + 1;
     const vitest = (this.#vitest ??= await this.#startVitest());
     const timer = setTimeout(() => this.#killVitest(), timeoutMs);
     vitest.send(request);
     const results = await nextMessage<FileResult[]>(vitest);
     clearTimeout(timer);
     if (results === undefined) this.#killVitest();
-    // A detached daemon that a failed test has left behind stops when its files are gone.
-    removeQuietly(ofTests);
     return { results, flips: this.#readFlips() };
   }
 

@@ -1,11 +1,16 @@
-/** Keeps Vitest running in a sandbox, since starting it takes longer than most test files. Each request gets a fresh worker. */
+/** Keeps Vitest running in a sandbox, since starting it takes longer than most test files. */
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createVitest, type Reporter, type TestModule } from "vitest/node";
+import { createVitest, type TestModule } from "vitest/node";
+import { endKeptWorkers, keptPool } from "./kept-worker.ts";
 
 export type TestFile = { readonly project: string; readonly path: string };
 export type Request = {
   readonly files: readonly TestFile[];
+  /** Otherwise the worker of the last request is used again, with whatever that has left behind. */
+  readonly isFresh: boolean;
+  /** If set, only the test of this name runs. */
+  readonly only?: string;
   /** If set, the run ends at the first failure that is not among these. */
   readonly expectedFailures?: readonly string[];
 };
@@ -14,42 +19,45 @@ export type FileResult = {
   readonly ms: number;
   /** The names of the tests that failed, or `outsideTests`. */
   readonly failures: readonly string[];
+  readonly passed: number;
 };
+
+declare module "vitest" {
+  interface ProvidedContext {
+    request: Request;
+  }
+}
 
 const outsideTests = "(an import, a hook or an uncaught error)";
 const root = process.cwd();
-let request: Request = { files: [] };
-
-const stopAtFailure: Reporter = {
-  onTestCaseResult(test) {
-    const isNew = request.expectedFailures?.includes(test.fullName) === false;
-    if (isNew && test.result().state === "failed") void vitest.cancelCurrentRun("test-failure");
-  },
-};
 const vitest = await createVitest("test", {
   root,
   watch: false,
   maxWorkers: 1,
   cache: false,
-  reporters: [stopAtFailure],
+  reporters: [{}],
 });
 for (const { config } of vitest.projects) {
+  Object.assign(config, { pool: keptPool.name, poolRunner: keptPool });
   config.setupFiles.push(join(root, "scripts/mutate/test-setup.ts"));
-  // The tests' temporary files are removed after each request, but Vitest's own must stay.
+  // The tests' temporary files are removed with their worker, but Vitest's own must stay.
   config.env = { ...config.env, TMPDIR: join(tmpdir(), "t") };
 }
 await vitest.standalone();
 
 function resultOf(path: string, module: TestModule | undefined, hasUncaught: boolean): FileResult {
-  if (module === undefined) return { path, ms: 0, failures: [outsideTests] };
+  if (module === undefined) return { path, ms: 0, failures: [outsideTests], passed: 0 };
   const failures = Array.from(module.children.allTests("failed"), ({ fullName }) => fullName);
   const suites = [module, ...module.children.allSuites()];
   if (hasUncaught || suites.some((suite) => suite.errors().length > 0)) failures.push(outsideTests);
-  return { path, ms: Math.round(module.diagnostic().duration), failures };
+  const passed = [...module.children.allTests("passed")].length;
+  return { path, ms: Math.round(module.diagnostic().duration), failures, passed };
 }
 
-async function run({ files }: Request): Promise<FileResult[]> {
-  vitest.state.clearErrors();
+async function run(request: Request): Promise<FileResult[]> {
+  const { files, isFresh } = request;
+  if (isFresh) await endKeptWorkers();
+  vitest.provide("request", request);
   const { testModules, unhandledErrors } = await vitest.runTestSpecifications(
     files.map(({ project, path }) =>
       vitest.getProjectByName(project).createSpecification(join(root, path)),
@@ -62,9 +70,8 @@ async function run({ files }: Request): Promise<FileResult[]> {
   });
 }
 
-process.on("message", (next: Request) => {
-  request = next;
-  void run(next).then((results) => process.send!(results));
+process.on("message", (request: Request) => {
+  void run(request).then((results) => process.send!(results));
 });
 // This process leads a group, which must not outlive its parent however that ends.
 process.on("disconnect", () => process.kill(-process.pid, "SIGKILL"));

@@ -1,8 +1,9 @@
 /** Runs the surveys and the trials in several sandboxes, until they are done or the time is up. */
-import { keyOf, type Mutant } from "./mutants.ts";
+import type { Mutant } from "./mutants.ts";
 import type { Records, Test } from "./records.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { type Search, type Verdict, verdictLine } from "./search.ts";
+import { hang, runTrial } from "./trial.ts";
 
 export type Work = {
   readonly sandboxes: readonly Sandbox[];
@@ -13,20 +14,19 @@ export type Work = {
 /** The files of one request share a worker, which loads `src` once. */
 const surveyFilesMax = 12;
 const surveyMsMax = 600_000;
-const hang = "(the tests hang)";
 
 export async function surveyTests(work: Work, tests: readonly Test[]): Promise<void> {
   const { sandboxes, records, hasTime } = work;
   const waiting = [...tests];
   const survey = async (sandbox: Sandbox, files: readonly Test[]): Promise<void> => {
-    const { results, flips } = await sandbox.run({ files }, undefined, surveyMsMax);
+    const { results, flips } = await sandbox.run({ files, isFresh: true }, undefined, surveyMsMax);
     if (results === undefined && files.length > 1) {
       for (const file of files) if (hasTime()) await survey(sandbox, [file]);
       return;
     }
     for (const [index, file] of files.entries()) {
       const { path } = file;
-      const result = results?.[index] ?? { path, ms: surveyMsMax, failures: [hang] };
+      const result = results?.[index] ?? { path, ms: surveyMsMax, failures: [hang], passed: 0 };
       records.addSurvey(file, result, (results && flips.get(path)) ?? new Set());
       for (const name of result.failures) console.error(`fails without a mutant: ${path}: ${name}`);
     }
@@ -77,28 +77,4 @@ export async function tryMutants(
       while (waiting.length > 0) await settle(sandbox, waiting.shift()!);
     }),
   );
-}
-
-/** Only a test that passes without the mutant can catch it, and only in a run where the mutant has changed a value. */
-async function runTrial(
-  sandbox: Sandbox,
-  records: Records,
-  mutant: Mutant,
-  test: Test,
-): Promise<void> {
-  const { ms, failures: expectedFailures } = records.surveyOf(test)!;
-  const request = { files: [test], expectedFailures };
-  const { results, flips } = await sandbox.run(request, mutant.id, 3 * ms + 40_000);
-  const failure = results
-    ? results[0]!.failures.find((name) => !expectedFailures.includes(name))
-    : hang;
-  const hasFlipped = flips.get(test.path)?.has(mutant.id) === true;
-  if (failure !== undefined && !hasFlipped) console.error(`flaky: ${test.path}: ${failure}`);
-  records.addTrial({
-    mutant: keyOf(mutant),
-    mutantVersion: mutant.version,
-    test: test.path,
-    testVersion: test.version,
-    ...(failure !== undefined && hasFlipped && { caughtBy: failure }),
-  });
 }

@@ -19,7 +19,7 @@ const files = {
   "src/rule.ts": rule,
   "scripts/build.ts": `import { build } from "rolldown";
     await build({ input: "src/rule.ts", platform: "node", output: { dir: "dist" } });`,
-  "vitest.config.ts": `export default { test: { projects: [{ test: { name: "fast" } }] } };`,
+  "vitest.config.ts": `export default { test: { projects: [{ test: { name: "fast", isolate: false } }] } };`,
   "test/support/projects.ts": `export const projects = [{ name: "fast", files: ["test/rule.test.ts"] }];`,
   "test/rule.test.ts": `import { execFileSync } from "node:child_process";
     import { expect, test } from "vitest";
