@@ -3,12 +3,18 @@ import { globSync, mkdirSync, readFileSync, truncateSync, writeFileSync } from "
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { BlockStore } from "../../../../src/features/files/blocks/block-store.ts";
+import { BlockIndex } from "../../../../src/features/files/blocks/block-index.ts";
+import { keyFromCid } from "../../../../src/features/files/blocks/cid.ts";
 import { CopyRepair } from "../../../../src/features/files/copies/copy-repair.ts";
+import { readPackSeal, writePackSeal } from "../../../../src/features/files/copies/pack-seal.ts";
 import { fileLimits } from "../../../../src/features/files/limits.ts";
 import { MachineMonitor } from "../../../../src/host/machine.ts";
 import { openNode } from "../../../../src/index.ts";
 import { runPiped } from "../../../support/cli-terminal.ts";
+import { memoryStore } from "../../../support/memory-store.ts";
+import { silentLog } from "../../../support/silent-log.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
+import { leaf } from "../fixture.ts";
 
 const settings = {
   "network.listen": "/ip4/127.0.0.1/tcp/0",
@@ -46,6 +52,30 @@ async function sealedNode() {
   const pack = join(dataDir, globSync("**/*.pack", { cwd: dataDir })[0]!);
   return { pack, run };
 }
+
+test.each([
+  ["a whole pack", { live: true, fileBytes: 100 }, true],
+  ["a short pack of garbage", { live: false, fileBytes: 99 }, true],
+  ["a short pack with a needed block", { live: true, fileBytes: 99 }, false],
+  ["no packs", undefined, false],
+])("a seal for %s holds or not", (_packs, pack, holds) => {
+  const [store, blocks] = [memoryStore(), temporaryFolder()];
+  const parts = { store, state: { storeId: "id" }, paths: { blocks }, log: silentLog };
+  const deps = parts as unknown as Parameters<typeof readPackSeal>[0];
+  if (pack !== undefined) {
+    const index = new BlockIndex(store);
+    const place = { pack: 1, at: 0, length: 1 };
+    if (pack.live) index.commit([{ key: keyFromCid(leaf(1).cid), links: [], place, epoch: 0 }]);
+    index.markIndexed(1, 100);
+    writeFileSync(join(blocks, "00000001.pack"), new Uint8Array(pack.fileBytes));
+  }
+  expect(readPackSeal(deps)).toBeUndefined();
+  const wholeAt = Date.now() - 60_000;
+  writePackSeal(deps, wholeAt);
+  expect(readPackSeal(deps)).toBe(holds ? wholeAt : undefined);
+  parts.state.storeId = "repaired";
+  expect(readPackSeal(deps)).toBeUndefined();
+});
 
 test("a start after a clean stop walks no share, until the last search is too old", async () => {
   const { run } = await sealedNode();
