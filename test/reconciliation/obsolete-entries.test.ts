@@ -175,7 +175,7 @@ describe("a witness", () => {
   test("signs nothing while its clock is behind the value", async () => {
     const node = newNode();
     node.clockMs = 10;
-    node.receive(old);
+    node.receive(batchOf("ann", 10, multi("back", seen("cat", 5))));
     await node.settle();
     expect(node).toMatchObject({ saved: 1, signed: 0 });
   });

@@ -35,6 +35,8 @@ const append = of(mergeClasses.appendOnly);
 const wins: [string, VersionedEntry, VersionedEntry][] = [
   ["last: a later stamp", last(6n), last(5n, { by: bob, hash: 9 })],
   ["last: of equal stamps the larger hash", last(5n, { hash: 2 }), last(5n, { by: bob })],
+  ["last: a write over a repeated deletion from before it", last(6n), last(9n, { epoch: 5n })],
+  ["last: a repeated deletion over the value in its place", last(9n, { epoch: 5n }), last(5n)],
   ["context: a larger epoch", context(6n, { epoch: 3n }), context(9n, { by: bob, epoch: 2n })],
   ["context: any epoch over none", context(6n, { epoch: 1n }), context(9n, { by: bob })],
   [

@@ -6,7 +6,8 @@ import { registerKeyRef } from "../../../../src/crdt/register.ts";
 import { Expiry } from "../../../../src/features/kv/expiry/expiry.ts";
 import { type Entry, mergeClasses } from "../../../../src/state/format/entry.ts";
 import { deadlineOf, withLifetime } from "../../../../src/state/lifetimes.ts";
-import type { Write } from "../../../../src/state/write.ts";
+import { oldestDeletions } from "../../../../src/state/storage/deletions.ts";
+import { anyBody, type Write } from "../../../../src/state/write.ts";
 import { openState, register, stampOf, testWriter, wallMs } from "../../../state/fixture.ts";
 import { memoryStore } from "../../../support/memory-store.ts";
 import { silentLog } from "../../../support/silent-log.ts";
@@ -49,14 +50,13 @@ function newNode(given: Partial<Situation> = {}) {
     situation,
     write,
     commit,
+    collect: () => state.remove(oldestDeletions(store, Infinity)),
     put: (key: string, lifetimeMs?: number, atMs?: number) =>
       commit([withLifetime(register(key, "v"), lifetimeMs)], atMs),
     /** Runs until that time, and returns those of the keys that still have a value. */
     async keptAt(ms: number, ...keys: string[]) {
       await time.runUntil(ms);
-      return keys.filter(
-        (key) => !state.live(registerKeyRef(namespace, key)).next().value?.isDeletion,
-      );
+      return keys.filter((key) => anyBody(state.live(registerKeyRef(namespace, key))));
     },
   };
 }
@@ -73,11 +73,13 @@ test("each value is deleted soon after its own deadline, and not before", async 
 
 test("the reminder of a value that was replaced deletes nothing", async () => {
   const node = newNode();
-  const keys = ["permanent", "expired", "deleted", "extended"];
+  const keys = ["permanent", "expired", "deleted", "extended", "collected"];
   for (const key of keys) node.put(key, 1_000);
   await node.keptAt(500);
   node.put("permanent");
   node.put("extended", 2_000);
+  node.commit([register("collected")]);
+  node.collect();
   node.commit([register("deleted")]);
   expect(await node.keptAt(2_000, ...keys)).toEqual(["permanent", "extended"]);
   expect(node.write.mock.calls.flatMap(([, entries]) => entries)).toMatchObject([
