@@ -54,7 +54,8 @@ test("a checkpoint leaves the later journal and memtable alone", async () => {
   await store.flushed();
   cpSync(folder, killed, { recursive: true });
   expect([...rowsOf(killed).keys()]).toEqual(["a", "b", "c"]);
-  put(store, "d");
+  // These memtables take every buffer that the checkpoint has released.
+  for (const key of ["d", "e"]) put(store, key, 100);
   expect(store.get(Buffer.from("b"))).toEqual(new Uint8Array(Buffer.from("b")));
 });
 
