@@ -142,7 +142,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
       isReady: () => this.clocks.isReady,
       isFrozen: () => copy.isFrozen,
       onClockOffset: (...reading) => void this.clocks.record(...reading),
-      onSessionEnded: (report, channel) => this.#onSessionEnded(report, channel as ScopeChannel),
+      onSessionEnded: (report, channel) => this.onSessionEnded(report, channel as ScopeChannel),
     });
     this.receipts = new Receipts({
       clock: deps.clock,
@@ -361,7 +361,8 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     if (this.receipts.isAwaited(peer)) this.syncSoon(peer);
   }
 
-  #onSessionEnded(report: SessionReport, channel: ScopeChannel | undefined): void {
+  /** @internal Decides what a session has proved. `channel` is undefined if it never opened. */
+  onSessionEnded(report: SessionReport, channel: ScopeChannel | undefined): void {
     const { peer, equal, complete, code } = report;
     if (channel === undefined || code !== undefined) return this.#retryIfAwaited(peer);
     const { clock, net, policy, onProgress } = this.#deps;

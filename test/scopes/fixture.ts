@@ -103,6 +103,7 @@ export class Holder {
   readonly clock: ProcessClock;
   readonly stores = new SimScopeStores(new Prng(1), { flushesEarly: false });
   readonly held: HeldScope;
+  readonly penalties: PeerId[] = [];
   /** What the wall clock is off by. */
   skewMs = 0;
   /** While it is set, this node goes by it, as if it had missed later changes. */
@@ -117,7 +118,8 @@ export class Holder {
     const now = (): number => wallMs + Math.floor(time.nowMs) + this.skewMs;
     const net = new TestNet(identity.peer, { time, delayMs: 1, wallMs: now });
     [this.#group, this.peer, this.net, this.clock] = [group, identity.peer, net, net.clock];
-    const shared = { net, clock: net.clock, log: silentLog, penalize: () => undefined };
+    const penalize = (peer: PeerId): void => void this.penalties.push(peer);
+    const shared = { net, clock: net.clock, log: silentLog, penalize };
     const streams = new ScopeStreams({ ...shared, endpointOf: () => this.held.sync });
     const collection = {
       members: { list: () => [], metadata: () => undefined },
