@@ -434,7 +434,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   /** With `--removals`: a holder assumes that the other authors still have their writes. */
   "removal-saves-only-own": {
     file: "src/scopes/removal.ts",
-    from: "isManager(peerIdOf(writer.subarray(0, authorBytes)))",
+    from: 'roleOf(peerIdOf(writer.subarray(0, authorBytes))) === "manager"',
     to: "peerIdOf(writer.subarray(0, authorBytes)) !== self",
     found: { mode: ["--removals"], seed: 21, seedsMax: 100, violation: /^8: .* did not save/ },
   },

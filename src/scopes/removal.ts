@@ -12,7 +12,13 @@ import { timestampMs, timestampText } from "../state/hybrid-clock.ts";
 import type { HeldScope } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
 import type { PolicyWrite } from "./policies.ts";
-import { overruledPrefix, type Policy, removalName, rulePrefix } from "./policy.ts";
+import {
+  overruledPrefix,
+  type Policy,
+  type PolicyRegister,
+  removalName,
+  rulePrefix,
+} from "./policy.ts";
 import type { ScopeCopy } from "./scope-copy.ts";
 
 const shortId = (peer: PeerId): string => peer.slice(-12);
@@ -66,34 +72,62 @@ export function overrulingWrites({ id, lapsedRemovals }: Policy): PolicyWrite[] 
   }));
 }
 
+/** A member's part in a removal. The manager is not always the register's author, which changes when an admin adopts it. */
+type Role = "manager" | "present" | "away";
+
+/** What `removalWrites` has recorded. Times are Unix ms. */
+type Removal = {
+  readonly roleOf: (peer: PeerId) => Role;
+  /** False if the manager had no copy, and so gave up all that the present holders had. */
+  readonly hasCounted: boolean;
+  readonly removedMs: number;
+  /** The manager has fetched or given up what a present holder had at this time. */
+  readonly coveredMs: number;
+};
+
+/** The register comes from another member, so its fields may have any type. */
+function parseRemoval({ fields, position }: PolicyRegister): Removal {
+  const { present, digest, fetchedAt } = fields;
+  const [manager, ...holders]: unknown[] = Array.isArray(present) ? present : [];
+  const removedMs = timestampMs(position);
+  return {
+    roleOf: (peer) => {
+      if (shortId(peer) === manager) return "manager";
+      return holders.includes(shortId(peer)) ? "present" : "away";
+    },
+    hasCounted: digest !== undefined,
+    removedMs,
+    coveredMs: typeof fetchedAt === "number" ? fetchedAt - scopeLimits.removal.marginMs : removedMs,
+  };
+}
+
+/** True if a session that found this copy equal to the peer's is evidence for all that they had then. */
+function isWitness(peer: Role, self: Role, sessionMs: number, { coveredMs }: Removal): boolean {
+  if (peer === "manager") return true;
+  // Present holders must not rely on each other: both may have got a write just after the manager fetched from them.
+  return peer === "present" && self === "away" && sessionMs <= coveredMs;
+}
+
 /** Returns a test for the batches of this copy that the manager has seen, or has knowingly given up. */
 function seenBatches(
   { store }: ScopeCopy,
   policy: Policy,
   self: PeerId,
 ): (batchNumber: number, batch: BatchRecord) => boolean {
-  const { fields, position } = policy.removal!;
-  const removedMs = timestampMs(position);
-  const present: unknown[] = Array.isArray(fields["present"]) ? fields["present"] : [];
-  const wasPresent = (peer: PeerId): boolean => present.includes(shortId(peer));
-  // The register's author changes when an admin adopts it.
-  const isManager = (peer: PeerId): boolean => present[0] === shortId(peer);
-  const isGivenUp = isManager(self) || (wasPresent(self) && fields["digest"] === undefined);
-  // Present holders must not rely on each other: both may have got a write just after the manager fetched from them.
-  const witnesses = policy.members().filter(wasPresent(self) ? isManager : wasPresent);
-  const { fetchedAt } = fields;
-  const witnessedMs =
-    typeof fetchedAt === "number" ? fetchedAt - scopeLimits.removal.marginMs : removedMs;
-  const confirmations = witnesses.flatMap((peer) => {
+  const removal = parseRemoval(policy.removal!);
+  const { roleOf, hasCounted, removedMs } = removal;
+  const ownRole = roleOf(self);
+  const isCopyGivenUp = ownRole === "manager" || (ownRole === "present" && !hasCounted);
+  const witnessed = policy.members().flatMap((peer) => {
     const confirmation = readConfirmation(store, peer);
-    const confirmedMs = timestampMs(confirmation.stamp) - limits.futureToleranceMs;
-    return isManager(peer) || confirmedMs <= witnessedMs ? confirmation : [];
+    const sessionMs = timestampMs(confirmation.stamp) - limits.futureToleranceMs;
+    return isWitness(roleOf(peer), ownRole, sessionMs, removal) ? confirmation : [];
   });
   return (batchNumber, { writer, stamp }) => {
-    if (confirmations.some((each) => batchNumber <= each.batchNumber && stamp <= each.stamp))
+    if (witnessed.some((each) => batchNumber <= each.batchNumber && stamp <= each.stamp))
       return true;
     if (timestampMs(stamp) > removedMs) return false;
-    return isGivenUp || isManager(peerIdOf(writer.subarray(0, authorBytes)));
+    return isCopyGivenUp || roleOf(peerIdOf(writer.subarray(0, authorBytes))) === "manager";
   };
 }
 
