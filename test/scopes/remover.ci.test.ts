@@ -76,12 +76,31 @@ test("a manager follows its own removal at once", async () => {
   expect(steps).toEqual(allSteps);
 });
 
-test("a removal that lapses while the values are saved deletes nothing", async () => {
-  const { group, steps, during, remove } = await withValue();
-  during["save key"] = () => (group.policy = policyOf());
-  await remove();
-  expect(steps).toEqual(["flush", "save key"]);
+test("a holder that has nothing to save leaves no file", async () => {
+  const group = new Group();
+  const holder = group.add(3);
+  await holder.put("key");
+  const { remover, steps } = removerOf(group, holder);
+  const fields = { present: [holder.peer.slice(-12)] };
+  group.set({ author: holder.peer, name: "removed", fields, atMs: holder.clock.wallMs() });
+  remover.update();
+  await group.pass(100);
+  expect(steps).toEqual(["flush", "purge"]);
 });
+
+test.each(["succeeds", "fails"])(
+  "a removal that lapses during a save that %s leaves no trace",
+  async (outcome) => {
+    const { group, remover, steps, during, remove } = await withValue();
+    during["save key"] = () => {
+      group.policy = policyOf();
+      if (outcome === "fails") fail();
+    };
+    await remove();
+    expect(steps).toEqual(outcome === "fails" ? ["flush"] : ["flush", "save key"]);
+    expect(remover.obstacleOf(id)).toBeUndefined();
+  },
+);
 
 test("a node that stops while the values are saved deletes nothing", async () => {
   const { remover, steps, during, remove } = await withValue();
