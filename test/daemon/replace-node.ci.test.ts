@@ -38,8 +38,10 @@ test("a replacement that fails at any rename leaves one whole node, and keeps th
       await replaceNode(paths, "old", "bring").catch(() => undefined);
       isDone = calls < nth;
     }
+    const hasMovedNothing = existsSync(paths.network) && !existsSync(paths.joined);
     await settleReplacement(paths);
     const [kept] = globSync("left/*", { cwd: paths.root });
+    expect(kept === undefined, `rename ${nth}`).toBe(hasMovedNothing);
     const other = kept === undefined ? paths.joining : join(paths.root, kept);
     const expected = (kept === undefined ? ["old", "new"] : ["new", "old"]).map(whole);
     expect([nodeIn(paths.root), nodeIn(other)], `rename ${nth}`).toEqual(expected);

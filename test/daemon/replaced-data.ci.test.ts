@@ -51,6 +51,7 @@ test("a repair keeps its damaged store and journals, even after the clock was se
     await damage(node);
     writeFileSync(join(node.paths.store, "journal-1"), "outdated");
     kept.push((await repairState(node))!.keptIn);
+    expect(fs.existsSync(join(node.paths.store, "data.db"))).toBe(true);
   }
   expect(kept.map((path) => fs.existsSync(path))).toEqual([true, false, true, true]);
   const journals = fs.globSync("journal-*.damaged-*", { cwd: node.paths.store }).toSorted();

@@ -56,6 +56,17 @@ test("a migration takes all rows of a whole store, and only the batches of a dam
   expect([...damaged.given]).toEqual([tables.batches]);
 });
 
+test("a migration keeps each file that it replaces or removes", async () => {
+  const { paths, migrate } = founder();
+  const textsIn = (folder: string): string[] =>
+    ["config.toml", "network.json", "owner.key"].map((name) =>
+      readFileSync(join(folder, name), "utf8"),
+    );
+  const before = textsIn(paths.root);
+  await migrate();
+  expect(textsIn(join(paths.originals, "schema-2"))).toEqual(before);
+});
+
 test("under a passphrase, a migration encrypts the keys that it writes, but not the settings", async () => {
   const { paths, migrate } = founder();
   await setPassphrase(paths, "sesame");
