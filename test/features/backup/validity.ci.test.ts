@@ -1,7 +1,7 @@
 /** Backups whose checksum holds, but whose parts do not belong together. */
 import { createHash } from "node:crypto";
 import { copyFileSync, existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { fromHex } from "../../../src/core/hex.ts";
 import {
@@ -61,6 +61,26 @@ test.for<[string, (network: Uint8Array) => BackupRecord]>([
   await expectRefused(file, "it is invalid");
 });
 
+test("the entries of a private namespace are valid under its own id", async () => {
+  const { file, records } = await newBackup();
+  const entries = [register("a", "v")];
+  const bundles = [
+    makeBatch({ writer: testWriter("bob"), network: fromHex(scope), entries }).bundle(),
+  ];
+  writeFileSync(file, await encoded(records.toSpliced(-1, 0, { kind: "scope", scope, bundles })));
+  expect(await verifyBackup({ file })).toMatchObject({ entries: 1 });
+});
+
+test("a backup that lacks a batch is not restored", async () => {
+  const { file, records } = await newBackup();
+  writeFileSync(file, await encoded(records.filter(({ kind }) => kind !== "bundles")));
+  const { message } = await codedError(
+    () => restoreBackup({ file, dataDir: newDir() }),
+    "BAD_BACKUP",
+  );
+  expect(message).toContain("do not match its digest");
+});
+
 test("a backup with the keys of another node or network is neither valid nor restored", async () => {
   const [{ file, records }, other] = [await newBackup(), await newBackup()];
   for (const name of ["identity.key", "network.json"]) {
@@ -82,8 +102,9 @@ test("a backup that is overwritten after its check is not restored", async () =>
   expect(message).toContain("it changed while it was being read");
 });
 
-test("a restore replaces what an interrupted one has left, but never a node", async () => {
+test("a restore replaces what an interrupted one has left, but never a node or other files", async () => {
   const { file } = await newBackup();
+  await codedError(() => restoreBackup({ file, dataDir: dirname(file) }), "ALREADY_INITIALISED");
   const dataDir = newDir();
   const [network, restoring] = [join(dataDir, "network.json"), "network.json.restoring"];
   await restoreBackup({ file: (await newBackup()).file, dataDir });
