@@ -338,12 +338,12 @@ describe("the live children", () => {
 
   test("make a deleted path a directory, and are not read below one that is live", async () => {
     const { ann, carl, bob, change, settle, state, world } = await stoppedMember(
-      { "t/a": "1", "u/a": "1", "u/b": "1", z: "" },
+      { "t/b/a": "1", "u/a": "1", "u/b": "1", z: "" },
       2,
     );
     await change("u/a", undefined);
     carl.side = 1;
-    save(carl, "t/new", "1");
+    save(carl, "t/b/new", "1");
     await change("t", undefined);
     ann.side = 2;
     bob.side = 1;
