@@ -76,7 +76,7 @@ export class LocalCopies {
       const isSkipped = skipped.has(keyString(cid.bytes)) && blocks.lengthOnDisk(cid) !== undefined;
       if (!isSkipped && !(await blocks.isIntact(cid))) isIntact = false;
     });
-    return isIntact && isWholeOnDisk(this.#deps, root, signal);
+    return isIntact && (await isWholeOnDisk(this.#deps, root, signal));
   }
 
   /** Visits the blocks under a root one at a time, up to the first inner block that is missing. */

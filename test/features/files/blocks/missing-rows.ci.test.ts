@@ -80,3 +80,13 @@ test("a repair that keeps failing writes its blocks to the same pack again", asy
   for (let tries = 0; tries < 3; tries++) await expect(blocks.flush()).rejects.toBe(failure);
   expect(readdirSync(join(folder, "blocks"))).toHaveLength(2);
 });
+
+test("a needed block is examined only once", async () => {
+  const { blocks, store } = await blocksOfTest({ store: memoryStore() });
+  const parent = node([a]);
+  await blocks.retain(parent.cid, "pinned");
+  await blocks.putMany([a, parent]);
+  await blocks.collect(signal);
+  expect(blocks.has(a.cid)).toBe(true);
+  expect(new BlockIndex(store).candidates(Infinity, undefined, 10).keys).toEqual([]);
+});

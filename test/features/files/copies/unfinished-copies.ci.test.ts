@@ -125,3 +125,23 @@ test.each(["copy", "block"])("a damaged %s ends the claim that all are whole", a
   await all(ann.blocks.verify(signal));
   expect(repair.wholeAt).toBeUndefined();
 });
+
+test("a member says that it is still reading, instead of keeping the asker waiting", async () => {
+  const { ann, network } = await pair();
+  const read = Promise.withResolvers<boolean>();
+  vi.spyOn(ann.local, "isIntact").mockReturnValue(read.promise);
+  let result: string | undefined;
+  const asked = askToRead(network.askerOf("bob", "ann", signal), v1.root, new Uint8Array(8));
+  void asked.then((answer) => (result = answer));
+  await vi.waitUntil(() => result, patience).finally(() => read.resolve(true));
+  expect(result).toBe("reading");
+});
+
+test("a member declines a surplus copy that a job uses, even if it is damaged", async () => {
+  const { bob, share } = await pair();
+  share("photos", [v1], { copiesMin: 1, copiesMax: 1 });
+  await bob.hold(v1, "used");
+  bob.blocks.markIncomplete(v1.cid);
+  const question = encodeQuestion({ root: v1.root, bytes: 1, isUrgent: false });
+  expect(decodeLack(await bob.data.answerer.answer("ann", question, signal)).declined).toBe(1);
+});
