@@ -10,7 +10,7 @@ export type Request = {
   /** Otherwise the worker of the last request is used again, with whatever that has left behind. */
   readonly isFresh: boolean;
   /** If set, only the test of this name runs. */
-  readonly only?: string;
+  readonly only?: string | undefined;
   /** If set, the run ends at the first failure that is not among these. */
   readonly expectedFailures?: readonly string[];
 };

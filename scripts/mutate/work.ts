@@ -47,17 +47,18 @@ export async function tryMutants(
   search: Search,
   mutants: readonly Mutant[],
 ): Promise<void> {
-  const waiting: Mutant[] = [];
+  const waiting = new Set<Mutant>();
   const report = (mutant: Mutant, verdict: Verdict): void =>
-    console.error(`${verdict.kind}, ${waiting.length} left: ${verdictLine(mutant, verdict)}`);
+    console.error(`${verdict.kind}, ${waiting.size} left: ${verdictLine(mutant, verdict)}`);
   for (const mutant of mutants) {
     const verdict = search.verdictOf(mutant);
-    if (verdict.kind === "open") waiting.push(mutant);
+    if (verdict.kind === "open") waiting.add(mutant);
     else if (verdict.kind === "survived") report(mutant, verdict);
   }
   /** A test file never runs twice at once, since some use fixed ports. */
   const running = new Map<Test, Promise<void>>();
   const settle = async (sandbox: Sandbox, mutant: Mutant): Promise<void> => {
+    waiting.delete(mutant);
     while (work.hasTime()) {
       const verdict = search.verdictOf(mutant);
       if (verdict.kind !== "open") return report(mutant, verdict);
@@ -72,9 +73,11 @@ export async function tryMutants(
       await running.get(test);
     }
   };
+  // A source file stays with one sandbox, whose worker then has its tests loaded and warm.
+  const files = Map.groupBy(waiting, ({ file }) => file).values();
   await Promise.all(
     work.sandboxes.map(async (sandbox) => {
-      while (waiting.length > 0) await settle(sandbox, waiting.shift()!);
+      for (const ofFile of files) for (const mutant of ofFile) await settle(sandbox, mutant);
     }),
   );
 }
