@@ -39,6 +39,7 @@ test.for([
   ["a change below its promise", accept(4, "new"), 5, 2],
   ["the promised change", accept(5, "new"), 6, 5],
   ["a change above its promise", accept(7, "new"), 8, 7],
+  ["a collection above its promise", { kind: "collect", ballot: ballotOf(7, id) }, 5, 2],
 ] as const)("a voter keeps its word when asked for %s", async ([, action, promised, accepted]) => {
   const [store, marks] = [memoryStore(), new MemoryMarks()];
   const { acceptor } = voter(store, marks);
