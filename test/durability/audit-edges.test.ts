@@ -1,6 +1,8 @@
 /** Audits of a state that changes or is large, and what `sync` makes of audits that do not end. */
 import { expect, test } from "vitest";
 import { CoterieError } from "../../src/core/errors.ts";
+import type { StoreReader } from "../../src/core/ports.ts";
+import { logAppend, logDelete } from "../../src/crdt/log.ts";
 import { Obstacle } from "../../src/durability/data-set.ts";
 import { durabilityLimits } from "../../src/durability/limits.ts";
 import { answerQuestion } from "../../src/durability/state-questions.ts";
@@ -25,12 +27,12 @@ function stateWith(keys: readonly string[]): State {
   return state;
 }
 
-/** Audits a member that has nothing, and notes the size of each question. */
-async function audit(snapshot: StateSnapshot) {
-  const [empty, questions] = [memoryStore(), [] as number[]];
+/** Also returns the size of each question. */
+async function audit(snapshot: StateSnapshot, member: StoreReader = memoryStore()) {
+  const questions: number[] = [];
   const { items } = await snapshot.audit((question) => {
     questions.push(question.length);
-    return answerQuestion(empty, question, async () => undefined);
+    return answerQuestion(member, question, async () => undefined);
   });
   return { items, questions };
 }
@@ -60,6 +62,34 @@ function pair() {
   ann.sendTo(bob);
   return { ann, bob };
 }
+
+test("a snapshot stays at its moment, however late it is audited", async () => {
+  const { ann, bob } = pair();
+  const { signal } = new AbortController();
+  const snapshot = await ann.data.snapshot({ scan: false, signal });
+  ann.put("later");
+  const audited = snapshot.audit((_, question) => bob.data.answer(ann.peer, question, signal));
+  expect(await ann.group.finish(audited)).toMatchObject({ items: 0 });
+});
+
+test("a member that has replaced very many entries by one lacks nothing", async () => {
+  const [ann, bob] = [openState(memoryStore()), stateWith(["other"])];
+  const item = logAppend("log", { kind: "bytes", bytes: new Uint8Array(1) });
+  const batch = { namespace: "default", entries: Array.from({ length: 128 }, () => item) };
+  const count = durabilityLimits.missingItemsMax / batch.entries.length + 1;
+  ann.write(
+    Array.from({ length: count }, () => batch),
+    wallMs,
+  );
+  bob.write([batch, { namespace: "default", entries: [logDelete("log")] }], wallMs + 1);
+  expect(await audit(new StateSnapshot(ann, systemClock), bob.signed)).toMatchObject({ items: 0 });
+});
+
+test("sync waits for a named member that gives a reason, even if there is nothing to send", async () => {
+  const [ann, bob] = new Group(2).members as [Member, Member];
+  bob.data.answer = () => Promise.reject(new Obstacle("filling"));
+  expect(await ann.sync({ copies: 0, members: [bob.peer] })).toMatchObject({ outcome: "timeout" });
+});
 
 test("sync waits for a member that has everything, but has not said what it offers", async () => {
   const { ann, bob } = pair();

@@ -227,6 +227,13 @@ test("a value is not dropped while its successor is on the way", async () => {
   expect(away.saved).toEqual([]);
 });
 
+test("a session that also transfers entries drops the deleted ones at its end", async () => {
+  const { stayed, away } = afterAbsence(2);
+  put(stayed, "new");
+  await sessions(1, away, stayed);
+  expect(away.saved).toEqual(["1"]);
+});
+
 test("a node that has dropped a value does not take back the one before it", async () => {
   const { stayed, away } = afterAbsence(2);
   await expectReturn(away, stayed);
