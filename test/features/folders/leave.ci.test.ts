@@ -44,7 +44,7 @@ async function leaving(situation: Situation) {
   const { clock, identity, node } = context;
   const notices = { onChange: () => undefined } as unknown as Notices;
   const folders = new Folders(
-    { ...context, disks: new DiskThread() } as unknown as FolderContext,
+    { ...context, disks: new DiskThread(), rateLimiters: {} } as unknown as FolderContext,
     notices,
   );
   onTestFinished(async () => {
