@@ -8,6 +8,7 @@ import {
   moveHorizon,
   oldestDeletions,
 } from "../../src/state/storage/deletions.ts";
+import { emptyIngestResult } from "../../src/state/acceptance.ts";
 import { readConfirmation } from "../../src/state/deletions/confirmations.ts";
 import { encodeVersion, versionKey } from "../../src/state/deletions/version-vector.ts";
 import type { SyncInput } from "../../src/reconciliation/effects.ts";
@@ -227,12 +228,17 @@ test("a value is not dropped while its successor is on the way", async () => {
   expect(away.saved).toEqual([]);
 });
 
-test("a session that also transfers entries drops the deleted ones at its end", async () => {
-  const { stayed, away } = afterAbsence(2);
-  put(stayed, "new");
-  await sessions(1, away, stayed);
-  expect(away.saved).toEqual(["1"]);
-});
+test.each(["takes", "refuses"])(
+  "a session that %s a new entry still drops the deleted ones",
+  async (how) => {
+    const { stayed, away } = afterAbsence(2);
+    put(stayed, "new");
+    const refusal = { result: { ...emptyIngestResult, refused: 1 }, accepted: undefined };
+    if (how === "refuses") vi.spyOn(away.state, "validate").mockReturnValue(refusal);
+    await sessions(1, away, stayed);
+    expect(away.saved).toEqual(["1"]);
+  },
+);
 
 test("a node that has dropped a value does not take back the one before it", async () => {
   const { stayed, away } = afterAbsence(2);

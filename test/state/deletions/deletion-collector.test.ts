@@ -146,9 +146,8 @@ test("a node that may not collect still follows a neighbour, but neither back no
     collector.follow(stampOf(wallMs + day * dayMs), wallMs + 400 * dayMs);
     return [node.waiting(), readHorizon(node.store)];
   };
-  expect(follow(399.5)).toEqual([2, 0n]);
-  expect(follow(1)).toEqual([1, stampOf(wallMs + dayMs)]);
-  expect(follow(0.5)).toEqual([1, stampOf(wallMs + dayMs)]);
+  expect(node.waiting()).toBe(2);
+  for (const day of [1, 0.5, 399.5]) expect(follow(day)).toEqual([1, stampOf(wallMs + dayMs)]);
 });
 
 test("a deletion from before the horizon is collected as soon as it has removed its value", () => {
