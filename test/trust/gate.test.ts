@@ -157,6 +157,11 @@ describe("refuses", () => {
     expect("send" in verdict && verdict.send.length).toBe(2);
   });
 
+  test("another newcomer with a verdict, although neither has a statement to show", () => {
+    const { results } = meet(side("dan", [], secret), side("eva", [], secret));
+    for (const result of results) expect(result).toMatchObject({ by: "self", reason: "unknown" });
+  });
+
   test("a removed member, which learns who removed it", () => {
     const dan = grantTo("dan", ranks.member, ben);
     const removal = remove("dan", ben);

@@ -84,6 +84,7 @@ test("a register is dropped only when every voter holds its deletion", async () 
   await proposer.change("x", () => null);
   await codedError(collect, "UNREACHABLE");
   world.off = "";
+  world.voters = { epoch: 2, voters }; // An earlier promise would repair the third voter by itself.
   expect([await collect(), await collect()]).toEqual([3, 0]);
 });
 
