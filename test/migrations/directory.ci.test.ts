@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
@@ -56,7 +56,7 @@ test("a migration takes all rows of a whole store, and only the batches of a dam
   expect([...damaged.given]).toEqual([tables.batches]);
 });
 
-test("a migration keeps each file that it replaces or removes", async () => {
+test("a migration keeps each file that it replaces or removes, and no other", async () => {
   const { paths, migrate } = founder();
   const textsIn = (folder: string): string[] =>
     ["config.toml", "network.json", "owner.key"].map((name) =>
@@ -65,6 +65,8 @@ test("a migration keeps each file that it replaces or removes", async () => {
   const before = textsIn(paths.root);
   await migrate();
   expect(textsIn(join(paths.originals, "schema-2"))).toEqual(before);
+  // Otherwise a second attempt would keep its migrated files in place of the originals.
+  expect(existsSync(join(paths.originals, "schema-2/identity.key"))).toBe(false);
 });
 
 test("under a passphrase, a migration encrypts the keys that it writes, but not the settings", async () => {

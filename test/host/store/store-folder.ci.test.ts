@@ -58,6 +58,14 @@ test("a store keeps its journals until the rename that replaces it, and then ign
   expect(listJournals(folder)).toEqual([]);
 });
 
+test("a start removes a journal that it does not replay, which a later start might", async () => {
+  const folder = await killedStore("old");
+  const { path, generation } = listJournals(folder)[0]!;
+  cpSync(path, join(folder, `journal-${generation + 2}.new`));
+  await openStore(folder).close();
+  expect([keysIn(folder), listJournals(folder)]).toEqual([["old"], []]);
+});
+
 test.for<[string, (folder: string) => void]>([
   ["was deleted", (folder) => rmSync(join(folder, "data.db"))],
   ["gave way to an older store", (folder) => writeFileSync(join(folder, "data.mdb"), olderStore)],

@@ -36,7 +36,7 @@ async function runningVerifier() {
   onTestFinished(() => verifier.stop());
   verifier.start();
   await expect.poll(() => endings, { interval: 1 }).toHaveLength(1);
-  return { verifier, end: endings[0]!, outcomes };
+  return { file, verifier, end: endings[0]!, outcomes };
 }
 
 const killed = new Error("killed");
@@ -58,6 +58,15 @@ test("a result that arrives after a checkpoint has begun is ignored", async () =
   using _ = verifier.pause();
   end(null, Buffer.alloc(keyFilterBytes));
   expect([outcomes, verifier.verifiedAt]).toEqual([[], 0]);
+});
+
+test("the store's own writes leave a verification valid, even if a stop interrupts them", async () => {
+  const { file, verifier, end } = await runningVerifier();
+  end(null, Buffer.alloc(keyFilterBytes));
+  using _ = verifier.pause();
+  truncateSync(file, 2 * sealedBytesMin);
+  verifier.stop();
+  expect(verifier.verifiedAt).toBeGreaterThan(0);
 });
 
 test("an unknown time of verification is not recent on a clock that starts in 1970", () => {
