@@ -201,6 +201,7 @@ describe("refuses", () => {
   test.for<[string, Statement[], Uint8Array[], RegExp]>([
     ["a verdict in the first round", [], [frameOf(accepted, [dan])], /wrong time/],
     ["a second round without one", [], [hello, hello], /wrong time/],
+    ["a long proof", [], [frameOf(none, [{ ...dan, encoded: new Uint8Array(4_096) }])], /limit/],
     ["two proofs", [], [frameOf(none, [dan, dan])], /one grant/],
     [
       "a known removal as proof",
