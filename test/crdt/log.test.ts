@@ -142,10 +142,11 @@ describe("a log", () => {
     const [a] = twoNodes();
     for (let index = 0; index < 20; index++) a.write(logAppend("k", text(`${index}`)));
     const compact = logCompact("k");
-    const skipping = (live: KeyEntries): KeyEntries => ({
-      ...live,
-      select: (filter) => [...live.select(filter)].filter((_, at) => filter.to || at !== 5),
-    });
+    const skipping = (live: KeyEntries): KeyEntries => {
+      const select: KeyEntries["select"] = (filter) =>
+        [...live.select(filter)].filter((_, at) => filter.to || at !== 5);
+      return Object.assign({}, live, { select });
+    };
     const faulty: Write = { ...compact, make: (live, at) => compact.make(skipping(live), at) };
     expect(() => a.write(faulty)).toThrow("invariant");
     expect(takeViolations()).toEqual(["a log's checkpoint lists all the items that it replaces"]);

@@ -36,7 +36,7 @@ test.each<[boolean, string, Entry, horizonMs: number, valueMs?: number]>([
   [true, "a deletion from before its horizon", deletion, 11],
   [false, "a deletion as young as its horizon", deletion, 10],
   [false, "an old deletion of a value that it still has", deletion, 11, 9],
-])("a member answers %s about %s", async (has, _, entry, horizonMs, valueMs = undefined) => {
+])("a member answers %s about %s", async (has, _, entry, horizonMs, valueMs?) => {
   const [ann, bob] = [newMember("ann"), newMember("bob")];
   ann.write(10, entry);
   if (valueMs !== undefined) bob.write(valueMs, value);

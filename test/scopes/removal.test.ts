@@ -141,9 +141,9 @@ test("a put that is not signed yet is saved, but no deletion, path or overwritte
 test("a removal denies all that have access, for releases that know no removals", () => {
   const policy = policyOf(rule(self, "read"), rule(partner, "none"));
   const [, ...denials] = removalWrites(policy, [owner], undefined, 0);
-  expect(denials.map(({ name, fields }) => `${name} ${fields["access"]}`).toSorted()).toEqual(
-    ["all", creator, self].map((who) => `rules/${who} none`).toSorted(),
-  );
+  expect(
+    denials.map(({ name, fields }) => `${name} ${String(fields["access"])}`).toSorted(),
+  ).toEqual(["all", creator, self].map((who) => `rules/${who} none`).toSorted());
 });
 
 test("a manager with a copy counts as present only the holders whose entries it has fetched", async () => {

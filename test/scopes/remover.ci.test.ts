@@ -34,8 +34,8 @@ function removerOf(group: Group, holder: Holder, self = holder.peer) {
     policies: policies as unknown as Policies,
     flushed: () => step("flush"),
     fetchRoster: () => undefined,
-    saveDropped: (values) => step(`save ${values.map(({ entry }) => entry.key)}`),
-    purge: () => step("purge").then(() => void held.clear()),
+    saveDropped: (values) => step(`save ${values.map(({ entry }) => entry.key).join()}`),
+    purge: () => step("purge").then(() => held.clear()),
     unjoin: () => step("unjoin"),
   });
   const announce = async (author: PeerId = admin): Promise<void> => {

@@ -22,6 +22,7 @@ const windowsLacks = {
   sh: "Windows has no sh",
   sockets: "Node has no Unix sockets on Windows",
   "deleting open files": "Windows cannot delete a database or directory that is in use",
+  "flushing folders": "Windows cannot flush a directory",
   "special files": "Windows has no FIFOs or files in /dev",
 };
 

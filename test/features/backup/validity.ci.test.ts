@@ -54,7 +54,7 @@ test.for<[string, (network: Uint8Array) => BackupRecord]>([
   ],
 ])("a backup with a refused entry in %s is neither valid nor restored", async ([, recordFor]) => {
   const { file, network, records } = await newBackup();
-  const edited = records.map((record) =>
+  const edited = records.map((record): BackupRecord =>
     record.kind === "info" ? { ...record, info: { ...record.info, privateNamespaces: 1 } } : record,
   );
   writeFileSync(file, await encoded(edited.toSpliced(-1, 0, recordFor(network))));

@@ -298,7 +298,7 @@ describe("the live children", () => {
   const breathe = (): Promise<void> => Promise.resolve();
 
   async function deletedTree() {
-    const kept = Object.fromEntries([..."123456"].map((name) => [name, name]));
+    const kept = Object.fromEntries("123456".split("").map((name) => [name, name]));
     const member = await stoppedMember({
       ...kept,
       ...Object.fromEntries(paths.map((p) => [p, p])),

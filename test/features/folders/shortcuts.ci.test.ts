@@ -128,7 +128,7 @@ describe("the stat cache", () => {
     index.meta = { ...index.meta!, counter: 2 };
     disk.faults.full = true;
     const ignoring = await read(() => (disk.faults.full = false), new IgnoreRules("0"));
-    index.meta = { ...index.meta!, counter: 1 };
+    index.meta = { ...index.meta, counter: 1 };
     expect([vouchesFor(ignoring, "0"), vouchesFor(await read(), "0")]).toEqual([false, true]);
   });
 

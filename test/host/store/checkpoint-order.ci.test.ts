@@ -77,7 +77,7 @@ test("a checkpoint is written in steps on a disk that is nearly full", async () 
   checkpointWithoutThread(folder, (inSteps) => void calls.push([inSteps, areFlushed(folder)]));
   const store = open(folder, { memtableBytes: 1 });
   put(store, "a");
-  const disk = { ...fs.statfsSync(folder), bavail: 1, bfree: 1 };
+  const disk = Object.assign(fs.statfsSync(folder), { bavail: 1, bfree: 1 });
   replaceBuiltins(fs, { statfsSync: () => disk });
   store.transaction(() => undefined, { usesHeadroom: true });
   await expect.poll(() => calls).toEqual([[true, true]]);
