@@ -155,6 +155,7 @@ function onlyLeaves(statement: Node): boolean {
 function isPredicate(node: Node): boolean {
   if (node.type === "BinaryExpression") return comparisons.has(node.operator);
   if (node.type === "UnaryExpression") return node.operator === "!";
+  if (node.type === "AwaitExpression") return isPredicate(node.argument);
   if (isChain(node))
     return isPredicate(node.right) || (node.operator === "||" && isPredicate(node.left));
   return predicateName.test(lastName(node.type === "CallExpression" ? node.callee : node));

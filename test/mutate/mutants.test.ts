@@ -21,10 +21,14 @@ test.each([
   ["all.filter((x) => kept.get(x));", ["kept.get(x) → true", "kept.get(x) → false"]],
   ["const x = { ...(a && { b }) };", ["a → true"]],
   ["const x = (name || 'none') + (a ?? b);", []],
+  [
+    "const x = a && (await isWhole());",
+    ["a && (await isWhole()) → false", "a → true", "await isWhole() → true"],
+  ],
   ["invariant(a < b, 'claim');", []],
   ["if (a) return; if (a) return;", ["a → false", "a (2) → false"]],
 ])("the mutants of %s", (body, names) => {
-  const found = mutantsOf(`function f() { ${body} }`).map(({ name }) => name);
+  const found = mutantsOf(`async function f() { ${body} }`).map(({ name }) => name);
   expect(found).toEqual(names.map((name) => `f: ${name}`));
 });
 
