@@ -15,6 +15,7 @@ const modes: Record<ModeFlag, string> = {
   lifetimes: "keys expire after kv put --ttl",
   network: "members roam behind routers",
   years: "laptops live through two years; also with --private",
+  rot: "disks damage stores, shares, folders, backups and JSON files",
 };
 const combinations = new Set(["--folders --sync", "--private --years"]);
 const modeFlags = Object.keys(modes) as ModeFlag[];
@@ -62,6 +63,7 @@ export const { values } = parseFlags({
     lifetimes: { type: "boolean", default: false },
     network: { type: "boolean", default: false },
     years: { type: "boolean", default: false },
+    rot: { type: "boolean", default: false },
     absence: { type: "boolean", default: false },
     "stop-at-first": { type: "boolean", default: false },
     json: { type: "boolean", default: false },

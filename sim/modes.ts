@@ -4,6 +4,7 @@ import { simulateLifetimes } from "./lifetimes.ts";
 import { isSplitSeed, simulateSilentSplits } from "./network/silent-splits.ts";
 import { simulateNetwork } from "./network/simulation.ts";
 import { drawPlan } from "./plan.ts";
+import { simulateRot } from "./rot/simulation.ts";
 import { drawScopePlan } from "./scopes/plan.ts";
 import { simulateRemovals } from "./scopes/removals.ts";
 import { simulateSharded } from "./scopes/sharded.ts";
@@ -23,7 +24,8 @@ export type ModeFlag =
   | "copies"
   | "lifetimes"
   | "network"
-  | "years";
+  | "years"
+  | "rot";
 type Mode = Partial<Record<ModeFlag, boolean>> & { readonly nodesMax: number };
 
 export function simulateMode(
@@ -33,6 +35,7 @@ export function simulateMode(
 ): Promise<Outcome> {
   const { absence = false, nodesMax, sync = false } = mode;
   const options = { ...more, sync };
+  if (mode.rot) return simulateRot(seed);
   if (mode.years) return playStory(drawStory(seed, mode.private === true), options);
   if (mode.network && isSplitSeed(seed)) return simulateSilentSplits(seed, options);
   if (mode.network) return simulateNetwork(seed, options);

@@ -5,6 +5,10 @@
 import { registerHooks } from "node:module";
 import type { ModeFlag } from "./modes.ts";
 import type { OperationKind } from "./plan.ts";
+import { backupPlants } from "./rot/plants/backups.ts";
+import { folderPlants } from "./rot/plants/folders.ts";
+import { sharePlants } from "./rot/plants/shares.ts";
+import { storePlants } from "./rot/plants/stores.ts";
 import { regressions } from "./years/regressions.ts";
 
 /** How test/sim/planted-bugs.slow.test.ts finds a bug, with `--nodes 3`. */
@@ -19,13 +23,17 @@ export type Detection = {
 };
 
 type Edit = { readonly file: string; readonly from: string; readonly to: string };
-type Plant = (Edit | { readonly file?: undefined }) & { readonly found: Detection };
+export type Plant = (Edit | { readonly file?: undefined }) & { readonly found: Detection };
 
 const divergence = /^no agreement .*: digests/;
 const lostWrite = /^lost: an acknowledged write/;
 const lostContent = /^1: .* is lost$/;
 
 export const plants: Readonly<Record<string, Plant>> = {
+  ...backupPlants,
+  ...folderPlants,
+  ...sharePlants,
+  ...storePlants,
   /** Writes are acknowledged before they are on disk. */
   "early-flush": {
     found: { mode: [], seed: 5, seedsMax: 60, violation: lostWrite },

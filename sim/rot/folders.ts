@@ -1,0 +1,5 @@
+import type { StoryResult } from "../folders/restores.ts";
+
+export function simulateFolderRot(seed: number): Promise<StoryResult> {
+  throw new Error(`the story of seed ${seed} is not written yet`);
+}
