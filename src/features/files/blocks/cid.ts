@@ -19,6 +19,11 @@ export interface Blocks {
   claim(cid: CID): boolean;
   get(cid: CID, signal?: AbortSignal): Promise<Uint8Array | undefined>;
   /**
+   * Reads a block from disk and compares it with its CID. If it is damaged, `get` no longer returns it.
+   * @internal
+   */
+  isIntact?(cid: CID): Promise<boolean>;
+  /**
    * Stores verified blocks. Resolves when they are written to a pack (but not flushed); the buffers may be reused then,
    * pooled ones only through their pool.
    * Rejects with `FILES_QUOTA` or `STORE_FULL`.

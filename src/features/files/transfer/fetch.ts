@@ -1,7 +1,7 @@
 /**
  * One fetch of a DAG from several peers. Peers take wants from the same walk, each as many as its window allows, so that
  * faster ones take more. When no new wants are left, an idle peer gets those that a slower one has not answered for a while.
- * Wants that a peer cannot serve go to the others; the fetch fails when no peer is left for one.
+ * Wants that a peer cannot serve go to the others; one that no peer is left for is skipped, or fails the fetch.
  */
 import type { CID } from "multiformats/cid";
 import { toCoterieError } from "../../../core/errors.ts";
@@ -44,6 +44,8 @@ export class FetchSession {
   #waiting: (() => void)[] = [];
   #blocks = 0;
   #bytes = 0;
+  /** @internal The first block that `skipUnavailable` has given up. */
+  skipped: CID | undefined;
 
   constructor(roots: readonly CID[], { blocks, clock, links, onProgress }: FetchSessionDeps) {
     this.#clock = clock;
@@ -177,12 +179,15 @@ export class FetchSession {
     )?.cid;
   }
 
-  /** Skips the leaf blocks that none of these peers can serve. */
+  /** Skips the blocks that none of these peers can serve. */
   skipUnavailable(peers: readonly PeerId[]): void {
     for (const want of this.#returned.splice(0)) {
-      const isSkipped = isLeaf(want.cid) && peers.every((peer) => want.unavailableFrom.has(peer));
-      if (isSkipped) this.#missing.stored(want.cid);
-      else this.#returned.push(want);
+      if (peers.every((peer) => want.unavailableFrom.has(peer))) {
+        this.#missing.skip(want.cid);
+        this.skipped ??= want.cid;
+      } else {
+        this.#returned.push(want);
+      }
     }
     this.notifyWaiters();
   }

@@ -78,6 +78,15 @@ export class MissingBlocks {
     this.#taken.delete(cidMapKey(cid));
   }
 
+  /**
+   * Gives up a block that was taken, and with it the blocks that only it links.
+   * @internal
+   */
+  skip(cid: CID): void {
+    this.stored(cid);
+    if (!isLeaf(cid)) this.#open--;
+  }
+
   #isHere(cid: CID): boolean {
     return inlineBytes(cid) !== undefined || this.#deps.blocks.claim(cid);
   }
