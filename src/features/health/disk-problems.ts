@@ -1,8 +1,9 @@
 /** What the checks `disk` and `damage` of `doctor` find, for the other verdicts. */
-import { existsSync, readdirSync, statfsSync } from "node:fs";
+import { existsSync, statfsSync } from "node:fs";
 import { basename } from "node:path";
-import { damagedStorePrefix, type DataDirPaths } from "../../host/data-dir/data-dir.ts";
-import { fileProblem, ifPresent, reportedFreeBytesOn } from "../../host/files.ts";
+import { damagedStores } from "../../host/data-dir/damaged-stores.ts";
+import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
+import { fileProblem, reportedFreeBytesOn } from "../../host/files.ts";
 import { failure, type Problem, published, warning } from "../problem.ts";
 import { healthLimits } from "./limits.ts";
 import { claimOn } from "../../host/data-dir/claim.ts";
@@ -31,12 +32,11 @@ export function lostFileProblems({ lock, identity, network }: DataDirPaths): Pro
   return [published(failure("FILES_LOST", message, fix))];
 }
 
-export function diskProblems({ root, store }: DataDirPaths): Problem[] {
+export function diskProblems(paths: DataDirPaths): Problem[] {
   const found: Problem[] = [];
   try {
-    if (reportedFreeBytesOn(statfsSync(root)) < healthLimits.freeBytesMin) found.push(nearlyFull);
-    const names = ifPresent(() => readdirSync(store), []);
-    if (names.some((name) => name.startsWith(damagedStorePrefix))) found.push(repaired);
+    if (reportedFreeBytesOn(statfsSync(paths.root)) < healthLimits.freeBytesMin) found.push(nearlyFull);
+    if (damagedStores(paths).length > 0) found.push(repaired);
   } catch (error) {
     const message = `cannot examine the data directory: ${fileProblem(error)}`;
     return [warning("DATA_DIR_UNREADABLE", message, "check its disk, then run: coterie doctor")];

@@ -2,18 +2,15 @@
  * The checks of `coterie doctor`, each with a verdict and what to do about it. What lies on disk is looked at here;
  * what only the running daemon knows it passes in, and without a daemon those checks are skipped.
  */
-import { readdir, readFile, rm, stat, statfs } from "node:fs/promises";
+import { readFile, rm, stat, statfs } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { toCoterieError } from "../../core/errors.ts";
 import { clockProblem } from "./clock-problem.ts";
 import { humanDuration, isoTime, plural } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
-import {
-  controlSocketPath,
-  damagedStorePrefix,
-  dataDirPaths,
-} from "../../host/data-dir/data-dir.ts";
+import { damagedStores } from "../../host/data-dir/damaged-stores.ts";
+import { controlSocketPath, dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { errnoOf, fileError, reportedFreeBytesOn, writeFileAtomic } from "../../host/files.ts";
 import { isWeb } from "../../host/net/addresses.ts";
 import { poolFullPrefix } from "../../host/net/channels/fair-pool.ts";
@@ -185,14 +182,8 @@ async function checkWritable(dataDir: string): Promise<CheckResult> {
 
 /** A repaired store keeps the damaged file (`repairState`). */
 async function checkDamage(dataDir: string): Promise<CheckResult> {
-  const { store } = dataDirPaths(dataDir);
-  const names = await readdir(store).catch((error: unknown): string[] => {
-    if (errnoOf(error) === "ENOENT") return [];
-    throw error;
-  });
-  const [name] = names.filter((one) => one.startsWith(damagedStorePrefix)).toSorted();
-  if (name === undefined) return ok("the store needed no repair");
-  const path = join(store, name);
+  const [path] = damagedStores(dataDirPaths(dataDir));
+  if (path === undefined) return ok("the store needed no repair");
   const since = isoTime((await stat(path)).ctimeMs);
   return warn(
     `the store was damaged, and repaired at ${since}`,
