@@ -82,6 +82,8 @@ export class Machine {
   onStart: (deps: ProcessDeps) => void = () => undefined;
   /** Called after each pass of the engine. */
   onPass: (running: Running) => void = () => undefined;
+  /** Ends all watches without a notification. After a remount, unlike after other causes, the watcher's check notices that. */
+  loseWatches: (isNoticeable: boolean) => void = () => undefined;
   #copies = 0;
   readonly #world: Surroundings;
   readonly #identity: Identity;
@@ -244,10 +246,11 @@ export class Machine {
   }
 
   crash(how: "kill" | "power"): void {
+    const uptimeMs = this.running?.clock.monotonicMs() ?? Infinity;
     this.running?.clock.end();
     this.running = undefined;
     if (how === "kill") return this.store.kill();
-    this.store.powerCut(this.#world.time.nowMs);
+    this.store.powerCut(uptimeMs);
     return this.files.powerCut(this.#world.prng);
   }
 
@@ -299,13 +302,22 @@ export class Machine {
   #watcher(listener: WatchListener, clock: ProcessClock): Watcher {
     const { prng } = this.#world;
     const watched = new Set<string>();
+    let isDetached = false;
+    this.loseWatches = (isNoticeable) => {
+      watched.clear();
+      isDetached = isNoticeable;
+    };
     this.files.onChange = (spelled, isNew) => {
       const path = spelled.normalize();
       if (!watched.has(parentOf(path)) || prng.chance(this.eventLoss)) return;
       clock.after(prng.between(0, 5), () => listener.onEvent(path, isNew));
     };
     return {
-      watch: (path) => void watched.add(path),
+      watch: (path) => {
+        watched.add(path);
+        isDetached &&= path !== "";
+      },
+      check: () => void (isDetached && listener.onEvent("", true)),
       unwatch: (path) => void watched.delete(path),
       close: () => watched.clear(),
     };

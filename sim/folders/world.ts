@@ -83,7 +83,7 @@ export class World implements Surroundings {
   }
 
   reachesWriter(machine: Machine): boolean {
-    return this.#peersOf(machine).some(({ mayWrite }) => mayWrite);
+    return this.peersOf(machine).some(({ mayWrite }) => mayWrite);
   }
 
   hasCaughtUp(machine: Machine): boolean {
@@ -91,7 +91,7 @@ export class World implements Surroundings {
   }
 
   hasHeardAll(machine: Machine): boolean {
-    const present = [machine, ...this.#peersOf(machine)];
+    const present = [machine, ...this.peersOf(machine)];
     const writers = this.#has.keys().filter(({ mayWrite }) => mayWrite);
     return writers.every((each) => present.includes(each)) && this.#hasAll(machine);
   }
@@ -121,7 +121,7 @@ export class World implements Surroundings {
   }
 
   readonly sourceOf = (machine: Machine): BlockSource => {
-    const peers = (): Machine[] => this.#peersOf(machine).filter((peer) => !this.silent.has(peer));
+    const peers = (): Machine[] => this.peersOf(machine).filter((peer) => !this.silent.has(peer));
     return {
       problem: () => (peers().length > 0 ? undefined : "no member that has it is online"),
       fetch: async (wanted, take, signal) => {
@@ -145,14 +145,14 @@ export class World implements Surroundings {
     };
   };
 
-  #peersOf(machine: Machine): Machine[] {
+  protected peersOf(machine: Machine): Machine[] {
     return this.machines.filter(
       (peer) => peer !== machine && peer.side === machine.side && peer.running !== undefined,
     );
   }
 
   #missing(machine: Machine): [string, Uint8Array][] {
-    const offered = new Map(this.#peersOf(machine).flatMap((peer) => [...this.#has.get(peer)!]));
+    const offered = new Map(this.peersOf(machine).flatMap((peer) => [...this.#has.get(peer)!]));
     return [...offered].filter(([id]) => !this.#has.get(machine)!.has(id));
   }
 
@@ -169,7 +169,7 @@ export class World implements Surroundings {
 
   #greet(machine: Machine, deletions: ScopeDeletions): void {
     const wallMs = Math.floor(machine.wallMs());
-    for (const { peer, running } of this.#isCollecting ? this.#peersOf(machine) : [])
+    for (const { peer, running } of this.#isCollecting ? this.peersOf(machine) : [])
       deletions.onHello(peer, running!.deletions.describe(machine.peer, wallMs), wallMs);
   }
 
@@ -178,7 +178,7 @@ export class World implements Surroundings {
     const { deletions, engine, state } = machine.running!;
     const wallMs = Math.floor(machine.wallMs());
     const knewCollected = deletions.knowsCollected;
-    for (const { peer, running } of this.#peersOf(machine)) {
+    for (const { peer, running } of this.peersOf(machine)) {
       if (stateHash(running!.state).digest !== stateHash(state).digest) continue;
       const versions = running!.deletions.versionPages().flat();
       const theirs = {

@@ -48,8 +48,12 @@ export interface ReportedData {
   changesSince(version: string | undefined, isRough?: boolean): ReadonlyMap<PeerId, Amount>;
   /** What exists here and is not on offer, such as edits in a paused folder. */
   withheld?(): Lack;
+  /** @internal All the paths that `withheld` counts. */
+  withheldPaths?(): { readonly path: string; readonly reason: string }[];
   /** @internal What the last scan found beside the data that is never replicated, in a few words. */
   uncovered?(): string | undefined;
+  /** @internal All that `uncovered` sums up. */
+  uncoveredPaths?(): UncoveredPath[];
   /** @internal Why this node does not take what an audit found it to lack. Members with access see it. */
   whyStalled?(lack: Lack): Reason | undefined;
   /** What this node knows of and has yet to fetch. */
@@ -73,6 +77,9 @@ export interface ReportedData {
    */
   describeKey?(key: KeyRef): Uint8Array[] | undefined;
 }
+
+/** @internal */
+export type UncoveredPath = { readonly path: string; readonly kind: "repository" | "ignored" };
 
 /** A data set at one moment. Later changes neither add to it nor take from it. */
 export interface Snapshot {

@@ -223,7 +223,7 @@ export class DataSync {
       copies,
       copiesWanted,
       withheld,
-      uncovered: [data.uncovered?.(), snapshot?.uncovered].filter(Boolean).join("; ") || undefined,
+      uncovered: [snapshot?.uncovered, data.uncovered?.()].filter(Boolean).join("; ") || undefined,
       members,
     };
   }

@@ -20,6 +20,7 @@ const texts = {
   unignored: "paths that are no longer ignored wait for confirmation",
   restless: "it keeps changing",
   notWritten: "some files cannot be written",
+  damaged: "some files are damaged",
 
   noBlockStore: "the block store could not be opened (%)",
   onlyPinned: "it is only pinned; pin it on another member too, or unpin it",
@@ -32,7 +33,7 @@ const texts = {
 type WordedCode = keyof typeof texts;
 
 /** The further codes are of single paths, whose texts vary and stay on this node. */
-export type ReasonCode = WordedCode | "denied" | "readersEdit" | "unsupported";
+export type ReasonCode = WordedCode | "denied" | "lateWrite" | "readersEdit" | "unsupported";
 
 /** A reason has no code if nothing depends on it, or if it is from a plugin or a later version. */
 export type Reason = { readonly reason: string; readonly code?: ReasonCode | undefined };

@@ -98,6 +98,18 @@ export const problemRegistry = {
     meaning: "Members made concurrent changes to a file that could not be merged.",
     fix: "List the files with `coterie folder conflicts NAME`. Take what you need from each conflict copy, then delete it.",
   },
+  FOLDER_DAMAGED: {
+    severity: "error",
+    meaning:
+      "The disk has damaged files of a folder, or cannot read them. They are not sent, and do not count as copies.",
+    fix: "Start a member that has intact copies, and run `coterie folder verify NAME --repair`. If none has, `coterie folder keep FILE` accepts a file as it is.",
+  },
+  FOLDER_DATABASE: {
+    severity: "warning",
+    meaning:
+      "A folder has a database with a write-ahead log. Opening it on two members can lose commits.",
+    fix: "Ignore the database and its `-wal` and `-shm` files, and synchronize an export instead. `coterie dismiss NAME` clears the notice.",
+  },
   FOLDER_DELETIONS_HELD: {
     severity: "warning",
     meaning:
@@ -113,6 +125,12 @@ export const problemRegistry = {
     severity: "warning",
     meaning: "This node has not yet received the folder's complete list of files.",
     fix: "Keep a writer of the folder online until the list has arrived.",
+  },
+  FOLDER_LEFT_BEHIND: {
+    severity: "warning",
+    meaning:
+      "Another member has renamed or deleted a directory, but it stays here because it has a `.git`.",
+    fix: "Move the `.git` to the new name, or delete it. `coterie dismiss NAME` clears the notice.",
   },
   FOLDER_PATHS_FAILING: {
     severity: "warning",
@@ -144,6 +162,12 @@ export const problemRegistry = {
     meaning:
       "A folder cannot sync, for example because its disk is not mounted or its ignore file is unreadable.",
     fix: "Remove the cause that `coterie folder status NAME` shows. If the directory was restored or replaced, run `coterie folder confirm NAME --rejoin`.",
+  },
+  FOLDER_SUSPECT_CHANGE: {
+    severity: "warning",
+    meaning:
+      "A file's bytes changed but its size and time did not. That may be damage, so history keeps the earlier version.",
+    fix: "Open the file. If it is damaged, restore it as `coterie folder status NAME --all` shows. Otherwise run `coterie dismiss NAME`.",
   },
   FOLDER_UNWATCHED: {
     severity: "warning",

@@ -123,7 +123,7 @@ function stateHere(folder: Folder, path: string, winner: Content, isKnown: boole
   return base !== undefined && isSameContent(base.content, winner) ? "up to date" : "being updated";
 }
 
-export function conflictsOf(context: FeatureContext, folder: Folder): Conflicts {
+export function conflictsOf(context: FeatureContext, folder: Folder, isWhole = false): Conflicts {
   const { state } = folder.open();
   const all = folder.conflicts().flatMap(([path, kind]) => {
     const versions = contendersOf(liveVersions(state, path));
@@ -133,5 +133,5 @@ export function conflictsOf(context: FeatureContext, folder: Folder): Conflicts 
     const authors = [...new Set(authorIds.map((author) => memberName(context, author)))];
     return isOld || versions.length === 0 ? [] : [{ path, kind, authors, authorIds, at }];
   });
-  return { conflicts: [...all.take(folderLimits.listedMax)] };
+  return { conflicts: [...all.take(isWhole ? Infinity : folderLimits.listedMax)] };
 }

@@ -26,6 +26,7 @@ import { ownDirectory } from "./model/paths.ts";
 import { otherMembersOf } from "./participants.ts";
 import type { FolderSettings, OtherMembers } from "./schema.ts";
 import { type ConflictKind, FolderIndex } from "./store/folder-index.ts";
+import type { PathNotice } from "./store/path-notices.ts";
 import { blockSource, serveBlocks, sourcesOf, type TransferContext } from "./transfer.ts";
 
 export type FolderContext = TransferContext & { readonly disks: DiskThread };
@@ -194,6 +195,11 @@ export class Folder {
     return all.filter(([path]) => this.engine?.isIgnored(path) !== true);
   }
 
+  /** @internal */
+  notices(): PathNotice[] {
+    return this.held === undefined ? [] : this.open().index.notices.list();
+  }
+
   /** Throws why there is none. */
   requireEngine(): Engine {
     const hint = `run: coterie folder resume ${quote(this.name)}`;
@@ -292,6 +298,7 @@ export class Folder {
       onJoined: this.#onJoined,
       onPass: () => data.headStart.onPass(),
       onFailure: () => this.retract(),
+      onDamage: () => this.retract(),
     };
     const engine = new Engine(deps, isNew);
     return {

@@ -2,10 +2,12 @@
 import { plural } from "../../cli/format.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { failure, type Problem, warning } from "../problem.ts";
+import { namesText } from "../sync/text.ts";
 import { stoppedReason } from "./audit/barrier.ts";
 import type { Engine } from "./engine/engine.ts";
 import { UnknownDirectory } from "./engine/marker.ts";
 import type { Folder } from "./folder.ts";
+import { noticeProblems } from "./notice-texts.ts";
 import { pathProblems } from "./path-problems.ts";
 
 export const count = (items: Iterable<unknown>): number =>
@@ -30,6 +32,8 @@ export function namedProblemsOf(folder: Folder): Problem[] {
 export function* problemsOf(folder: Folder): Generator<Problem, void> {
   const { engine, held, name, settings } = folder;
   const command = (verb: string): string => `coterie folder ${verb} ${quote(name)}`;
+  yield* damageOf(folder, command);
+  yield* noticeProblems({ name, directory: settings.path }, folder.notices());
   if (settings.paused)
     return yield warning("FOLDER_PAUSED", "it is paused", `run: ${command("resume")}`);
   const cause = engine === undefined ? folder.obstacle : engine.failure;
@@ -49,6 +53,20 @@ export function* problemsOf(folder: Folder): Generator<Problem, void> {
         };
   }
   return yield* engine === undefined ? [] : problemsWhileRunning(folder, engine, command);
+}
+
+function* damageOf(folder: Folder, command: (verb: string) => string): Generator<Problem, void> {
+  const damaged = folder.held === undefined ? [] : [...folder.open().index.rot.all];
+  if (damaged.length === 0) return;
+  const files = plural(damaged.length, "file is", "files are");
+  const repair = damaged.some(([, { action }]) => action === "hold")
+    ? `fetch intact copies with: ${command("verify")} --repair`
+    : `start a member that has intact copies, which are then fetched; look for more damage with: ${command("verify")}`;
+  yield failure(
+    "FOLDER_DAMAGED",
+    `${files} damaged on this disk: ${namesText(damaged.map(([path]) => path))}`,
+    `${repair}; or accept a file as it is with: coterie folder keep FILE`,
+  );
 }
 
 function* problemsWhileRunning(
@@ -107,6 +125,8 @@ function* problemsWhileRunning(
       messageFor: () => slow,
     };
   }
-  const others = engine.problems().filter(([, { kind }]) => kind !== "unconfirmed");
+  const others = engine
+    .problems()
+    .filter(([, { kind, cause }]) => kind !== "unconfirmed" && cause !== "damaged");
   yield* pathProblems(folder.name, settings.path, others);
 }

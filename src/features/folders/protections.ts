@@ -1,7 +1,8 @@
 /** The notices for a directory that another member has stopped from syncing. A denial needs none, since the folder stays and fails. */
 import { accessCause, memberName } from "../namespace-errors.ts";
-import type { Protection, ProtectionSource } from "../notices/notices.ts";
+import type { Protection, ProtectionSource, ReportedNotice } from "../notices/notices.ts";
 import type { Folder, FolderContext } from "./folder.ts";
+import { noticeProblems } from "./notice-texts.ts";
 
 const protectionOf = ({ name, settings: { id, path } }: Folder): Protection => ({
   key: path,
@@ -40,4 +41,18 @@ export function writableFolders(context: FolderContext, list: () => Folder[]): P
       return `folder ${name}: this node no longer sends the changes in ${path} (${accessCause(context, policy)})`;
     },
   };
+}
+
+/** The notices about a folder's paths, which its own problems report. */
+export function dismissible(folder: Folder): ReportedNotice[] {
+  const { name, settings } = folder;
+  return Array.from(Map.groupBy(folder.notices(), ({ kind }) => kind).values(), (group) => ({
+    name,
+    message: `folder ${name}: ${noticeProblems({ name, directory: settings.path }, group)[0]!.message}`,
+    dismiss: () => {
+      const { index } = folder.open();
+      index.notices.dismiss(group);
+      return index.store.flushed();
+    },
+  }));
 }

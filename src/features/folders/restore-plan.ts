@@ -1,6 +1,7 @@
 /** Chooses the versions that a restore brings back. Each deleted file that it passes over gets a reason. */
 import { type Content, hasSameBytes, isSameContent } from "./model/content.ts";
 import { shortId } from "./explain.ts";
+import { folderLimits } from "./limits.ts";
 import { isConflictCopy, originalOf, parentOf } from "./model/paths.ts";
 import type { RestoreRequest } from "./schema.ts";
 import type { Base, FolderIndex, PastVersion } from "./store/folder-index.ts";
@@ -80,7 +81,7 @@ function isRequested(
 ): boolean {
   if (id !== undefined) return path === top && shortId(past.content)?.startsWith(id) === true;
   if (at !== undefined) return past.id <= at && at < past.untilMs;
-  if (past.stat === undefined) return false;
+  if (past.stat === undefined || past.isDamaged) return false;
   if (current === undefined) return true;
   if (path === top) return !hasSameBytes(past.content, current);
   return current.kind === "directory" && past.content.kind !== "directory";
@@ -115,8 +116,13 @@ async function addDeleted(
     await breathe();
   }
   // A renamed directory must not return empty. The engine makes the parents that restored files need.
-  for (const parent of leftOut.keys().flatMap(parentsOf))
-    if (deleted.get(parent)?.content.kind === "directory") versions.delete(parent);
+  for (const path of leftOut.keys()) {
+    for (const parent of parentsOf(path)) {
+      const { content, untilMs = 0 } = deleted.get(parent) ?? {};
+      const wentTogether = untilMs - deleted.get(path)!.untilMs <= folderLimits.deletionRestMsMax;
+      if (content?.kind === "directory" && wentTogether) versions.delete(parent);
+    }
+  }
 }
 
 /**

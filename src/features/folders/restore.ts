@@ -138,7 +138,7 @@ async function* carryOut(
       // a growing log keeps the engine from ever being idle
       const isStuck = waitedMs > problemMs && open.every(problemOf);
       if (open.length === 0 || isStuck || engine.progress.phase === "idle") {
-        const failed = open.slice(0, folderLimits.listedMax).map((path) => {
+        const failed = open.map((path) => {
           return { path, reason: problemOf(path) ?? "a directory with files is in its way" };
         });
         return yield { ...progress, failed, ...leftOutView(leftOut) };
@@ -152,9 +152,8 @@ async function* carryOut(
 
 function leftOutView(reasons: RestorePlan["leftOut"]): Partial<RestoreProgress> {
   if (reasons.size === 0) return {};
-  const listed = [...reasons].slice(0, folderLimits.listedMax);
   return {
-    leftOut: listed.map(([path, reason]) => ({ path, reason })),
+    leftOut: Array.from(reasons, ([path, reason]) => ({ path, reason })),
     leftOutTotal: reasons.size,
   };
 }

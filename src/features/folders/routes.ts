@@ -1,22 +1,26 @@
-import { Type } from "typebox";
+import { type TBoolean, type TOptional, Type } from "typebox";
 import { eventStream, jsonReply } from "../../api/reply.ts";
 import { defineRoute, type Reply } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import { DiskMeter } from "../../host/disk/disk-meter.ts";
 import type { FeatureContext } from "../feature.ts";
+import { reportProgress } from "../files/progress.ts";
+import { progressSchema } from "../files/schemas.ts";
 import { withLosses } from "../losses/losses.ts";
 import { Compacted, compactFolder } from "./compact.ts";
 import { compare } from "./compare.ts";
 import { checkPath, conflictsOf, explain } from "./explain.ts";
 import type { Folder } from "./folder.ts";
 import type { Folders } from "./folders.ts";
+import { folderLimits } from "./limits.ts";
 import { originalOf } from "./model/paths.ts";
 import { measureOwnSpace } from "./own-space.ts";
 import { resolveConflict } from "./resolve.ts";
 import { historyOf, restore } from "./restore.ts";
 import * as schema from "./schema.ts";
-import { detailsOf, listOf } from "./views.ts";
+import { verifyFolder } from "./verify.ts";
+import { detailsOf, listOf, pathsOf } from "./views.ts";
 
 const exactly = { additionalProperties: false };
 const PathQuery = Type.Object({ path: schema.PathInFolder }, exactly);
@@ -28,6 +32,11 @@ const LeaveQuery = Type.Object(
   },
   exactly,
 );
+const flag = (description: string): TOptional<TBoolean> =>
+  Type.Optional(Type.Boolean({ description }));
+const ConflictsQuery = Type.Object({ all: flag("more than the first 1,000") }, exactly);
+const PathsQuery = Type.Object({ scan: flag("also find what is never copied") }, exactly);
+const VerifyQuery = Type.Object({ repair: flag("fetch damaged files again") }, exactly);
 
 export function folderRoutes(context: FeatureContext, folders: Folders) {
   const response = { as: "json", schema: schema.FolderDetails } as const;
@@ -56,6 +65,33 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       summary: "Get a folder's progress, and the paths that are not in sync",
       response,
       handle: ({ params }) => details(folders.get(params.name)),
+    }),
+    defineRoute("GET /v1/folders/{name}/paths", {
+      summary: "List all paths of a folder that need attention",
+      query: PathsQuery,
+      response: { as: "json", schema: schema.FolderPaths },
+      handle: async ({ params, query: { scan = false }, signal }) =>
+        jsonReply(await pathsOf(folders.get(params.name), scan, signal)),
+    }),
+    defineRoute("POST /v1/folders/{name}/verify", {
+      summary: "Read a folder's files back, and compare each with its record",
+      query: VerifyQuery,
+      response: { as: "events", schema: progressSchema(schema.Verification) },
+      handle: ({ params, query: { repair = false }, signal }) => {
+        const folder = folders.get(params.name);
+        if (repair) folder.requireEngine();
+        const deps = {
+          ...folder.open(),
+          clock: context.clock,
+          chunkBytes: folderLimits.chunkBytes,
+          engine: () => folder.engine,
+          onDamage: () => folder.retract(),
+        };
+        const events = reportProgress(context.clock, signal, (progress, until) =>
+          verifyFolder(deps, repair, progress, until),
+        );
+        return eventStream(events, (event) => ({ data: JSON.stringify(event) }));
+      },
     }),
     defineRoute("GET /v1/folders/{name}/space", {
       summary: "Measure the disk space that a folder's directory takes besides its files",
@@ -111,10 +147,11 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
     }),
     defineRoute("GET /v1/folders/{name}/conflicts", {
       summary: "List a folder's conflict copies, unresolved versions and merges",
+      query: ConflictsQuery,
       response: { as: "json", schema: schema.Conflicts },
-      handle: ({ params }) => {
-        const conflicts = conflictsOf(context, folders.get(params.name)).conflicts.map((each) =>
-          each.kind === "copy" ? { ...each, original: originalOf(each.path) } : each,
+      handle: ({ params, query }) => {
+        const conflicts = conflictsOf(context, folders.get(params.name), query.all).conflicts.map(
+          (each) => (each.kind === "copy" ? { ...each, original: originalOf(each.path) } : each),
         );
         return jsonReply({ conflicts });
       },

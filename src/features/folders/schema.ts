@@ -2,7 +2,7 @@ import { type Static, Type } from "typebox";
 import { Count, FolderSummary, Ok } from "../../api/schema.ts";
 import { PolicyChange } from "../namespaces/schema.ts";
 import { lossesField } from "../losses/loss-schema.ts";
-import { DataCopies, notesField } from "../sync/schema.ts";
+import { DataCopies, notesField, UncoveredPaths, WithheldPaths } from "../sync/schema.ts";
 
 const Text = Type.String({ minLength: 1, maxLength: 4_096 });
 const Time = Type.Number({ description: "Unix ms" });
@@ -112,6 +112,49 @@ export const FolderList = Type.Object(
 );
 export type FolderList = Static<typeof FolderList>;
 
+const PathProblem = Type.Object({
+  path: Type.String(),
+  kind: Type.String(),
+  reason: Type.String(),
+});
+
+const PathNoticeView = Type.Object({
+  path: Type.String(),
+  kind: Type.String({ description: "suspect, database or leftBehind" }),
+  message: Type.String(),
+  fix: Type.String(),
+});
+export type PathNoticeView = Static<typeof PathNoticeView>;
+
+export const FolderPaths = Type.Object(
+  {
+    problemList: Type.Array(PathProblem),
+    noticeList: Type.Array(PathNoticeView),
+    withheldPaths: WithheldPaths,
+    uncoveredPaths: Type.Optional(UncoveredPaths),
+  },
+  { title: "FolderPaths" },
+);
+export type FolderPaths = Static<typeof FolderPaths>;
+
+export const Verification = Type.Object(
+  {
+    files: Count,
+    bytes: Count,
+    findings: Type.Array(
+      Type.Object({
+        path: Type.String(),
+        kind: Type.Enum(["damaged", "repaired", "unreadable", "changed"], {
+          description: "changed: an ordinary edit or deletion that is not sent yet",
+        }),
+        reason: Type.String(),
+      }),
+    ),
+  },
+  { title: "FolderVerification" },
+);
+export type Verification = Static<typeof Verification>;
+
 export const FolderDetails = Type.Object(
   {
     ...JoinedFolder.properties,
@@ -126,10 +169,7 @@ export const FolderDetails = Type.Object(
     creatorId: PeerId,
     writerIds: PeerIds,
     readerIds: PeerIds,
-    problemList: Type.Array(
-      Type.Object({ path: Type.String(), kind: Type.String(), reason: Type.String() }),
-      { description: "the first 1,000" },
-    ),
+    problemList: Type.Array(PathProblem, { description: "the first 1,000" }),
   },
   { title: "Folder" },
 );
@@ -195,7 +235,7 @@ export const Conflicts = Type.Object(
         authorIds: PeerIds,
         at: Time,
       }),
-      { description: "the first 1,000" },
+      { description: "the first 1,000, or with `all` every one" },
     ),
   },
   { title: "FolderConflicts" },
@@ -258,7 +298,7 @@ export const RestoreProgress = Type.Object(
         description: "in the last event: files that were not tried, such as renamed ones",
       }),
     ),
-    leftOutTotal: Type.Optional(Type.Integer({ description: "each list has at most 1,000 paths" })),
+    leftOutTotal: Type.Optional(Type.Integer({ description: "the length of leftOut" })),
   },
   { title: "FolderRestoreProgress" },
 );

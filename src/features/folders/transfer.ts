@@ -1,16 +1,14 @@
 /** Moves a folder's blocks with the protocol of shares, on channels of its own. They never reach the block store or the DHT. */
-import type { CID } from "multiformats/cid";
 import { CoterieError } from "../../core/errors.ts";
 import type { BulkChannel, Hasher, PeerId } from "../../core/ports.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { FeatureContext } from "../feature.ts";
-import { blockCodecs, cidFromKey, discardingBlocks } from "../files/blocks/cid.ts";
-import { Fetcher, FetchError, problemOf } from "../files/transfer/fetcher.ts";
-import { BlockServer } from "../files/transfer/server.ts";
+import { FetchError, problemOf } from "../files/transfer/fetcher.ts";
+import type { BlockServer } from "../files/transfer/server.ts";
 import type { RateLimiters } from "../files/transfer/transfer.ts";
 import { distinctName } from "../namespace-errors.ts";
-import { readLocalBlocks } from "./engine/local-blocks.ts";
-import type { BlockSource, EngineDeps, FetchedBlock } from "./engine/parts.ts";
+import { blockFetcher, blockServer } from "./block-exchange.ts";
+import type { BlockSource, EngineDeps } from "./engine/parts.ts";
 import { otherParticipants } from "./participants.ts";
 import { SourceSearch } from "./source-search.ts";
 
@@ -19,13 +17,7 @@ export type TransferContext = FeatureContext & {
   readonly rateLimiters: RateLimiters;
 };
 
-/** For less, the round trips of a new socket cost more than libp2p's stream does. */
-const socketBytesMin = 64 * 1024;
-
 const purposeOf = ({ id }: HeldScope): string => `/coterie/folder/1.0.0/${id.slice(0, 32)}`;
-const hashOf = ({ multihash }: CID): string => Buffer.from(multihash.digest).toString("hex");
-const cidOf = (hash: string): CID =>
-  cidFromKey(Buffer.concat([Uint8Array.of(blockCodecs.raw), Buffer.from(hash, "hex")]));
 
 /** The other holders that are online and have access and a directory, the connected ones first. */
 export function sourcesOf({ node, members }: FeatureContext, held: HeldScope): PeerId[] {
@@ -40,13 +32,17 @@ export function sourcesOf({ node, members }: FeatureContext, held: HeldScope): P
 }
 
 export function blockSource(context: TransferContext, held: HeldScope): BlockSource {
-  const { clock, machine, members, node } = context;
+  const { clock, machine, members, net, node, rateLimiters } = context;
   const holders = (): PeerId[] => sourcesOf(context, held);
   const search = new SourceSearch({
     clock,
     holders,
     isConnected: (peer) => members.isConnected(peer),
   });
+  const fetch = blockFetcher(
+    { ...context, bulk: net.bulk, purpose: purposeOf(held), rateLimiter: rateLimiters.download },
+    search,
+  );
   return {
     problem: () => {
       if (machine.isMetered) return "downloads wait while the network is metered";
@@ -56,53 +52,9 @@ export function blockSource(context: TransferContext, held: HeldScope): BlockSou
         ? "the other members have left the folder; one that has the file must join again"
         : "no member that has it is online";
     },
-    async fetch(wanted, take, given, authors = () => []) {
-      const missing = new Set(wanted.map(({ hash }) => hash));
-      const refused = new AbortController();
-      const signal = AbortSignal.any([given, refused.signal]);
-      const fetcher = fetcherOf(context, held, async (blocks) => {
-        await take(blocks).catch((error: unknown) => refused.abort(error));
-        signal.throwIfAborted();
-        for (const { hash } of blocks) missing.delete(hash);
-      });
-      const isSmall = wanted.reduce((sum, { length }) => sum + length, 0) < socketBytesMin;
-      const options = {
-        signal,
-        skipsUnavailable: true,
-        ...(isSmall && { transport: "libp2p" as const }),
-      };
-      let failure: unknown;
-      const ask = async (sources: readonly PeerId[]): Promise<PeerId[]> => {
-        const report = await fetcher
-          .fetch(Array.from(missing, cidOf), { ...options, sources })
-          .catch((error: unknown) => void (failure = error));
-        signal.throwIfAborted();
-        return report?.sources.flatMap(({ peer, blocks }) => (blocks > 0 ? peer : [])) ?? [];
-      };
-      await search.run({ missing, signal, authors, ask });
-      if (missing.size > 0 && failure !== undefined) throw withSourceName(context, failure);
-    },
+    fetch: (...request) =>
+      fetch(...request).catch((error: unknown) => Promise.reject(withSourceName(context, error))),
   };
-}
-
-function fetcherOf(
-  context: TransferContext,
-  held: HeldScope,
-  take: (blocks: readonly FetchedBlock[]) => Promise<void>,
-): Fetcher {
-  const { log, net, rateLimiters } = context;
-  return new Fetcher({
-    ...context,
-    bulk: net.bulk,
-    purpose: purposeOf(held),
-    blocks: {
-      ...discardingBlocks,
-      putMany: (blocks) => take(blocks.map(({ cid, bytes }) => ({ hash: hashOf(cid), bytes }))),
-    },
-    rateLimiter: rateLimiters.download,
-    // the source is dropped, but not banned: a file can change without its stat data
-    penalize: (peer, reason) => log.warn("a member sent a wrong block", { peer, reason }),
-  });
 }
 
 function withSourceName(context: TransferContext, error: unknown): unknown {
@@ -124,20 +76,11 @@ export function serveBlocks(
 ): () => void {
   const channels = new Set<BulkChannel>();
   const serverFor = (isWriter: boolean): BlockServer => {
-    const get = batched((hashes: string[]) => {
-      onServed();
-      return readLocalBlocks(folder, hashes, isWriter ? "writer" : "reader");
-    });
-    const blocks = { ...discardingBlocks, get: (cid: CID) => get(hashOf(cid)) };
     const authorize = (peer: PeerId): void => {
       if (!held.sync.maySendTo(peer) || (isWriter && !held.sync.mayWrite(peer))) throw denial();
     };
-    return new BlockServer({
-      ...context,
-      blocks,
-      authorize,
-      rateLimiter: context.rateLimiters.upload,
-    });
+    const deps = { ...context, authorize, rateLimiter: context.rateLimiters.upload };
+    return blockServer(deps, folder, isWriter ? "writer" : "reader", onServed);
   };
   const [forReaders, forWriters] = [serverFor(false), serverFor(true)];
   const stop = context.net.bulk.on(purposeOf(held), {
@@ -161,16 +104,3 @@ export function serveBlocks(
 }
 
 const denial = (): CoterieError => new CoterieError("REFUSED", "no access to the folder");
-
-/** Calls that are made together become one request to the disk thread. */
-function batched<Key, Value>(
-  read: (keys: Key[]) => Promise<Value[]>,
-): (key: Key) => Promise<Value> {
-  let open: { readonly keys: Key[]; readonly values: Promise<Value[]> } | undefined;
-  return async (key) => {
-    const keys: Key[] = open?.keys ?? [];
-    open ??= { keys, values: Promise.resolve().then(() => ((open = undefined), read(keys))) };
-    const at = keys.push(key) - 1;
-    return (await open.values)[at]!;
-  };
-}

@@ -1,4 +1,5 @@
 /** The state of folders as the API shows it. */
+import { durabilityLimits } from "../../durability/limits.ts";
 import { nameWithId } from "../../scopes/genesis.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import type { FeatureContext } from "../feature.ts";
@@ -8,9 +9,16 @@ import { copiesView } from "../sync/views.ts";
 import type { Folder } from "./folder.ts";
 import { type Folders, isFolder } from "./folders.ts";
 import { folderLimits } from "./limits.ts";
+import { noticeView } from "./notice-texts.ts";
 import { isJoinable, otherParticipants } from "./participants.ts";
 import { count, countConflicts, problemsOf } from "./problems.ts";
-import type { FolderDetails, FolderList, FolderOverview, JoinedFolder } from "./schema.ts";
+import type {
+  FolderDetails,
+  FolderList,
+  FolderOverview,
+  FolderPaths,
+  JoinedFolder,
+} from "./schema.ts";
 import { completionOf } from "./summary-text.ts";
 
 const isOpen = (policy: Policy | undefined): boolean =>
@@ -72,12 +80,36 @@ export async function detailsOf(context: FeatureContext, folder: Folder): Promis
     name: member.name,
     percent: completionOf(joined, member),
   }));
-  const { policy, engine } = folder;
+  const { policy } = folder;
   const access = policy ? accessView(context, policy) : { creator: "", writers: [], readers: [] };
-  const problems = engine?.problems().take(folderLimits.listedMax) ?? [];
-  const problemList = Array.from(problems, ([path, { kind, reason }]) => ({ path, kind, reason }));
-  problemList.sort((a, b) => (a.path < b.path ? -1 : 1));
-  return { ...joined, members, ...access, problemList };
+  return {
+    ...joined,
+    members,
+    ...access,
+    problemList: problemListOf(folder, folderLimits.listedMax),
+  };
+}
+
+function problemListOf({ engine }: Folder, lengthMax = Infinity): FolderPaths["problemList"] {
+  const problems = engine?.problems().take(lengthMax) ?? [];
+  const list = Array.from(problems, ([path, { kind, reason }]) => ({ path, kind, reason }));
+  return list.toSorted((a, b) => (a.path < b.path ? -1 : 1));
+}
+
+/** With `scan`, it first looks through the directory for what is never copied. Rejects with an `Obstacle`. */
+export async function pathsOf(
+  folder: Folder,
+  scan: boolean,
+  signal: AbortSignal,
+): Promise<FolderPaths> {
+  const data = folder.dataSet();
+  if (scan) (await data.snapshot({ scan, signal, withinMs: durabilityLimits.checkMs })).release();
+  return {
+    problemList: problemListOf(folder),
+    noticeList: folder.notices().map((notice) => noticeView(notice, folder.settings.path)),
+    withheldPaths: data.withheldPaths?.() ?? [],
+    ...(scan && { uncoveredPaths: data.uncoveredPaths?.() ?? [] }),
+  };
 }
 
 function accessView(context: FeatureContext, policy: Policy) {

@@ -198,7 +198,7 @@ export function statusPage(
   );
   const joinable = joinableText(status.folders?.joinable);
   const lines = [
-    ...problemsOf(health, status).map(({ message }) => line("warning", message)),
+    ...problemsOf(health, status).map(({ message }) => line("warning", runnable(message))),
     ...copyLines(health.copies).map((text) => line("copies", text)),
     ...statusRows(status, lastEqual).map(({ title, text }) =>
       truncate(line(title, text), look.columns),

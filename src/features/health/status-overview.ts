@@ -203,7 +203,7 @@ function problemLines({ health, status }: Overview, look: Layout): string[] {
   const lines = all
     .slice(0, problemsMax)
     .flatMap(({ message, hint }) => [
-      ...wrap(escapeText(message), columns).map((line) => paint("yellow", line)),
+      ...wrap(escapeText(runnable(message)), columns).map((line) => paint("yellow", line)),
       ...(hint === "" ? [] : wrap(escapeText(runnable(hint)), columns - 2)).map(
         (line) => `  ${line}`,
       ),

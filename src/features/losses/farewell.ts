@@ -112,5 +112,5 @@ export function printLosses(call: CommandContext, title: string, losses: readonl
   call.out.note(title);
   for (const { message } of shown) call.out.note(`  ${message}`);
   if (shown.length < losses.length)
-    call.out.note(`  and ${humanCount(losses.length - shown.length)} more`);
+    call.out.note(`  and ${humanCount(losses.length - shown.length)} more (--json has all)`);
 }

@@ -1,5 +1,5 @@
 import { type Static, Type } from "typebox";
-import { Lack, notesField } from "../sync/schema.ts";
+import { Lack, notesField, UncoveredPaths, WithheldPaths } from "../sync/schema.ts";
 
 export const Loss = Type.Object(
   {
@@ -12,6 +12,8 @@ export const Loss = Type.Object(
     }),
     message: Type.String({ description: "one line that includes the name" }),
     amount: Type.Optional(Lack),
+    withheldPaths: Type.Optional(WithheldPaths),
+    uncoveredPaths: Type.Optional(UncoveredPaths),
   },
   { title: "Loss" },
 );

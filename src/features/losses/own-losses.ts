@@ -5,18 +5,25 @@ import type { Policy } from "../../scopes/policy.ts";
 import { holdingLosses, holdingsOf, type LossContext, scopeLosses } from "./holder-losses.ts";
 import type { Loss, NotedLosses } from "./loss-schema.ts";
 import { lossesOf, lossOf } from "./losses.ts";
-import { copiesView, notesView } from "../sync/views.ts";
+import { copiesView, notesView, pathsView } from "../sync/views.ts";
 
 export function reportLosses(
   context: Pick<LossContext, "node">,
   reports: readonly DataReport[],
 ): Loss[] {
-  const uncovered = reports.flatMap((report) =>
-    report.uncovered === undefined
-      ? []
-      : lossOf(report, "unchecked", `not covered: ${report.uncovered}`),
-  );
-  return [...lossesOf(reports.map((report) => copiesView(context, report))), ...uncovered];
+  const pathsOf = (report: DataReport): ReturnType<typeof pathsView> =>
+    pathsView(context, report.id);
+  const unsent = reports.flatMap((report) => {
+    const { withheldPaths } = pathsOf(report);
+    const losses = lossesOf([copiesView(context, report)]);
+    return withheldPaths ? losses.map((loss) => ({ ...loss, withheldPaths })) : losses;
+  });
+  const uncovered = reports.flatMap((report) => {
+    if (report.uncovered === undefined) return [];
+    const { uncoveredPaths = [] } = pathsOf(report);
+    return { ...lossOf(report, "unchecked", `not covered: ${report.uncovered}`), uncoveredPaths };
+  });
+  return [...unsent, ...uncovered];
 }
 
 export function withNotes(losses: Loss[], reports: readonly DataReport[]): NotedLosses {

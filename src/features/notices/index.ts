@@ -37,5 +37,12 @@ function problemsOf(notices: readonly Notice[]): Problem[] {
     );
   if (notices.length <= shownMax) return shown;
   const more = `${plural(notices.length - shownMax, "more notice")} of what other members have removed`;
-  return [...shown, warning("PROTECTION_ENDED", more, "list and clear all with: coterie dismiss")];
+  return [
+    ...shown,
+    warning(
+      "PROTECTION_ENDED",
+      more,
+      "list them with: coterie dismiss --dry-run; clear all with: coterie dismiss",
+    ),
+  ];
 }

@@ -31,6 +31,9 @@ const NoticesFile = Type.Object({ version: Type.Literal(1), protections: Type.Ar
 
 export type Notice = { readonly name: string; readonly message: string };
 
+/** A notice that another feature stores and reports. */
+export type ReportedNotice = Notice & { dismiss(): Promise<void> };
+
 export type ProtectionSource = {
   readonly kind: string;
   /** `before` has the keys that were active until now. */
@@ -51,6 +54,7 @@ export class Notices {
   readonly #writes = new Semaphore(1);
   readonly #sources: ProtectionSource[] = [];
   readonly #stops: (() => void)[] = [];
+  readonly #reporters: (() => ReportedNotice[])[] = [];
   #rows: Row[] = [];
   #savedRows = "[]";
   #isOutdated = false;
@@ -86,6 +90,11 @@ export class Notices {
     this.onChange();
   }
 
+  /** @internal Lets `dismiss` clear these too. */
+  include(list: () => ReportedNotice[]): void {
+    this.#reporters.push(list);
+  }
+
   /** Call this when a protection may have begun or ended. */
   onChange(delayMs = saveDelayMs): void {
     this.#isOutdated = true;
@@ -97,13 +106,18 @@ export class Notices {
   }
 
   /** Without a name, it dismisses all. Resolves with those that it has dismissed. */
-  async dismiss(name: string | undefined): Promise<Notice[]> {
-    const isDismissed = (row: Row): boolean =>
-      row.notice !== undefined && (name === undefined || plainName(row.name) === plainName(name));
+  async dismiss(name: string | undefined, dryRun = false): Promise<Notice[]> {
+    const isNamed = (each: { readonly name: string }): boolean =>
+      name === undefined || plainName(each.name) === plainName(name);
+    const isDismissed = (row: Row): boolean => row.notice !== undefined && isNamed(row);
     const rows = this.#currentRows();
-    this.#rows = rows.filter((row) => !isDismissed(row));
-    await this.save();
-    return noticesIn(rows.filter(isDismissed));
+    const reported = this.#reporters.flatMap((list) => list()).filter(isNamed);
+    if (!dryRun) {
+      this.#rows = rows.filter((row) => !isDismissed(row));
+      await Promise.all([this.save(), ...reported.map((notice) => notice.dismiss())]);
+    }
+    const others = reported.map((notice) => ({ name: notice.name, message: notice.message }));
+    return [...noticesIn(rows.filter(isDismissed)), ...others];
   }
 
   /** Resolves when the protections and notices are on disk. */

@@ -68,6 +68,8 @@ function fixesByCode({ kind, name }: DataProgress): Fixes {
     unignored: `ignore those paths again, or send them with: ${folder("confirm")} --unignored`,
     restless: "stop the program that keeps writing, or add its files to .coterieignore",
     notWritten: status,
+    damaged: `start a member that has an intact copy, and run: ${folder("verify")} --repair`,
+    lateWrite: "stop the program that has the file open, or move the file out of .coterie/history",
     denied: "make the unreadable paths readable, or add them to .coterieignore",
     readersEdit:
       "copy your edits out of the folder, then undo them with: coterie folder restore PATH",

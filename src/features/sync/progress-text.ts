@@ -1,6 +1,7 @@
 /** What `coterie sync` prints. The results are not escaped. */
 import { plural } from "../../cli/format.ts";
 import { isNothing, isSettled } from "../../durability/amount.ts";
+import { durabilityLimits } from "../../durability/limits.ts";
 import type { SyncProgress } from "./schema.ts";
 import { dataTitle, fixLead, lackText, namesText } from "./text.ts";
 
@@ -75,6 +76,8 @@ function obstaclesOf(data: Data): string[] {
       const amount = part.items > 0 ? `not sent: ${lackText(data, part)}` : undefined;
       lines.push([amount, part.reason].filter(Boolean).join("; "));
     }
+    if ((data.withheldPaths?.length ?? 0) > durabilityLimits.examplesMax)
+      lines.push(`list all that is not sent with: coterie folder status ${data.name} --all`);
     if (!members.some(({ isChecked }) => isChecked)) return lines;
   }
   if (members.length < copiesWanted) {

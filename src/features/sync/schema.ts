@@ -18,6 +18,18 @@ export const Lack = Type.Object(
 );
 export type Lack = Static<typeof Lack>;
 
+export const UncoveredPaths = Type.Array(
+  Type.Object({ path: Type.String(), kind: Type.Enum(["repository", "ignored"]) }),
+  { description: "all .git directories and ignored paths of a folder, which are never copied" },
+);
+
+export const WithheldPaths = Type.Array(
+  Type.Object({ path: Type.String(), reason: Type.String() }),
+  {
+    description: "all paths of a folder whose changes are not sent",
+  },
+);
+
 const dataSet = {
   kind: Type.String({ description: "state, namespace, folder or share" }),
   name: Type.String(),
@@ -143,6 +155,8 @@ export const SyncProgress = Type.Object(
         uncovered: Type.Optional(
           Type.String({ description: "what is never copied, such as .git and ignored files" }),
         ),
+        withheldPaths: Type.Optional(WithheldPaths),
+        uncoveredPaths: Type.Optional(UncoveredPaths),
         members: Type.Array(
           Type.Object({
             ...member,

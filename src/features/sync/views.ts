@@ -11,6 +11,7 @@ import type * as schema from "./schema.ts";
 import { dataTitle } from "./text.ts";
 
 type ViewContext = Pick<FeatureContext, "node">;
+type PathLists = Pick<schema.SyncProgress["data"][number], "withheldPaths" | "uncoveredPaths">;
 
 /** Without the fields that say nothing. */
 export function lackView(lack: Lack): schema.Lack {
@@ -57,7 +58,21 @@ export function noticesView({ daemon }: Pick<FeatureContext, "daemon">): { notic
 
 export function progressView(context: ViewContext, progress: SyncProgress): schema.SyncProgress {
   const { dataSets, ...result } = progress;
-  return { ...result, data: dataSets.map((data) => dataView(context, data)) };
+  const data = dataSets.map((each) => ({
+    ...dataView(context, each),
+    ...(progress.outcome !== "waiting" && pathsView(context, each.id)),
+  }));
+  return { ...result, data };
+}
+
+/** The whole lists behind a data set's examples. Empty ones are left out. */
+export function pathsView({ node }: ViewContext, id: string): PathLists {
+  const [data] = node.durability.dataSets((each) => each.id === id);
+  const lists = {
+    withheldPaths: data?.withheldPaths?.(),
+    uncoveredPaths: data?.uncoveredPaths?.(),
+  };
+  return Object.fromEntries(Object.entries(lists).filter(([, list]) => list?.length));
 }
 
 function dataView(context: ViewContext, data: DataProgress): schema.SyncProgress["data"][number] {

@@ -38,7 +38,7 @@ async function scripted(...results: Record<string, Difference>[]) {
     const number = surveys.push({ signal, endMs });
     await running.clock.sleep(1_000, signal);
     const found = new Map(Object.entries(results[number - 1] ?? results.at(-1) ?? {}));
-    return { found, caveats: { note: `survey ${number}` } };
+    return { found, late: [], caveats: { note: `survey ${number}` } };
   });
   const waits = new Map<string, Wait>();
   const start: Partial<Wait> = {};
@@ -50,6 +50,7 @@ async function scripted(...results: Record<string, Difference>[]) {
     heldPaths: new Set<string>(),
     renamedSince: (): string[] | undefined => [],
     problemOf: (): Problem | undefined => undefined,
+    unsent: () => [],
     isQueued: (): boolean => false,
     isWorkingOn: (): boolean => false,
     rescan: vi.fn<() => void>(),

@@ -172,13 +172,15 @@ test("a file that arrives during a member's scan does not make it scan again", a
   await world.run(120_000);
   const { disk } = bob.running!;
   const scan = disk.scan;
-  const scans = vi.spyOn(disk, "scan").mockImplementationOnce(async (...words) => {
-    const scanned = await scan(...words);
+  let scans = 0;
+  vi.spyOn(disk, "scan").mockImplementation(async (requests) => {
+    const scanned = await scan(requests);
+    if (requests[0]!.path !== "" || ++scans > 1) return scanned;
     save(ann, "late", "l");
     await bob.running!.clock.sleep(5_000);
     expect(treeOf(bob)).toHaveProperty("late");
     return scanned;
   });
   const [{ outcome }] = await Promise.all([bob.sync(), world.run(60_000)]);
-  expect([outcome, scans.mock.calls.length]).toEqual(["synced", 1]);
+  expect([outcome, scans]).toEqual(["synced", 1]);
 });

@@ -7,8 +7,15 @@ import { World } from "../../../sim/folders/world.ts";
 export const settleMs = 30_000;
 
 /** ann starts with the files, and the others get them. */
-export async function group(files: Tree, ...options: MachineOptions[]) {
-  const world = new World(1);
+export function group(files: Tree, ...options: MachineOptions[]) {
+  return groupIn(new World(1), files, ...options);
+}
+
+export async function groupIn<Kind extends World>(
+  world: Kind,
+  files: Tree,
+  ...options: MachineOptions[]
+) {
   const names = ["ann", "bob", "carl"].slice(0, Math.max(2, options.length));
   const machines = names.map((name, at) => world.add(name, options[at]));
   const [ann, bob, carl] = machines as [Machine, Machine, Machine];

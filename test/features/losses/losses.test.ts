@@ -34,6 +34,7 @@ function contextWith({
     state: { namespaces: () => namespaces },
     node: {
       members,
+      durability: { dataSets: () => [] },
       publicData: { id: "public", holders: () => new Set(others) },
       scopes: { self: ann, policies: { all: () => policies } },
     },

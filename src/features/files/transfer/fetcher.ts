@@ -1,10 +1,12 @@
 /**
  * Fetches the blocks of a DAG from several members at once. Every block is checked against its CID before it is stored or
  * its links are followed. A peer that sends a wrong block is dropped and penalized; one that does not answer is dropped, and
- * the others continue. Blocks that are in the store already are not requested.
+ * the others continue. Blocks that are in the store already are not requested. A wrong block is requested from its sender
+ * once more, which makes that peer check its copy.
  */
 import type { CID } from "multiformats/cid";
 import PQueue from "p-queue";
+import { settledWithin } from "../../../core/concurrency.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../../core/errors.ts";
 import type {
   BulkChannel,
@@ -17,7 +19,7 @@ import type {
   RateLimiter,
 } from "../../../core/ports.ts";
 import { isPooled } from "../blocks/buffer-pool.ts";
-import type { Blocks } from "../blocks/cid.ts";
+import { type Blocks, discardingBlocks } from "../blocks/cid.ts";
 import { fileLimits } from "../limits.ts";
 import { type FetchProgress, FetchSession, type Want } from "./fetch.ts";
 import { blocksProtocol } from "./frames.ts";
@@ -49,8 +51,12 @@ export type FetchOptions = {
   readonly signal: AbortSignal;
   readonly onProgress?: (progress: FetchProgress) => void;
   readonly transport?: "libp2p";
-  /** Skips leaf blocks that no peer has, instead of failing. */
+  /** Skips blocks that no peer has, instead of failing. */
   readonly skipsUnavailable?: boolean;
+  /** @internal A wrong block counts as damage on the peer's disk, and the peer stays a source of the other blocks. */
+  readonly forgivesWrongBlocks?: boolean;
+  /** @internal Fetches all other blocks before it fails for one that no peer has. */
+  readonly failsLast?: boolean;
 };
 
 /** What one peer contributed. */
@@ -81,6 +87,12 @@ export class FetchError extends CoterieError {
 /** After these errors a peer is not asked again. */
 const permanentErrorCodes: ReadonlySet<ErrorCode> = new Set(["CORRUPT", "BAD_FORMAT", "REFUSED"]);
 
+/** The wrong blocks that one fetch reports to their senders, and how long it waits for that. A retry reports further ones. */
+const refusalsMax = 32;
+const refusalMs = 2_000;
+
+type RunDeps = FetcherDeps & { onRefused(peer: PeerId, cid: CID): void };
+
 export class Fetcher {
   readonly #deps: FetcherDeps;
   readonly #channels = new ChannelQueues();
@@ -95,11 +107,32 @@ export class Fetcher {
    * `BAD_BLOCK`, `TOO_LARGE` or `UNSUPPORTED_TYPE` for an invalid DAG.
    */
   async fetch(roots: CID | readonly CID[], options: FetchOptions): Promise<FetchReport> {
-    const { blocks } = this.#deps;
-    const run = new FetchRun([roots].flat(), options, this.#deps, this.#channels);
-    await run.untilOver();
+    const { blocks, clock } = this.#deps;
+    const refusals: Promise<unknown>[] = [];
+    const onRefused = (peer: PeerId, cid: CID): void => {
+      if (refusals.length < refusalsMax) refusals.push(this.#askAgain(peer, cid, options.signal));
+    };
+    const run = new FetchRun([roots].flat(), options, { ...this.#deps, onRefused }, this.#channels);
+    try {
+      await run.untilOver();
+    } finally {
+      if (refusals.length > 0) await settledWithin(clock, refusalMs, Promise.all(refusals));
+    }
     await blocks.flush();
     return run.report();
+  }
+
+  /** Never rejects. The answer does not matter, since the block has gone to other sources. */
+  #askAgain(peer: PeerId, cid: CID, signal: AbortSignal): Promise<unknown> {
+    const options: FetchOptions = {
+      signal,
+      sources: [peer],
+      links: () => [],
+      transport: "libp2p",
+      forgivesWrongBlocks: true,
+    };
+    const deps = { ...this.#deps, blocks: discardingBlocks, onRefused: () => undefined };
+    return Promise.allSettled([new FetchRun([cid], options, deps, this.#channels).untilOver()]);
   }
 }
 
@@ -124,7 +157,7 @@ class ChannelQueues {
 
 class FetchRun {
   readonly #options: FetchOptions;
-  readonly #deps: FetcherDeps;
+  readonly #deps: RunDeps;
   readonly #channels: ChannelQueues;
   readonly #session: FetchSession;
   readonly #reports = new Map<PeerId, SourceReport>();
@@ -134,7 +167,7 @@ class FetchRun {
   constructor(
     roots: readonly CID[],
     options: FetchOptions,
-    deps: FetcherDeps,
+    deps: RunDeps,
     channels: ChannelQueues,
   ) {
     this.#options = options;
@@ -165,6 +198,7 @@ class FetchRun {
         this.#checkAvailability();
         await session.changed();
       }
+      if (this.#options.failsLast && session.skipped) session.fail(noMemberHas(session.skipped));
       if (session.signal.aborted) throw this.#failure(toCoterieError(session.signal.reason));
       session.fail(new CoterieError("ABORTED", "the fetch is complete"));
       await Promise.all(this.#active.values());
@@ -182,11 +216,11 @@ class FetchRun {
     if (this.#isFindingSources) return;
     const peers = [...this.#active.keys()];
     if (peers.length === 0) this.#session.hasWork();
-    const skips = this.#options.skipsUnavailable === true && peers.length > 0;
+    const { skipsUnavailable, failsLast } = this.#options;
+    const skips = (skipsUnavailable || failsLast) && peers.length > 0;
     if (skips && this.#session.unavailableCid(peers)) this.#session.skipUnavailable(peers);
     const cid = this.#session.unavailableCid(peers);
-    if (cid === undefined) return;
-    this.#session.fail(new CoterieError("NOT_FOUND", `no member has block ${cid.toString()}`));
+    if (cid !== undefined) this.#session.fail(noMemberHas(cid));
   }
 
   /** Sources stay until the end, so one more is needed if all of them lack a block. */
@@ -340,8 +374,14 @@ class FetchRun {
     }
     const verified = await this.#verify(want, bytes, peer);
     if (verified === undefined) {
-      const error = new CoterieError("CORRUPT", `it sent a wrong block for ${want.cid.toString()}`);
       metrics.count("files.blocks_wrong");
+      this.#deps.onRefused(peer, want.cid);
+      if (this.#options.forgivesWrongBlocks) {
+        report.damaged++;
+        session.markUnavailable(want, peer);
+        return rateLimiter.spend(peer, header.size, session.signal);
+      }
+      const error = new CoterieError("CORRUPT", `it sent a wrong block for ${want.cid.toString()}`);
       // penalized once, however many of its blocks were being checked
       if (report.failure?.code !== "CORRUPT")
         this.#deps.penalize(peer, "a block that does not match its CID");
@@ -389,6 +429,10 @@ export function problemOf({ failure, damaged, absent }: SourceReport): string | 
   if (failure !== undefined) return `${failure.message} (${failure.code})`;
   if (damaged > 0) return "its copy is damaged";
   return absent > 0 ? "does not have it" : undefined;
+}
+
+function noMemberHas(cid: CID): CoterieError {
+  return new CoterieError("NOT_FOUND", `no member has block ${cid.toString()}`);
 }
 
 function abortError({ reason }: AbortSignal): CoterieError {

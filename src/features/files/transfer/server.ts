@@ -30,6 +30,8 @@ import {
 
 export type BlockServerDeps = {
   readonly blocks: Blocks;
+  /** @internal Takes the place of `blocks.get` where it matters who asks. */
+  readonly getFor?: (peer: PeerId, cid: CID) => Promise<Uint8Array | undefined>;
   /** Throws if the peer may not read. Called before each group of blocks, so that a transfer ends with the access. */
   readonly authorize?: (peer: PeerId) => void;
   readonly rateLimiter: RateLimiter;
@@ -170,9 +172,10 @@ class ServedChannel {
   }
 
   async #get(cid: CID): Promise<LoadedAnswer> {
-    const { blocks, metrics, log } = this.#deps;
+    const { blocks, getFor, metrics, log } = this.#deps;
     try {
-      const bytes = await blocks.get(cid, this.#closed.signal);
+      const bytes = await (getFor?.(this.#channel.peer, cid) ??
+        blocks.get(cid, this.#closed.signal));
       if (bytes !== undefined) return { kind: "block", bytes };
       metrics.count("files.wants_absent");
       return { kind: "absent", bytes: noBytes };

@@ -5,6 +5,7 @@ import { Obstacle } from "../../../durability/data-set.ts";
 import { because, type Reason } from "../../../durability/reasons.ts";
 import type { Wait } from "../engine/awaited.ts";
 import { checkMarker } from "../engine/marker.ts";
+import type { Problem } from "../engine/parts.ts";
 import { equalsBase } from "../engine/scanner.ts";
 import { folderLimits } from "../limits.ts";
 import { ignoreFile } from "../model/paths.ts";
@@ -40,7 +41,7 @@ export async function checkDirectory(deps: AuditDeps): Promise<void> {
 
 export class Barrier {
   /** What the last survey found that is never synchronized. */
-  uncovered: string | undefined;
+  uncovered: LeftOut | undefined;
   readonly #deps: AuditDeps;
   readonly #surveyor: Surveyor;
   /** For runs without a deadline. The others cannot wait while one of those reads the whole folder. */
@@ -96,7 +97,9 @@ export class Barrier {
     for (let [inodes, round] = [first, 1]; inodes?.size !== 0; round++) {
       const engine = deps.engine();
       const rules = engine?.rules;
-      const { found, caveats: ofRound } = await this.#survey(signal, endMs);
+      const { found, caveats: ofRound } = await (inodes === undefined
+        ? this.#surveyAfterRescue(signal, endMs)
+        : this.#survey(signal, endMs));
       if (round === 1) caveats = ofRound;
       for (const [path, { ino, reason }] of inodes === undefined ? [] : found) {
         // a file may now be where it cannot be seen: behind a Unicode twin, or in an unreadable directory
@@ -120,6 +123,23 @@ export class Barrier {
     return { stuck, caveats };
   }
 
+  /** Late writes come back into the folder as conflict copies, which a second survey finds. Those that stay in history are differences. */
+  async #surveyAfterRescue(signal: AbortSignal, endMs: number | undefined): Promise<Survey> {
+    const first = await this.#survey(signal, endMs);
+    const engine = this.#deps.engine();
+    if (engine === undefined || engine.failure !== undefined) {
+      for (const file of first.late) first.found.set(file, { bytes: 0, ...because("stopped") });
+      return first;
+    }
+    const stranded = (): [string, Problem][] =>
+      [...engine.unsent()].filter(([, { cause }]) => cause === "lateWrite");
+    if (first.late.length + stranded().length === 0) return first;
+    await raceSignal(engine.rescue(first.late), signal);
+    for (const [file, problem] of stranded())
+      first.found.set(file, { bytes: 0, ...reasonOf(problem) });
+    return joinSurveys(first, await this.#survey(signal, endMs));
+  }
+
   async #survey(signal: AbortSignal, endMs: number | undefined): Promise<Survey> {
     const deps = this.#deps;
     await checkDirectory(deps);
@@ -127,14 +147,12 @@ export class Barrier {
     const renames = engine?.renames ?? 0;
     const uncovered = new LeftOut();
     const first = await this.#surveyor.run(signal, endMs, uncovered);
-    this.uncovered = uncovered.text;
+    this.uncovered = uncovered;
     await checkDirectory(deps);
     // a file may have moved to a directory that was listed already
     const renamed = engine === undefined ? [] : engine.renamedSince(renames);
     if (deps.engine() === engine && renamed && (await this.#areDownloads(renamed))) return first;
-    for (const [path, each] of (await this.#surveyor.run(signal, endMs)).found)
-      if (first.found.get(path)?.ino === undefined) first.found.set(path, each);
-    return first;
+    return joinSurveys(first, await this.#surveyor.run(signal, endMs));
   }
 
   /** The files that arrive during a survey look like renames, but nothing can have moved unnoticed through them. */
@@ -191,6 +209,12 @@ export class Barrier {
     }
     return moved;
   }
+}
+
+function joinSurveys(first: Survey, second: Survey): Survey {
+  for (const [path, each] of second.found)
+    if (first.found.get(path)?.ino === undefined) first.found.set(path, each);
+  return first;
 }
 
 function whyStuck(engine: AuditedEngine, path: string, wait: Wait): Reason | undefined {

@@ -29,6 +29,6 @@ function isHeldOrReplaced({ index, state }: CheckDeps, { path, id, vector }: Wan
   );
   if (live === undefined) return true;
   const base = index.base(path);
-  if (base?.stat === undefined) return false;
+  if (base?.stat === undefined || index.rot.all.has(path)) return false;
   return hasSameBytes(base.content, live.content) || covers(base.vector, vector);
 }

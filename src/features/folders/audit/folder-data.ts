@@ -62,8 +62,17 @@ export class FolderData {
       includes: entries.id,
       changesSince: (version, isRough) => this.#changes.since(version, isRough),
       withheld: () => this.#withheld(entries.withheld?.() ?? nothing),
+      withheldPaths: () =>
+        Array.from(this.#unsent(), ([path, { reason = "it is not sent yet" }]) => ({
+          path,
+          reason,
+        })),
       hasFixedHolders: true,
-      uncovered: () => this.#barrier.uncovered,
+      uncovered: () => {
+        const { text, isCut } = this.#barrier.uncovered ?? {};
+        return isCut ? `${text}; list all with: coterie folder status ${name} --all` : text;
+      },
+      uncoveredPaths: () => this.#barrier.uncovered?.paths ?? [],
       whyStalled: (lack) => {
         const engine = this.#deps.engine();
         return engine && whyStalled(engine, this.#gaps.due, lack);
@@ -204,6 +213,13 @@ export class FolderData {
         : whyStopped(engine?.failure);
       return sumOf([ofEntries, { ...lackOf(stuck), ...why }]);
     }
+    return withheldOf(this.#unsent(), ofEntries);
+  }
+
+  #unsent(): Differences {
+    const engine = this.#deps.engine();
+    const { stuck = new Map() as Differences } = this.#scanned ?? {};
+    if (engine === undefined || engine.failure !== undefined) return stuck;
     const paths: Differences = new Map(stuck.entries().filter(([path]) => engine.isAwaited(path)));
     const refused = areRulesRefused(engine) ? whyRefused(engine) : undefined;
     for (const [path, problem] of engine.unsent())
@@ -211,7 +227,7 @@ export class FolderData {
     const held = { ...because("deletionsHeld"), code: heldCode(engine) };
     for (const path of engine.heldPaths) paths.set(path, { bytes: 0, ...held });
     for (const [path, bytes] of engine.unread()) if (!paths.has(path)) paths.set(path, { bytes });
-    return withheldOf(paths, ofEntries);
+    return paths;
   }
 }
 

@@ -181,7 +181,8 @@ export class Gaps implements Answerer {
   }
 
   #isOnDisk(path: string, base: Base | undefined): base is Base {
-    return base?.stat !== undefined && !this.#doubts.has(path) && !this.#unflushed.has(path);
+    const isInDoubt = this.#doubts.has(path) || this.#deps.index.rot.distrusts(path);
+    return base?.stat !== undefined && !isInDoubt && !this.#unflushed.has(path);
   }
 
   #isReflected(path: string, base: Base | undefined, live: readonly Version[]): boolean {

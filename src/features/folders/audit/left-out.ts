@@ -1,4 +1,5 @@
 /** What a survey finds in a folder that is never synchronized, and so may exist only here. */
+import type { UncoveredPath } from "../../../durability/data-set.ts";
 import { durabilityLimits } from "../../../durability/limits.ts";
 import { defaultPatterns, Patterns } from "../model/ignore-rules.ts";
 import { isReserved, nameOf } from "../model/paths.ts";
@@ -14,6 +15,18 @@ export class LeftOut {
     if (nameOf(path).toLowerCase() === ".git") this.#repositories.push(path);
     else if (!isReserved(path) && !this.#litter.matches(path, isDirectory))
       this.#ignored.push(isDirectory ? `${path}/` : path);
+  }
+
+  get paths(): UncoveredPath[] {
+    return [
+      ...this.#repositories.toSorted().map((path) => ({ path, kind: "repository" as const })),
+      ...this.#ignored.toSorted().map((path) => ({ path, kind: "ignored" as const })),
+    ];
+  }
+
+  /** True if `text` does not name all of them. */
+  get isCut(): boolean {
+    return Math.max(this.#repositories.length, this.#ignored.length) > durabilityLimits.examplesMax;
   }
 
   /** Such as `.git, lib/.git (push your commits); .env, build/ (ignored)`. */

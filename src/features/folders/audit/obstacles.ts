@@ -21,10 +21,8 @@ export function whyStopped(failure: unknown): Reason {
 }
 
 export function reasonOf({ kind, reason, cause }: Problem): Reason {
-  return {
-    reason,
-    code: cause === "denied" || cause === "unsupported" ? cause : codesOfKinds[kind],
-  };
+  const isCode = cause === "denied" || cause === "unsupported" || cause === "lateWrite";
+  return { reason, code: isCode ? cause : codesOfKinds[kind] };
 }
 
 /** A busy engine may yet release held deletions, as when it finds the files at other paths. */
@@ -82,5 +80,6 @@ export function whyStalled(
     examples.every((path) => waiting.has(path));
   if (isExplained)
     return because(due.some((path) => heldPaths.has(path)) ? heldCode(engine) : "unignored");
+  if (due.some((path) => engine.isDamaged(path))) return because("damaged");
   return due.some((path) => kindOf(path) === "error") ? because("notWritten") : undefined;
 }

@@ -10,12 +10,19 @@ type Condition = Pick<Engine, "opened" | "failure" | "isStuck" | "isBusy" | "pro
 /** The paths that are not in sync, and why. */
 type Pending = Pick<
   Engine,
-  "doubts" | "heldPaths" | "problemOf" | "unread" | "unsent" | "renames" | "renamedSince"
+  | "doubts"
+  | "heldPaths"
+  | "isDamaged"
+  | "problemOf"
+  | "unread"
+  | "unsent"
+  | "renames"
+  | "renamedSince"
 >;
 /** How far the engine has come with one path. */
 type PathProgress = Pick<Engine, "isAwaited" | "isQueued" | "isWorkingOn" | "downloadedBytes">;
 /** Requests to do sooner what the engine would do anyway. */
-type Hints = Pick<Engine, "expedite" | "hurryDeletions" | "rescan" | "retryNow">;
+type Hints = Pick<Engine, "expedite" | "hurryDeletions" | "rescan" | "rescue" | "retryNow">;
 
 /** An audit can watch an engine and hurry it, but cannot stop it or decide for the user. */
 export type AuditedEngine = Condition & Pending & PathProgress & Hints;

@@ -75,8 +75,8 @@ export async function survey(
     await rereading.add(unchanged);
   }
   await rereading.finish();
-  for (const { path, stat } of rereading.suspects)
-    if (!rules.ignores(path, false))
+  for (const { path, file, stat } of rereading.suspects)
+    if (file === undefined && !rules.ignores(path, false))
       differences.set(path, { bytes: stat?.size ?? 0, ino: stat?.ino });
   return differences;
 }

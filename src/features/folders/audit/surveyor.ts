@@ -2,6 +2,7 @@
 import { humanAgo } from "../../../cli/format.ts";
 import type { Snapshot } from "../../../durability/data-set.ts";
 import { folderLimits } from "../limits.ts";
+import { surveyHistory } from "./history-survey.ts";
 import type { LeftOut } from "./left-out.ts";
 import type { AuditDeps } from "./parts.ts";
 import { Rereading } from "./rereading.ts";
@@ -9,7 +10,12 @@ import { type Difference, survey } from "./survey.ts";
 
 /** Empty if the survey has ruled out all hidden edits. */
 export type Caveats = Pick<Snapshot, "note" | "uncovered">;
-export type Survey = { readonly found: Map<string, Difference>; readonly caveats: Caveats };
+export type Survey = {
+  readonly found: Map<string, Difference>;
+  /** The files in history that may have a late write. */
+  readonly late: readonly string[];
+  readonly caveats: Caveats;
+};
 
 /** The times are in Unix ms, so that they include sleep. */
 type FullSurvey = { readonly beganAt: number; readonly endedAt: number };
@@ -34,12 +40,14 @@ export class Surveyor {
         ? undefined
         : { endMs, skipsSettled: tookMs > endMs - clock.monotonicMs() };
     const rereading = new Rereading(this.#deps, haste, signal);
+    const changed = await surveyHistory(this.#deps, rereading);
     const found = await survey(this.#deps, rereading, signal, leftOut);
+    const late = [...changed, ...rereading.suspects.flatMap(({ file }) => file ?? [])];
     if (rereading.suspects.length > 0) this.#full = undefined;
     else if (rereading.isComplete) this.#full = { beganAt, endedAt: clock.wallMs() };
-    if (rereading.isComplete) return { found, caveats: {} };
+    if (rereading.isComplete) return { found, late, caveats: {} };
     const uncovered = "writes through memory mappings (touch such files)";
-    return { found, caveats: haste === undefined ? { uncovered } : { note: this.#note() } };
+    return { found, late, caveats: haste === undefined ? { uncovered } : { note: this.#note() } };
   }
 
   #recent(): FullSurvey | undefined {

@@ -8,6 +8,7 @@ import { conflicts, explain, history, keep, restore } from "./file-commands.ts";
 import { yesHelp } from "../../losses/farewell.ts";
 import { add, compact, confirm, join, leave, setPaused } from "./membership-commands.ts";
 import { ls, status } from "./status-commands.ts";
+import { verify } from "./verify-command.ts";
 
 const whoHelp = "names of members, tag:KEY, tag:KEY=VALUE or all; separated by commas";
 
@@ -23,7 +24,9 @@ export function folderCommands(folder: Command): void {
   // Commander's types omit that a command is an emitter.
   (folder as Command & EventEmitter).prependListener("command:*", refuseRemoval);
   folder.synonyms({
+    check: "verify",
     create: "add",
+    fsck: "verify",
     new: "add",
     list: "ls",
     rm: "leave",
@@ -81,8 +84,16 @@ export function folderCommands(folder: Command): void {
       "--wait",
       "scan, and wait until nothing is left to do; the exit code is 5 if there are warnings",
     )
+    .option("--all", "list every path that needs attention, and those that are never copied")
     .examples("coterie folder status", "coterie folder status notes --wait")
     .run(status);
+  ofFolder("verify", "read every file, and list those that differ from their records")
+    .description(
+      "A file is damaged if its bytes have changed but its size and time have not. It is no longer sent or counted as a copy. The exit code is 1 if a file stays damaged or unreadable.",
+    )
+    .option("--repair", "fetch damaged files again; their present bytes go to history")
+    .examples("coterie folder verify", "coterie folder verify photos --repair")
+    .run(verify);
   ofFolder("conflicts", "list conflict copies, unresolved versions and merges")
     .examples("coterie folder conflicts notes")
     .run(conflicts);

@@ -28,7 +28,11 @@ export async function conflicts(call: CommandContext, given: string | undefined)
   const { client, out } = call;
   const rows: ConflictRow[] = [];
   for (const { name } of await findFolders(call, given)) {
-    const answer = await client.request("GET /v1/folders/{name}/conflicts", { name });
+    const route = "GET /v1/folders/{name}/conflicts";
+    const first = await client.request(route, { name });
+    // A daemon before 0.8.0 refuses the option, so it is given only if needed.
+    const isCut = first.conflicts.length === folderLimits.listedMax;
+    const answer = isCut ? await client.request(route, { name, query: { all: true } }) : first;
     for (const conflict of answer.conflicts) rows.push({ folder: name, ...conflict });
   }
   if (out.json) return out.printJson({ conflicts: rows });
@@ -119,7 +123,9 @@ function printLeftOut(
   const shown = out.tty ? leftOut.slice(0, folderLimits.leftOutShownMax) : leftOut;
   for (const { path, reason } of shown) out.noteUnlessJson(`left out: ${path}: ${reason}`);
   if (leftOutTotal > shown.length)
-    out.noteUnlessJson(`left out: ${plural(leftOutTotal - shown.length, "more file")}`);
+    out.noteUnlessJson(
+      `left out: ${plural(leftOutTotal - shown.length, "more file")}; --json lists all`,
+    );
 }
 
 export async function keep(call: CommandContext, given: string): Promise<void> {

@@ -6,7 +6,7 @@ import { ProgressLine } from "../../../cli/output.ts";
 import { type Column, truncate } from "../../../cli/table.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts";
 import { lackText } from "../../sync/text.ts";
-import type { FolderDetails, FolderSpace } from "../schema.ts";
+import type { FolderDetails, FolderPaths, FolderSpace } from "../schema.ts";
 import {
   activityText,
   isUnasked,
@@ -22,7 +22,7 @@ const problemsShownMax = 20;
 const membersShownMax = 10;
 const stepsShownMax = 3;
 
-type MeasuredFolder = FolderDetails & { readonly space?: FolderSpace };
+type MeasuredFolder = FolderDetails & Partial<FolderPaths> & { readonly space?: FolderSpace };
 
 type Row = Readonly<Record<"name" | "state" | "files" | "size" | "path", string>>;
 const columns: readonly Column<Row>[] = [
@@ -59,7 +59,7 @@ export async function ls(call: CommandContext): Promise<void> {
 export async function status(
   call: CommandContext,
   given: string | undefined,
-  { wait = false }: { readonly wait?: boolean },
+  { wait = false, all = false }: { readonly wait?: boolean; readonly all?: boolean },
 ): Promise<number> {
   const { client, out } = call;
   const folders: MeasuredFolder[] = [];
@@ -67,7 +67,8 @@ export async function status(
     const route =
       wait || state === "paused" ? "POST /v1/folders/{name}/scan" : "GET /v1/folders/{name}";
     const folder = await client.request(route, { name });
-    folders.push(await withSpace(call, wait ? await untilSettled(call, folder) : folder));
+    const measured = await withSpace(call, wait ? await untilSettled(call, folder) : folder);
+    folders.push(all || out.json ? await withPaths(call, measured, all) : measured);
   }
   if (out.json) await out.printJson({ folders });
   else for (const folder of folders) await printFolder(call, folder);
@@ -84,6 +85,21 @@ async function withSpace(call: CommandContext, folder: FolderDetails): Promise<M
     return { ...folder, space };
   } catch (error) {
     if (toCoterieError(error).code === "NO_ROUTE") return folder;
+    throw error;
+  }
+}
+
+/** Adds the whole lists. Without `scan`, an older daemon's first 1,000 problems have to do. */
+async function withPaths(
+  call: CommandContext,
+  folder: MeasuredFolder,
+  scan: boolean,
+): Promise<MeasuredFolder> {
+  const request = { name: folder.name, query: { scan: scan && folder.state !== "stopped" } };
+  try {
+    return { ...folder, ...(await call.client.request("GET /v1/folders/{name}/paths", request)) };
+  } catch (error) {
+    if (toCoterieError(error).code === "NO_ROUTE" && !scan) return folder;
     throw error;
   }
 }
@@ -154,7 +170,17 @@ export async function printFolder(call: CommandContext, folder: MeasuredFolder):
     await row("warning", message);
     if (!hint.startsWith("see why")) await row("", call.runnable(hint));
   }
-  const shown = out.tty ? problemList.slice(0, problemsShownMax) : problemList;
+  const isWhole = folder.noticeList !== undefined;
+  const shown = out.tty && !isWhole ? problemList.slice(0, problemsShownMax) : problemList;
   for (const problem of shown) await row("", `${problem.path}: ${problem.reason}`);
-  if (problems > shown.length) await row("", `and ${humanCount(problems - shown.length)} more`);
+  if (problems > shown.length && !isWhole) {
+    const command = call.commandLine(`folder status ${name} --all`);
+    await row("", `and ${humanCount(problems - shown.length)} more; list all with: ${command}`);
+  }
+  const listed = new Set(problemList.map((problem) => problem.path));
+  for (const each of folder.withheldPaths ?? [])
+    if (!listed.has(each.path)) await row("not sent", `${each.path}: ${each.reason}`);
+  for (const each of folder.noticeList ?? [])
+    await row("notice", `${each.path}: ${call.runnable(each.fix)}`);
+  for (const each of folder.uncoveredPaths ?? []) await row(each.kind, each.path);
 }

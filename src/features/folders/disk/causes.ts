@@ -7,8 +7,11 @@ import { errnoOf } from "../../../host/files.ts";
 export type Cause =
   | "caseTwin"
   | "changing"
+  | "damaged"
   | "denied"
   | "diskFull"
+  | "ioError"
+  | "lateWrite"
   | "quota"
   | "unsupported"
   | "unwritable";
@@ -18,5 +21,6 @@ export function causeOf(error: unknown): Cause | undefined {
   const errno = errnoOf(error);
   if (errno === "ENOSPC" || errno === "EDQUOT") return "diskFull";
   if (errno === "EROFS") return "unwritable";
+  if (errno === "EIO") return "ioError";
   return errno === "EACCES" ? "denied" : undefined;
 }

@@ -17,7 +17,12 @@ import { Listings } from "./listings.ts";
 import { type Former, Permissions, type Restored, type Route } from "./permissions.ts";
 
 /** A file that is replaced or removed, and where in history it goes. */
-export type Displaced = { readonly stat: FileStat; readonly to: string };
+export type Displaced = {
+  readonly stat: FileStat;
+  readonly to: string;
+  /** True if it is replaced even though no copy of it can be made. */
+  readonly isUnreadable?: true | undefined;
+};
 
 /** What limits the access to a new path. Empty where the file system has no modes. */
 export type Protection = {
@@ -51,7 +56,8 @@ export type Change = Protection & { readonly path: string } & (
 /** Unless it is `done`, nothing was changed. `stale`: the path is not as expected. `isRacy`: it changed again at once. */
 export type Outcome =
   | { kind: "done"; stat?: FileStat; isRacy?: boolean; bytes?: Uint8Array }
-  | { kind: "stale" | "not-empty" | "no-download" }
+  | { kind: "stale" | "no-download" }
+  | { kind: "not-empty"; hasRepository?: true }
   | { kind: "failed"; reason: string; cause?: Cause | undefined };
 
 const caseReason = "its name collides with another that differs in case";
@@ -236,11 +242,11 @@ export class Changes {
   }
 
   /** The path always has a whole file. With a link in history, even a write through an open descriptor is kept. */
-  #replace(temp: string, at: string, { stat, to }: Displaced): boolean {
+  #replace(temp: string, at: string, { stat, to, isUnreadable }: Displaced): boolean {
     const fs = this.#fs;
     let isReplaced = false;
     try {
-      if (!this.#tryLink(at, to)) {
+      if (!this.#tryLink(at, to) && !isUnreadable) {
         // history would mistake a partial file for a late write
         fs.copy(at, `${temp}-old`);
         fs.rename(`${temp}-old`, to);
@@ -288,7 +294,9 @@ export class Changes {
 
   #removeDirectory(at: string, current: Inode | undefined): Outcome {
     if (current?.kind !== "directory") return stale;
-    if (this.#fs.list(at).length > 0) return { kind: "not-empty" };
+    const names = this.#fs.list(at);
+    if (names.length > 0)
+      return { kind: "not-empty", ...(names.includes(".git") && { hasRepository: true }) };
     this.#fs.rmdir(at);
     this.touched.delete(at);
     return { kind: "done" };

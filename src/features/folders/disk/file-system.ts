@@ -27,6 +27,8 @@ export type FileStat = {
   readonly access?: Access | undefined;
   /** Set in the index if no mapping could write unnoticed when the content was last verified. */
   readonly isSettled?: true;
+  /** Set in the index if the file was found with other bytes under this stat data. */
+  readonly hasHiddenEdit?: true;
 };
 
 export type Inode = FileStat & {

@@ -1,5 +1,5 @@
 /** Work on a folder's directory, in batches. Arguments and results are plain data, since they cross threads. */
-import { fileProblem, unlessFailing } from "../../../host/files.ts";
+import { errnoOf, fileProblem, unlessFailing } from "../../../host/files.ts";
 import { folderLimits } from "../limits.ts";
 import { type Block, hashOf } from "../model/content.ts";
 import { type Noise, noiseOf } from "../model/noise.ts";
@@ -213,7 +213,8 @@ export class FolderDisk {
       try {
         return this.#hash(request, chunkBytes);
       } catch (error) {
-        if (!isSameStat(this.#fs.stat(request.at), request.stat)) return { kind: "changed" };
+        const isChanged = (): boolean => !isSameStat(this.#fs.stat(request.at), request.stat);
+        if (unlessFailing(isChanged) === true) return { kind: "changed" };
         return {
           kind: "unknown",
           reason: `cannot read it: ${fileProblem(error)}`,
@@ -281,7 +282,7 @@ export class FolderDisk {
         if (this.#fs.read(at, offset, into) < into.length) return false;
         return (stat !== undefined && isSameStat(this.#fs.stat(at), stat)) || hashOf(into) === hash;
       } catch {
-        return false; // the scan reports files that cannot be read
+        return false; // the caller has the engine check the file
       }
     };
     return places.find((place) => {
@@ -304,15 +305,42 @@ export class FolderDisk {
     });
   }
 
-  /** For each download, whether an earlier attempt has left blocks. A file that became one of the user's is never written again. */
-  resumable(downloads: readonly { readonly temp: string; readonly size: number }[]): boolean[] {
-    return downloads.map(({ temp, size }) => {
+  /** For each download, whether an earlier attempt has left blocks, or why it must not be written. A file that became one of the user's is never written again. */
+  resumable(
+    downloads: readonly { readonly temp: string; readonly size: number }[],
+  ): (boolean | string)[] {
+    const isResumable = (temp: string, size: number): boolean => {
       const found = this.#fs.stat(temp);
       if (found === undefined) return false;
       if (found.kind === "file" && found.nlink === 1 && found.size <= size) return true;
       this.#fs.unlink(temp);
       return false;
+    };
+    return downloads.map(({ temp, size }) => {
+      try {
+        return isResumable(temp, size);
+      } catch (error) {
+        return `cannot write it: ${fileProblem(error)}`;
+      }
     });
+  }
+
+  /** True if the file system takes this for an invalid name. */
+  refusesName(name: string): boolean {
+    this.prepare();
+    const probe = childOf(tempDirectory, name);
+    try {
+      this.#fs.write(probe, 0, new Uint8Array(0));
+    } catch (error) {
+      return ["ENOENT", "EINVAL", "EILSEQ"].includes(errnoOf(error) ?? "");
+    }
+    this.discard([probe]);
+    return false;
+  }
+
+  /** As `unlink`, but a file that cannot be removed stops no other. Returns those files. */
+  discard(paths: readonly string[]): string[] {
+    return paths.filter((path) => !attempt(() => this.unlink([path])));
   }
 
   /** Only for files in the folder's own directory. */

@@ -1,17 +1,23 @@
 /** Hashes files of any size in requests of a bounded size, so that other requests get their turn. */
+import type { Cause } from "./causes.ts";
 import type { Disk, HashRequest } from "./folder-disk.ts";
 
 type File = Pick<HashRequest, "at" | "stat">;
 type Slice<Each> = { readonly file: Each; readonly request: HashRequest };
 
 /** The size of a request, and whether to stop before the next one. */
-type Pace = { readonly sliceChunks: number; isOver(): boolean };
+type Pace<Each> = {
+  readonly sliceChunks: number;
+  isOver(): boolean;
+  onRead?(bytes: number): void;
+  onFailure?(file: Each, reason: string, cause: Cause | undefined): void;
+};
 
 /** Yields the hashes of each file's chunks. It skips files that change or cannot be read. */
 export async function* hashFiles<Each extends File>(
   { chunkBytes, disk }: { readonly chunkBytes: number; readonly disk: Disk },
   files: readonly Each[],
-  pace: Pace,
+  pace: Pace<Each>,
   signal?: AbortSignal,
 ): AsyncGenerator<[file: Each, hashes: string[]]> {
   const failed = new Set<Each>();
@@ -27,6 +33,8 @@ export async function* hashFiles<Each extends File>(
       if (request.from === 0) hashes = [];
       if (result?.kind === "hashed") for (const hash of result.hashes) hashes.push(hash);
       else failed.add(file);
+      if (result?.kind === "unknown") pace.onFailure?.(file, result.reason, result.cause);
+      pace.onRead?.(request.to - request.from);
       if (request.to === file.stat.size && !failed.has(file)) yield [file, hashes];
     }
   }

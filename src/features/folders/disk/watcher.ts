@@ -1,11 +1,12 @@
 /** Notifications from the file system. They only say where to look, and some get lost. */
 import fs, { type FSWatcher } from "node:fs";
-import { isAbsolute, join } from "node:path";
-import { errnoOf } from "../../../host/files.ts";
+import { basename, isAbsolute, join } from "node:path";
+import { errnoOf, unlessFailing } from "../../../host/files.ts";
 import { portableLinkTarget } from "../../../host/platform/files/file-names.ts";
 import { isNetworkMount } from "../../../host/platform/files/network-mounts.ts";
 import { isMacOs, isWindows } from "../../../host/platform/os.ts";
 import { childOf } from "../model/paths.ts";
+import { countNotification, onOverflow } from "./overflows.ts";
 
 export type WatchListener = {
   /** `isNew`: something was created, removed or renamed there. The empty path stands for anywhere. */
@@ -18,14 +19,29 @@ export interface Watcher {
   /** Call it before listing a directory; `at` is its spelling on the disk. Replaces an earlier watch of the path. */
   watch(path: string, at: string): void;
   unwatch(path: string): void;
+  /** Call it every minute. It reports a change anywhere if the watches may be on something else than the folder. */
+  check?(): void;
   close(): void;
 }
 
 /** Elsewhere Node would list the whole tree itself and watch each file. */
 const recursive = isMacOs || isWindows;
 
+/** Differs once the path leads to another directory, as after a mount or the replacement of a parent. */
+const identityOf = (stat: fs.Stats | undefined): string =>
+  [stat?.dev, stat?.ino, stat?.birthtimeMs].join();
+
 export function nodeWatcher(root: string, listener: WatchListener): Watcher {
   const handles = new Map<string, FSWatcher>();
+  /** Of the directory that is watched as the root. Undefined if that watch may have ended. */
+  let watchedRoot: string | undefined;
+  const onUnknownChange = (): void => listener.onEvent("", true);
+  const stopListening = onOverflow(onUnknownChange);
+  /** Linux reports the unmounting or removal of a watched directory like a rename of a child with its name. */
+  const onOwnName = (name: string): void => {
+    if (fs.existsSync(join(root, name))) watchedRoot = undefined;
+    else onUnknownChange();
+  };
   const fail = (error: unknown): void => {
     const code = errnoOf(error) ?? String(error);
     if (["ENOENT", "ENOTDIR", "EACCES"].includes(code)) return; // the scan finds that out too
@@ -38,10 +54,12 @@ export function nodeWatcher(root: string, listener: WatchListener): Watcher {
   const open = (path: string, at: string): FSWatcher =>
     fs
       .watch(join(root, at), { recursive, persistent: false }, (type, name) => {
+        countNotification();
+        if (path === "" && type === "rename" && name === basename(root)) onOwnName(name);
         if (name !== null && isAbsolute(name)) {
           // Windows repeats this without end once the watched directory is removed
           unwatch(path);
-          return listener.onEvent("", true);
+          return onUnknownChange();
         }
         const changed = name === null ? path : childOf(path, portableLinkTarget(name).normalize());
         listener.onEvent(changed, name === null || type === "rename");
@@ -50,6 +68,7 @@ export function nodeWatcher(root: string, listener: WatchListener): Watcher {
   return {
     watch(path, at) {
       if (recursive && path !== "") return;
+      if (path === "") watchedRoot = identityOf(unlessFailing(() => fs.statSync(root)));
       try {
         const handle = open(path, at); // first, so that no event falls between the two
         unwatch(path);
@@ -61,7 +80,15 @@ export function nodeWatcher(root: string, listener: WatchListener): Watcher {
       }
     },
     unwatch,
+    check() {
+      if (!handles.has("")) return;
+      // A network disk can hang, so this does not block.
+      fs.stat(root, (_error, stat) => {
+        if (handles.has("") && identityOf(stat) !== watchedRoot) onUnknownChange();
+      });
+    },
     close() {
+      stopListening();
       for (const path of handles.keys()) unwatch(path);
     },
   };

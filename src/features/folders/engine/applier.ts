@@ -31,6 +31,9 @@ type ApplierDeps = OperationDeps & {
   beforeNewRules(task: Task): void;
 };
 
+/** What a change's record loses in a crash. */
+type Details = { readonly isFlushed?: boolean; readonly damagedBlocks?: Seen["blocks"] };
+
 const removal: Intent = { result: absent, base: undefined, history: undefined };
 
 export class Applier {
@@ -97,8 +100,8 @@ export class Applier {
   /** A file that would go to history with other bytes than the planner saw is examined again. */
   async #withoutHiddenEdits(operations: readonly Operation[]): Promise<Operation[]> {
     const { backlog, index, observer } = this.#deps;
-    const displaced = operations.flatMap(({ task: { path, base, seen }, intent }) => {
-      if (intent?.history === undefined || seen.stat === undefined) return [];
+    const displaced = operations.flatMap(({ task: { path, base, seen, damage }, intent }) => {
+      if (intent?.history === undefined || seen.stat === undefined || damage) return [];
       const stat = isSameStat(base?.stat, seen.stat) ? base?.stat : seen.stat;
       return { path, base, content: seen.content, stat };
     });
@@ -172,7 +175,7 @@ export class Applier {
     index.intents.set(path, undefined);
     if (change.kind === "move" && change.from !== path) backlog.add(change.from);
     if (outcome.kind === "no-download") downloads.keepOnly(path);
-    if (outcome.kind === "not-empty") return this.#keepDirectory(task);
+    if (outcome.kind === "not-empty") return this.#keepDirectory(task, outcome.hasRepository);
     if (outcome.kind !== "failed") return backlog.add(path, folderLimits.restMs);
     // its directory may be missing; only once, since examining that can bring the path back at once
     if (!backlog.problems.has(path)) backlog.addParentOf(path);
@@ -199,8 +202,10 @@ export class Applier {
       isRacy,
       blocks: held ?? [],
     };
-    this.#commit(path, intent, placed, change.kind === "put" || change.kind === "mkdir");
-    const isSettled = !isRacy && !task.isRestore && isSameContent(intent.result, task.winner);
+    const isFlushed = change.kind === "put" || change.kind === "mkdir";
+    this.#commit(path, intent, placed, { isFlushed, damagedBlocks: task.damage?.found.blocks });
+    const isSettled =
+      !isRacy && !task.isRestore && !task.damage && isSameContent(intent.result, task.winner);
     if (!isSettled || intent.base?.isMerge) backlog.add(path);
     // A rename can make a finished download needless.
     if (intent.result.kind === "file") downloads.keepOnly(path);
@@ -213,11 +218,12 @@ export class Applier {
   }
 
   /** A directory with ignored files stays, and is not published again. */
-  #keepDirectory({ path, seen, base, live, winner }: Task): void {
+  #keepDirectory({ path, seen, base, live, winner }: Task, hasRepository = false): void {
     const { backlog, index } = this.#deps;
     if (base === undefined) {
       index.setBase(path, { ...baseFor(this.#deps, seen.content, live), stat: seen.stat });
     }
+    if (winner.kind === "deleted" && hasRepository) index.notices.add({ kind: "leftBehind", path });
     if (winner.kind === "deleted") return;
     backlog.reportIncoming(
       path,
@@ -231,17 +237,19 @@ export class Applier {
     path: string,
     { base, history }: Intent,
     seen: Seen | undefined,
-    isFlushed = false,
+    { isFlushed = false, damagedBlocks = [] }: Details = {},
   ): void {
     const { index } = this.#deps;
     const isOnDisk =
       base !== undefined && seen !== undefined && isSameContent(base.content, seen.content);
     const { stat, isRacy, blocks } = isOnDisk ? seen : ({} as Partial<Seen>);
-    const displaced = index.base(path);
+    const isDamaged = history !== undefined && index.rot.all.has(path);
+    let displaced = index.base(path);
     index.store.transaction(() => {
+      if (isDamaged) displaced = index.rememberDamaged(path, history, damagedBlocks);
       index.setBase(path, base && { ...base, stat, isRacy }, {
         blocks,
-        displacedTo: history,
+        displacedTo: isDamaged ? undefined : history,
         isFlushed,
       });
       index.intents.set(path, undefined);

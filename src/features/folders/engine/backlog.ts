@@ -67,6 +67,11 @@ export class Backlog {
     return this.#ready.has(path);
   }
 
+  /** True if the path is ready, resting or being examined after a problem. Retries do not count. */
+  isDue(path: string): boolean {
+    return this.#ready.has(path) || this.#later.has(path) || this.#doubtful.has(path);
+  }
+
   addParentOf(path: string): void {
     const parent = parentOf(path);
     if (parent !== "") this.add(parent);

@@ -12,7 +12,7 @@ import {
   parseHashList,
 } from "../model/content.ts";
 import { liveVersions } from "../store/versions.ts";
-import { locateBlock, readLocalBlocks } from "./local-blocks.ts";
+import { doubtPlaces, locateBlock, readLocalBlocks } from "./local-blocks.ts";
 import type { BlockSource, EngineDeps, FetchedBlock, Problem } from "./parts.ts";
 
 export type Build = {
@@ -59,7 +59,9 @@ export class FileBuilder {
       const resumable = await disk.resumable(
         this.#builds.map(({ temp, content }) => ({ temp, size: content.size })),
       );
-      const resumed = new Set(this.#builds.filter((_build, at) => resumable[at]));
+      for (const [at, reason] of resumable.entries())
+        if (typeof reason === "string") this.#builds[at]!.problem = { kind: "error", reason };
+      const resumed = new Set(this.#builds.filter((_build, at) => resumable[at] === true));
       await this.#checkSpace(resumed);
       await this.#download(await this.#copyLocal(await this.#findChunks(), resumed));
       for (const build of this.#open()) {
@@ -152,8 +154,11 @@ export class FileBuilder {
       const requests = copies.map(({ request }) => request);
       const results = copies.length === 0 ? [] : await this.#deps.disk.copyBlocks(requests);
       for (const [at, result] of results.entries()) {
-        if (result === false) missing.push(copies[at]!.need);
-        else this.#wrote(copies[at]!.need, result === true ? undefined : result);
+        const { need, request } = copies[at]!;
+        if (result === false) {
+          missing.push(need);
+          doubtPlaces(this.#deps, request);
+        } else this.#wrote(need, result === true ? undefined : result);
       }
       await this.#write(inline);
     }

@@ -90,6 +90,14 @@ export class Downloads {
     return this.#all.get(path)?.doneBytes;
   }
 
+  /** True while the path's download is queued or running. */
+  isPending(path: string): boolean {
+    const download = this.#all.get(path);
+    if (download === undefined) return false;
+    const { queue, running } = this.#laneOf(download);
+    return queue.has(download) || running?.batch.includes(download) === true;
+  }
+
   problemOf(path: string): Problem | undefined {
     return this.#all.get(path)?.problem;
   }
@@ -150,8 +158,8 @@ export class Downloads {
     await disk.prepare();
     const owned = new Set(this.#all.values().map(({ temp }) => temp));
     const temps = (await disk.names(tempDirectory)).map((name) => childOf(tempDirectory, name));
-    await disk.unlink(temps.filter((temp) => !owned.has(temp)));
-    this.#hasLeftovers = false;
+    const stuck = await disk.discard(temps.filter((temp) => !owned.has(temp)));
+    this.#hasLeftovers = stuck.length > 0;
   }
 
   async stop(): Promise<void> {
@@ -191,7 +199,7 @@ export class Downloads {
     // a part of a file must not fill a full disk
     const broken = batch.filter((each) => each.problem?.kind === "error" && !each.isCancelled);
     if (broken.length > 0 && !this.#isStopped) {
-      await this.#deps.disk.unlink(broken.map(({ temp }) => temp)).catch(() => undefined); // reported already
+      await this.#deps.disk.discard(broken.map(({ temp }) => temp)).catch(() => undefined); // reported already
     }
     for (const download of batch.filter(({ isCancelled }) => !isCancelled)) {
       const { problem } = download;

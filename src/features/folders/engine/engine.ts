@@ -49,6 +49,10 @@ export class Engine extends EngineStatus {
     this.#subscriptions = [
       parts.node.onChange(parts.wake),
       parts.index.onBase((change) => this.#onBase(change)),
+      parts.index.rot.onDistrust((path) => {
+        parts.observer.discardReading(path);
+        parts.backlog.add(path);
+      }),
     ];
     void passes.run();
   }
@@ -104,6 +108,14 @@ export class Engine extends EngineStatus {
 
   keep(path: string): Promise<void> {
     return this.#request(async () => keep(this.#parts, path));
+  }
+
+  /** @internal See `History.rescue`. Rejects while the folder has stopped, since intents may be open then. */
+  rescue(files: readonly string[]): Promise<void> {
+    return this.#request(async () => {
+      if (this.failure !== undefined) throw this.failure;
+      await this.#parts.history.rescue(files);
+    });
   }
 
   /** Resolves after a pass that began after the call, or when the engine stops. */

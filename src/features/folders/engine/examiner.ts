@@ -19,6 +19,7 @@ import { baseFor, type OperationDeps } from "./operations.ts";
 import type { Seen, Task } from "./parts.ts";
 import type { Publisher } from "./publisher.ts";
 import type { Restores } from "./restores.ts";
+import { asIntact, judgeRot, withRepair } from "./rot.ts";
 import type { RuleFiles } from "./rule-files.ts";
 import type { Rules } from "./rules.ts";
 import { type Scanner, twinReason } from "./scanner.ts";
@@ -257,20 +258,23 @@ export class Examiner {
 
   async #taskOf(
     path: string,
-    seen: Seen,
+    found: Seen,
     before: Base | undefined,
     isJoining: boolean,
     breathe: () => Promise<void>,
   ): Promise<Task> {
     const { deletions, downloads, liveCache, mayWrite, restores, state } = this.#deps;
+    const rot = await judgeRot(this.#deps, path, before, found);
+    const seen = rot ? asIntact(before!, found) : found;
     const former = before ?? this.#deps.shelf.recall(path, seen, isJoining);
-    const base = former && this.#refresh(path, former, seen);
+    const base = former && (rot ? former : this.#refresh(path, former, seen));
     const isNew = base === undefined && seen.content.kind === "deleted";
     const entries = await liveCache.read(path, isNew, breathe);
     const live = withCollectedDeletion(state, path, base, entries.live);
     const situation = { disk: seen.content, base, ...entries, live, mayWrite, isJoining };
     const planned = { path, seen, base, live, step: plan(situation), winner: winnerOf(situation) };
-    const task = restores.override(planned);
+    const wanted = restores.override(planned);
+    const task = rot ? withRepair(this.#deps, wanted, rot, found) : wanted;
     if (!deletions.guards(task)) deletions.forget(path);
     const isOver =
       task.step === "adopt" ||

@@ -1,17 +1,15 @@
 /** Looks after the files that were displaced: notices late writes to them, and prunes them. */
 import { createYielder } from "../../../core/concurrency.ts";
-import { toHex } from "../../../core/hex.ts";
-import type { FileStat } from "../disk/file-system.ts";
 import { historyDirectory } from "../disk/folder-disk.ts";
-import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
-import { bytesId, type Content, hasSameBytes } from "../model/content.ts";
-import { childOf, conflictCopyOf, nameOf, parentOf, taggedName } from "../model/paths.ts";
+import { childOf } from "../model/paths.ts";
 import { type Kept, toPrune } from "../model/retention.ts";
-import type { Base, PastVersion } from "../store/folder-index.ts";
+import type { Base } from "../store/folder-index.ts";
 import type { Backlog } from "./backlog.ts";
 import { thorough, verify } from "./hidden-edits.ts";
+import { type Entry, type Stray, strayAt, untouchedUntilMs } from "./history-files.ts";
 import { checkPruning, passesCheck } from "./invariants.ts";
+import { LateWrites } from "./late-writes.ts";
 import type { Observer } from "./observer.ts";
 import type { EngineDeps } from "./parts.ts";
 
@@ -20,41 +18,13 @@ type HistoryDeps = EngineDeps & {
   readonly observer: Observer;
   wake(): void;
 };
-type Entry = readonly [path: string, past: PastVersion];
-/** A file in history whose row is lost, with what its name tells. */
-type Stray = {
-  readonly file: string;
-  readonly name: string;
-  readonly digest: string | undefined;
-  readonly displacedMs: number;
-};
-
 /** A program that had the file open has usually written by then. */
 const lateWriteMs = 2_000;
-const clockTickMs = 20;
 const pruneMs = 3_600_000;
-
-const digestOf = (content: Content): string =>
-  content.kind === "file" ? `_${content.hash.slice(0, 8)}` : "";
-
-/**
- * The time and the digest tell the age of a file whose row is lost, and whether it has changed. The
- * name is for people. It all fits eCryptfs's 143 bytes.
- */
-export function historyFileOf(
-  path: string,
-  content: Content,
-  { clock, random }: Pick<EngineDeps, "clock" | "random">,
-): string {
-  const name = taggedName(nameOf(path), "", 96).replace(/[. ]$/, "_");
-  return childOf(
-    historyDirectory,
-    `${Math.floor(clock.wallMs())}-${toHex(random.bytes(6))}${digestOf(content)}-${name}`,
-  );
-}
 
 export class History {
   readonly #deps: HistoryDeps;
+  readonly #lateWrites: LateWrites;
   #unchecked: { readonly path: string; readonly id: number }[] = [];
   #cancelCheck: (() => void) | undefined;
   #isCheckDue = false;
@@ -63,6 +33,12 @@ export class History {
 
   constructor(deps: HistoryDeps) {
     this.#deps = deps;
+    this.#lateWrites = new LateWrites(deps, (path, id) => this.checkSoon(path, id));
+  }
+
+  /** The files in history with a late write that could not be moved back yet. */
+  get stranded(): ReadonlySet<string> {
+    return this.#lateWrites.stranded;
   }
 
   added(path: string, { id, content }: Base): void {
@@ -106,7 +82,7 @@ export class History {
         if (past !== undefined) entries.push([path, past]);
         await breathe();
       }
-      await this.#rescueLateWrites(entries);
+      await this.#lateWrites.rescueChanged(entries);
     }
     if (!this.isDue) return;
     await this.#prune();
@@ -118,8 +94,17 @@ export class History {
   async rescueUnrecorded(sinceMs: number): Promise<void> {
     for (const stray of await this.#strays()) {
       if (stray.displacedMs >= sinceMs)
-        await this.#rescueStray(stray, stray.displacedMs - clockTickMs);
+        await this.#lateWrites.rescueStray(stray, untouchedUntilMs(stray));
     }
+  }
+
+  /** Checks these files in history for late writes at once. No intent may be open. */
+  async rescue(files: readonly string[]): Promise<void> {
+    const strays = new Set([...files, ...this.stranded]);
+    const entries = await Array.fromAsync(this.#entries());
+    await this.#lateWrites.rescueChanged(entries.filter(([, { file }]) => strays.delete(file!)));
+    for (const stray of [...strays].flatMap((file) => strayAt(file) ?? []))
+      await this.#lateWrites.rescueStray(stray);
   }
 
   stop(): void {
@@ -130,18 +115,20 @@ export class History {
     const { clock, disk, historyBytes, index } = this.#deps;
     const breathe = createYielder(clock);
     const entries = await Array.fromAsync(this.#entries());
-    const unsafe = await this.#rescueLateWrites(entries);
+    const unsafe = await this.#lateWrites.rescueChanged(entries);
     const kept: (Kept & { readonly entry: Entry })[] = [];
     for (const entry of entries.filter((each) => !unsafe.has(each))) {
-      kept.push({ ...this.#describe(entry), entry });
+      if (!index.notices.keeps(entry[0], entry[1].id))
+        kept.push({ ...this.#describe(entry), entry });
       await breathe();
     }
     const nowMs = clock.wallMs();
     const expired = toPrune(kept, nowMs, historyBytes()).map(({ entry }) => entry);
     const pruned = await this.#withoutHiddenEdits(await this.#withoutViolations(expired, nowMs));
     const strays = await this.#checkStrays();
-    await disk.unlink([...strays, ...pruned.flatMap(([, { file }]) => file ?? [])]);
-    for (const [path, past] of pruned) {
+    const files = [...strays, ...pruned.flatMap(([, { file }]) => file ?? [])];
+    const stuck = new Set<string | undefined>(await disk.discard(files));
+    for (const [path, past] of pruned.filter(([, { file }]) => !stuck.has(file))) {
       index.store.transaction(() => {
         index.forgetPast(path, past);
         // The row outlasts its bytes, so that a restore asks other members for them, or names the file.
@@ -177,11 +164,9 @@ export class History {
     const { disk } = this.#deps;
     await disk.prepare();
     const known = new Set(await Array.fromAsync(this.#entries(), ([, { file }]) => file));
-    return (await disk.names(historyDirectory)).flatMap((kept) => {
-      const [, time, digest, name] = /^(\d{13})-\w+?(_\w+)?-(.+)/s.exec(kept) ?? [];
-      const file = childOf(historyDirectory, kept);
-      if (name === undefined || known.has(file)) return [];
-      return { file, name, digest, displacedMs: Number(time) };
+    return (await disk.names(historyDirectory)).flatMap((name) => {
+      const file = childOf(historyDirectory, name);
+      return known.has(file) ? [] : (strayAt(file) ?? []);
     });
   }
 
@@ -199,24 +184,15 @@ export class History {
       const [found] = (await disk.inspect([stray.file])).found;
       if (found?.kind !== "file" || found.stat.size > bytesLeft) continue;
       bytesLeft -= found.stat.size;
-      await this.#rescueStray(stray);
+      await this.#lateWrites.rescueStray(stray);
     }
     const unchanged: string[] = [];
     for (const stray of strays.filter((each) => ageMs(each) > folderLimits.historyMs)) {
-      const isUnchanged = stray.digest === undefined || !(await this.#rescueStray(stray));
+      const isUnchanged =
+        stray.digest === undefined || !(await this.#lateWrites.rescueStray(stray));
       if (isUnchanged) unchanged.push(stray.file);
     }
     return unchanged;
-  }
-
-  /** Moves the file back if it has other bytes or a later time. Returns false if it is unchanged. */
-  async #rescueStray({ file, name, digest }: Stray, mtimeMsMax = Infinity): Promise<boolean> {
-    const seen = await this.#deps.observer.observeNow(file);
-    if (seen?.stat === undefined) return true;
-    const hasSameDigest = digest === undefined || digest === digestOf(seen.content);
-    if (hasSameDigest && seen.stat.mtimeMs <= mtimeMsMax) return false;
-    await this.#moveBack(file, seen.content, seen.stat, name, true);
-    return true;
   }
 
   async #withoutHiddenEdits(entries: readonly Entry[]): Promise<Entry[]> {
@@ -241,66 +217,4 @@ export class History {
     const bytes = size * (Number(isText) + Number(file !== undefined));
     return { path, untilMs, bytes, isAncestor: isText && index.base(path) !== undefined };
   }
-
-  /** Moves files that changed after they were displaced back into the folder. Returns those that must not be pruned now. */
-  async #rescueLateWrites(all: readonly Entry[]): Promise<Set<Entry>> {
-    const entries = all.filter(([, { file }]) => file !== undefined);
-    const changed = new Set<Entry>();
-    for (let from = 0; from < entries.length; from += folderLimits.batchPaths) {
-      const batch = entries.slice(from, from + folderLimits.batchPaths);
-      const { found } = await this.#deps.disk.inspect(batch.map(([, { file }]) => file!));
-      for (const [at, entry] of batch.entries()) {
-        if (!hasChanged(found[at]!, entry[1])) continue;
-        changed.add(entry);
-        await this.#rescue(entry);
-      }
-    }
-    return changed;
-  }
-
-  async #rescue([path, past]: Entry): Promise<void> {
-    const { index, observer } = this.#deps;
-    const seen = await observer.observeNow(past.file!);
-    if (seen?.stat === undefined) return this.added(path, past);
-    const { content, stat } = seen;
-    if (hasSameBytes(content, past.content))
-      return index.setPast(path, {
-        ...past,
-        isRacy: false,
-        stat: { ...stat, access: past.stat?.access },
-      });
-    return this.#moveBack(past.file!, content, stat, path, false);
-  }
-
-  /** With `isGuess`, the file may have been in another directory than that of `path`. */
-  async #moveBack(
-    file: string,
-    content: Content,
-    stat: FileStat,
-    path: string,
-    isGuess: boolean,
-  ): Promise<void> {
-    const { backlog, disk, log, observer } = this.#deps;
-    if (await disk.hasOtherName(file)) return disk.unlink([file]);
-    // its directory may be gone
-    const copies = [path, nameOf(path)].flatMap((beside) =>
-      [0, 1, 2, 3].map((attempt) => conflictCopyOf(beside, bytesId(content), attempt)),
-    );
-    for (const copy of copies) {
-      const isPrivate = observer.hasModes && (isGuess || parentOf(copy) !== parentOf(path));
-      const { outcomes } = await disk.change([
-        { kind: "move", path: copy, from: file, stat, isPrivate },
-      ]);
-      if (outcomes[0]!.kind !== "done") continue;
-      log.info("a program wrote to a file after it was replaced; kept as a conflict copy", {
-        copy,
-      });
-      return backlog.add(copy);
-    }
-  }
-}
-
-function hasChanged(found: Found, { stat, isRacy = false }: PastVersion): boolean {
-  if (found.kind !== "file") return false;
-  return isRacy || found.stat.size !== stat?.size || found.stat.mtimeMs !== stat.mtimeMs;
 }

@@ -49,9 +49,9 @@ export class Journal {
   async open(): Promise<boolean> {
     const { disk, index } = this.#deps;
     const { counter } = index.meta!;
+    this.#end = undefined;
     const { bytes, size } = await disk.readOwn(this.#path, -checkpointBytesMax, checkpointBytesMax);
     const checkpoint = bytes.at(-1) === 0x0a ? decodeLines(bytes).at(-1) : undefined;
-    this.#end = undefined;
     if (checkpoint !== undefined && "counter" in checkpoint) {
       if (checkpoint.counter === counter) this.#end = { checkpoint, offset: size };
       return checkpoint.counter <= counter;

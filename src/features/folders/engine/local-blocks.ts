@@ -7,7 +7,7 @@ type LocalBlock = BlockRequest & { readonly bytes: Uint8Array | undefined };
 
 /**
  * Who reads. Only writers get history, since a deletion tells the hash of what it removed. Other members verify what they get, so it is
- * hashed here only if its file may have changed.
+ * hashed here only if its file may have changed or is in doubt, or if they ask for it `again`.
  */
 type Recipient = "self" | "writer" | "reader";
 
@@ -15,6 +15,7 @@ export function locateBlock(
   { index }: Pick<EngineDeps, "index">,
   hash: string,
   recipient: Recipient = "self",
+  again = false,
 ): LocalBlock | undefined {
   const places: LocalBlock["places"][number][] = [];
   let length = 0;
@@ -24,7 +25,8 @@ export function locateBlock(
     if (!isCurrent && recipient === "reader") continue;
     if (block.bytes !== undefined) return { ...block, bytes: block.bytes, places: [] };
     const file = isCurrent ? path : index.pastVersion(path, id)?.file;
-    const stat = isCurrent && recipient !== "self" && !base.isRacy ? base.stat : undefined;
+    const isTrusted = isCurrent && !base.isRacy && !index.rot.distrusts(path);
+    const stat = isTrusted && recipient !== "self" && !again ? base.stat : undefined;
     if (file !== undefined) places.push({ path: file, offset: block.offset, stat });
     length = block.length;
     if (places.length === holdersMax) break;
@@ -32,13 +34,22 @@ export function locateBlock(
   return places.length === 0 ? undefined : { hash, length, places, bytes: undefined };
 }
 
+/** Call it for a block that none of its places had. The engine then checks those that are files of the folder. */
+export function doubtPlaces({ index }: Pick<EngineDeps, "index">, { places }: BlockRequest): void {
+  for (const { path } of places) if (index.base(path) !== undefined) index.rot.doubt(path);
+}
+
 export async function readLocalBlocks(
   deps: Pick<EngineDeps, "index" | "disk">,
   hashes: readonly string[],
   recipient: Recipient = "self",
+  again: ReadonlySet<string> = new Set(),
 ): Promise<(Uint8Array | undefined)[]> {
-  const located = hashes.map((hash) => locateBlock(deps, hash, recipient));
+  const located = hashes.map((hash) => locateBlock(deps, hash, recipient, again.has(hash)));
   const onDisk = located.flatMap((block) => (block && block.bytes === undefined ? block : []));
-  const read = (onDisk.length === 0 ? [] : await deps.disk.readBlocks(onDisk)).values();
+  const results = onDisk.length === 0 ? [] : await deps.disk.readBlocks(onDisk);
+  for (const [at, bytes] of results.entries())
+    if (bytes === undefined) doubtPlaces(deps, onDisk[at]!);
+  const read = results.values();
   return located.map((block) => block && (block.bytes ?? read.next().value));
 }

@@ -61,6 +61,11 @@ export class Marker {
     return `${this.#storeId}-${this.#counter}`;
   }
 
+  /** True if the index has recorded every change that the marker counts. */
+  get isCurrent(): boolean {
+    return this.#counter === this.#deps.index.meta?.counter;
+  }
+
   /** Throws `UnknownDirectory`. */
   verify(markers: readonly string[]): void {
     this.#counter = counterOf(markers, this.#deps.index.meta, this.#storeId);

@@ -2,7 +2,7 @@
 import { settledWithin } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
-import { type FileStat, isSameStat, tickMs } from "../disk/file-system.ts";
+import { type FileStat, isSameFile, isSameStat, tickMs } from "../disk/file-system.ts";
 import type { Hashed, HashRequest } from "../disk/folder-disk.ts";
 import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
@@ -164,6 +164,7 @@ export class Observer {
       base?.content.kind === "file" && !base.isRacy && isSameStat(base.stat, stat);
     // The base may be from a reading that began before the audit, and before a hidden edit.
     if (!isUnchanged || this.#deps.awaited.paths.has(path)) return undefined;
+    if (this.#deps.index.rot.distrusts(path)) return undefined;
     return { content: { ...base.content, isExecutable: this.#isExecutable(found, base) }, stat };
   }
 
@@ -229,12 +230,27 @@ export class Observer {
     const { path, found } = sighting;
     if (hashed.kind !== "hashed" || isRacy) this.#large.delete(path);
     if (hashed.kind === "unknown") this.#changing.delete(path);
-    if (hashed.kind === "unknown")
-      return this.#backlog.report(path, "error", hashed.reason, hashed.cause);
+    if (hashed.kind === "unknown") return this.#takeUnreadable(sighting, hashed, seen);
     if (hashed.kind === "changed") this.#deps.awaited.onTornRead(path);
     if (hashed.kind === "changed") return this.#backlog.add(path, folderLimits.restMs);
     if (isRacy) this.#backlog.add(path, tickMs(found.stat));
     seen.set(path, { ...this.#seen(sighting, hashed, reading), predatesWait });
+  }
+
+  /** One failed read proves no damage, but it makes the retry the second. */
+  #takeUnreadable(
+    { path, found: { stat } }: FileSighting,
+    { reason, cause }: Extract<Hashed, { kind: "unknown" }>,
+    seen: Map<string, Seen>,
+  ): void {
+    const { index } = this.#deps;
+    const base = index.base(path);
+    if (cause === "ioError" && base !== undefined && isSameFile(base.stat, stat)) {
+      if (index.rot.distrusts(path))
+        return void seen.set(path, { content: base.content, stat, blocks: [], isUnreadable: true });
+      index.rot.doubt(path);
+    }
+    this.#backlog.report(path, "error", reason, cause);
   }
 
   #seen(

@@ -15,7 +15,10 @@ export async function joinDirectory(parts: Parts, cause: JoinCause): Promise<voi
 /** Resolves with true if the index is older than the directory. Rejects with `UnknownDirectory`. */
 export async function isRolledBack({ disk, journal, marker }: Parts): Promise<boolean> {
   marker.verify(await disk.markers());
-  return !(await journal.open());
+  // No journal is ahead of the marker, so one that cannot be read then has nothing to tell, and is written anew.
+  return !(await journal
+    .open()
+    .catch((error: unknown) => marker.isCurrent || Promise.reject(error)));
 }
 
 /** Settles interrupted changes. The scan and the feed find the other paths of a failed pass. */
@@ -23,7 +26,7 @@ export async function resumeWork(parts: Parts): Promise<void> {
   const { applier, backlog, disk, feed, marker, observer, ruleFiles, scanner } = parts;
   await probeCase(parts);
   await parts.uncovered.open();
-  for (const path of ruleFiles.paths) backlog.add(path);
+  for (const path of [...ruleFiles.paths, ...parts.index.rot.distrusted]) backlog.add(path);
   observer.hasModes = await disk.hasModes(marker.name);
   await applier.recover();
   feed.open();

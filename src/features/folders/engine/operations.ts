@@ -1,4 +1,5 @@
 /** Chooses the change of the disk that brings a path closer to its winner. A change of kind takes two: removing, then creating. */
+import { fileNameProblem } from "../../../host/platform/files/file-names.ts";
 import { type Change, type Displaced, type Protection } from "../disk/changes.ts";
 import { folderLimits } from "../limits.ts";
 import {
@@ -21,7 +22,7 @@ import type { Backlog } from "./backlog.ts";
 import type { Build } from "./build-files.ts";
 import type { Deletions } from "./deletions.ts";
 import type { Downloads } from "./downloads.ts";
-import { historyFileOf } from "./history.ts";
+import { historyFileOf } from "./history-files.ts";
 import type { Observer } from "./observer.ts";
 import type { EngineDeps, Task } from "./parts.ts";
 import type { Predecessors } from "./predecessors.ts";
@@ -67,9 +68,10 @@ export class Operations {
 
   /** Paths without an operation are waiting for something that brings them back to the backlog, or have a problem. */
   async of(tasks: readonly Task[]): Promise<Operation[]> {
-    const rested = tasks.filter((task) => this.#hasRested(task));
+    const rested = tasks.filter((task) => task.damage?.cure !== "hold" && this.#hasRested(task));
     const removals = rested.filter(
-      ({ seen, winner }) => seen.content.kind === "file" && winner.kind === "deleted",
+      ({ seen, winner, damage }) =>
+        seen.content.kind === "file" && winner.kind === "deleted" && !damage,
     );
     const removed = Map.groupBy(removals, ({ seen }) => stateId(seen.content));
     const sources = new Map<Task, Task>();
@@ -113,7 +115,9 @@ export class Operations {
     if (winner.kind === "unsupported") {
       return backlog.reportIncoming(path, "impossible", "it needs a later version of Coterie");
     }
-    if (winner.kind === "file" && hasSameBytes(seen.content, winner)) {
+    if (seen.content.kind === "deleted" && (await this.#isNameRefused(path)))
+      return backlog.reportIncoming(path, "impossible", "this disk does not allow its name");
+    if (winner.kind === "file" && hasSameBytes(seen.content, winner) && !task.damage) {
       const change = { path, stat: seen.stat!, isExecutable: winner.isExecutable };
       return { ...this.#reaching(task, { kind: "chmod", ...change }), blocks: seen.blocks ?? [] };
     }
@@ -131,6 +135,15 @@ export class Operations {
     if (kind !== "deleted") return this.#remove(task, task.isRestore ? task.base : undefined);
     if (winner.kind !== "link") return this.#reaching(task, await this.#makeDirectory(task));
     return this.#reaching(task, { kind: "link", path, target: winner.target });
+  }
+
+  /** FAT and NTFS have the rules of Windows on other systems too, but the drivers differ in which they enforce. */
+  async #isNameRefused(path: string): Promise<boolean> {
+    const { disk, observer } = this.#deps;
+    if (observer.hasModes) return false;
+    for (const name of path.split("/"))
+      if (fileNameProblem(name, true) !== undefined && (await disk.refusesName(name))) return true;
+    return false;
   }
 
   async #makeDirectory(task: Task): Promise<Change> {
@@ -161,8 +174,9 @@ export class Operations {
 
   /** An operation after which the disk has the winner. */
   #reaching(task: Task, change: Change): Operation {
-    const { winner, live, isRestore } = task;
-    const base = isRestore ? task.base : baseFor(this.#deps, winner, live);
+    const { winner, live, isRestore, damage } = task;
+    const base =
+      isRestore || damage?.cure === "repair" ? task.base : baseFor(this.#deps, winner, live);
     const history = change.kind === "put" ? change.replaces?.to : undefined;
     return { task, change, intent: { result: winner, base, history } };
   }
@@ -171,20 +185,22 @@ export class Operations {
     const { clock, observer } = this.#deps;
     const { path, seen, live } = task;
     const isNew = seen.content.kind === "deleted";
+    // an update gets the current time, so that `make` rebuilds
+    const updatedMs = task.damage?.cure === "repair" ? seen.stat!.mtimeMs : clock.wallMs();
     return {
       kind: "put",
       path,
       temp,
       replaces: isNew ? undefined : this.#displaced(task),
       isExecutable: observer.hasModes ? isExecutable(content) : undefined,
-      // an update gets the current time, so that `make` rebuilds
-      mtimeMs: isNew ? baseFor(this.#deps, content, live).mtimeMs : clock.wallMs(),
+      mtimeMs: isNew ? baseFor(this.#deps, content, live).mtimeMs : updatedMs,
       wantsBytes: content.kind === "file" && observer.keepsBytes(path, content.size),
     };
   }
 
-  #displaced({ path, seen }: Task): Displaced {
-    return { stat: seen.stat!, to: historyFileOf(path, seen.content, this.#deps) };
+  #displaced({ path, seen, damage }: Task): Displaced {
+    const { content, isUnreadable } = damage?.found ?? seen;
+    return { stat: seen.stat!, to: historyFileOf(path, content, this.#deps), isUnreadable };
   }
 
   /** If `base` stays, the removal is published like one by the user. */

@@ -55,6 +55,8 @@ export type EngineDeps = {
   /** Called once the index knows the directory. */
   onJoined(): void;
   onFailure?(): void;
+  /** Called when a file that may have been confirmed turns out to be damaged. */
+  readonly onDamage?: () => void;
   /** Called after each pass, even one that fails. */
   onPass?(): void;
 };
@@ -67,6 +69,8 @@ export type Seen = {
   /** True if the reading began before an audit asked for the file, so that another must follow. */
   readonly predatesWait?: boolean;
   readonly blocks?: readonly HeldBlock[];
+  /** True if the disk has failed to read it. `content` is then that of the base. */
+  readonly isUnreadable?: true;
 };
 
 export type Task = {
@@ -78,6 +82,8 @@ export type Task = {
   readonly winner: Content;
   /** `winner` is a past version that the user asked for. It gets published as an edit. */
   readonly isRestore?: boolean;
+  /** Set if `seen` stands for a damaged file. With `repair` and `hold`, `winner` is what that file should have. */
+  readonly damage?: { readonly found: Seen; readonly cure: "repair" | "hold" | "replace" };
 };
 
 /**

@@ -5,6 +5,7 @@ import type { DeferredWrite } from "../../../state/write.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, bytesId, type Content, hasSameBytes } from "../model/content.ts";
 import { isConflictCopy, originalOf } from "../model/paths.ts";
+import type { Base } from "../store/folder-index.ts";
 import { type Edit, fitsContext, pathWrite } from "../store/versions.ts";
 import type { Backlog } from "./backlog.ts";
 import { type Deletions, isDeletion } from "./deletions.ts";
@@ -12,8 +13,10 @@ import type { Downloads } from "./downloads.ts";
 import { noteConflict } from "./feed.ts";
 import { checkDeletion, passesCheck } from "./invariants.ts";
 import type { Marker } from "./marker.ts";
+import type { Observer } from "./observer.ts";
 import type { EngineDeps, Task } from "./parts.ts";
 import { Renames } from "./renames.ts";
+import { isSilentChange } from "./rot.ts";
 import type { Uncovered } from "./uncovered.ts";
 
 type PublisherDeps = EngineDeps & {
@@ -21,6 +24,7 @@ type PublisherDeps = EngineDeps & {
   readonly deletions: Deletions;
   readonly downloads: Downloads;
   readonly marker: Marker;
+  readonly observer: Observer;
   readonly uncovered: Uncovered;
 };
 
@@ -119,6 +123,25 @@ export class Publisher {
       : { mtimeMs: loser.mtimeMs, editor: loser.author };
   }
 
+  /** Where the file may come from, and whether rot may have changed it. Members keep what they had at its first former path. */
+  #lineageOf(task: Task): Pick<Edit, "formerPaths" | "isSuspect"> {
+    const { index, observer, uncovered } = this.#deps;
+    const { path, base, seen } = task;
+    // A rename or a change of the mode keeps the mark, for members that have missed the version before.
+    const isSuspect = (earlier: Base | undefined, hasStableInodes: boolean): boolean =>
+      (earlier?.isSuspect && hasSameBytes(earlier.content, seen.content)) ||
+      isSilentChange(earlier, seen, hasStableInodes);
+    if (base !== undefined) return isSuspect(base, observer.hasModes) ? { isSuspect: true } : {};
+    const formerPaths = this.#renames.formerPaths(task, () => this.formerPath(task));
+    const likely = new Set([
+      ...(formerPaths?.slice(0, 1) ?? []),
+      ...uncovered.pathsBeforeMoves(path),
+    ]);
+    const from = likely.values().find((each) => isSuspect(index.lastAt(each), true));
+    if (from === undefined) return { formerPaths };
+    return { formerPaths: [...new Set([from, ...(formerPaths ?? [])])], isSuspect: true };
+  }
+
   #writeOf(task: Task, onWritten: () => void): DeferredWrite {
     const { path, seen, base, winner } = task;
     const { backlog, clock, downloads, index } = this.#deps;
@@ -128,7 +151,7 @@ export class Publisher {
       content: isDeleted ? deletionOf(path, base?.content ?? absent) : seen.content,
       mtimeMs: Math.floor(stat?.mtimeMs ?? clock.wallMs()),
       isMerge: base?.stat === undefined && base?.isMerge === true,
-      formerPaths: this.#renames.formerPaths(task, () => this.formerPath(task)),
+      ...this.#lineageOf(task),
       ...(base === undefined && isConflictCopy(path) && this.#originOf(path, seen.content)),
     };
     return pathWrite(path, edit, base, (version, concurrent) => {

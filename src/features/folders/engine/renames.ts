@@ -56,26 +56,23 @@ export class Renames {
     if (task.base !== undefined || this.#vanished.size === 0) return undefined;
     const known = exact() ?? this.#inFormerParent(task.path);
     const paths = known === undefined ? this.#guess(task) : [known];
-    const earlier = paths.flatMap((path) => this.#lastAt(path)?.formerPaths ?? []);
+    const earlier = paths.flatMap((path) => this.#deps.index.lastAt(path)?.formerPaths ?? []);
     const all = [...new Set([...paths, ...earlier])].slice(0, folderLimits.formerPathsMax);
     return all.length > 0 ? all : undefined;
   }
 
   #inFormerParent(path: string): string | undefined {
     const parents = this.#deps.index.base(parentOf(path))?.formerPaths ?? [];
-    return parents.map((each) => childOf(each, nameOf(path))).find((each) => this.#lastAt(each));
+    return parents
+      .map((each) => childOf(each, nameOf(path)))
+      .find((each) => this.#deps.index.lastAt(each));
   }
 
   #guess({ path, seen }: Task): string[] {
     const alike = traitsOf(path, seen).flatMap((trait) => [...(this.#vanished.get(trait) ?? [])]);
     // a rename would have kept it private here too
     const wasPrivate = (other: string): boolean =>
-      ((this.#lastAt(other)?.stat?.access?.mode ?? 0o077) & 0o077) === 0;
+      ((this.#deps.index.lastAt(other)?.stat?.access?.mode ?? 0o077) & 0o077) === 0;
     return alike.filter((other) => isPrivate(seen.content) || !wasPrivate(other));
-  }
-
-  #lastAt(path: string): Base | undefined {
-    const { index } = this.#deps;
-    return index.base(path) ?? index.history(path).at(-1);
   }
 }

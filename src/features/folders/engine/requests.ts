@@ -51,6 +51,11 @@ export function keep(parts: Parts, path: string): void {
   const live = liveVersions(state, path);
   const vector = joinVectors([...live, ...(base ? [base] : [])].map((each) => each.vector));
   index.setBase(path, { ...(base ?? baseFor(parts, absent, [])), vector });
+  if (base !== undefined && index.rot.all.has(path)) {
+    // The user takes the damaged bytes for an edit.
+    index.rot.set(path, undefined);
+    index.setTrust(path, base, "racy");
+  }
   index.shelf.set(path, undefined);
   deletions.release(path);
   backlog.add(path);

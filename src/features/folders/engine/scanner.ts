@@ -1,6 +1,6 @@
 /** Finds the paths that may have changed on the disk, by notifications and by comparing directories with the index. */
 import { createYielder } from "../../../core/concurrency.ts";
-import { isSameAccess, isSameStat } from "../disk/file-system.ts";
+import { isSameAccess, isSameFile, isSameStat } from "../disk/file-system.ts";
 import type { Found } from "../disk/listings.ts";
 import type { Watcher } from "../disk/watcher.ts";
 import { folderLimits } from "../limits.ts";
@@ -8,6 +8,7 @@ import type { IgnoreRules } from "../model/ignore-rules.ts";
 import { childOf, isReserved, ownDirectory, parentOf, pathProblem } from "../model/paths.ts";
 import type { Base } from "../store/folder-index.ts";
 import { type Backlog, savesMax } from "./backlog.ts";
+import { MissedChanges } from "./missed-changes.ts";
 import type { EngineDeps, Problem } from "./parts.ts";
 import { type Comparison, directoriesPerRequest, scanDirectories } from "./scan-directories.ts";
 import { Timetable } from "./timetable.ts";
@@ -46,6 +47,9 @@ export class Scanner {
   readonly #renamed: string[] = [];
   readonly #deps: ScannerDeps;
   readonly #watcher: Watcher;
+  readonly #missed: MissedChanges;
+  /** The directories that have had a watch. */
+  readonly #watched = new Set<string>();
   /** Directories to scan with all that is below them, and their spelling on the disk if it is known. */
   readonly #queue = new Map<string, string | undefined>();
   /** Paths with a notification, until they have had time to rest and then until they are looked at. */
@@ -71,6 +75,7 @@ export class Scanner {
       this.#notified.add(path);
       deps.wake();
     });
+    this.#missed = new MissedChanges(deps.clock, () => this.scanAll());
     this.#watcher = deps.openWatcher({
       onEvent: (path, isNew) => this.#onEvent(path, isNew),
       onFailure: (reason) => void (this.watchProblem = reason),
@@ -107,7 +112,9 @@ export class Scanner {
   tick(): void {
     const { scanMs, unwatchedScanMs } = folderLimits;
     const ageMs = this.#deps.clock.monotonicMs() - this.#scannedMs;
-    const isBlind = this.watchProblem !== undefined || this.#hasOverflowed;
+    this.#watcher.check?.();
+    const isBlind =
+      this.watchProblem !== undefined || this.#hasOverflowed || this.#missed.areRecent;
     // going by its age alone, a scan that began just after one tick would skip the next
     const isDue = isBlind && (this.#queue.size === 0 || ageMs >= unwatchedScanMs);
     if (isDue || ageMs >= scanMs) this.scanAll();
@@ -124,9 +131,12 @@ export class Scanner {
 
   /** Call it for each path that is examined. */
   onExamined(path: string, found: Found, base: Base | undefined, isIgnored: boolean): void {
+    if (found.kind === "file" && !isIgnored && !isSameFile(base?.stat, found.stat))
+      this.#missed.onChanged(found.stat);
     const isKept = !isIgnored && (found.kind === "directory" || found.kind === "unknown");
     if (isKept) return;
     this.#watcher.unwatch(path);
+    this.#watched.delete(path);
     this.#identities.delete(path);
     this.#problems.delete(path);
     if (base?.content.kind === "directory") this.add(path, undefined);
@@ -146,7 +156,7 @@ export class Scanner {
         this.#queue.delete(directory);
         if (at === undefined) await this.#addChildren(directory, breathe);
         else {
-          this.#watcher.watch(directory, at);
+          this.#watch(directory, at);
           present.push({ path: directory });
         }
       }
@@ -160,8 +170,15 @@ export class Scanner {
 
   stop(): void {
     this.#cancelCalm?.();
+    this.#missed.stop();
     this.#resting.stop();
     this.#watcher.close();
+  }
+
+  #watch(directory: string, at: string): void {
+    this.#watcher.watch(directory, at);
+    if (!this.#watched.has(directory)) this.#missed.onHeard();
+    this.#watched.add(directory);
   }
 
   async #doubtsByDirectory(breathe: () => Promise<void>): Promise<Map<string, string[]>> {
@@ -283,6 +300,7 @@ export class Scanner {
     this.#countEvent();
     if (path === ownDirectory) this.#deps.wake(); // each pass checks the marker
     if (isReserved(path)) return;
+    this.#missed.onHeard();
     if (path === "") {
       this.#hasOverflowed = true;
       return this.#scanWhenCalm();

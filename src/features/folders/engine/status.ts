@@ -18,6 +18,12 @@ export type Progress = {
   readonly heldDeletions: number;
 };
 
+const lateWrite: Problem = {
+  kind: "waiting",
+  reason: "it may have been written to after it was replaced, and cannot be moved back yet",
+  cause: "lateWrite",
+};
+
 export abstract class EngineStatus {
   readonly #parts: Parts;
 
@@ -103,8 +109,9 @@ export abstract class EngineStatus {
 
   /** The paths where the disk may not have the base, or cannot get the winner. */
   get doubts(): Set<string> {
-    const { backlog, deletions, scanner } = this.#parts;
+    const { backlog, deletions, index, scanner } = this.#parts;
     return new Set([
+      ...index.rot.distrusted,
       ...deletions.paths,
       ...backlog.problems.keys(),
       ...scanner.problems.map(([path]) => path),
@@ -115,12 +122,25 @@ export abstract class EngineStatus {
   *unsent(): Generator<[string, Problem]> {
     const { backlog, scanner } = this.#parts;
     yield* scanner.problems;
+    yield* this.#stranded();
     yield* backlog.problems.entries().filter(([, { isIncoming }]) => !isIncoming);
   }
 
   /** See `Observer.unread`. */
   unread(): Iterable<[path: string, bytes: number]> {
     return this.#parts.observer.unread();
+  }
+
+  /** @internal */
+  isDamaged(path: string): boolean {
+    return this.#parts.index.rot.all.has(path);
+  }
+
+  /** @internal True while a damaged file's repair has neither ended nor failed. */
+  isRepairing(path: string): boolean {
+    const { backlog, downloads, observer } = this.#parts;
+    if (observer.isReading(path) || backlog.isDue(path)) return true;
+    return downloads.isPending(path);
   }
 
   isAwaited(path: string): boolean {
@@ -145,10 +165,14 @@ export abstract class EngineStatus {
   }
 
   *problems(): Generator<[string, Problem]> {
-    const { backlog, downloads, scanner } = this.#parts;
+    const { backlog, downloads, index, scanner } = this.#parts;
     yield* scanner.problems;
+    yield* this.#stranded();
     yield* backlog.problems;
-    yield* downloads.problems();
+    // Damage says more than the wait for a copy that repairs it.
+    yield* downloads
+      .problems()
+      .filter(([path, { kind }]) => kind === "error" || !index.rot.all.has(path));
   }
 
   problemOf(path: string): Problem | undefined {
@@ -158,6 +182,10 @@ export abstract class EngineStatus {
   isIgnored(path: string): boolean {
     const isDirectory = this.#parts.index.base(path)?.content.kind !== "file";
     return this.#parts.rules.current.ignores(path, isDirectory);
+  }
+
+  *#stranded(): Generator<[string, Problem]> {
+    for (const file of this.#parts.history.stranded) yield [file, lateWrite];
   }
 
   /** The problem of the ignore file that the whole folder waits for, if any. */

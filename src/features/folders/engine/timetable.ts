@@ -29,6 +29,10 @@ export class Timetable<Item> {
     this.#alarm.at(dueMs);
   }
 
+  has(item: Item): boolean {
+    return this.#dueMs.has(item);
+  }
+
   delete(item: Item): void {
     this.#dueMs.delete(item);
   }

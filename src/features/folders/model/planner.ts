@@ -37,6 +37,8 @@ export type Version = {
   readonly branch?: string | undefined;
   /** Where it may have been renamed from. Its edits inherit them. */
   readonly formerPaths?: readonly string[] | undefined;
+  /** True if the file got these bytes without a change of its size or time, as by rot. */
+  readonly isSuspect?: true | undefined;
 };
 
 export type Ancestor = Pick<Version, "content" | "vector" | "branch" | "mergeId" | "formerPaths">;

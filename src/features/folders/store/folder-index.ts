@@ -11,6 +11,8 @@ import type { Absence } from "../model/recall.ts";
 import { BlockRows } from "./block-rows.ts";
 import { GapRows } from "./gap-rows.ts";
 import { folderTables, JsonTable } from "./json-table.ts";
+import { PathNotices } from "./path-notices.ts";
+import { RotRows } from "./rot-rows.ts";
 import { StatCache } from "./stat-cache.ts";
 
 /**
@@ -27,7 +29,12 @@ export type NewBase = Version & {
 export type Base = NewBase & { readonly id: number };
 
 /** A former base. `file` is where its bytes were moved. */
-export type PastVersion = Base & { readonly untilMs: number; readonly file?: string | undefined };
+export type PastVersion = Base & {
+  readonly untilMs: number;
+  readonly file?: string | undefined;
+  /** True if it never was a base, but what the disk had made of one. */
+  readonly isDamaged?: true;
+};
 
 /** The base that a path had when it went out of sight. */
 export type Shelved = Absence & { readonly base: Base };
@@ -109,6 +116,10 @@ export class FolderIndex {
   readonly stats: StatCache;
   /** @internal */
   readonly gaps: GapRows;
+  /** @internal */
+  readonly rot: RotRows;
+  /** @internal */
+  readonly notices: PathNotices;
   readonly #clock: Clock;
   readonly #bases: JsonTable<Base>;
   readonly #history: JsonTable<PastVersion>;
@@ -125,6 +136,8 @@ export class FolderIndex {
     this.shelf = new JsonTable(store, folderTables.shelf);
     this.stats = new StatCache(this);
     this.gaps = new GapRows(this);
+    this.rot = new RotRows(this);
+    this.notices = new PathNotices(this);
     this.#bases = new JsonTable(store, folderTables.bases);
     this.#history = new JsonTable(store, folderTables.history);
     this.#meta = new JsonTable(store, folderTables.meta);
@@ -229,6 +242,11 @@ export class FolderIndex {
     return Array.from(this.#history.entries(`${path}\0`), ([, past]) => past);
   }
 
+  /** @internal The base, or else the last one that the path had. */
+  lastAt(path: string): Base | undefined {
+    return this.base(path) ?? this.history(path).findLast(({ isDamaged }) => !isDamaged);
+  }
+
   /** Of all paths that start with the prefix. */
   *allHistory(prefix = ""): Generator<[path: string, past: PastVersion]> {
     for (const [key, past] of this.#history.entries(prefix)) yield [key.split("\0")[0]!, past];
@@ -249,12 +267,15 @@ export class FolderIndex {
     const { blocks, displacedTo } = placement;
     this.store.transaction(() => {
       const before = this.base(path);
-      for (const listener of this.#listeners) listener({ ...placement, path, before, next });
+      const change = { ...placement, path, before, next };
+      this.notices.onBase(change);
+      for (const listener of this.#listeners) listener(change);
       const staysOnDisk =
         before?.stat !== undefined &&
         next?.stat !== undefined &&
         displacedTo === undefined &&
         hasSameBytes(before.content, next.content);
+      if (!staysOnDisk) this.rot.set(path, undefined);
       const id = staysOnDisk ? before.id : this.#nextId(path, before);
       this.#writeBase(path, next && { ...next, id });
       this.gaps.mark(path);
@@ -278,7 +299,7 @@ export class FolderIndex {
     if (row?.id !== id || row.stat === undefined || !isSameStat(stat, row.stat)) return;
     const change: Pick<Base, "stat" | "isRacy"> =
       trust === "racy"
-        ? { stat: statOf(row.stat), isRacy: true }
+        ? { stat: { ...statOf(row.stat), hasHiddenEdit: true }, isRacy: true }
         : { stat: { ...row.stat, isSettled: true } };
     if (past !== undefined) this.setPast(path, { ...past, ...change });
     else this.store.transaction(() => this.#writeBase(path, { ...row, ...change }));
@@ -288,6 +309,18 @@ export class FolderIndex {
   remember(path: string, version: Version, text?: HeldBlock): void {
     const id = this.#nextId(path, this.base(path));
     this.addPast(path, { ...version, id, untilMs: id }, text ? [text] : []);
+  }
+
+  /** @internal Records that a damaged file has gone to history. Its empty vector keeps merges from taking it for an ancestor. */
+  rememberDamaged(path: string, file: string, blocks: readonly HeldBlock[]): PastVersion {
+    const base = this.base(path)!;
+    const { found: content = base.content, stat } = this.rot.all.get(path)!;
+    const id = this.#nextId(path, base);
+    const version = { ...base, content, stat, vector: {}, isRacy: false };
+    const past = { ...version, id, untilMs: id, file, isDamaged: true } as const;
+    this.addPast(path, past, blocks);
+    this.rot.set(path, undefined);
+    return past;
   }
 
   addPast(path: string, past: PastVersion, blocks: readonly HeldBlock[]): void {

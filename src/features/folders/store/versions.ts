@@ -43,7 +43,10 @@ const space = { namespace: scopeNamespace, class: mergeClasses.multiValue, type:
 export const isPathKey = (key: KeyRef): boolean =>
   key.class === space.class && key.type === pathType;
 
-export type Edit = Pick<Version, "content" | "mtimeMs" | "isMerge" | "editor" | "formerPaths">;
+export type Edit = Pick<
+  Version,
+  "content" | "mtimeMs" | "isMerge" | "editor" | "formerPaths" | "isSuspect"
+>;
 
 export function hasOnlyPaths(state: State): boolean {
   const store = state.reader(scopeNamespace);
@@ -138,7 +141,7 @@ export function versionOf({
 }: Pick<LiveEntry, "encoded" | "writer" | "stamp">): Version {
   const { body, context = [] } = decodeEntry(encoded);
   const fields = body === undefined ? { kind: "deleted" } : (parseFields(body, bodyBytesMax) ?? {});
-  const { mtimeMs, isMerge, mergeId, branch, editor, formerPaths } = fields;
+  const { mtimeMs, isMerge, mergeId, branch, editor, formerPaths, isSuspect } = fields;
   const atMs = timestampMs(stamp);
   // A deletion that was signed again may be later than a live version by the same writer, which its timestamp would cover too.
   const stamps = body === undefined ? context : [...context, { writer, stamp }];
@@ -153,6 +156,7 @@ export function versionOf({
     ...(typeof mergeId === "string" && mergeId.length === mergeIdChars && { mergeId }),
     ...(typeof branch === "string" && branch.length === branchChars && { branch }),
     ...(Array.isArray(formerPaths) && { formerPaths: validPaths(formerPaths) }),
+    ...(isSuspect === true && { isSuspect }),
   };
 }
 
@@ -218,7 +222,7 @@ export function fitsContext(base: Ancestor | undefined, live: readonly Version[]
 /** Writes an edit of the base. `onWritten` runs in the transaction of the write. */
 export function pathWrite(
   path: string,
-  { content, mtimeMs, isMerge, editor, formerPaths: renamedFrom }: Edit,
+  { content, mtimeMs, isMerge, editor, formerPaths: renamedFrom, isSuspect }: Edit,
   base: Ancestor | undefined,
   onWritten: (version: Version, concurrent: readonly Version[]) => void,
 ): DeferredWrite {
@@ -236,6 +240,7 @@ export function pathWrite(
         branch,
         editor,
         formerPaths,
+        isSuspect,
       }),
     );
   const key = { class: space.class, type: pathType, key: path };
@@ -276,6 +281,7 @@ export function pathWrite(
         atMs: timestampMs(at.stamp),
         branch,
         formerPaths,
+        isSuspect,
       };
       written = [version, before.filter((other) => !covers(seen, other.vector))];
       const epoch = epochField(epochOf(rows));
