@@ -96,6 +96,8 @@ export class ContentRouting implements Providers {
   }
 
   async *find(hash: Uint8Array, signal: AbortSignal): AsyncGenerator<PeerId> {
+    // With nobody to ask, kad-dht would wait for a peer until the deadline.
+    if (this.#membersFor(cidOfHash(hash), "closest").length === 0) return;
     const until = [signal, this.#stopping.signal, timeoutSignal(netLimits.findProvidersMs)];
     const seen = new Set([this.#deps.node.peerId.toString()]);
     for await (const peer of this.#search(cidOfHash(hash), AbortSignal.any(until))) {

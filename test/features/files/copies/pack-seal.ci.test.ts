@@ -8,7 +8,6 @@ import { keyFromCid } from "../../../../src/features/files/blocks/cid.ts";
 import { CopyRepair } from "../../../../src/features/files/copies/copy-repair.ts";
 import { readPackSeal, writePackSeal } from "../../../../src/features/files/copies/pack-seal.ts";
 import { fileLimits } from "../../../../src/features/files/limits.ts";
-import { MachineMonitor } from "../../../../src/host/machine.ts";
 import { openNode } from "../../../../src/index.ts";
 import { runPiped } from "../../../support/cli-terminal.ts";
 import { memoryStore } from "../../../support/memory-store.ts";
@@ -32,8 +31,6 @@ async function sealedNode() {
   const dataDir = join(temporaryFolder(), "node");
   mkdirSync(tree);
   writeFileSync(join(tree, "file"), "content".padEnd(200));
-  // A metered node attempts no repair, for which there is no other member.
-  vi.spyOn(MachineMonitor.prototype, "isMetered", "get").mockReturnValue(true);
   const starts = vi.spyOn(CopyRepair.prototype, "start");
   const lookups = vi.spyOn(BlockStore.prototype, "lengthOnDisk");
   const run = async (meanwhile?: () => unknown): Promise<"skipped" | "whole" | "damaged"> => {
