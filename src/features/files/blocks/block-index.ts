@@ -9,10 +9,13 @@
  * Such a block becomes a *candidate* for deletion, as does every block that was just written, and records the epoch of
  * its write session (the zero count table of Deutsch and Bobrow, "An efficient, incremental, automatic garbage
  * collector", CACM 19:9, 1976). The collector skips candidates whose session is still open.
+ *
+ * An inner block that is lost keeps its references, since its links are unknown. When it goes for good, a recount is due (`recount.ts`).
  */
 import { freeingSpace } from "../../../core/headroom.ts";
-import { invariant } from "../../../core/invariant.ts";
 import type { Store, StoreReader, StoreWriter } from "../../../core/ports.ts";
+import { fileLimits } from "../limits.ts";
+import { isInnerKey } from "./cid.ts";
 import {
   type BlockRow,
   cachedKey,
@@ -51,9 +54,11 @@ export type AppendedBlock = {
 export type TouchedBlock = { readonly key: Uint8Array; readonly epoch: number };
 
 export type KeyedRoot = RootRow & { readonly key: Uint8Array };
+type KeyedBlock = BlockRow & { readonly key: Uint8Array };
 
 const absentBlock: BlockRow = { refs: 0, place: undefined, linked: false };
 const metaKey = rowKey(rowKinds.meta);
+const miscountedKey = rowKey(rowKinds.miscounted);
 
 export class BlockIndex {
   readonly #store: Store;
@@ -65,6 +70,10 @@ export class BlockIndex {
 
   /** True until `markCreated` was called for this store. */
   readonly isNew: boolean;
+  /** @internal How often since the start a count was found or left wrong. */
+  miscounts = 0;
+  /** @internal Called for each block that was written, once it has its row. */
+  onStored: ((key: Uint8Array, links: readonly Uint8Array[]) => void) | undefined;
 
   constructor(store: Store) {
     this.#store = store;
@@ -107,6 +116,8 @@ export class BlockIndex {
         tx.put(rowKey(rowKinds.candidates, item.key), encodeU48(item.epoch));
       }
     });
+    for (const item of items)
+      if ("place" in item && item.epoch !== undefined) this.onStored?.(item.key, item.links);
   }
 
   /** Marks a pack as indexed up to an offset. */
@@ -151,7 +162,7 @@ export class BlockIndex {
   /**
    * Decides on candidates: needed ones are no longer candidates; the others are removed, and the counts of their links
    * decrease. `links` were read at `place`. They are undefined for a block that was needed when it was examined; it remains a
-   * candidate if that has changed. Returns the keys of removed blocks.
+   * candidate if that has changed. A root stays whatever its count. Returns the keys of removed blocks.
    */
   collect(
     examined: readonly {
@@ -171,8 +182,12 @@ export class BlockIndex {
         if (row?.refs === 0 && !isKnown) continue; // moved or became garbage just now: next time
         tx.remove(rowKey(rowKinds.candidates, key));
         if (row === undefined || row.refs > 0) continue;
-        invariant(readRoot(tx, key) === undefined, "a collected block is not a root");
-        tx.remove(rowKey(rowKinds.blocks, key));
+        if (readRoot(tx, key) !== undefined) {
+          this.#link(tx, key);
+          this.#markMiscounted(tx);
+          continue;
+        }
+        this.#remove(tx, key, row);
         if (place !== undefined) this.#tally(tx, place.pack, -recordBytes(place.length));
         if (row.linked) for (const link of links ?? []) this.#unlink(tx, link);
         gone.push(key);
@@ -181,14 +196,79 @@ export class BlockIndex {
     return gone;
   }
 
-  /** Records that the block at this location is lost. */
-  markMissing(key: Uint8Array, place: BlockLocation): void {
+  /** Records that the block at this location is lost. The location is remembered if only its read has failed. */
+  markMissing(key: Uint8Array, place: BlockLocation, isUnreadable = false): void {
     this.#change((tx) => {
       const row = readBlock(tx, key);
       if (row === undefined || !isSameLocation(row.place, place)) return;
       this.#tally(tx, place.pack, -recordBytes(place.length));
       writeBlock(tx, key, { ...row, place: undefined });
       if (row.refs === 0) tx.put(rowKey(rowKinds.candidates, key), encodeU48(0));
+      if (isUnreadable) tx.put(rowKey(rowKinds.unreadable, key), encodeBlockRow(row));
+    });
+  }
+
+  /** @internal The blocks that are still missing after a failed read, and where they were. It forgets the others. */
+  unreadable(): { key: Uint8Array; place: BlockLocation }[] {
+    const rows = Array.from(this.#store.range(rowRange(rowKinds.unreadable)), ({ key, value }) => ({
+      key: keySuffix(key),
+      place: decodeBlockRow(value).place!,
+    }));
+    const { missing = [], settled } = Object.groupBy(rows, ({ key }) =>
+      this.isAbsent(key) ? "missing" : "settled",
+    );
+    if (settled !== undefined) {
+      this.#change((tx) => {
+        for (const { key } of settled) tx.remove(rowKey(rowKinds.unreadable, key));
+      });
+    }
+    return missing;
+  }
+
+  /** @internal Takes back an unreadable block that has been read after all, unless it was forgotten meanwhile. */
+  markReadable(block: Omit<AppendedBlock, "epoch">): void {
+    const isRemembered = this.#store.get(rowKey(rowKinds.unreadable, block.key)) !== undefined;
+    if (isRemembered) this.commit([{ ...block, epoch: 0 }]);
+  }
+
+  /** @internal True for a block that has a row, but is not on this node. */
+  isAbsent(key: Uint8Array): boolean {
+    const row = this.block(key);
+    return row !== undefined && row.place === undefined;
+  }
+
+  /** @internal True until a recount has made all counts exact. */
+  get isMiscounted(): boolean {
+    return this.#store.get(miscountedKey) !== undefined;
+  }
+
+  /** @internal */
+  markCounted(): void {
+    this.#change((tx) => tx.remove(miscountedKey));
+  }
+
+  /** @internal Records that the references of these lost blocks are about to be taken back. */
+  forgetLinks(keys: readonly Uint8Array[]): void {
+    this.#change((tx) => {
+      for (const key of keys) {
+        const row = readBlock(tx, key);
+        if (row !== undefined) writeBlock(tx, key, { ...row, linked: false });
+      }
+      tx.put(miscountedKey, new Uint8Array(0));
+    });
+  }
+
+  /** @internal Sets the counts of rows that were just read. `countOf` returns the number of blocks that link one. */
+  correctCounts(
+    rows: readonly KeyedBlock[],
+    countOf: (key: Uint8Array) => number,
+    mayLower: boolean,
+  ): void {
+    this.#change((tx) => {
+      for (const { key, ...row } of rows) {
+        const refs = countOf(key) + Number(readRoot(tx, key) !== undefined);
+        if (refs > row.refs || (mayLower && refs < row.refs)) this.#setRefs(tx, key, row, refs);
+      }
     });
   }
 
@@ -233,6 +313,18 @@ export class BlockIndex {
     }
   }
 
+  /** @internal As `blocks`, for a caller that waits between pages. Each page is read when it is requested. */
+  *blockPages(from?: Uint8Array): Generator<readonly KeyedBlock[], void> {
+    const size = fileLimits.collectBlocks;
+    do {
+      const rows: KeyedBlock[] = Iterator.from(this.blocks(from))
+        .take(size + 1)
+        .toArray();
+      from = rows[size]?.key;
+      yield rows.slice(0, size);
+    } while (from !== undefined);
+  }
+
   /** Updates the cached rows of packs after the transaction is committed. New blocks stop long before the headroom, so all changes may use it. */
   #change(work: (tx: StoreWriter) => void): void {
     this.#changed.clear();
@@ -260,16 +352,25 @@ export class BlockIndex {
 
   #unlink(tx: StoreWriter, key: Uint8Array): void {
     const row = readBlock(tx, key);
-    if (row === undefined || row.refs === 0) return;
-    const refs = row.refs - 1;
-    if (refs === 0 && row.place === undefined) {
-      tx.remove(rowKey(rowKinds.blocks, key));
-      return;
-    }
+    if (row !== undefined && row.refs > 0) this.#setRefs(tx, key, row, row.refs - 1);
+  }
+
+  #setRefs(tx: StoreWriter, key: Uint8Array, row: BlockRow, refs: number): void {
+    if (refs === 0 && row.place === undefined) return this.#remove(tx, key, row);
     writeBlock(tx, key, { ...row, refs });
     const candidate = rowKey(rowKinds.candidates, key);
     // a block that a session wrote keeps the epoch of that session
     if (refs === 0 && tx.get(candidate) === undefined) tx.put(candidate, encodeU48(0));
+  }
+
+  #remove(tx: StoreWriter, key: Uint8Array, { linked, place }: BlockRow): void {
+    tx.remove(rowKey(rowKinds.blocks, key));
+    if (linked && place === undefined && isInnerKey(key)) this.#markMiscounted(tx);
+  }
+
+  #markMiscounted(tx: StoreWriter): void {
+    tx.put(miscountedKey, new Uint8Array(0));
+    this.miscounts++;
   }
 
   #tally(tx: StoreWriter, id: number, by: number, indexedTo = 0): void {

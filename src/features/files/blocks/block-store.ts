@@ -65,6 +65,8 @@ export class BlockStore implements Blocks {
         for (const key of keys) this.#cache.drop(keyString(key));
       },
     });
+    // A fetch would take a cached block for stored, and never replace it.
+    packs.damageListeners.push((key) => this.#cache.drop(keyString(key)));
   }
 
   /** Opens the packs in a folder, updates the index, and collects what an interrupted run left. */
@@ -194,6 +196,17 @@ export class BlockStore implements Blocks {
     if (row !== undefined) this.#updateRoot(cid, () => ({ ...row, complete: false }));
   }
 
+  /** @internal Records that all blocks under a root are on disk again. */
+  markComplete(cid: CID): void {
+    const row = this.root(cid);
+    if (row?.complete === false) this.#updateRoot(cid, () => ({ ...row, complete: true }));
+  }
+
+  /** @internal Calls the listener whenever a read finds a damaged block. */
+  onDamage(listener: () => void): void {
+    this.#packs.damageListeners.push(listener);
+  }
+
   /** Removes a reason to keep a root. Without any, its blocks may be collected. */
   release(cid: CID, reason: RetentionReason): void {
     if (this.root(cid) === undefined) return;
@@ -225,8 +238,9 @@ export class BlockStore implements Blocks {
     return { quotaBytes, diskBytes, liveBytes, cachedBytes: index.cachedBytes };
   }
 
-  /** Collects all garbage; returns the bytes freed on disk. */
+  /** Recounts all references and collects all garbage; returns the bytes freed on disk. */
   async collect(signal: AbortSignal): Promise<number> {
+    await this.#collector.recount(signal);
     return this.#collector.collectAll(signal);
   }
 
@@ -266,24 +280,24 @@ export class BlockStore implements Blocks {
   async verifySuspects(signal: AbortSignal): Promise<void> {
     const packs = this.#packs;
     const breathe = createYielder(this.#deps.clock);
+    const suspects = [...packs.damagedPacks];
     for await (const { key, pack } of this.#stored(signal)) {
       if (packs.damagedPacks.has(pack) || packs.findOnDisk(key) === undefined)
         await this.#check(key);
       await breathe();
     }
+    for (const pack of suspects) packs.damagedPacks.delete(pack);
   }
 
+  /** The blocks on this node, after another attempt at those whose read has failed. */
   async *#stored(signal: AbortSignal): AsyncGenerator<{ key: Uint8Array; pack: number }> {
     await this.#packs.commit();
-    let from: Uint8Array | undefined;
-    for (;;) {
-      const rows = takeFirst(this.#packs.index.blocks(from), fileLimits.collectBlocks + 1);
-      for (const { key, place } of rows.slice(0, fileLimits.collectBlocks)) {
+    await this.#packs.retryUnreadable(signal);
+    for (const page of this.#packs.index.blockPages()) {
+      for (const { key, place } of page) {
         signal.throwIfAborted();
         if (place !== undefined) yield { key, pack: place.pack };
       }
-      from = rows[fileLimits.collectBlocks]?.key;
-      if (from === undefined) return;
     }
   }
 
@@ -301,8 +315,8 @@ export class BlockStore implements Blocks {
   async #check(key: Uint8Array): Promise<BlockCheck | undefined> {
     const cid = cidFromKey(key);
     const bytes = await this.#packs.read(key);
-    // A fetch would take a cached block for stored, and never replace it.
-    if (bytes === undefined) this.#cache.drop(keyString(key));
+    // The result must also hold for the next `get`, and memory can go bad too.
+    this.#cache.drop(keyString(key));
     const row = this.#packs.index.block(key);
     if (row === undefined) return undefined; // collected meanwhile
     if (bytes === undefined) return { cid, bytes: 0, intact: false };
@@ -387,15 +401,6 @@ export class BlockStore implements Blocks {
 function packBytesOf(quotaBytes: number): number {
   const { packBytesMin, packBytesMax } = fileLimits;
   return Math.max(packBytesMin, Math.min(packBytesMax, quotaBytes / 64));
-}
-
-function takeFirst<T>(items: Iterable<T>, count: number): T[] {
-  const taken: T[] = [];
-  for (const item of items) {
-    taken.push(item);
-    if (taken.length === count) break;
-  }
-  return taken;
 }
 
 function quotaExceeded({ quotaBytes, liveBytes }: FilesUsage): CoterieError {

@@ -109,6 +109,11 @@ export function isLeaf(cid: CID): boolean {
   return cid.code === blockCodecs.raw;
 }
 
+/** True for the key of a block that can have links. */
+export function isInnerKey(key: Uint8Array): boolean {
+  return key[0] === blockCodecs.dagPb;
+}
+
 /** Links in the order of the block. Throws `BAD_BLOCK` if it is malformed or has too many, `UNSUPPORTED_TYPE` for other codecs. */
 export function orderedLinks(cid: CID, bytes: Uint8Array): readonly CID[] {
   if (isLeaf(cid)) return [];
@@ -118,7 +123,7 @@ export function orderedLinks(cid: CID, bytes: Uint8Array): readonly CID[] {
 
 /** Keys of the linked blocks without duplicates. Throws `BAD_BLOCK`. */
 export function linkedKeys(key: Uint8Array, bytes: Uint8Array): Uint8Array[] {
-  if (key[0] !== blockCodecs.dagPb) return [];
+  if (!isInnerKey(key)) return [];
   const names = new Set(dagPbLinks(bytes).map((link) => keyString(keyFromCid(link))));
   return Array.from(names, keyFromString);
 }

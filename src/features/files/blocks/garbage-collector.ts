@@ -12,9 +12,10 @@ import { toCoterieError } from "../../../core/errors.ts";
 import { invariant } from "../../../core/invariant.ts";
 import type { Clock, Log } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
-import { blockCodecs, linkedKeys } from "./cid.ts";
+import { isInnerKey, linkedKeys } from "./cid.ts";
 import type { BlockLocation } from "./pack-files.ts";
 import type { PackLog } from "./pack-log.ts";
+import { recount } from "./recount.ts";
 
 const epochMax = 2 ** 48 - 1;
 /** Packs are rewritten in the background if at least this share of them is garbage. */
@@ -55,6 +56,8 @@ export class GarbageCollector {
   readonly #stuck = new Set<number>();
   /** Only one pack is rewritten at a time: a writer that waits for space continues what the background has begun. */
   #rewriting: number | undefined;
+  /** The lost inner blocks that held up the last recount. The next one waits until one of them is repaired or removed. */
+  #hiding: readonly Uint8Array[] | undefined;
 
   constructor(deps: GarbageCollectorDeps) {
     this.#deps = deps;
@@ -76,6 +79,11 @@ export class GarbageCollector {
 
   stop(): Promise<void> {
     return this.#task.stop();
+  }
+
+  /** @internal Rebuilds the reference counts, even if none is known to be wrong. */
+  recount(signal: AbortSignal): Promise<void> {
+    return this.#steps.add(() => this.#recount(signal));
   }
 
   /** Collects all garbage and returns the bytes freed on disk. */
@@ -183,9 +191,10 @@ export class GarbageCollector {
 
   /** Removes all blocks that nothing needs, including those that become candidates meanwhile. */
   async #sweep(pause: () => Promise<void>): Promise<void> {
-    for (let removed = -1; removed !== 0;) {
+    for (let removed = -1; removed !== 0 || this.#isRecountDue();) {
       removed = 0;
       await this.#deps.packs.commit();
+      await this.#steps.add(async () => this.#isRecountDue() && this.#recount(this.#task.signal));
       for (let from: Uint8Array | undefined; ;) {
         const step = await this.#steps.add(() => this.#collectSome(from));
         removed += step.removed;
@@ -195,6 +204,21 @@ export class GarbageCollector {
       }
     }
     await this.#deps.packs.removeEmptyPacks();
+  }
+
+  #isRecountDue(): boolean {
+    const { index } = this.#deps.packs;
+    const isHeldUp = this.#hiding?.every((key) => index.isAbsent(key));
+    return index.isMiscounted && !isHeldUp;
+  }
+
+  /** Runs as one step, and without the pauses of the background, since a writer may be waiting for the next step. */
+  async #recount(signal: AbortSignal): Promise<void> {
+    const breathe = createYielder(this.#deps.clock);
+    this.#hiding = await recount(this.#deps.packs, async () => {
+      await breathe();
+      signal.throwIfAborted();
+    });
   }
 
   async #collectSome(from: Uint8Array | undefined): Promise<CollectStep> {
@@ -224,7 +248,7 @@ export class GarbageCollector {
   async #examine(key: Uint8Array): Promise<ExaminedBlock> {
     const { packs } = this.#deps;
     const row = packs.index.block(key);
-    const hasLinks = row?.linked === true && key[0] === blockCodecs.dagPb;
+    const hasLinks = row?.linked === true && isInnerKey(key);
     if (hasLinks && row.refs > 0) return { key, place: row.place, links: undefined };
     if (!hasLinks || row.place === undefined) return { key, place: row?.place, links: [] };
     const bytes = await packs.read(key);
@@ -247,6 +271,7 @@ export class GarbageCollector {
       await pause();
     }
     await packs.commit();
+    await this.#moveRest(pack, pause);
     await packs.removeEmptyPacks();
     this.#rewriting = undefined;
     if ([...packs.sealedPacks()].some(({ id }) => id === pack)) this.#stuck.add(pack);
@@ -261,6 +286,22 @@ export class GarbageCollector {
       if (toCoterieError(error).code !== "STORE_FULL") throw error;
       await packs.emptyFromEnd(pack);
       return undefined;
+    }
+  }
+
+  /** The scan of a pack skips damaged records, and can end at them. This reads what it has left behind, by the index. */
+  async #moveRest(pack: number, pause: () => Promise<void>): Promise<void> {
+    const { packs } = this.#deps;
+    try {
+      for (const page of packs.index.blockPages()) {
+        if (!packs.index.packs.get(pack)?.live) return;
+        for (const { key, place } of page)
+          if (place?.pack === pack) await this.#steps.add(() => packs.moveBlock(key, place));
+        await packs.commit();
+        await pause();
+      }
+    } catch (error) {
+      if (toCoterieError(error).code !== "STORE_FULL") throw error;
     }
   }
 

@@ -14,6 +14,8 @@ export const rowKinds = {
   candidates: 4,
   roots: 5,
   cached: 6,
+  unreadable: 7,
+  miscounted: 8,
 } as const;
 type RowKind = (typeof rowKinds)[keyof typeof rowKinds];
 

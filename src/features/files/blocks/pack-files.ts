@@ -4,7 +4,7 @@
  *
  * A pack consists of records: a header of 52 bytes, then the block (docs/reference/formats/storage.md, "Pack files"). There are two checks. The
  * CRC-32 of header and block finds incomplete and damaged records at 2 to 5 GB/s, cheap enough for every read. The SHA-256 proves
- * that a block matches its CID; it is computed when a block arrives and by `coterie share verify`.
+ * that a block matches its CID; it is computed when a block arrives, before its links are used, and by `coterie share verify`.
  */
 import { constants } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, rm, statfs, truncate } from "node:fs/promises";
@@ -27,6 +27,9 @@ const packNamePattern = /^([0-9a-f]{8})\.pack$/;
 /** The cache may have twice as many. */
 const openFilesMax = 32;
 const MiB = 1024 * 1024;
+const sectorBytes = 4_096;
+/** These errors say nothing about the disk. Its own have many codes: EIO, and EBADMSG, EUCLEAN or EBADE from file systems with checksums. */
+const processErrors = ["EACCES", "EPERM", "EMFILE", "ENFILE", "ENOMEM"];
 
 /** Location of a record: its pack, its offset, and the length of its block. */
 export type BlockLocation = { readonly pack: number; readonly at: number; readonly length: number };
@@ -146,17 +149,43 @@ export class PackFiles {
 
   /** Up to `length` bytes; fewer at the end of the pack, none if the pack does not exist. Throws `ABORTED` after `close`. */
   async read(pack: number, at: number, length: number): Promise<Buffer> {
+    return (await this.tryRead(pack, at, length)) ?? Buffer.alloc(0);
+  }
+
+  /** @internal As `read`, with zeros in place of the sectors that cannot be read. */
+  async readAroundErrors(pack: number, at: number, length: number): Promise<Buffer> {
+    const bytes = await this.tryRead(pack, at, length);
+    if (bytes !== undefined) return bytes;
+    const middle = Math.ceil((at + 1 + Math.max(0, length / 2 - sectorBytes)) / sectorBytes);
+    const first = middle * sectorBytes - at;
+    if (first >= length) return Buffer.alloc(length);
+    return Buffer.concat([
+      await this.readAroundErrors(pack, at, first),
+      await this.readAroundErrors(pack, at + first, length - first),
+    ]);
+  }
+
+  /** @internal As `read`, but undefined if the disk fails. */
+  async tryRead(pack: number, at: number, length: number): Promise<Buffer | undefined> {
     if (this.#isClosed) throw new CoterieError("ABORTED", "the block store is closed");
     const buffer = Buffer.allocUnsafeSlow(length);
     return withStoreErrors("read", this.#path(pack), async () => {
       try {
         const file = await this.#reader(pack);
-        const { bytesRead } = await file.read(buffer, 0, length, at);
-        return buffer.subarray(0, bytesRead);
+        let filled = 0;
+        // A read ends early before a bad sector, and only the next one fails.
+        while (filled < length) {
+          const { bytesRead } = await file.read(buffer, filled, length - filled, at + filled);
+          if (bytesRead === 0) break;
+          filled += bytesRead;
+        }
+        return buffer.subarray(0, filled);
       } catch (error) {
-        // the pack was removed or closed meanwhile, and the caller looks up the block again; or a bad sector
-        if (["ENOENT", "EBADF", "EIO"].includes(errnoOf(error) ?? "")) return buffer.subarray(0, 0);
-        throw error;
+        const errno = errnoOf(error);
+        // the pack was removed or closed meanwhile, and the caller looks up the block again
+        if (errno === "ENOENT" || errno === "EBADF") return buffer.subarray(0, 0);
+        if (errno === undefined || processErrors.includes(errno)) throw error;
+        return undefined;
       }
     });
   }
@@ -335,7 +364,7 @@ export function scanRecords(bytes: Buffer): ScannedRecords {
   return { records, to, skipped };
 }
 
-function hasValidHash({ key, bytes }: PackRecord): boolean {
+export function hasValidHash({ key, bytes }: Omit<PackRecord, "at">): boolean {
   return equals(sha256Of(bytes), key.subarray(1));
 }
 

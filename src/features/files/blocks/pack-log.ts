@@ -17,12 +17,13 @@ import {
   isSameLocation,
   type TouchedBlock,
 } from "./block-index.ts";
-import { keyString } from "./cid.ts";
+import { isInnerKey, keyString, linkedKeys } from "./cid.ts";
 import {
   blockInRecord,
   checkOnThread,
   type BlockLocation,
   encodeRecordHeader,
+  hasValidHash,
   PackFiles,
   recordBytes,
   scanRecords,
@@ -67,6 +68,8 @@ export class PackLog {
   /** How many were found since the start. */
   damagedBlocks = 0;
   readonly damagedPacks = new Set<number>();
+  /** @internal Called with the key of each block that is found damaged. */
+  readonly damageListeners: ((key: Uint8Array) => void)[] = [];
 
   private constructor(
     deps: PackLogDeps,
@@ -135,21 +138,44 @@ export class PackLog {
     for (;;) {
       const place = this.find(key);
       if (place === undefined) return undefined;
-      const record = await this.#files.read(place.pack, place.at, recordBytes(place.length));
-      const block = hasher ? await checkOnThread(record, key, hasher) : blockInRecord(record, key);
-      if (block !== undefined) return block;
-      if (isSameLocation(this.find(key), place)) await this.markMissing(key, place);
+      const block = await this.#readAt(key, place, hasher);
+      if (typeof block !== "string") return block;
+      if (isSameLocation(this.find(key), place))
+        await this.markMissing(key, place, block === "unreadable");
+    }
+  }
+
+  async #readAt(
+    key: Uint8Array,
+    { pack, at, length }: BlockLocation,
+    hasher?: Hasher,
+  ): Promise<Uint8Array | "unreadable" | "damaged"> {
+    const record = await this.#files.tryRead(pack, at, recordBytes(length));
+    if (record === undefined) return "unreadable";
+    const bytes = hasher ? await checkOnThread(record, key, hasher) : blockInRecord(record, key);
+    if (bytes === undefined) return "damaged";
+    return isInnerKey(key) && !hasValidHash({ key, bytes }) ? "damaged" : bytes;
+  }
+
+  /** @internal Tries the reads that have failed once more. A loose cable fails them too, and the blocks may exist nowhere else. */
+  async retryUnreadable(signal: AbortSignal): Promise<void> {
+    for (const { key, place } of this.index.unreadable()) {
+      signal.throwIfAborted();
+      const bytes = await this.#readAt(key, place);
+      if (typeof bytes === "string") continue;
+      this.index.markReadable({ key, place, links: linkedKeys(key, bytes) });
     }
   }
 
   /** Removes a damaged block from the index, so that it can be fetched again. */
-  async markMissing(key: Uint8Array, place: BlockLocation): Promise<void> {
+  async markMissing(key: Uint8Array, place: BlockLocation, isUnreadable = false): Promise<void> {
     if (this.#places.has(keyString(key))) await this.commit();
     this.#deps.metrics.count("files.damaged_blocks");
     this.#deps.log.error("a block is damaged", { pack: place.pack, at: place.at });
     this.damagedBlocks++;
     this.damagedPacks.add(place.pack);
-    this.index.markMissing(key, place);
+    this.index.markMissing(key, place, isUnreadable);
+    for (const listener of this.damageListeners) listener(key);
   }
 
   /** Appends blocks to the current pack. They can be read once it resolves. */
@@ -222,9 +248,11 @@ export class PackLog {
     });
   }
 
-  /** Complete packs whose records all have rows. */
+  /** Complete packs whose records all have rows, except those with a missing block that may be readable again later. */
   *sealedPacks(): Iterable<{ readonly id: number; readonly size: number; readonly live: number }> {
+    const spared = new Set(this.index.unreadable().map(({ place }) => place.pack));
     for (const [id, size] of this.#sizes) {
+      if (spared.has(id)) continue;
       const row = this.index.packs.get(id);
       if (row !== undefined && row.indexedTo >= size) yield { id, size, live: row.live };
     }
@@ -235,6 +263,16 @@ export class PackLog {
     const { copies, next } = await this.#readLiveBlocks(pack, from);
     if (copies.length > 0) await this.append(copies, limits.storeHeadroomBytes);
     return next;
+  }
+
+  /** @internal Copies one block to the current pack, unless it is damaged. */
+  async moveBlock(key: Uint8Array, from: BlockLocation): Promise<void> {
+    const bytes = await this.read(key);
+    if (bytes === undefined) return;
+    await this.append(
+      [{ key, bytes, links: [], epoch: undefined, from }],
+      limits.storeHeadroomBytes,
+    );
   }
 
   /**

@@ -44,7 +44,7 @@ async function recoverTail(
   from: number,
   size: number,
 ): Promise<number> {
-  const { records, to, skipped } = scanRecords(await files.read(id, from, size - from));
+  const { records, to, skipped } = scanRecords(await files.readAroundErrors(id, from, size - from));
   if (skipped > 0) log.error("a pack has damaged records", { pack: id, bytes: skipped });
   const items = records.flatMap(({ key, bytes, at }): AppendedBlock[] => {
     try {

@@ -92,7 +92,7 @@ class Model {
     this.#roots.set(id, root);
   }
 
-  /** An inner block is repaired at once: nothing can free the blocks under a lost one. */
+  /** An inner block is repaired at once: only a recount frees the blocks under a lost one. */
   #damage(id: number): void {
     const place = this.places.get(id);
     if (place === undefined) return;

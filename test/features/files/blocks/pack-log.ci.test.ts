@@ -4,12 +4,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { keyFromCid, linkedKeys } from "../../../../src/features/files/blocks/cid.ts";
 import { GarbageCollector } from "../../../../src/features/files/blocks/garbage-collector.ts";
-import {
-  encodeBlockRow,
-  type RetentionReason,
-  rowKey,
-  rowKinds,
-} from "../../../../src/features/files/blocks/index-rows.ts";
+import type { RetentionReason } from "../../../../src/features/files/blocks/index-rows.ts";
 import { recordBytes } from "../../../../src/features/files/blocks/pack-files.ts";
 import { PackLog } from "../../../../src/features/files/blocks/pack-log.ts";
 import { fileLimits } from "../../../../src/features/files/limits.ts";
@@ -20,7 +15,7 @@ import { memoryStore } from "../../../support/memory-store.ts";
 import { silentLog } from "../../../support/silent-log.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { takeViolations } from "../../../support/violations.ts";
-import { damageBlock, hasIntactBlock } from "../damage.ts";
+import { damageBlock, hasIntactBlock, miscount } from "../damage.ts";
 import { type Block, KiB, leaf, node } from "../fixture.ts";
 
 const { signal } = new AbortController();
@@ -98,16 +93,15 @@ describe("the collector", () => {
     expect(intact([a])).toEqual([true]);
   });
 
-  test("stops at a root whose references were miscounted", async () => {
+  test("spares a root whose references were miscounted, recounts them, and goes on", async () => {
     const { disk, packs, collector, write, retain, intact } = await openPacks();
-    await write([a]);
-    retain(a, "pinned");
+    await write([a, parent, b]);
+    for (const root of [a, parent]) retain(root, "pinned");
     await packs.commit();
-    const row = encodeBlockRow({ ...packs.index.block(keyOf(a))!, refs: 0 });
-    disk.store.transaction((tx) => tx.put(rowKey(rowKinds.blocks, keyOf(a)), row));
-    await codedError(() => collector.collectAll(signal), "INTERNAL");
-    expect(takeViolations()).toEqual(["a collected block is not a root"]);
-    expect(intact([a])).toEqual([true]);
+    miscount(disk, a.cid, -2);
+    await collector.collectAll(signal);
+    expect(intact([a, parent, b])).toEqual([true, true, false]);
+    expect(packs.index.block(keyOf(a))?.refs).toBe(2);
   });
 
   test("does not evict a pin that is listed as only cached", async () => {
